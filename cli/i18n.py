@@ -40,7 +40,7 @@ WORDS: Mapping[str, str] = {
     "granted_at, "
     "revoked_at, valid_from, entry, signed, waits, state, records, kinds, kind, reason, recorded as, since, "
     "index, era, received, office, author, what, problem, file, row, column, value, text, code, record, "
-    "standing, period, pupil, entries, certified, root, whose fault, record shown, field, fields, old, new, "
+    "status, period, pupil, entries, certified, root, whose fault, record shown, field, fields, old, new, "
     "who, slip, number",
     "state": "waiting, accepted, certified, refused",
     "office": "root, registrar, staff, desk",

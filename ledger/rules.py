@@ -43,7 +43,7 @@ class Violation:
     detail: Sentence
     index: int | None = None
     record: bytes | None = None
-    standing: bytes | None = None
+    existing: bytes | None = None
     """For conflicts: the hash of the existing record that the new record contradicts or repeats."""
     is_equal: bool | None = None
     """If the same fact is recorded already: whether the existing record has the same content. Otherwise
@@ -191,7 +191,7 @@ def violation(
     *,
     index: int | None = None,
     record: bytes | None = None,
-    standing: bytes | None = None,
+    existing: bytes | None = None,
     is_equal: bool | None = None,
 ) -> Violation:
     """Return a violation of the rule ``name``, which must be in the table."""
@@ -200,7 +200,7 @@ def violation(
         detail=Sentence(detail),
         index=index,
         record=record,
-        standing=standing,
+        existing=existing,
         is_equal=is_equal,
     )
 

@@ -37,15 +37,15 @@ from ledger.tlog.note import Note, NoteVerifier, SignatureLine, parse_note, veri
 from node import jsonlog
 from node.access import access_log, links
 from node.access.access_log import AccessJournal
-from node.access.hourly_entry import DeskEntries, HourlyEntryResult
+from node.access.hourly_entry import HourlyEntries, HourlyEntryResult
 from node.access.inventories import Inventories
 from node.access.read import Release
 from node.access.retention import Retention
 from node.access.shares import Shares
 from node.api import awards, requests
 from node.api.awards import Awards
-from node.api.frontier import Outlook
-from node.api.requests import RequestDoor
+from node.api.heads import Outlook
+from node.api.requests import RequestRouter
 from node.api.routes import Delay
 from node.api.static_files import StaticTree
 from node.config import Config, is_url
@@ -57,7 +57,7 @@ from node.forks.witness_rule import Promises
 from node.keyfile import read_key_file
 from node.peers.mirror import Copies, Mirror, NewestCopies, Pulled
 from node.protocol.environment import HOUR_MS
-from node.protocol.frontier import FrontierHistory
+from node.protocol.heads import HeadListHistory
 from node.protocol.submission import Submission
 from node.sequencer import lease
 from node.sequencer.keyring import Keyring, signing_keys
@@ -185,7 +185,7 @@ class Node(Outlook, OwnLog):
         self._log_verifier = self._verifier_of(state, signing)
         self.sequencer = self._open_sequencer(data_keys, state, signing)
         self._look_for_lost_contents()
-        self.requests, self._desk = self._open_requests(keyring, data_keys, random)
+        self.requests, self._hourly_entries = self._open_requests(keyring, data_keys, random)
         self.certification = Certification(self._database, self.store, self.stored, self.states)
         self._use_card()
         self.copies.load(config.agency, own=self.origin)
@@ -225,12 +225,12 @@ class Node(Outlook, OwnLog):
 
     def _show_all(self) -> None:
         """Publish the stored part of every log."""
-        self.frontier = FrontierHistory(self.ledger_id)
+        self.head_list = HeadListHistory(self.ledger_id)
         self._seen_changes = (-1, -1, -1)
         self.publish()
         for mirror in self.copies.all():
             self.tree.publish(mirror.origin)
-        self.show_frontier()
+        self.show_head_list()
 
     def _card_of(self, state: ChainState) -> Card | None:
         """Return the card whose keys the node uses.
@@ -526,10 +526,10 @@ class Node(Outlook, OwnLog):
             rosters=lambda: self.rosters,
         )
 
-    def _open_pinning(self, desk: crypto.SigningKey) -> Pinning:
+    def _open_pinning(self, hourly_entries: crypto.SigningKey) -> Pinning:
         return Pinning(
             ledger_id=self.ledger_id,
-            signer=desk,
+            signer=hourly_entries,
             sequencer=self.sequencer,
             others=lambda: {name: mirror.state for name, mirror in self.mirrors.items()},
             rosters=lambda: self.rosters,
@@ -537,7 +537,7 @@ class Node(Outlook, OwnLog):
 
     def _open_requests(
         self, keyring: Keyring, data_keys: KeyStore, random: Callable[[int], bytes]
-    ) -> tuple[RequestDoor, DeskEntries]:
+    ) -> tuple[RequestRouter, HourlyEntries]:
         """Create the parts that answer signed requests and write the hourly entry.
 
         Both use the same journal.
@@ -550,9 +550,9 @@ class Node(Outlook, OwnLog):
             journal=self._journal,
             random=random,
         )
-        desk = DeskEntries(ledger_id=self.ledger_id, keyring=keyring, release=release)
-        inventories = Inventories(release, lambda: desk.signer)
-        door = RequestDoor(
+        hourly_entries = HourlyEntries(ledger_id=self.ledger_id, keyring=keyring, release=release)
+        inventories = Inventories(release, lambda: hourly_entries.signer)
+        router = RequestRouter(
             ledger_id=self.ledger_id,
             origin=self.origin,
             sealing_seeds=self.sequencer.sealing_seeds,
@@ -562,12 +562,12 @@ class Node(Outlook, OwnLog):
             awards=Awards(
                 release=release,
                 inventories=inventories,
-                signer=lambda: desk.signer,
+                signer=lambda: hourly_entries.signer,
                 url=self.config.url,
                 stolen_keys=frozenset(map(bytes.fromhex, self.config.stolen_keys)),
             ),
         )
-        return door, desk
+        return router, hourly_entries
 
     def hold(self) -> bool:
         """Give a sign of life to the processes that stand by; return whether this process is still the node.
@@ -602,10 +602,10 @@ class Node(Outlook, OwnLog):
         if not self._may_write:
             self._keep_promises(day)
             return None
-        if self._desk.is_due(now_ms):
+        if self._hourly_entries.is_due(now_ms):
             self._erase_due(day)
             self.requests.awards.end_due(now_ms // HOUR_MS)
-        entered = self._desk.enter_if_due(now_ms)
+        entered = self._hourly_entries.enter_if_due(now_ms)
         self.requests.release.journal.clear_unconfirmed(day)
         self.requests.links.clear(day)
         self.bodies.finish_erasures()

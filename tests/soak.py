@@ -260,7 +260,7 @@ def _free_the_disk(process: int) -> None:
 def send_nonsense(world: World, _: str) -> None:
     """Silent connections, half requests and bytes that mean nothing, at every door."""
     agency = world.agencies[world.pick()]
-    for path in ("entries", "requests", "frontier", "batch", "witness"):
+    for path in ("entries", "requests", "heads", "batch", "witness"):
         body = world.random.randbytes(world.random.randrange(2000))
         head = f"POST /v1/{path} HTTP/1.1\r\nHost: x\r\nContent-Length: {len(body)}\r\n\r\n".encode()
         with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", agency.port), 2) as one:

@@ -32,7 +32,7 @@ from cli.i18n import WORDS
 from cli.main import pledger
 from cli.spoken import texts
 from cli.terminal.options import paragraphs
-from ledger.records.record_types import default_statute_json
+from ledger.records.record_types import default_schema_json
 from ledger.rules import RULES
 from ledger.sentence import placeholders
 from node.web.page import SCRIPTS, SENTENCE, said_by
@@ -89,7 +89,7 @@ def said() -> Iterator[Said]:
     texts = [text for text in _helps(pledger) if re.search("[A-Za-z]{2}", text) and not text.startswith("  ")]
     texts += [one.text for one in RULES.values()]
     texts += spoken_texts()
-    texts += _of_statute(default_statute_json())
+    texts += _of_record_schema(default_schema_json())
     texts += of_page()
     yield from (Said(text=text) for text in (*texts, *SYSTEM))
     for context, words in WORDS.items():
@@ -179,8 +179,8 @@ def page_titles() -> dict[str, dict[str, str]]:
 
     Of a kind that nobody may write no record is ever shown.
     """
-    known, statute = texts(), default_statute_json()
-    kinds = [one for one in statute["kinds"].values() if one["writers"]]
+    known, record_schema = texts(), default_schema_json()
+    kinds = [one for one in record_schema["kinds"].values() if one["writers"]]
     fields = {name for one in kinds for name in one["schema"]["properties"]} | {"reason_code"}
     articles = {one["article"]: one["article"] for one in kinds}
     words = {name: one for name, one in known["word"].items() if name in fields}
@@ -202,9 +202,7 @@ def page_words(catalog: Catalog) -> bytes:
     value = {
         "titles": titles,
         "said": {text: russian(text) for text in of_page()},
-        "erasable": [
-            name for name, kind in default_statute_json()["kinds"].items() if kind["basis"] != "law"
-        ],
+        "erasable": [name for name, kind in default_schema_json()["kinds"].items() if kind["basis"] != "law"],
     }
     return json.dumps(value, ensure_ascii=False, indent=1).encode() + b"\n"
 
@@ -218,14 +216,14 @@ def _leaves(value: object) -> list[str]:
     return [str(value)]
 
 
-def _of_statute(value: object) -> list[str]:
+def _of_record_schema(value: object) -> list[str]:
     """What the shipped list says of forms, and its articles."""
     if isinstance(value, list):
-        return [text for one in value for text in _of_statute(one)]
+        return [text for one in value for text in _of_record_schema(one)]
     if not isinstance(value, dict):
         return []
     own = [one for name, one in value.items() if name in ("description", "article") and isinstance(one, str)]
-    return own + [text for one in value.values() for text in _of_statute(one)]
+    return own + [text for one in value.values() for text in _of_record_schema(one)]
 
 
 def _of_click() -> Iterator[Said]:

@@ -11,7 +11,7 @@ from cli.i18n import say
 from cli.imports.cells import clean
 from cli.terminal import output
 from cli.terminal.options import command, home_option, offline_option, take_assignments
-from cli.terminal.prompts import again_option, left_option, open_desk, passphrase_option
+from cli.terminal.prompts import again_option, left_option, open_session, passphrase_option
 from cli.workspace.precheck import second_numbers, who_left, withdrawn_before
 from cli.workspace.submit import record_drafts, typed_draft
 
@@ -45,18 +45,20 @@ def append_command(
     filled in.
     """
     cells = take_assignments(assignments)
-    with open_desk(home, passphrase_file) as desk:
-        kind = desk.statute.kinds.get(kind_name)
+    with open_session(home, passphrase_file) as session:
+        kind = session.record_schema.kinds.get(kind_name)
         if kind is None:
-            raise Usage("no kind {name}; there are {kinds}", repr(kind_name), ", ".join(desk.statute.kinds))
-        draft = typed_draft(desk, kind.name, clean(pupil), cells, say("command line"))
+            raise Usage(
+                "no kind {name}; there are {kinds}", repr(kind_name), ", ".join(session.record_schema.kinds)
+            )
+        draft = typed_draft(session, kind.name, clean(pupil), cells, say("command line"))
         if wrong := [
-            *second_numbers([draft], desk),
-            *who_left([draft], desk, left),
-            *([] if again else withdrawn_before(desk, draft, offline=offline)),
+            *second_numbers([draft], session),
+            *who_left([draft], session, left),
+            *([] if again else withdrawn_before(session, draft, offline=offline)),
         ]:
             raise ListRefused(wrong)
-        answer = record_drafts(desk, [draft], offline=offline)
+        answer = record_drafts(session, [draft], offline=offline)
     output.show_answer(answer, kind=kind.name)
 
 

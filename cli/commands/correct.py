@@ -27,7 +27,7 @@ from cli.terminal.options import (
     offline_option,
     take_assignments,
 )
-from cli.terminal.prompts import open_desk, passphrase_option, with_desk
+from cli.terminal.prompts import open_session, passphrase_option, with_session
 from cli.workspace.corrections import (
     DEFAULT_REASON,
     REASONS,
@@ -38,7 +38,7 @@ from cli.workspace.corrections import (
     record_mends,
     records_of,
 )
-from cli.workspace.session import Desk
+from cli.workspace.session import Session
 
 yes_option = click.option("--yes", is_flag=True, help="Do not ask; sign what is shown.")
 reason_option = click.option(
@@ -68,10 +68,10 @@ def correct_command(
     A field given without a value (place=) is left out.
     """
     cells = take_assignments(assignments)
-    with open_desk(home, passphrase_file) as desk:
-        mender, find = open_tools(desk, [name], offline=offline)
+    with open_session(home, passphrase_file) as session:
+        mender, find = open_tools(session, [name], offline=offline)
         mend = mender.correct(find(name.lower()), cells, reason, _label(name))
-        answer = _carry_out(desk, [mend], yes=yes, offline=offline)
+        answer = _carry_out(session, [mend], yes=yes, offline=offline)
     output.show_answer(answer, mended=[_value(mend)])
 
 
@@ -84,19 +84,19 @@ def correct_command(
 @click.option("--reason", type=click.Choice(REASONS), required=True, help="Why.")
 @yes_option
 @offline_option
-@with_desk
-def withdraw_command(desk: Desk, names: tuple[str, ...], reason: str, yes: bool, offline: bool) -> None:
+@with_session
+def withdraw_command(session: Session, names: tuple[str, ...], reason: str, yes: bool, offline: bool) -> None:
     """Take a record back, or all of an entry signed here; the class register is as before it then.
 
     A record that stands with the wrong pupil is moved on that pupil's page in the office.
     """
-    mender, find = open_tools(desk, names, offline=offline)
+    mender, find = open_tools(session, names, offline=offline)
     mends: list[Mend] = []
     for name in map(str.lower, names):
-        whole = records_of(desk, name)
+        whole = records_of(session, name)
         mends += [mender.take_back(record, reason, _label(record.hash.hex())) for record in whole]
         mends += [] if whole else [mender.withdraw(find(name), reason, _label(name))]
-    answer = _carry_out(desk, mends, yes=yes, offline=offline)
+    answer = _carry_out(session, mends, yes=yes, offline=offline)
     output.show_answer(answer, mended=[_value(mend) for mend in mends])
 
 
@@ -115,14 +115,14 @@ def _value(mend: Mend) -> dict[str, Any]:
     }
 
 
-def _carry_out(desk: Desk, mends: Sequence[Mend], *, yes: bool, offline: bool) -> Answer:
+def _carry_out(session: Session, mends: Sequence[Mend], *, yes: bool, offline: bool) -> Answer:
     """Ask the node, show the old and new records, ask the user, then sign and send."""
     is_new = any(mend.new for mend in mends)
     if is_new and not offline:
-        check_mends(desk, mends)
-    if is_new and not yes and not output.ask_yes(say("Sign this?"), preview(desk, mends)):
+        check_mends(session, mends)
+    if is_new and not yes and not output.ask_yes(say("Sign this?"), preview(session, mends)):
         raise Undone("not confirmed: nothing was signed")
-    return record_mends(desk, mends, offline=offline)
+    return record_mends(session, mends, offline=offline)
 
 
 COMMANDS = [correct_command, withdraw_command]

@@ -32,8 +32,8 @@ from cli.commands.demo_processes import DemoRun
 from cli.errors import Usage
 from cli.terminal import output
 from cli.terminal.options import FOLDER, command
-from cli.terminal.prompts import open_desk
-from cli.web.door import FILE, address_in
+from cli.terminal.prompts import open_session
+from cli.web.access import FILE, address_in
 from cli.workspace.paper import agree, countersign, enter, find_waiting
 from cli.workspace.sharing import SharingTerms
 from cli.workspace.slips import make_slips
@@ -250,8 +250,8 @@ def _let_family_decide(run: DemoRun) -> str:
     """
     with (
         contextlib.redirect_stderr(io.StringIO()),
-        open_desk(Path("district-clerk"), None) as clerk,
-        open_desk(Path("district-clerk-2"), None) as colleague,
+        open_session(Path("district-clerk"), None) as clerk,
+        open_session(Path("district-clerk-2"), None) as colleague,
     ):
         pupil, today = clerk.known_pupil(PUPIL), clerk.now().date()
         size = run.status("district")["size"]

@@ -263,7 +263,7 @@ def words_of(foreseen: repair.PlannedEra) -> list[Part]:
         f"  moved: {_count(len(moved))} that what is kept lacks; same entries, same signatures",
         *_rejected_words(rejected),
     ]
-    columns = ("size", "parts_at", "certified_size", "standing")
+    columns = ("size", "parts_at", "certified_size", "status")
     branches = [
         [branch["era"], branch["name"][:16] or "main", *(branch[name] for name in columns)]
         for branch in value["branches"]

@@ -125,4 +125,4 @@ def judge_saved(
     desk_keys = {key for placed in log.authority.cards for key in placed.card.desk_keys}
     for file in files.values():
         check_saved(file, desk_keys, notes)
-    return convictions(files, notes, [roster.statute for roster in rosters])
+    return convictions(files, notes, [roster.record_schema for roster in rosters])

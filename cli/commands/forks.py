@@ -232,7 +232,7 @@ def _stored_forks(promises: Promises, origin: Origin) -> ForkReport:
         unproven=len(evidence.unproven(name)),
         branches=branches,
         contested_from=promises.forks.contested_from(origin),
-        is_open=newest == origin or "open" in {branch["standing"] for branch in branches},
+        is_open=newest == origin or "open" in {branch["status"] for branch in branches},
     )
 
 
@@ -260,7 +260,7 @@ def _words(report: ForkReport) -> Iterator[Part]:
         )
     if report.contested_from is not None:
         yield f"  contested: every entry from index {report.contested_from} on; what stands before it is not"
-    fields = ("size", "parts_at", "certified_size", "standing")
+    fields = ("size", "parts_at", "certified_size", "status")
     rows = [
         [branch["name"][:16] or "main", *(branch.get(name, "") for name in fields)]
         for branch in report.branches

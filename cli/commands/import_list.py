@@ -34,13 +34,13 @@ from cli.terminal.options import (
     sheet_option,
     take_assignments,
 )
-from cli.terminal.prompts import again_option, is_shown, plan_options, with_desk
+from cli.terminal.prompts import again_option, is_shown, plan_options, with_session
 from cli.workspace.enrolment import Notice
 from cli.workspace.file_import import ImportedFile, Preview, look_at, sign
 from cli.workspace.import_memory import headers_of
 from cli.workspace.import_questions import answer_to, asked_of, title_of
 from cli.workspace.precheck import refuse_plan
-from cli.workspace.session import Desk
+from cli.workspace.session import Session
 from node.files import create_file, hash_file, read_file
 
 MARKS_SHOWN = 5
@@ -107,8 +107,8 @@ class SavedReading:
 @again_option
 @plan_options
 @offline_option
-@with_desk
-def import_command(desk: Desk, **typed: Any) -> None:
+@with_session
+def import_command(session: Session, **typed: Any) -> None:
     """Record a file as the school's program wrote it: marks, awards, attendance, courses, or a class list.
 
     The command prints how it understands the file, asks what the file does not say, and then whether to sign.
@@ -116,10 +116,10 @@ def import_command(desk: Desk, **typed: Any) -> None:
     alone, so a file may be imported twice. Without a terminal, answers come from --set or --reading, and
     --yes must be given.
     """
-    import_file(desk, ImportOptions(**typed))
+    import_file(session, ImportOptions(**typed))
 
 
-def import_file(desk: Desk, options: ImportOptions) -> None:
+def import_file(session: Session, options: ImportOptions) -> None:
     """Read the file, ask for facts that the file does not state, and sign its records."""
     saved = _read_saved(options.reading) if options.reading else SavedReading()
     file = ImportedFile(
@@ -130,7 +130,7 @@ def import_file(desk: Desk, options: ImportOptions) -> None:
         answers={**saved.answers, **_answers_in(options.assignments)},
         notice=_notice(options),
     )
-    file, preview = _answered(desk, options, file)
+    file, preview = _answered(session, options, file)
     if saved.headers and saved.headers != headers_of(preview.reading):
         raise Usage(
             "{file} has other headers than the file of {reading}: import it without",
@@ -140,24 +140,26 @@ def import_file(desk: Desk, options: ImportOptions) -> None:
     output.remark(*preview.remarks)
     if options.save_reading:
         _write_saved(options.save_reading, headers_of(preview.reading), file.answers)
-    _finish(desk, options, file, preview)
+    _finish(session, options, file, preview)
 
 
-def _answered(desk: Desk, options: ImportOptions, file: ImportedFile) -> tuple[ImportedFile, Preview]:
+def _answered(session: Session, options: ImportOptions, file: ImportedFile) -> tuple[ImportedFile, Preview]:
     """Ask the open questions until there are none, or the clerk has no more answers.
 
     Return the file with the answers, and its preview. Without a terminal nothing is asked.
     """
     skipped = set[tuple[str, str]]()
     while True:
-        preview = look_at(desk, file, offline=options.offline, dry_run=options.dry_run, again=options.again)
+        preview = look_at(
+            session, file, offline=options.offline, dry_run=options.dry_run, again=options.again
+        )
         if preview.reading.kind == CLASS_LIST and file.notice is None:
             raise Usage(
                 "{file} is a class list: families are told first. Add --notice-file FILE --shown-on DATE",
                 options.file.name,
             )
         kind = preview.school.kinds[preview.reading.kind or MARKS]
-        questions = asked_of(preview.reading, preview.school, desk.now().date())
+        questions = asked_of(preview.reading, preview.school, session.now().date())
         questions = [asked for asked in questions if asked.question.key not in skipped]
         unsure = [rows for rows in preview.reading.unsure if rows.pupils and rows.key not in skipped]
         children = (
@@ -193,9 +195,9 @@ def _answered(desk: Desk, options: ImportOptions, file: ImportedFile) -> tuple[I
         file = file.with_answers(answers)
 
 
-def _finish(desk: Desk, options: ImportOptions, file: ImportedFile, preview: Preview) -> None:
+def _finish(session: Session, options: ImportOptions, file: ImportedFile, preview: Preview) -> None:
     """Sign the records, or say why nothing is signed, and end the command."""
-    plan, open_problems = preview.plan, list(_open_problems(preview, desk.now().date()))
+    plan, open_problems = preview.plan, list(_open_problems(preview, session.now().date()))
     problems = [*open_problems, *(plan.problems if plan else ())]
     parts = [*_described(preview), *(plan.parts if plan else ())]
     value = {
@@ -226,7 +228,7 @@ def _finish(desk: Desk, options: ImportOptions, file: ImportedFile, preview: Pre
         output.show_answer(replace(answer, parts=tuple(parts), errors=(ListRefused(problems),)), **value)
     assert plan is not None
     was_shown = is_shown(plan, parts, yes=options.yes)
-    answer = sign(desk, file, preview, offline=options.offline)
+    answer = sign(session, file, preview, offline=options.offline)
     if problems:
         answer = replace(answer, errors=(*answer.errors, RowsLeftOut(problems)))
     nothing = [] if plan.drafts else [say("There is nothing to add: nothing was signed.")]

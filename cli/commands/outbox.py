@@ -13,9 +13,9 @@ from cli.errors import Usage, advice_on
 from cli.i18n import headings, say, say_word, translated
 from cli.terminal import output
 from cli.terminal.options import command, group, now
-from cli.terminal.prompts import check_wanted, with_desk, yes_option
+from cli.terminal.prompts import check_wanted, with_session, yes_option
 from cli.workspace.outbox import Stored
-from cli.workspace.session import Desk
+from cli.workspace.session import Session
 from cli.workspace.submit import counted
 from ledger.sentence import Sentence
 from node.protocol.environment import HOUR_MS
@@ -23,10 +23,10 @@ from node.protocol.signed_request import ask_newest
 
 
 @command("list", "pledger outbox list", "pledger outbox list --json")
-@with_desk
-def list_command(desk: Desk) -> None:
+@with_session
+def list_command(session: Session) -> None:
     """Show every entry signed here: waiting, accepted, certified, or refused and why."""
-    entries = desk.outbox.entries()
+    entries = session.outbox.entries()
     columns = ["entry", "signed", "waits", "state", "records", "kinds", "reason"]
     rows = [
         [
@@ -57,10 +57,10 @@ def list_command(desk: Desk) -> None:
 @command("discard", "pledger outbox discard 1f0c9a2b", "pledger outbox discard 1f0c9a2b --yes")
 @click.argument("entry")
 @yes_option
-@with_desk
-def discard_command(desk: Desk, entry: str, yes: bool) -> None:
+@with_session
+def discard_command(session: Session, entry: str, yes: bool) -> None:
     """Throw a signed ENTRY away that the node has not accepted; it asks before."""
-    stored, record = desk.outbox.find(entry, desk.outbox.about([entry]))
+    stored, record = session.outbox.find(entry, session.outbox.about([entry]))
     name, records = stored.entry_id.hex(), counted(signed.kind for signed in stored.records)
     if record is not None:
         raise Usage("{record} names a record: name its entry, {entry}", entry, name[:16])
@@ -76,7 +76,7 @@ def discard_command(desk: Desk, entry: str, yes: bool) -> None:
         )
     )
     check_wanted(say(key, entry=name[:16], records=records), yes=yes)
-    desk.outbox.drop(stored)
+    session.outbox.drop(stored)
     output.show(
         {"discarded": name, "records": len(stored.records), "state": stored.state},
         say("discarded: entry {entry} ({records})", name[:16], records),
@@ -86,15 +86,15 @@ def discard_command(desk: Desk, entry: str, yes: bool) -> None:
 
 @command("only-here", "pledger outbox only-here")
 @yes_option
-@with_desk
-def only_here_command(desk: Desk, yes: bool) -> None:
+@with_session
+def only_here_command(session: Session, yes: bool) -> None:
     """Go on in this workspace, after the class register of the other one was taken over.
 
     A key that signs in two workspaces gives children a second pseudonym: neither knows whom the other
     enrolled. Should the other one sign again, you are told again.
     """
-    newest = desk.ask(ask_newest)
-    is_other = newest is not None and not desk.outbox.knows(newest[0])
+    newest = session.ask(ask_newest)
+    is_other = newest is not None and not session.outbox.knows(newest[0])
     if newest is not None and is_other:
         check_wanted(
             say(
@@ -104,7 +104,7 @@ def only_here_command(desk: Desk, yes: bool) -> None:
             ),
             yes=yes,
         )
-        desk.outbox.note_other(newest[0])
+        session.outbox.note_other(newest[0])
     output.show(
         {"entry_id": newest[0].hex() if newest else None, "noted": is_other},
         say(

@@ -25,7 +25,7 @@ from cli.terminal.prompts import passphrase_option, unlock_workspace
 from cli.workspace.delivery import Delivery, Outcome
 from cli.workspace.outbox import Outbox, Stored
 from cli.workspace.receipts import ReceiptFinding, lines_of
-from cli.workspace.session import Desk, hold_desk
+from cli.workspace.session import Session, hold_session
 from cli.workspace.settings import Workspace, open_workspace
 from cli.workspace.sharing import look_for_ended
 from cli.workspace.submit import tell
@@ -131,15 +131,15 @@ def _try(workspace: Workspace, signer: SigningKey, *, again: bool, named: Sequen
     """Try once to send the waiting entries. If another command uses the workspace, a later attempt may
     succeed."""
     try:
-        with hold_desk(workspace, signer, output, now) as desk:
-            renewal = desk.look_after()
+        with hold_session(workspace, signer, output, now) as session:
+            renewal = session.look_after()
             output.remark(*lines_of(renewal))
-            _remind(desk)
+            _remind(session)
             if again:
-                _let_wait(desk.outbox, named)
-            delivery = desk.send() if desk.outbox.waiting() else Delivery(outcomes=())
-            waiting = desk.outbox.waiting()
-            refused = len(desk.outbox.waiting(with_refused=True)) - len(waiting)
+                _let_wait(session.outbox, named)
+            delivery = session.send() if session.outbox.waiting() else Delivery(outcomes=())
+            waiting = session.outbox.waiting()
+            refused = len(session.outbox.waiting(with_refused=True)) - len(waiting)
     except Conflict as error:
         return _Try(stopped=error, is_passing=True, has_begun=False)
     return _Try(
@@ -152,10 +152,10 @@ def _try(workspace: Workspace, signer: SigningKey, *, again: bool, named: Sequen
     )
 
 
-def _remind(desk: Desk) -> None:
+def _remind(session: Session) -> None:
     """Remind the user to destroy notes about records that a family no longer shares, if the nodes answer."""
     with suppress(LedgerError):
-        output.remark(*map(line_of, look_for_ended(desk)[0]))
+        output.remark(*map(line_of, look_for_ended(session)[0]))
 
 
 def _let_wait(outbox: Outbox, named: Sequence[str]) -> None:

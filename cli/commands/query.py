@@ -12,8 +12,8 @@ from cli.spoken import line_of as record_line
 from cli.spoken import spoken
 from cli.terminal import output
 from cli.terminal.options import command
-from cli.terminal.prompts import with_desk
-from cli.workspace.session import Desk
+from cli.terminal.prompts import with_session
+from cli.workspace.session import Session
 from cli.workspace.sharing import AnsweredQuery, look_for_ended, only_other_agency, query, tell_destroyed
 from node.protocol.messages import ProblemAnswer
 
@@ -29,8 +29,8 @@ from node.protocol.messages import ProblemAnswer
 @click.option(
     "--destroyed", "is_destroyed", is_flag=True, help="Say that nobody here has notes of it any more."
 )
-@with_desk
-def query_command(desk: Desk, digits: tuple[str, ...], agency: str | None, is_destroyed: bool) -> None:
+@with_session
+def query_command(session: Session, digits: tuple[str, ...], agency: str | None, is_destroyed: bool) -> None:
     """Show what a family of another agency shares with yours, by the number that it gave you.
 
     NUMBER has 16 digits, with or without spaces. The family sees that you looked. Nothing is stored here: if
@@ -42,7 +42,7 @@ def query_command(desk: Desk, digits: tuple[str, ...], agency: str | None, is_de
     if not number:
         if agency or is_destroyed:
             raise Usage("say which number: pledger query NUMBER --at AGENCY")
-        ended, faults = look_for_ended(desk)
+        ended, faults = look_for_ended(session)
         if faults and not ended:
             raise faults[0]
         output.remark(*(translated(str(fault)) for fault in faults))
@@ -51,13 +51,13 @@ def query_command(desk: Desk, digits: tuple[str, ...], agency: str | None, is_de
         output.show({"ended": value}, *lines)
         return
     if is_destroyed:
-        ended_share = tell_destroyed(desk, number)
+        ended_share = tell_destroyed(session, number)
         text = say(
             "{agency} knows that your notes are destroyed, and so does the family.", ended_share.agency
         )
         output.show({"destroyed": ended_share.ending}, text)
         return
-    _show(desk, number, agency or only_other_agency(desk))
+    _show(session, number, agency or only_other_agency(session))
 
 
 def line_of(asked: AnsweredQuery) -> str:
@@ -71,10 +71,10 @@ def line_of(asked: AnsweredQuery) -> str:
     )
 
 
-def _show(desk: Desk, number: str, agency: str) -> None:
+def _show(session: Session, number: str, agency: str) -> None:
     """Show the records that the family shares by this number, or say that the share has ended."""
     try:
-        answer = query(desk, number, agency)
+        answer = query(session, number, agency)
     except ProblemAnswer as problem:
         if problem.problem.code != "node.unreadable":
             raise
@@ -84,7 +84,9 @@ def _show(desk: Desk, number: str, agency: str) -> None:
         ) from None
     if "ended" in answer:
         noted = [
-            item for item in look_for_ended(desk)[0] if item.agency == agency and number.endswith(item.ending)
+            item
+            for item in look_for_ended(session)[0]
+            if item.agency == agency and number.endswith(item.ending)
         ]
         nothing = say("The family ended this on {day}. You have no notes of it to destroy.", answer["ended"])
         output.show(answer, *(map(line_of, noted) if noted else [nothing]))

@@ -19,7 +19,7 @@ from cli.i18n import say
 from cli.terminal import output
 from cli.terminal.options import FILE, HEX32, command, group, home_option
 from cli.workspace.outbox import entry_named
-from cli.workspace.receipts import Cards, ProvenPlace, read_cards, standing_of
+from cli.workspace.receipts import Cards, ProvenPlace, fetch_place, read_cards
 from cli.workspace.settings import open_workspace
 from ledger.governance.roster import Roster
 from ledger.log.leaf import parse_leaf
@@ -64,24 +64,24 @@ def wait(
         rosters = read_checked_rosters(HttpSource(client), ledger_id)
         roster = rosters[-1]
         while True:
-            standing = client.run(_standing_now(entry_id, rosters, ledger_id))
-            if standing.is_certified or len(roster.agencies) == 1 or time.monotonic() >= end:
+            place = client.run(_fetch_place_now(entry_id, rosters, ledger_id))
+            if place.is_certified or len(roster.agencies) == 1 or time.monotonic() >= end:
                 break
             time.sleep(min(POLL_S, max(0.0, end - time.monotonic())))
-    replace_file(target, standing.receipt, mode=PUBLIC_MODE)
-    output.show(_value(standing, entry_id, target), *_lines(standing, roster, target))
-    if not standing.is_certified and len(roster.agencies) > 1:
+    replace_file(target, place.receipt, mode=PUBLIC_MODE)
+    output.show(_value(place, entry_id, target), *_lines(place, roster, target))
+    if not place.is_certified and len(roster.agencies) > 1:
         output.finish(output.INCOMPLETE)
 
 
 COMMANDS = [group("receipt", "Follow a receipt until it is certified.", wait)]
 
 
-def _standing_now(entry_id: bytes, rosters: Sequence[Roster], ledger_id: bytes) -> Procedure[ProvenPlace]:
+def _fetch_place_now(entry_id: bytes, rosters: Sequence[Roster], ledger_id: bytes) -> Procedure[ProvenPlace]:
     """Return the state of an entry's receipt. The cards are read each time, because an era may be opened
     meanwhile."""
     cards: Cards = yield from read_cards(rosters, ledger_id)
-    return (yield from standing_of(entry_id, cards))
+    return (yield from fetch_place(entry_id, cards))
 
 
 def _entry_id(entry: str, home: Path) -> bytes:
@@ -98,21 +98,21 @@ def _entry_id(entry: str, home: Path) -> bytes:
     return entry_named(home / "outbox", entry.lower())
 
 
-def _value(standing: ProvenPlace, entry_id: bytes, target: Path) -> dict[str, Any]:
+def _value(place: ProvenPlace, entry_id: bytes, target: Path) -> dict[str, Any]:
     """Return the state of a receipt as a JSON value."""
     return {
         "file": str(target),
         "entry_id": entry_id.hex(),
-        "origin": standing.checkpoint.origin,
-        "index": standing.index,
-        "size": standing.checkpoint.size,
-        "certified": standing.is_certified,
-        "cosigned": list(standing.cosigned),
-        "missing": list(standing.missing),
+        "origin": place.checkpoint.origin,
+        "index": place.index,
+        "size": place.checkpoint.size,
+        "certified": place.is_certified,
+        "cosigned": list(place.cosigned),
+        "missing": list(place.missing),
     }
 
 
-def _lines(standing: ProvenPlace, roster: Roster, target: Path) -> list[str]:
+def _lines(place: ProvenPlace, roster: Roster, target: Path) -> list[str]:
     """Return the state of a receipt as lines of text."""
     if len(roster.agencies) == 1:
         return [
@@ -120,25 +120,25 @@ def _lines(standing: ProvenPlace, roster: Roster, target: Path) -> list[str]:
                 "wrote {path}: entry {index}; in a ledger of one agency nobody cosigns, so this "
                 "receipt is final",
                 target,
-                standing.index,
+                place.index,
             )
         ]
-    names = ", ".join(standing.cosigned) or "-"
-    if standing.is_certified:
+    names = ", ".join(place.cosigned) or "-"
+    if place.is_certified:
         return [
             say(
                 "wrote {path}: entry {index} is certified, cosigned by {agencies}",
                 target,
-                standing.index,
+                place.index,
                 names,
             )
         ]
-    missing = ", ".join(standing.missing)
+    missing = ", ".join(place.missing)
     return [
         say(
             "not certified yet: {count} of {needed} have cosigned ({agencies}); not yet: "
             "{missing}. The entry stands in the log and is not lost",
-            len(standing.cosigned),
+            len(place.cosigned),
             roster.quorum,
             names,
             missing,

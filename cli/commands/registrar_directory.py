@@ -30,7 +30,7 @@ from ledger.governance.events import Governance, format_governance
 from ledger.governance.roster import ROSTER_BYTES_MAX, Roster, roster_hash
 from ledger.origin import parse_origin
 from ledger.records.entry import sign_public
-from ledger.records.record_types import Statute
+from ledger.records.record_types import RecordSchema
 from ledger.records.vocabulary import Scope
 from ledger.tlog.note import verifier_of
 from ledger.verify.rosters import read_checked_rosters
@@ -99,15 +99,15 @@ def open_agency(path: Path, url: str | None = None) -> AgencyDirectory:
     )
 
 
-def scope_for(statute: Statute, role: str, kinds: str, *, unit: str, is_office: bool) -> Scope:
+def scope_for(record_schema: RecordSchema, role: str, kinds: str, *, unit: str, is_office: bool) -> Scope:
     """Return the scope of a grant. Raises `Usage` for a role or kind that staff cannot get.
 
     ``kinds`` has names separated by commas, or ``all`` for every kind that the role may write, or ``none``.
     """
-    roles = [staff_role for staff_role in statute.roles if staff_role not in NO_STAFF_ROLES]
+    roles = [staff_role for staff_role in record_schema.roles if staff_role not in NO_STAFF_ROLES]
     if role not in roles:
         raise Usage("role {role} is not for staff; roles are {roles}", repr(role), ", ".join(roles))
-    writable = [name for name, kind in statute.kinds.items() if role in kind.writing_roles]
+    writable = [name for name, kind in record_schema.kinds.items() if role in kind.writing_roles]
     kinds_by_word = {ALL_KINDS: writable, "none": []}
     wanted_kinds = (
         kinds_by_word[kinds]

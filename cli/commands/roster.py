@@ -26,7 +26,7 @@ from cli.commands.roster_draft import (
     needed,
     next_roster,
     read_all_public,
-    read_statute,
+    read_record_schema,
     votes_value,
 )
 from cli.errors import Usage
@@ -100,7 +100,7 @@ root_key_option = click.option(
 )
 @click.option(
     "--statute",
-    "statute_file",
+    "schema_file",
     type=EXISTING_FILE,
     help="Another list of kinds than the shipped or present one.",
 )
@@ -114,7 +114,7 @@ def draft(
     leaving: Sequence[str],
     head_from: str | None,
     last_eras: Sequence[str],
-    statute_file: Path | None,
+    schema_file: Path | None,
     recovery_key: bytes | None,
     sunset: datetime.date | None,
     directory: Path,
@@ -125,7 +125,7 @@ def draft(
     """
     wish = DraftChanges(
         public={file["agency"]: file for file in read_all_public(agencies)},
-        statute=None if statute_file is None else read_statute(statute_file),
+        record_schema=None if schema_file is None else read_record_schema(schema_file),
         recovery_key=recovery_key,
         sunset=None if sunset is None else day_number(sunset),
     )
@@ -145,7 +145,7 @@ def draft(
     output.show(
         _roster_value(roster) | votes_value(before, roster),
         f"drafted {target}: ledger {roster.ledger}, version {roster.version}, "
-        f"{len(roster.agencies)} agencies, {len(roster.statute.kinds)} kinds of record",
+        f"{len(roster.agencies)} agencies, {len(roster.record_schema.kinds)} kinds of record",
         *changes(before, roster),
         f"  {needed(before, roster)}",
         f"  next: each of them types pledger roster sign {target} --dir AGENCY -o AGENCY.sig",
@@ -296,7 +296,7 @@ def show(roster_file: Path) -> None:
             kind.retention_months,
             ", ".join(sorted({role for role, _ in kind.writers})),
         ]
-        for kind in roster.statute.kinds.values()
+        for kind in roster.record_schema.kinds.values()
     ]
     output.show(
         _roster_value(roster),
@@ -502,7 +502,7 @@ def _roster_value(roster: Roster) -> dict[str, Any]:
         "hash": roster.hash.hex(),
         "version": roster.version,
         "agencies": [{"id": name, "root_key": key.hex()} for name, key in roster.agencies.items()],
-        "kinds": list(roster.statute.kinds),
+        "kinds": list(roster.record_schema.kinds),
     }
 
 

@@ -14,7 +14,7 @@ from ledger.errors import Malformed, Undecided
 from ledger.governance.roster import RECOVERY_BELOW, ROSTER_BYTES_MAX, Ends, Roster, format_roster, voters
 from ledger.json_reader import parse_json
 from ledger.origin import Head, Origin, check_name, root_key_name
-from ledger.records.record_types import default_statute_json
+from ledger.records.record_types import default_schema_json
 from node.files import read_file
 from node.protocol.archive import eras_of
 from node.protocol.client import fetch_checkpoint
@@ -31,7 +31,7 @@ class DraftChanges:
 
     public: Mapping[str, Mapping[str, str]]
     """Agency to the content of its ``agency.json``, for agencies that join or have a new root key."""
-    statute: dict[str, Any] | None
+    record_schema: dict[str, Any] | None
     """The new record schema; None to keep the present schema."""
     recovery_key: bytes | None
     sunset: int | None
@@ -55,7 +55,7 @@ def first_roster(wish: DraftChanges) -> bytes:
     return format_roster(
         ledger=ledgers[0],
         agencies=wish.roots,
-        statute=wish.statute or default_statute_json(),
+        record_schema=wish.record_schema or default_schema_json(),
         recovery_key=wish.recovery_key,
         sunset=wish.sunset,
     )
@@ -96,7 +96,7 @@ def next_roster(
     return format_roster(
         ledger=before.ledger,
         agencies=agencies,
-        statute=wish.statute or before.statute_value,
+        record_schema=wish.record_schema or before.record_schema_json,
         version=before.version + 1,
         before=before.hash,
         recovery_key=recovery if len(agencies) < RECOVERY_BELOW else None,
@@ -114,7 +114,7 @@ def changes(before: Sequence[Roster], roster: Roster) -> list[str]:
     for name, end in roster.ends.items():
         what = "gets a new root key" if name in roster.agencies else "leaves"
         lines.append(f"  {name} {what}; its log ends at size {end.head.size}, root {end.head.root.hex()}")
-    if roster.statute != last.statute:
+    if roster.record_schema != last.record_schema:
         lines.append("  another list of kinds")
     if roster.sunset != last.sunset:
         lines.append("  no sunset" if roster.sunset is None else f"  sunset on {day_of(roster.sunset)}")
@@ -133,7 +133,7 @@ def votes_value(before: Sequence[Roster], roster: Roster) -> dict[str, Any]:
     return {"signatures_needed": count, "may_sign": names}
 
 
-def read_statute(path: Path) -> dict[str, Any]:
+def read_record_schema(path: Path) -> dict[str, Any]:
     """Return a record schema from a file. The schema is checked together with the draft."""
     value = parse_json(read_file(path, bytes_max=ROSTER_BYTES_MAX), str(path))
     if not isinstance(value, dict):

@@ -19,11 +19,11 @@ from cli.errors import Undone, Usage
 from cli.i18n import current, headings, say, say_word, translated
 from cli.terminal import output
 from cli.terminal.options import FILE, HEX32, command, home_option
-from cli.terminal.prompts import with_desk
+from cli.terminal.prompts import with_session
 from cli.workspace.corrections import Sequel, read_signed, sequel_of
 from cli.workspace.outbox import Stored
 from cli.workspace.public_log import ask_agency, read_log
-from cli.workspace.session import Desk
+from cli.workspace.session import Session
 from cli.workspace.settings import Target, Workspace, open_workspace
 from ledger.days import hour_text
 from ledger.errors import Malformed
@@ -37,7 +37,7 @@ from ledger.records.record import Record
 from ledger.tlog.checkpoint import parse_checkpoint
 from ledger.tlog.note import parse_note
 from ledger.tlog.proof import TlogProof, parse_proof
-from ledger.verify.presentation import make_presentation
+from ledger.verify.record_proof import make_record_proof
 from ledger.verify.rosters import read_checked_rosters
 from node.files import create_file
 from node.protocol.client import check_receipt
@@ -88,19 +88,19 @@ class _Receipt:
 
 @command("show", "pledger show RECORD", "pledger show RECORD --json")
 @click.argument("name", metavar="RECORD|ENTRY")
-@with_desk
-def show_command(desk: Desk, name: str) -> None:
+@with_session
+def show_command(session: Session, name: str) -> None:
     """Show a record or entry signed here, and check its receipt.
 
     RECORD or ENTRY are the first six or more hex digits that other commands print.
     """
-    entries = desk.outbox.about([name.lower()])
-    stored, record = _find(desk, name.lower(), entries)
-    receipt = None if stored.receipt is None else _checked(stored, desk.workspace)
+    entries = session.outbox.about([name.lower()])
+    stored, record = _find(session, name.lower(), entries)
+    receipt = None if stored.receipt is None else _checked(stored, session.workspace)
     shown = [record] if record else stored.records
-    sequels = [sequel_of(shown_record, entries, desk.register) for shown_record in shown]
+    sequels = [sequel_of(shown_record, entries, session.register) for shown_record in shown]
     records = [
-        _record_value(desk, stored, shown_record, sequel)
+        _record_value(session, stored, shown_record, sequel)
         for shown_record, sequel in zip(shown, sequels, strict=True)
     ]
     value = {"entry_id": stored.entry_id.hex(), "state": stored.state, "reason": stored.reason or None}
@@ -133,18 +133,18 @@ def show_command(desk: Desk, name: str) -> None:
 @click.option(
     "--for-family", is_flag=True, help="With the pupil's pseudonym: to show the family what the log has."
 )
-@with_desk
-def prove_command(desk: Desk, name: str, path: Path, *, for_family: bool) -> None:
+@with_session
+def prove_command(session: Session, name: str, path: Path, *, for_family: bool) -> None:
     """Write what an outsider is given of one record: its shown part, path and receipt.
 
     Neither name nor pseudonym is in it. Whoever gets it checks it with pledger verify. The node signs it for
     wallets too, if anybody may be shown such a record.
     """
-    entries = desk.outbox.about([name.lower()])
-    stored, record = _find(desk, name.lower(), entries)
+    entries = session.outbox.about([name.lower()])
+    stored, record = _find(session, name.lower(), entries)
     if record is None:
         raise Usage("{name} is an entry; name one of its records (pledger show {name})", name)
-    sequel = sequel_of(record, entries, desk.register)
+    sequel = sequel_of(record, entries, session.register)
     if sequel and (sequel.what == "moved" or not record.fields):
         raise Usage("nothing to prove: record {record} was {what}", record.hash.hex(), sequel.text)
     if stored.receipt is None or stored.submission.private is None:
@@ -153,9 +153,9 @@ def prove_command(desk: Desk, name: str, path: Path, *, for_family: bool) -> Non
             name,
             say_word("state", stored.state),
         )
-    receipt = _checked(stored, desk.workspace)
-    data = make_presentation(receipt.proof, record, stored.hashes(), for_family=for_family)
-    signed = None if for_family else _sign_award(desk, record)
+    receipt = _checked(stored, session.workspace)
+    data = make_record_proof(receipt.proof, record, stored.hashes(), for_family=for_family)
+    signed = None if for_family else _sign_award(session, record)
     create_file(path, (signed or award_text({"@context": [CONTEXT], "evidence": evidence_of(data)})).encode())
     if sequel:
         output.remark(
@@ -165,7 +165,7 @@ def prove_command(desk: Desk, name: str, path: Path, *, for_family: bool) -> Non
                 path,
             )
         )
-    ledger_id, url = desk.workspace.settings.ledger_id, desk.workspace.settings.url
+    ledger_id, url = session.workspace.settings.ledger_id, session.workspace.settings.url
     output.show(
         {
             "file": str(path),
@@ -180,16 +180,16 @@ def prove_command(desk: Desk, name: str, path: Path, *, for_family: bool) -> Non
     )
 
 
-def _sign_award(desk: Desk, record: Record) -> str | None:
+def _sign_award(session: Session, record: Record) -> str | None:
     """Return the award that the node signs for wallets, as the text of a file.
 
     Returns None if the record may not be shown to anybody, or if the node refuses or does not answer.
     """
-    if not is_open_to_all(desk.statute.kinds[record.kind]):
+    if not is_open_to_all(session.record_schema.kinds[record.kind]):
         return None
     terms = {"record": record.hash, "lang": current()}
     try:
-        return str(desk.ask(lambda asker: ask_staff("prove", terms, asker))["file"])
+        return str(session.ask(lambda asker: ask_staff("prove", terms, asker))["file"])
     except (ProblemAnswer, Unreachable):
         return None
 
@@ -321,24 +321,24 @@ def _earlier_line(earlier: dict[str, Any], entry: str, *, is_other_era: bool) ->
     )
 
 
-def _find(desk: Desk, prefix: str, entries: Sequence[Stored]) -> tuple[Stored, Record | None]:
+def _find(session: Session, prefix: str, entries: Sequence[Stored]) -> tuple[Stored, Record | None]:
     """Return the entry or record whose hash starts with the hex digits ``prefix``.
 
     For a misfiled record the result is the record without its erased content, and the entry that withdrew it.
     """
-    signed = read_signed(entries, desk.statute)
+    signed = read_signed(entries, session.record_schema)
     misfiled = [erased for erased in signed.erased if erased.hash.hex().startswith(prefix)]
     if len(misfiled) != 1:
-        return desk.outbox.find(prefix, entries)
+        return session.outbox.find(prefix, entries)
     withdrawal = signed.successors[misfiled[0].hash].hash
     return next(
         stored for stored in entries if withdrawal in (record.hash for record in stored.records)
     ), misfiled[0]
 
 
-def _record_value(desk: Desk, stored: Stored, record: Record, sequel: Sequel | None) -> dict[str, Any]:
+def _record_value(session: Session, stored: Stored, record: Record, sequel: Sequel | None) -> dict[str, Any]:
     """Return a record as a JSON value."""
-    pupil = desk.register.with_pupil(record.subject)
+    pupil = session.register.with_pupil(record.subject)
     return {
         "record": record.hash.hex(),
         "kind": record.kind,

@@ -99,7 +99,7 @@ def grant_command(
         raise Usage("--from {first_day} is after --until {last_day}", valid_from, valid_until)
     agency = open_agency(agency_dir, url)
     unit, is_office = unit_of(school, office)
-    scope = scope_for(agency.roster.statute, role, kinds, unit=unit, is_office=is_office)
+    scope = scope_for(agency.roster.record_schema, role, kinds, unit=unit, is_office=is_office)
     opening = make_scope(scope, os.urandom(16))
     grant = Grant(
         key=key,

@@ -29,7 +29,14 @@ from cli.imports.names import plain_name
 from cli.imports.values import MADE_A_DATE, value_of
 from ledger.records.portfolio import expected_period
 from ledger.records.record import SALT_BYTES, Basis, Record, make_record
-from ledger.records.record_types import Kind, Statute, applied_kind, check_fields, identity_of, school_year
+from ledger.records.record_types import (
+    Kind,
+    RecordSchema,
+    applied_kind,
+    check_fields,
+    identity_of,
+    school_year,
+)
 from ledger.records.rights import is_kept_by
 from ledger.sentence import Sentence
 
@@ -165,11 +172,11 @@ class Draft(NamedTuple):
 class Writer:
     """The author of records and the current day: all data that is needed to complete a row."""
 
-    statute: Statute
+    record_schema: RecordSchema
     unit: str
     """Code of the writer's school or office."""
     is_office: bool = False
-    pids: Mapping[str, bytes]
+    pseudonyms: Mapping[str, bytes]
     """Local id to pseudonym, from the class register."""
     schools: Mapping[str, str] = field(default_factory=dict)
     """Local id to the code of the school, if another school keeps the pupil's portfolio."""
@@ -194,7 +201,7 @@ class Writer:
     @cached_property
     def similar(self) -> SimilarIds:
         """The local ids, to find ids that look similar."""
-        return SimilarIds(self.pids)
+        return SimilarIds(self.pseudonyms)
 
     def why_unknown(self, local_id: str) -> str:
         """Return why no pupil has this local id, and what to do."""
@@ -229,7 +236,7 @@ def draft_row(row: Row, kind: Kind, writer: Writer, source: str = "") -> Draft |
     if row.faults:
         return [row.problem(name, text) for name, text in row.faults.items()]
     local_id = row.cells.get(LOCAL_ID, "")
-    subject, school = writer.pids.get(local_id), writer.schools.get(local_id, writer.unit)
+    subject, school = writer.pseudonyms.get(local_id), writer.schools.get(local_id, writer.unit)
     content = _content_of(row, kind, writer, school)
     problems = [] if subject else [(LOCAL_ID, writer.why_unknown(local_id))]
     problems += content.problems

@@ -366,12 +366,12 @@ def plain(text: object) -> str:
 
 def obstacle(one: Obstacle) -> dict[str, Any]:
     """Return an obstacle that a node has reported as a JSON value."""
-    record, standing = one.record, one.standing
+    record, existing = one.record, one.existing
     return {
         "code": one.code,
         "text": translated_under(one.code, one.detail),
         "record": record.hex() if record else None,
-        "standing": standing.hex() if standing else None,
+        "existing": existing.hex() if existing else None,
     }
 
 

@@ -21,7 +21,7 @@ from cli.i18n import say
 from cli.terminal import output
 from cli.terminal.options import FILE, Decorated, home_option, now
 from cli.workspace.outbox import foreign_files
-from cli.workspace.session import Desk, hold_desk
+from cli.workspace.session import Session, hold_session
 from cli.workspace.settings import Workspace, open_workspace
 from ledger.crypto import SigningKey
 from ledger.sentence import Sentence
@@ -147,26 +147,26 @@ def is_shown(plan: ListPlan, parts: Sequence[Part], *, yes: bool) -> bool:
 
 
 @contextlib.contextmanager
-def open_desk(home: Path, passphrase_file: Path | None) -> Iterator[Desk]:
+def open_session(home: Path, passphrase_file: Path | None) -> Iterator[Session]:
     """Open the workspace with a passphrase, and keep other programs out until the end."""
     workspace = open_workspace(home)
-    workspace.statute()
+    workspace.record_schema()
     signer = unlock_workspace(workspace, passphrase_file)
     if foreign_paths := foreign_files(workspace.outbox_path):
         files = ", ".join(map(str, foreign_paths))
         output.remark(say("left alone, because these are not the names of signed entries: {files}", files))
-    with hold_desk(workspace, signer, output, now, patience_s=PATIENCE_S) as desk:
-        yield desk
+    with hold_session(workspace, signer, output, now, patience_s=PATIENCE_S) as session:
+        yield session
 
 
-def with_desk(function: Callable[..., None]) -> Callable[..., None]:
+def with_session(function: Callable[..., None]) -> Callable[..., None]:
     """Add ``--home`` and ``--passphrase-file``, and open the workspace. The function gets the workspace
     first."""
 
     @functools.wraps(function)
     def opened(*, home: Path, passphrase_file: Path | None, **typed: Any) -> None:
-        with open_desk(home, passphrase_file) as desk:
-            function(desk, **typed)
+        with open_session(home, passphrase_file) as session:
+            function(session, **typed)
 
     return home_option(passphrase_option(opened))
 

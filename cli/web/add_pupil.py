@@ -16,7 +16,7 @@ from cli.web.pupils import class_address, classes_of
 from cli.web.route import Route
 from cli.workspace.enrolment import ListedChild, Notice, read_enrolment
 from cli.workspace.precheck import make_plan, record_plan
-from cli.workspace.session import Desk
+from cli.workspace.session import Session
 
 ENTRIES = ("transfer", "new", "re_entry")
 """Reasons for an enrolment: the child changes the school, enters a school for the first time, or returns."""
@@ -30,15 +30,15 @@ def add(office: Office, sent: PageRequest) -> Answer:
     typed = {name: clean(sent.text(name)) for name in ("name", "class", "date", "entry_type")}
     row = Row(file="", number=0, cells=typed, cell="1")
 
-    def do(desk: Desk) -> Answer:
+    def do(session: Session) -> Answer:
         """Check the child like a row of a class list. Then propose the enrolment, ask or refuse."""
         is_said = {"1": True} if sent.text("is_another") else {}
-        enrolment = read_enrolment(desk, [row], notice, is_said)
+        enrolment = read_enrolment(session, [row], notice, is_said)
         child = enrolment.children[0]
         shown = Shown(
             title=say("Enrol {name}", typed["name"]),
             about="",
-            back=f"pupils/{in_address(child.pupil.pid)}",
+            back=f"pupils/{in_address(child.pupil.pseudonym)}",
             form="add",
             typed={name: sent.text(name) for name in (*typed, "shown_on", "is_another")},
             done=say("Now make the family's slip: the button is beside the report card."),
@@ -48,15 +48,15 @@ def add(office: Office, sent: PageRequest) -> Answer:
         if not child.is_chosen:
             text = child.text or say("{name} is enrolled already.", child.pupil.name)
             return refuse(shown, text)
-        plan = make_plan(desk, enrolment.drafts, enrolment.problems, offline=False, again=True)
+        plan = make_plan(session, enrolment.drafts, enrolment.problems, offline=False, again=True)
         if plan.problems:
             return refuse(shown, *(str(problem.text) for problem in plan.problems))
         return propose(
             office,
-            desk,
+            session,
             shown,
             plan.records,
-            lambda desk: record_plan(desk, plan, named=enrolment.named, offline=False),
+            lambda session: record_plan(session, plan, named=enrolment.named, offline=False),
             [
                 (say("Class"), "", child.row.cells["class"]),
                 (say("First day in the class"), "", day(child.row.cells["date"])),

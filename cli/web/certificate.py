@@ -28,7 +28,9 @@ def certificate(office: Office, sent: PageRequest, pupil: Pupil) -> Answer:
 
     if not chosen:
         return page("")
-    return office.begin(say("Making a certificate"), lambda desk: page(make_certificate(desk, pupil, chosen)))
+    return office.begin(
+        say("Making a certificate"), lambda session: page(make_certificate(session, pupil, chosen))
+    )
 
 
 def _choices(seen: WorkspaceView, pupil: Pupil) -> Iterator[tuple[str, str, bytes]]:
@@ -38,7 +40,7 @@ def _choices(seen: WorkspaceView, pupil: Pupil) -> Iterator[tuple[str, str, byte
     """
     for signed, address, line in rows_about(seen, pupil):
         record = signed.record
-        kind = seen.statute.kinds.get(record.kind)
+        kind = seen.record_schema.kinds.get(record.kind)
         if signed.is_live and kind and is_open_to_all(kind) and record.hash not in seen.disputed:
             if record.kind == "subject_result":
                 yield record.period, say("Marks of the school year {year}", record.period), record.hash

@@ -35,7 +35,7 @@ from cli.web.work import Work
 from ledger.errors import LedgerError, Malformed
 from ledger.log.layout import parse_tree_path
 from ledger.records.credential import is_award
-from ledger.records.record_types import default_statute_json, is_withdrawal, parse_statute
+from ledger.records.record_types import default_schema_json, is_withdrawal, parse_record_schema
 from ledger.verify.inventory import FILE_BYTES_MAX as SAVED_BYTES_MAX
 from ledger.verify.inventory import parse_saved
 from ledger.verify.proof import is_proof
@@ -187,12 +187,12 @@ def _saved_page(wanted: _Wanted, report: Mapping[str, Any], day: date) -> Page:
     if "convicted" not in report:
         return Page(template="checked_saved.html", values=values)
     saved, rows = parse_saved(wanted.proof), list[tuple[str, str, str]]()
-    statute = parse_statute(default_statute_json())
+    record_schema = parse_record_schema(default_schema_json())
     ended = {record.supersedes for record in saved.records.values()}
     for record in sorted(saved.records.values(), key=lambda record: (record.kind, record.period)):
         is_live = record.hash not in ended and not is_withdrawal(record.fields)
         if is_live and record.request is None and record.kind not in _UNTOLD_KINDS:
-            rows.append((record.kind, record.period, line_about(record, statute)))
+            rows.append((record.kind, record.period, line_about(record, record_schema)))
     values |= {"rows": rows, "is_whole": saved.is_whole and not report["convicted"]}
     schools = (record.fields.get("org_id") for record in saved.records.values())
     values["school"] = next(filter(None, schools), "")

@@ -169,7 +169,8 @@ def _alerts(office: Office, seen: WorkspaceView) -> Mapping[str, Any]:
         "fault": trouble_of(office.fault) if office.fault else None,
         "disputes": unanswered(seen),
         "twice": [
-            (first, second, in_address(first.pid)) for first, second in enrolled_by_two(seen.register.pupils)
+            (first, second, in_address(first.pseudonym))
+            for first, second in enrolled_by_two(seen.register.pupils)
         ],
         "is_new": not lists and not seen.register.pupils,
         "colleagues": seen.colleagues.all,
@@ -216,7 +217,9 @@ def one_class(office: Office, sent: PageRequest, school_class: SchoolClass) -> A
             "row": row,
             "marks": marks,
             "disputed": seen.disputed,
-            "pupils": [(row, in_address(row.pupil.pid), _remark(row.left, row.since)) for row in marks.pupils]
+            "pupils": [
+                (row, in_address(row.pupil.pseudonym), _remark(row.left, row.since)) for row in marks.pupils
+            ]
             if marks
             else [],
             "lists": named(seen, entries),
@@ -241,7 +244,8 @@ def report_cards(office: Office, sent: PageRequest, school_class: SchoolClass) -
         template="report_cards.html",
         values={
             "cards": [
-                (card_of(office, pupil, book.year), f"pupils/{in_address(pupil.pid)}") for pupil in pupils
+                (card_of(office, pupil, book.year), f"pupils/{in_address(pupil.pseudonym)}")
+                for pupil in pupils
             ],
             "disputed": office.seen().disputed,
             "class_page": f"class/{sent.text('class')}",

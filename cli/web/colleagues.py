@@ -24,7 +24,7 @@ from cli.workspace.colleagues import (
     take_file,
     write_colleagues,
 )
-from cli.workspace.session import Desk
+from cli.workspace.session import Session
 from ledger.errors import LedgerError
 
 NAME_CHARS_MAX = 80
@@ -67,10 +67,10 @@ def add(office: Office, sent: PageRequest) -> Answer:
     except LedgerError as error:
         return _page(office, trouble=trouble_of(error))
 
-    def do(desk: Desk) -> Answer:
+    def do(session: Session) -> Answer:
         """Store the colleague, and write the first files into the shared folder."""
-        add_colleague(desk, key, name, sent.text("until"))
-        exchange(desk)
+        add_colleague(session, key, name, sent.text("until"))
+        exchange(session)
         return _told(
             office,
             say(
@@ -86,9 +86,9 @@ def end(office: Office, sent: PageRequest) -> Answer:
     """Remove a colleague, who gets nothing new from now on, but keeps all earlier entries."""
     key = sent.digits("key")
 
-    def do(desk: Desk) -> Answer:
-        existing = read_colleagues(office.home, desk.signer)
-        write_colleagues(office.home, existing.without(key), desk.signer)
+    def do(session: Session) -> Answer:
+        existing = read_colleagues(office.home, session.signer)
+        write_colleagues(office.home, existing.without(key), session.signer)
         return GoTo("colleagues")
 
     return office.begin(say("Ending it"), do)
@@ -98,13 +98,13 @@ def set_folder(office: Office, sent: PageRequest) -> Answer:
     """Store the path of the folder that both computers see, and exchange entries at once."""
     folder = sent.text("folder")
 
-    def do(desk: Desk) -> Answer:
+    def do(session: Session) -> Answer:
         """Check and store the path, then read and write files in the folder."""
         if folder and not Path(folder).is_dir():
             raise Usage("there is no folder {path}: make it first, or copy its name from its window", folder)
-        existing = read_colleagues(office.home, desk.signer)
-        write_colleagues(office.home, replace(existing, folder=folder), desk.signer)
-        count = exchange(desk)
+        existing = read_colleagues(office.home, session.signer)
+        write_colleagues(office.home, replace(existing, folder=folder), session.signer)
+        count = exchange(session)
         works = say("The folder works.") if folder else say("No folder is used now.")
         return _told(office, f"{works} {_taken_text(count)}")
 
@@ -114,7 +114,7 @@ def set_folder(office: Office, sent: PageRequest) -> Answer:
 def save_file(office: Office, sent: PageRequest) -> Answer:
     """Save a file with all entries and names for a colleague, or for the user's second computer."""
     key = sent.digits("key")
-    return office.begin(say("Sealing the file"), lambda desk: _download(desk, file_for(desk, key)))
+    return office.begin(say("Sealing the file"), lambda session: _download(session, file_for(session, key)))
 
 
 def save_names(office: Office, sent: PageRequest) -> Answer:
@@ -131,13 +131,14 @@ def save_names(office: Office, sent: PageRequest) -> Answer:
         return _page(office, trouble=trouble_of(error))
     names = "-".join(school_class.name for school_class in classes)
     return office.begin(
-        say("Sealing the file"), lambda desk: _download(desk, names_for(desk, key, classes), f"names-{names}")
+        say("Sealing the file"),
+        lambda session: _download(session, names_for(session, key, classes), f"names-{names}"),
     )
 
 
-def _download(desk: Desk, data: bytes, what: str = "lists") -> Download:
+def _download(session: Session, data: bytes, what: str = "lists") -> Download:
     """Return the file for the browser. Its name has the school and the day."""
-    unit, day = desk.workspace.settings.unit, desk.now().date().isoformat()
+    unit, day = session.workspace.settings.unit, session.now().date().isoformat()
     return Download(name=f"{what}-{unit}-{day}.pledger", data=data)
 
 
@@ -149,13 +150,13 @@ def take(office: Office, sent: PageRequest) -> Answer:
     except LedgerError as error:
         return _page(office, trouble=trouble_of(error))
 
-    def do(desk: Desk) -> Answer:
+    def do(session: Session) -> Answer:
         """Store the new entries and names from the file."""
         try:
-            taken = take_file(desk, file.data, named)
+            taken = take_file(session, file.data, named)
         except LedgerError as error:
             return _page(office, trouble=trouble_of(error))
-        desk.hear_of_families()
+        session.hear_of_families()
         pupils = say("{count} pupil is new here.", len(taken.pupils), plural="{count} pupils are new here.")
         return _told(office, f"{_taken_text(taken.entries)} {pupils}")
 

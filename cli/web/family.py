@@ -32,7 +32,7 @@ from cli.workspace.paper import (
     told_in_paper,
 )
 from cli.workspace.pupil import Pupil
-from cli.workspace.session import Desk
+from cli.workspace.session import Session
 from cli.workspace.sharing import SharingTerms
 from ledger.records.record_types import school_year
 from ledger.records.requests import PAPER
@@ -68,7 +68,7 @@ def paper(office: Office, sent: PageRequest, pupil: Pupil) -> Answer:
 
 def blank(office: Office, sent: PageRequest, pupil: Pupil) -> Answer:
     """Print an empty form for the family."""
-    own = f"pupils/{in_address(pupil.pid)}/paper"
+    own = f"pupils/{in_address(pupil.pseudonym)}/paper"
     printing = Printing(title=say("A form to fill in"), sheets=[blank_form(pupil)], back=own)
     return GoTo(f"print/{office.keep(printing)}")
 
@@ -77,9 +77,9 @@ def asked(office: Office, sent: PageRequest, pupil: Pupil) -> Answer:
     """Show the family's earlier requests and slips. The family sees who has looked at them."""
     seen = office.seen()
 
-    def do(desk: Desk) -> Answer:
+    def do(session: Session) -> Answer:
         """Get the requests and slips from the node, and show them."""
-        found = family_of(desk, pupil)
+        found = family_of(session, pupil)
         known = FamilyRequests(acts=found["acts"], slips=found["slips"])
         values = {
             "title": say("What the family asked for"),
@@ -117,21 +117,21 @@ def wish(office: Office, sent: PageRequest, pupil: Pupil) -> Answer:
     if scan is None or not sent.text("signed_on"):
         return _ask(office, sent, pupil, name, title)
 
-    def do(desk: Desk) -> Answer:
+    def do(session: Session) -> Answer:
         """Propose the wish, so that the user can check it."""
-        arguments = _arguments(office, desk, seen, sent, pupil, name)
+        arguments = _arguments(office, session, seen, sent, pupil, name)
         number = arguments.pop("number", "")
-        told = told_in_paper(desk, name, arguments, number)
+        told = told_in_paper(session, name, arguments, number)
         signed = {
             "scan": scan.sha256,
             "signed_on": sent.text("signed_on"),
             "slip": sent.text("slip").lower(),
         }
 
-        def write(desk: Desk) -> GoTo:
+        def write(session: Session) -> GoTo:
             """Send the wish to the node, and print the page for the family."""
-            made = enter(desk, pupil, PAPER, action=name, arguments=arguments, **signed)
-            return _print(office, pupil, wish_sheet(desk, pupil, told, made), made)
+            made = enter(session, pupil, PAPER, action=name, arguments=arguments, **signed)
+            return _print(office, pupil, wish_sheet(session, pupil, told, made), made)
 
         about = _record_in(arguments, seen, pupil, office.kept(sent.text("asked"), FamilyRequests))
         rows = [(title, "", about) if about else (say("The family wants"), "", translated(told[0]))]
@@ -165,7 +165,7 @@ def _print(office: Office, pupil: Pupil, sheet: PrintedSheet, made: EnteredReque
     printing = Printing(
         title=say("For the family"),
         sheets=[sheet],
-        back=f"pupils/{in_address(pupil.pid)}",
+        back=f"pupils/{in_address(pupil.pseudonym)}",
         notes=[text] if made.number else [],
     )
     return GoTo(f"print/{office.keep(printing)}")
@@ -180,7 +180,7 @@ def _ask(office: Office, sent: PageRequest, pupil: Pupil, name: str, title: str)
         "wish": name,
         "today": today,
         "last_day": today + datetime.timedelta(days=365),
-        "kinds": erasable(seen.statute) if name == "erase" else written_by_hand(seen.statute),
+        "kinds": erasable(seen.record_schema) if name == "erase" else written_by_hand(seen.record_schema),
         "years": [school_year(today.replace(year=today.year - ago, day=1)) for ago in range(YEARS)],
         "agencies": others,
         "purposes": OUTSIDE,
@@ -193,7 +193,7 @@ def _ask(office: Office, sent: PageRequest, pupil: Pupil, name: str, title: str)
 
 
 def _arguments(
-    office: Office, desk: Desk, seen: WorkspaceView, sent: PageRequest, pupil: Pupil, name: str
+    office: Office, session: Session, seen: WorkspaceView, sent: PageRequest, pupil: Pupil, name: str
 ) -> dict[str, Any]:
     """Return the arguments of the request for the node; raise `Usage` if the user has left out a choice."""
     kinds = sorted(set(sent.texts("kinds")))
@@ -207,7 +207,9 @@ def _arguments(
         case "allow":
             until = datetime.date.fromisoformat(sent.text("until"))
             recipient, purpose = sent.text("recipient"), sent.text("purpose")
-            return agree(desk, SharingTerms(kinds=kinds, recipient=recipient, purpose=purpose, until=until))
+            return agree(
+                session, SharingTerms(kinds=kinds, recipient=recipient, purpose=purpose, until=until)
+            )
         case "dispute":
             found = [
                 signed.record.hash for signed, id, _ in rows_about(seen, pupil) if id == sent.text("record")
@@ -228,13 +230,13 @@ def end_slip(office: Office, sent: PageRequest, pupil: Pupil) -> Answer:
     known, reason = office.kept(sent.text("asked"), FamilyRequests), sent.text("reason")
     slips = known.slips if known else ()
     slip = next((slip for slip in slips if in_address(slip["record"]) == sent.text("slip")), None)
-    own = f"pupils/{in_address(pupil.pid)}"
+    own = f"pupils/{in_address(pupil.pseudonym)}"
     if slip is None or reason not in ENDED:
         return GoTo(f"{own}/paper")
 
-    def do(desk: Desk) -> Answer:
+    def do(session: Session) -> Answer:
         """Ask the node to end the slip."""
-        enter(desk, pupil, "end_slip", record=slip["record"], reason=ENDED[reason])
+        enter(session, pupil, "end_slip", record=slip["record"], reason=ENDED[reason])
         return GoTo(f"{own}/after/{office.keep(ResultMessage(sort='good', text=say('The slip has ended.')))}")
 
     return office.begin(say("Ending a slip"), do)

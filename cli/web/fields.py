@@ -19,10 +19,10 @@ from cli.workspace.outbox import Stored
 from ledger.records.record import Record
 from ledger.records.record_types import (
     Kind,
-    Statute,
-    default_statute_json,
+    RecordSchema,
+    default_schema_json,
     is_withdrawal,
-    parse_statute,
+    parse_record_schema,
     school_year,
 )
 
@@ -160,7 +160,7 @@ def value_said(name: str, fields: Mapping[str, Any]) -> str:
 @cache
 def _days() -> frozenset[str]:
     """Return the names of all fields with a date. Some document numbers look like a date, but are not."""
-    kinds = parse_statute(default_statute_json()).kinds.values()
+    kinds = parse_record_schema(default_schema_json()).kinds.values()
     parts = (part for kind in kinds for part in kind.schema["properties"].items())
     return frozenset(name for name, part in parts if part.get("format") == "date")
 
@@ -173,12 +173,12 @@ def cells_between(old: Record, new: Record) -> dict[str, str]:
     }
 
 
-def line_about(record: Record, statute: Statute) -> str:
+def line_about(record: Record, record_schema: RecordSchema) -> str:
     """Return the content of a record in a single line, without pseudonyms and hashes."""
     if record.kind in ("notice", "alias", "family_key", "reply"):
         return ""
     untold = {*UNTOLD, *(("stage", "entry_type") if record.kind == "enrolment" else ())}
-    kind = statute.kinds.get(record.kind)  # a file of another ledger may have kinds of its own
+    kind = record_schema.kinds.get(record.kind)  # a file of another ledger may have kinds of its own
     names = record.fields if kind is None else kind.fields
     shown = [name for name in names if name not in untold and name in record.fields]
     return ", ".join(_part(name, record.fields) for name in shown if not name.endswith("_hash"))

@@ -17,7 +17,7 @@ from cli.web.trouble import Trouble, trouble_of
 from cli.web.work import Work
 from cli.workspace.outbox import entry_files
 from cli.workspace.public_log import checked_node
-from cli.workspace.session import Desk
+from cli.workspace.session import Session
 from cli.workspace.settings import Settings, connect_workspace, make_workspace, open_workspace, put_aside
 from ledger.errors import LedgerError, Malformed, Unproven, WrongPassphrase
 from ledger.sentence import Sentence
@@ -110,9 +110,9 @@ def key(office: Office, sent: PageRequest) -> Answer:
 def look(office: Office, sent: PageRequest) -> Answer:
     """Ask the node whether the registrar has granted the key."""
 
-    def do(desk: Desk) -> Answer:
+    def do(session: Session) -> Answer:
         """Store the answer, and lead to the classes or back to the key."""
-        office.keys = desk.colleagues()
+        office.keys = session.colleagues()
         return GoTo("classes" if office.has_rights else "first/key")
 
     return office.begin(say("Asking the node"), do)

@@ -41,7 +41,7 @@ from cli.workspace.import_questions import (
     title_of,
 )
 from cli.workspace.precheck import NOTHING_DIFFERS, corrected
-from cli.workspace.session import Desk
+from cli.workspace.session import Session
 from ledger.sentence import Sentence
 
 LEFT_OUT, HEADER = "out", "header"
@@ -102,10 +102,10 @@ def _look(office: Office, chosen: Chosen) -> Answer:
     return office.begin(say("Reading {file}", chosen.file.name), partial(_shown, office, chosen))
 
 
-def _shown(office: Office, chosen: Chosen, desk: Desk) -> Page:
+def _shown(office: Office, chosen: Chosen, session: Session) -> Page:
     """Return the page with the sheet, or a page with the reason why the file cannot be read."""
     try:
-        chosen.preview, chosen.signed = look_at(desk, chosen.file, again=chosen.again), set()
+        chosen.preview, chosen.signed = look_at(session, chosen.file, again=chosen.again), set()
     except (ListMalformed, ListRefused) as error:
         values = {
             "list": office.keep(chosen),
@@ -114,7 +114,7 @@ def _shown(office: Office, chosen: Chosen, desk: Desk) -> Page:
             "encodings": _encodings(chosen),
         }
         return Page(template="import_wrong.html", values=values)
-    chosen.changed, chosen.conflicts = office.changed(), _conflicts(desk, chosen.preview)
+    chosen.changed, chosen.conflicts = office.changed(), _conflicts(session, chosen.preview)
     return _page(office, chosen)
 
 
@@ -169,22 +169,27 @@ class Difference:
     """The value in the cell."""
 
 
-def _conflicts(desk: Desk, preview: Preview) -> list[Difference]:
+def _conflicts(session: Session, preview: Preview) -> list[Difference]:
     """Return the cells with different values in the ledger. The user can correct the ledger from them."""
     pairs = preview.plan.foreseen.pairs() if preview.plan and preview.plan.foreseen else ()
     wrong = [
-        (draft, verdict.standing)
+        (draft, verdict.existing)
         for draft, verdict in pairs
-        if verdict.word == "conflict" and verdict.standing
+        if verdict.word == "conflict" and verdict.existing
     ]
     signed = (
-        read_signed(desk.outbox.about(name.hex() for _, name in wrong), desk.statute).records if wrong else {}
+        read_signed(session.outbox.about(name.hex() for _, name in wrong), session.record_schema).records
+        if wrong
+        else {}
     )
     differences = []
-    for draft, standing in wrong:
-        pupil, identity = desk.register.pupils[draft.local_id], desk.statute.kinds[draft.kind].identity
-        changed = corrected(draft, desk.statute)
-        old = signed[standing].fields if standing in signed else {}
+    for draft, existing in wrong:
+        pupil, identity = (
+            session.register.pupils[draft.local_id],
+            session.record_schema.kinds[draft.kind].identity,
+        )
+        changed = corrected(draft, session.record_schema)
+        old = signed[existing].fields if existing in signed else {}
         names = [name for name in changed if name not in old or str(old[name]) != changed[name]]
         about = [
             value_text(name, draft.fields[name], draft.fields)
@@ -318,24 +323,26 @@ def correct(office: Office, sent: PageRequest, chosen: Chosen) -> Answer:
     """Correct a record in the ledger to the value of a cell. The family sees the old record too."""
     preview = chosen.preview
     assert preview is not None and preview.plan is not None and preview.plan.foreseen is not None
-    pairs = ((draft, verdict) for draft, verdict in preview.plan.foreseen.pairs() if verdict.standing)
+    pairs = ((draft, verdict) for draft, verdict in preview.plan.foreseen.pairs() if verdict.existing)
     draft, verdict = next(
         pair for pair in pairs if pair[0].cell == sent.text("cell") and pair[1].word == "conflict"
     )
-    assert verdict.standing is not None
-    name = verdict.standing.hex()
+    assert verdict.existing is not None
+    name = verdict.existing.hex()
 
-    def do(desk: Desk) -> Answer:
+    def do(session: Session) -> Answer:
         """Sign and send the correction, then show the sheet again."""
-        mender, find = open_tools(desk, [name], offline=False)
-        mend = mender.correct(find(name), corrected(draft, desk.statute), DEFAULT_REASON, draft.label)
+        mender, find = open_tools(session, [name], offline=False)
+        mend = mender.correct(
+            find(name), corrected(draft, session.record_schema), DEFAULT_REASON, draft.label
+        )
         if not mend.new:
             raise Usage(NOTHING_DIFFERS)
-        check_mends(desk, [mend])
-        done = record_mends(desk, [mend], offline=False)
+        check_mends(session, [mend])
+        done = record_mends(session, [mend], offline=False)
         if done.is_refused:
             raise done.errors[0]
-        return _shown(office, replace(chosen), desk)
+        return _shown(office, replace(chosen), session)
 
     return office.begin(say("Correcting a record"), do)
 
@@ -346,25 +353,25 @@ def correct(office: Office, sent: PageRequest, chosen: Chosen) -> Answer:
 def _sign(office: Office, chosen: Chosen) -> Answer:
     """Sign and send the records on the page."""
 
-    def do(desk: Desk) -> Answer:
+    def do(session: Session) -> Answer:
         """Sign the records.
 
         If the workspace has changed since, the file is read again and perhaps only shown.
         """
         shown = chosen.preview
         assert shown is not None and shown.plan is not None
-        is_signed = desk.outbox.holds_any({record.hash for record in shown.plan.records})
+        is_signed = session.outbox.holds_any({record.hash for record in shown.plan.records})
         has_other_children = shown.enrolment is not None  # the form may have changed the choice of children
         if is_signed or has_other_children or chosen.changed != office.changed():
-            current = look_at(desk, chosen.file, again=chosen.again)
+            current = look_at(session, chosen.file, again=chosen.again)
             if not has_other_children and _facts(current) != _facts(shown):
-                return _shown(office, chosen, desk)
+                return _shown(office, chosen, session)
             chosen.preview = current
         preview = chosen.preview
         assert preview is not None
         if preview.plan is None or not preview.plan.drafts:
-            return _shown(office, chosen, desk)
-        result = sign(desk, chosen.file, preview)
+            return _shown(office, chosen, session)
+        result = sign(session, chosen.file, preview)
         chosen.signed.update(name for entry in result.value["entries"] for name in entry["records"])
         if result.is_refused:
             return page_about(result.errors[0])

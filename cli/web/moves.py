@@ -21,7 +21,7 @@ from cli.workspace.enrolment import draft_same_child
 from cli.workspace.precheck import foresee, make_plan, record_plan, send_first
 from cli.workspace.pupil import LEVEL, VOCATIONAL, Pupil, some_of, stage_of
 from cli.workspace.register import Named
-from cli.workspace.session import Desk
+from cli.workspace.session import Session
 from cli.workspace.submit import typed_draft
 from ledger.records.record_types import school_year
 
@@ -37,18 +37,18 @@ def twice(office: Office, sent: PageRequest, pupil: Pupil) -> Answer:
         values = {"title": title, "classes": other_pupils(seen, pupil)}
         return Page(template="twice.html", values={**about(seen, pupil), **values})
 
-    def do(desk: Desk) -> Answer:
+    def do(session: Session) -> Answer:
         """Ask the node about the record, and show the proposal."""
-        draft = draft_same_child(desk, pupil, other)
+        draft = draft_same_child(session, pupil, other)
         rows = [(other.name, other.local_id, say("the same child as {local_id}", pupil.local_id))]
-        return propose_draft(office, desk, shown_of(pupil, title), draft, rows=rows)
+        return propose_draft(office, session, shown_of(pupil, title), draft, rows=rows)
 
     return office.begin(say("Asking the node"), do)
 
 
 def rename(office: Office, sent: PageRequest, pupil: Pupil) -> Answer:
     """Give a pupil another name or class. No record contains a name, so a new name needs no signature."""
-    seen, pupil_page = office.seen(), f"pupils/{in_address(pupil.pid)}"
+    seen, pupil_page = office.seen(), f"pupils/{in_address(pupil.pseudonym)}"
     name, to_class = clean(sent.text("name")), sent.text("to")
     if not name:
         classes = [
@@ -59,16 +59,16 @@ def rename(office: Office, sent: PageRequest, pupil: Pupil) -> Answer:
         values = {"title": say("Another class or name"), "classes": classes, "today": office.today}
         return Page(template="name.html", values={**about(seen, pupil), **values})
 
-    def do(desk: Desk) -> Answer:
+    def do(session: Session) -> Answer:
         """Change the name, and propose the move if the class is different."""
-        current = desk.register.pupils[pupil.local_id]
+        current = session.register.pupils[pupil.local_id]
         if name != current.name:
-            desk.rename(current, name)
+            session.rename(current, name)
         if to_class in ("", pupil.class_name):
             told = ResultMessage(sort="good", text=say("The name is changed."))
             return GoTo(f"{pupil_page}/after/{office.keep(told)}")
         shown = shown_of(pupil, say("To another class"))
-        return _propose_move(office, desk, shown, [pupil.local_id], to_class, sent.text("date"))
+        return _propose_move(office, session, shown, [pupil.local_id], to_class, sent.text("date"))
 
     return office.begin(say("Asking the node"), do)
 
@@ -81,36 +81,40 @@ def move_up(office: Office, sent: PageRequest) -> Answer:
         return GoTo("classes")
     name, class_page = school_class.name, f"class/{sent.text('class')}"
     pupils = [pupil for pupil in of_class(seen.register, school_class) if pupil.is_here]
-    chosen = [pupil for pupil in pupils if in_address(pupil.pid) in " ".join(sent.texts("chosen")).split()]
+    chosen = [
+        pupil for pupil in pupils if in_address(pupil.pseudonym) in " ".join(sent.texts("chosen")).split()
+    ]
     to_class, day = sent.text("to"), sent.text("date")
     if sent.text("change") or not (chosen and to_class and day):
         values = {
             "class_name": name,
             "class_page": class_page,
-            "pupils": [(pupil, in_address(pupil.pid), not chosen or pupil in chosen) for pupil in pupils],
+            "pupils": [
+                (pupil, in_address(pupil.pseudonym), not chosen or pupil in chosen) for pupil in pupils
+            ],
             "to": to_class or next_class(name),
             "date": day or _first_day(office.today, pupils),
         }
         return Page(template="move.html", values=values)
 
-    def do(desk: Desk) -> Answer:
+    def do(session: Session) -> Answer:
         """Ask the node about the records, and show the proposal."""
         typed = {"to": to_class, "date": day, "chosen": " ".join(sent.texts("chosen"))}
         shown = Shown(title=say("Move up"), about="", back="classes", form=f"{class_page}/up", typed=typed)
-        return _propose_move(office, desk, shown, [pupil.local_id for pupil in chosen], to_class, day)
+        return _propose_move(office, session, shown, [pupil.local_id for pupil in chosen], to_class, day)
 
     return office.begin(say("Asking the node"), do)
 
 
 def _propose_move(
-    office: Office, desk: Desk, shown: Shown, local_ids: Sequence[str], to_class: str, day: str
+    office: Office, session: Session, shown: Shown, local_ids: Sequence[str], to_class: str, day: str
 ) -> Page:
     """Return the page that proposes to move pupils to a class, or the reasons against the move."""
-    pupils = desk.register.pupils
-    move = move_pupils(desk, [pupils[local_id] for local_id in local_ids], to_class, day)
-    if send_first(desk) and not desk.outbox.waiting():
-        check_still_there(desk, move)
-    plan = make_plan(desk, move.drafts, offline=False, again=True)
+    pupils = session.register.pupils
+    move = move_pupils(session, [pupils[local_id] for local_id in local_ids], to_class, day)
+    if send_first(session) and not session.outbox.waiting():
+        check_still_there(session, move)
+    plan = make_plan(session, move.drafts, offline=False, again=True)
     if plan.foreseen and plan.problems:
         wrong = [
             (draft, verdict) for draft, verdict in plan.foreseen.pairs() if plan.foreseen.is_wrong(verdict)
@@ -123,15 +127,15 @@ def _propose_move(
     named = Named(classes=move.classes)
     return propose(
         office,
-        desk,
+        session,
         shown,
         plan.records,
-        lambda desk: record_plan(desk, plan, named=named, offline=False),
+        lambda session: record_plan(session, plan, named=named, offline=False),
         [
-            (pupils[draft.local_id].name, pupils[draft.local_id].class_name, class_then(desk, move, draft))
+            (pupils[draft.local_id].name, pupils[draft.local_id].class_name, class_then(session, move, draft))
             for draft in move.drafts
         ],
-        doubts_about(desk, move),
+        doubts_about(session, move),
     )
 
 
@@ -169,32 +173,32 @@ class Move:
     """Pseudonym to the name of the new class."""
 
 
-def class_then(desk: Desk, move: Move, draft: Draft) -> str:
+def class_then(session: Session, move: Move, draft: Draft) -> str:
     """Return the name of a pupil's class after the move."""
-    pupil = desk.register.pupils[draft.local_id]
+    pupil = session.register.pupils[draft.local_id]
     return move.classes.get(draft.subject) or pupil.class_at(str(draft.fields["class_level"]))
 
 
-def check_still_there(desk: Desk, move: Move) -> None:
+def check_still_there(session: Session, move: Move) -> None:
     """Raise `ListRefused` if a colleague has withdrawn or corrected the present enrolment of a pupil.
 
     The class register on this computer does not know the colleague's change, so the pupil would move up from
     a wrong class.
     """
-    pupils = [desk.register.pupils[draft.local_id] for draft in move.drafts]
+    pupils = [session.register.pupils[draft.local_id] for draft in move.drafts]
     enrolled = [(pupil, enrolment) for pupil in pupils if (enrolment := pupil.enrolment) is not None]
     drafts = []
     for pupil, enrolment in enrolled:
         given = {"class_level": enrolment.facts["level"], "date": enrolment.day, "entry_type": "other"}
         cells = _cells(pupil, given, "")
-        drafts.append(typed_draft(desk, "enrolment", pupil.local_id, cells, say("Move up")))
-    foreseen = foresee(desk, drafts, make_records(drafts, os.urandom)) if drafts else None
+        drafts.append(typed_draft(session, "enrolment", pupil.local_id, cells, say("Move up")))
+    foreseen = foresee(session, drafts, make_records(drafts, os.urandom)) if drafts else None
     if foreseen is None:
         return
     changed = [
         pupil.local_id
         for (pupil, enrolment), verdict in zip(enrolled, foreseen.verdicts, strict=True)
-        if verdict.word in ("new", "withdrawn") or verdict.standing not in (None, enrolment.record)
+        if verdict.word in ("new", "withdrawn") or verdict.existing not in (None, enrolment.record)
     ]
     if changed:
         text = say(
@@ -205,14 +209,14 @@ def check_still_there(desk: Desk, move: Move) -> None:
         raise ListRefused([CellProblem(file=say("Move up"), text=text)])
 
 
-def doubts_about(desk: Desk, move: Move) -> list[str]:
+def doubts_about(session: Session, move: Move) -> list[str]:
     """Return a question for the user about pupils who would not go on as usual.
 
     Usually a pupil stays at the same level or goes on by one level, and only once in a school year.
     """
     odd = dict[tuple[str, str], list[Draft]]()
     for draft in move.drafts:
-        pupil, level = desk.register.pupils[draft.local_id], draft.fields["class_level"]
+        pupil, level = session.register.pupils[draft.local_id], draft.fields["class_level"]
         steps = level - int(pupil.level) if pupil.level.isdecimal() else 1
         since = datetime.date.fromisoformat(pupil.since) if steps == 1 and pupil.since else None
         is_second = since is not None and school_year(since) == draft.period
@@ -234,7 +238,7 @@ def doubts_about(desk: Desk, move: Move) -> list[str]:
     ]
 
 
-def move_pupils(desk: Desk, leaving: Sequence[Pupil], to_class: str, date: str) -> Move:
+def move_pupils(session: Session, leaving: Sequence[Pupil], to_class: str, date: str) -> Move:
     """Return the records that move pupils to a class; raise `Usage` if the class name has no level.
 
     ``to_class`` can be a level alone. Then each pupil keeps the letter of the class.
@@ -244,8 +248,8 @@ def move_pupils(desk: Desk, leaving: Sequence[Pupil], to_class: str, date: str) 
     move = Move()
     for pupil in leaving:
         cells = _cells(pupil, {"class_level": level[0]}, date)
-        move.drafts.append(typed_draft(desk, "enrolment", pupil.local_id, cells, say("Move up")))
-        move.classes[pupil.pid] = pupil.class_at(level[0]) if level[0] == to_class else to_class
+        move.drafts.append(typed_draft(session, "enrolment", pupil.local_id, cells, say("Move up")))
+        move.classes[pupil.pseudonym] = pupil.class_at(level[0]) if level[0] == to_class else to_class
     return move
 
 

@@ -46,7 +46,7 @@ def disputed_record(seen: WorkspaceView, record: Record) -> DisputedRecord | Non
         return None
     return DisputedRecord(
         page=f"pupils/{in_address(record.subject)}/record/{in_address(record.hash)}",
-        line=line_about(record, seen.statute),
+        line=line_about(record, seen.record_schema),
         value=_result(record),
         right=_result(record, objection.right) if objection.right else "",
         answered_on=seen.answered.get(record.hash, ""),

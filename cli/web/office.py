@@ -27,13 +27,13 @@ from cli.workspace.outbox import EntryCache, Stored
 from cli.workspace.pupil import Pupil
 from cli.workspace.receipts import ReceiptFinding
 from cli.workspace.register import Register
-from cli.workspace.session import SHARED, Desk, hold_desk
+from cli.workspace.session import SHARED, Session, hold_session
 from cli.workspace.settings import Workspace, open_workspace
 from cli.workspace.wishes import read_wishes
 from ledger.crypto import SigningKey
 from ledger.errors import Conflict
 from ledger.records.record import Record
-from ledger.records.record_types import Statute, is_withdrawal, school_year
+from ledger.records.record_types import RecordSchema, is_withdrawal, school_year
 from ledger.records.wishes import answered_on
 from node import system
 from node.files import parse_toml, replace_file
@@ -58,7 +58,7 @@ class WorkspaceView:
 
     workspace: Workspace
     own_key: bytes
-    statute: Statute
+    record_schema: RecordSchema
     register: Register
     """The class register with the changes of all waiting entries."""
     entries: tuple[Stored, ...]
@@ -74,7 +74,7 @@ class WorkspaceView:
     @cached_property
     def signed(self) -> SignedRecords:
         """All records, with their corrections and withdrawals."""
-        return read_signed(self.entries, self.statute)
+        return read_signed(self.entries, self.record_schema)
 
     @cached_property
     def live(self) -> Sequence[Record]:
@@ -88,7 +88,7 @@ class WorkspaceView:
 
     def about(self, pupil: Pupil) -> Sequence[Record]:
         """Return the live records of a pupil."""
-        return [record for record in self.live if record.subject == pupil.pid]
+        return [record for record in self.live if record.subject == pupil.pseudonym]
 
     def gradebook(self, year: str) -> Gradebook:
         """Return the marks of a school year. The marks are computed once."""
@@ -108,11 +108,11 @@ class Contact:
     since_ms: int
 
 
-def _look_at(desk: Desk, signer: SigningKey) -> WorkspaceView:
+def _look_at(session: Session, signer: SigningKey) -> WorkspaceView:
     """Return a copy of the workspace, without the records that a parent has asked to erase."""
-    home, wishes = desk.workspace.home, read_wishes(desk.workspace.home)
+    home, wishes = session.workspace.home, read_wishes(session.workspace.home)
     entries = sorted(
-        [*desk.outbox.entries(), *desk.shared.entries()],
+        [*session.outbox.entries(), *session.shared.entries()],
         key=lambda stored: (stored.created_ms, stored.number),
     )
     hidden = [record for stored in entries for record in stored.records if record.hash in wishes.hidden]
@@ -122,10 +122,10 @@ def _look_at(desk: Desk, signer: SigningKey) -> WorkspaceView:
         if not is_withdrawal(record.fields) and is_term_mark(record)
     }
     return WorkspaceView(
-        workspace=desk.workspace,
+        workspace=session.workspace,
         own_key=signer.public_key,
-        statute=desk.statute,
-        register=desk.register,
+        record_schema=session.record_schema,
+        register=session.register,
         entries=tuple(entry.without(wishes.hidden) if hidden else entry for entry in entries),
         colleagues=read_colleagues(home, signer),
         no_marks=without_mark(read_no_marks(home, signer)) | hidden_marks,
@@ -279,15 +279,15 @@ class Office:
         for worker in workers:
             worker.close()
 
-    def begin(self, title: str, do: Callable[[Desk], Answer]) -> GoTo:
+    def begin(self, title: str, do: Callable[[Session], Answer]) -> GoTo:
         """Run ``do`` with the locked workspace as a piece of work; return the address of the work's page."""
         signer = self.signer
         assert signer is not None
 
         def work(shown: Work) -> Answer:
             """Lock the workspace and run the function."""
-            with self.desk(signer, shown, PATIENCE_S) as desk:
-                return do(desk)
+            with self.session(signer, shown, PATIENCE_S) as session:
+                return do(session)
 
         return GoTo(f"work/{self.worker.begin(title, work).number}")
 
@@ -300,8 +300,10 @@ class Office:
             if self._seen is None:
                 self.worker.free()
             with contextlib.suppress(*([Conflict] if self._seen else [])):
-                with self.desk(signer, Work(number=0, title=""), 0 if self._seen else PATIENCE_S) as desk:
-                    self._seen = _look_at(desk, signer)
+                with self.session(
+                    signer, Work(number=0, title=""), 0 if self._seen else PATIENCE_S
+                ) as session:
+                    self._seen = _look_at(session, signer)
                 self._stamp = stamp
         assert self._seen is not None
         if self.confirmed_before is None:
@@ -356,12 +358,14 @@ class Office:
             self.contact = Contact(is_there=is_there, since_ms=int(self.now().timestamp() * 1000))
 
     @contextlib.contextmanager
-    def desk(self, signer: SigningKey, shown: Work, patience_s: float) -> Iterator[Desk]:
+    def session(self, signer: SigningKey, shown: Work, patience_s: float) -> Iterator[Session]:
         """Lock the workspace for a piece of work. Waits up to ``patience_s`` seconds for another command."""
         workspace = open_workspace(self.home)
-        with hold_desk(workspace, signer, shown, self.now, shown.line, patience_s, self._entries) as desk:
+        with hold_session(
+            workspace, signer, shown, self.now, shown.line, patience_s, self._entries
+        ) as session:
             try:
-                yield desk
+                yield session
             finally:
-                if (followed := desk.followed) is not None and not shown.line.is_cut:
+                if (followed := session.followed) is not None and not shown.line.is_cut:
                     self.note_contact(is_there=followed.cards is not None)

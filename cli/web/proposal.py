@@ -23,7 +23,7 @@ from cli.web.signed import refusal_of
 from cli.workspace.corrections import DEFAULT_REASON, Mend, check_mends, open_tools, record_mends
 from cli.workspace.precheck import corrected, make_plan, record_plan, taken_back, who_left
 from cli.workspace.pupil import Pupil
-from cli.workspace.session import Desk
+from cli.workspace.session import Session
 from ledger.records.record import Record
 from node.protocol.signed_request import CheckVerdict
 
@@ -65,30 +65,30 @@ class Proposal:
     """Hashes of the records, so that no record is signed twice."""
     pupils: Sequence[Pupil] = ()
     """The pupils in the records, as they were in the class register when the page was made."""
-    sign: Callable[[Desk], ResultMessage | GoTo]
+    sign: Callable[[Session], ResultMessage | GoTo]
     back: str
 
 
 def propose(
     office: Office,
-    desk: Desk,
+    session: Session,
     shown: Shown,
     records: Sequence[Record],
-    sign: Callable[[Desk], Done],
+    sign: Callable[[Session], Done],
     rows: Sequence[Row],
     notes: Sequence[str] = (),
 ) -> Page:
     """Return the page that shows the new records, with the button that signs them."""
     proposal = Proposal(
         records=frozenset(record.hash for record in records),
-        pupils=[pupil for record in records if (pupil := desk.register.with_pupil(record.subject))],
-        sign=lambda desk: told_of(sign(desk), shown.done),
+        pupils=[pupil for record in records if (pupil := session.register.with_pupil(record.subject))],
+        sign=lambda session: told_of(sign(session), shown.done),
         back=shown.back,
     )
     return _page(shown, rows=rows, notes=notes, proposal=office.keep(proposal))
 
 
-def propose_wish(office: Office, shown: Shown, enter: Callable[[Desk], GoTo], rows: Sequence[Row]) -> Page:
+def propose_wish(office: Office, shown: Shown, enter: Callable[[Session], GoTo], rows: Sequence[Row]) -> Page:
     """Return the page that shows the wish of a family, with the button that sends the wish to the node."""
     proposal = Proposal(records=frozenset(), sign=enter, back=shown.back)
     return _page(shown, rows=rows, proposal=office.keep(proposal))
@@ -105,68 +105,76 @@ def _page(shown: Shown, **values: Any) -> Page:
     return Page(template="proposal.html", values={**defaults, "shown": shown, **values})
 
 
-def propose_draft(office: Office, desk: Desk, shown: Shown, draft: Draft, rows: Sequence[Row] = ()) -> Page:
+def propose_draft(
+    office: Office, session: Session, shown: Shown, draft: Draft, rows: Sequence[Row] = ()
+) -> Page:
     """Ask the node about a record, and return the page that proposes the record.
 
     The page shows ``rows``, or the fields of the record by default. If the ledger has the same fact with
     other values, the page proposes a correction. The family sees both records.
     """
-    plan = make_plan(desk, [draft], offline=False, again=True)
+    plan = make_plan(session, [draft], offline=False, again=True)
     verdict = plan.foreseen.verdicts[0] if plan.foreseen else None
     if verdict and verdict.word == "recorded":
         return refuse(shown, say("This is recorded already."))
-    if verdict and verdict.word == "conflict" and verdict.standing and plan.foreseen:
-        name = verdict.standing.hex()
-        mender, find = open_tools(desk, [name], offline=False)
-        mend = mender.correct(find(name), corrected(draft, desk.statute), DEFAULT_REASON, draft.label)
+    if verdict and verdict.word == "conflict" and verdict.existing and plan.foreseen:
+        name = verdict.existing.hex()
+        mender, find = open_tools(session, [name], offline=False)
+        mend = mender.correct(
+            find(name), corrected(draft, session.record_schema), DEFAULT_REASON, draft.label
+        )
         return propose_mends(
-            office, desk, shown, [mend], [say("Something else is recorded. If you sign, this is corrected.")]
+            office,
+            session,
+            shown,
+            [mend],
+            [say("Something else is recorded. If you sign, this is corrected.")],
         )
     if verdict and verdict.word in ("refused", "conflict"):
         return refuse(shown, against(verdict))
     notes = [] if plan.foreseen else [say("The node does not answer. It judges once it does.")]
-    if who_left([draft], desk, ()):
+    if who_left([draft], session, ()):
         notes.append(say("This pupil has left. Sign only if this pupil is meant."))
-    if (verdict and verdict.word == "withdrawn") or taken_back(desk, [draft]):
+    if (verdict and verdict.word == "withdrawn") or taken_back(session, [draft]):
         notes.append(say("This was withdrawn from the pupil before. Sign only if it is right after all."))
     field_rows = [
         (spoken("label", name), "", value_said(name, draft.fields))
-        for name in desk.statute.kinds[draft.kind].fields
+        for name in session.record_schema.kinds[draft.kind].fields
         if name != UNIT_FIELD and name in draft.fields
     ]
     return propose(
         office,
-        desk,
+        session,
         shown,
         plan.records,
-        lambda desk: record_plan(desk, plan, offline=False),
+        lambda session: record_plan(session, plan, offline=False),
         rows or field_rows,
         notes,
     )
 
 
 def propose_mends(
-    office: Office, desk: Desk, shown: Shown, mends: Sequence[Mend], notes: Sequence[str] = ()
+    office: Office, session: Session, shown: Shown, mends: Sequence[Mend], notes: Sequence[str] = ()
 ) -> Page:
     """Ask the node about corrections and withdrawals, and return the page that shows old and new values."""
     mends = [mend for mend in mends if mend.new]
     if not mends:
         return refuse(shown, say("Nothing changes: the record says this already."))
-    check_mends(desk, mends)
+    check_mends(session, mends)
     return propose(
         office,
-        desk,
+        session,
         shown,
         [record for mend in mends for record in mend.new],
-        lambda desk: record_mends(desk, mends, offline=False),
-        _rows_of(desk, mends),
+        lambda session: record_mends(session, mends, offline=False),
+        _rows_of(session, mends),
         notes,
     )
 
 
-def _rows_of(desk: Desk, mends: Sequence[Mend]) -> list[Row]:
+def _rows_of(session: Session, mends: Sequence[Mend]) -> list[Row]:
     """Return the changes for the page. The same change in several records of a list is shown once."""
-    counted = Counter(row for mend in mends for row in _changes_in(desk, mend, with_name=len(mends) == 2))
+    counted = Counter(row for mend in mends for row in _changes_in(session, mend, with_name=len(mends) == 2))
     if len(mends) <= 2:
         return [*counted]
     return [
@@ -175,23 +183,25 @@ def _rows_of(desk: Desk, mends: Sequence[Mend]) -> list[Row]:
     ]
 
 
-def _changes_in(desk: Desk, mend: Mend, *, with_name: bool) -> list[Row]:
+def _changes_in(session: Session, mend: Mend, *, with_name: bool) -> list[Row]:
     """Return the changes of a single correction or withdrawal."""
     old, new = mend.old.fields, mend.new[0].fields
     if mend.action == "correct":
-        name = f"{_who(desk, mend.old)}: " if with_name else ""
+        name = f"{_who(session, mend.old)}: " if with_name else ""
         return [
             (f"{name}{spoken('label', field)}", value_said(field, old), value_said(field, new))
             for field in dict.fromkeys([*old, *new])
             if old.get(field) != new.get(field)
         ]
-    moved = [(_who(desk, record), "", line_about(record, desk.statute)) for record in mend.new[1:]]
-    return [(_who(desk, mend.old), line_about(mend.old, desk.statute), say("withdrawn")), *moved]
+    moved = [
+        (_who(session, record), "", line_about(record, session.record_schema)) for record in mend.new[1:]
+    ]
+    return [(_who(session, mend.old), line_about(mend.old, session.record_schema), say("withdrawn")), *moved]
 
 
-def _who(desk: Desk, record: Record) -> str:
+def _who(session: Session, record: Record) -> str:
     """Return the name of a record's pupil; an empty text if the class register does not have the pupil."""
-    pupil = desk.register.with_pupil(record.subject)
+    pupil = session.register.with_pupil(record.subject)
     return pupil.name if pupil else ""
 
 
@@ -208,16 +218,18 @@ def sign(office: Office, sent: PageRequest) -> Answer:
     if proposal is None:
         return Page(template="too_old.html", status=409)
 
-    def do(desk: Desk) -> Answer:
+    def do(session: Session) -> Answer:
         """Sign the records, unless they were signed before or a pupil has changed."""
-        entries = desk.outbox.about(record.hex() for record in proposal.records)
+        entries = session.outbox.about(record.hex() for record in proposal.records)
         earlier = next(
             (entry for entry in entries if {record.hash for record in entry.records} & proposal.records), None
         )
-        if earlier is None and any(desk.register.with_pupil(pupil.pid) != pupil for pupil in proposal.pupils):
+        if earlier is None and any(
+            session.register.with_pupil(pupil.pseudonym) != pupil for pupil in proposal.pupils
+        ):
             return Page(template="too_old.html")  # the user has changed a pupil in another tab
         if earlier is None:
-            told = proposal.sign(desk)
+            told = proposal.sign(session)
         elif earlier.state == "refused":
             told = _refused([CellProblem(file="", text=refusal_of(earlier.reason).why)])
         else:

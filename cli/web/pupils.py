@@ -23,7 +23,7 @@ from cli.workspace.outbox import Stored
 from cli.workspace.pupil import Pupil, search_pupils
 from cli.workspace.register import Register
 from ledger.records.record import Record
-from ledger.records.record_types import Statute, is_withdrawal
+from ledger.records.record_types import RecordSchema, is_withdrawal
 
 NOTHING = Page(template="nothing.html", status=404)
 
@@ -84,7 +84,7 @@ def about_pupil(screen: About) -> Screen:
         """Find the pupil, and show the screen or a page that says that there is no such pupil."""
         wanted = sent.text("pupil")
         pupils = office.seen().register.pupils.values()
-        pupil = next((candidate for candidate in pupils if in_address(candidate.pid) == wanted), None)
+        pupil = next((candidate for candidate in pupils if in_address(candidate.pseudonym) == wanted), None)
         if pupil is None and sent.text("told"):  # the pupil's only enrolment was withdrawn
             return GoTo(f"classes/after/{sent.text('told')}")
         return screen(office, sent, pupil) if pupil else NOTHING
@@ -96,7 +96,7 @@ def find(office: Office, sent: PageRequest) -> Answer:
     """Search for a name, a number or a class. If only one pupil fits, show the pupil's page."""
     pupils = search_pupils(office.seen().register.pupils.values(), sent.text("typed"))
     if len(pupils) == 1:
-        return GoTo(f"pupils/{in_address(pupils[0].pid)}")
+        return GoTo(f"pupils/{in_address(pupils[0].pseudonym)}")
     return GoTo(f"pupils/found/{office.keep(Search(sent.text('typed')))}")
 
 
@@ -106,7 +106,7 @@ def found(office: Office, sent: PageRequest) -> Answer:
     if search is None:
         return GoTo("classes")
     pupils = in_order(search_pupils(office.seen().register.pupils.values(), search.typed))
-    values = {"typed": search.typed, "found": [(pupil, in_address(pupil.pid)) for pupil in pupils]}
+    values = {"typed": search.typed, "found": [(pupil, in_address(pupil.pseudonym)) for pupil in pupils]}
     return Page(template="found.html", values=values)
 
 
@@ -122,7 +122,7 @@ def all_years(office: Office, sent: PageRequest, pupil: Pupil) -> Answer:
 
 def _years(office: Office, pupil: Pupil) -> list[str]:
     """Return the school years in which a pupil has records, and the present year, the newest first."""
-    records = (record for record in office.seen().live if record.subject == pupil.pid)
+    records = (record for record in office.seen().live if record.subject == pupil.pseudonym)
     return sorted({office.school_year, *(record.period for record in records)}, reverse=True)
 
 
@@ -141,7 +141,7 @@ def _shown(office: Office, sent: PageRequest, pupil: Pupil, years: list[str]) ->
             "why": lambda reason: refusal_of(reason).why,
             "refused": [(signed, line) for signed, _, line in rows if signed.state == "refused"],
             "history": rows,
-            "kinds": written_by_hand(seen.statute),
+            "kinds": written_by_hand(seen.record_schema),
             "told": office.kept(sent.text("told"), ResultMessage),
         },
     )
@@ -151,7 +151,7 @@ def about(seen: WorkspaceView, pupil: Pupil) -> dict[str, object]:
     """Return the values about a pupil that the templates of all pages need."""
     return {
         "pupil": pupil,
-        "own": f"pupils/{in_address(pupil.pid)}",
+        "own": f"pupils/{in_address(pupil.pseudonym)}",
         "class_page": f"class/{class_address(class_of(pupil))}",
     }
 
@@ -160,24 +160,24 @@ def rows_about(seen: WorkspaceView, pupil: Pupil) -> list[tuple[SignedRecord, st
     """Return the signed records about a pupil, each with its name in addresses and its text."""
     records = records_about(pupil, seen.entries, seen.register)
     return [
-        (signed, in_address(signed.record.hash), line_about(signed.record, seen.statute))
+        (signed, in_address(signed.record.hash), line_about(signed.record, seen.record_schema))
         for signed in records
     ]
 
 
-def written_by_hand(statute: Statute) -> list[str]:
+def written_by_hand(record_schema: RecordSchema) -> list[str]:
     """Return the kinds of records that users enter in a form, such as marks and awards.
 
     Enrolments and transfers have their own pages.
     """
-    names = list(statute.kinds)
+    names = list(record_schema.kinds)
     done = names[: names.index("notice")]
     return [
         name
         for name in done
         if name not in ("enrolment", "transfer")
-        and statute.kinds[name].writers
-        and statute.kinds[name].basis != "consent"
+        and record_schema.kinds[name].writers
+        and record_schema.kinds[name].basis != "consent"
     ]
 
 
@@ -211,7 +211,7 @@ class SignedRecord:
 
 def records_about(pupil: Pupil, entries: Iterable[Stored], register: Register) -> list[SignedRecord]:
     """Return the signed records about a pupil, the newest first, each with its correction or withdrawal."""
-    own = [entry for entry in entries if any(record.subject == pupil.pid for record in entry.records)]
+    own = [entry for entry in entries if any(record.subject == pupil.pseudonym for record in entry.records)]
     return [
         SignedRecord(
             record=record,
@@ -222,5 +222,5 @@ def records_about(pupil: Pupil, entries: Iterable[Stored], register: Register) -
         )
         for stored in reversed(own)
         for record in stored.records
-        if record.subject == pupil.pid and not is_withdrawal(record.fields)
+        if record.subject == pupil.pseudonym and not is_withdrawal(record.fields)
     ]

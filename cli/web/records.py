@@ -44,7 +44,7 @@ from cli.workspace.gradebook import TERMS, NoMark, is_term_mark, stay_on
 from cli.workspace.no_marks import say_no_marks
 from cli.workspace.precheck import second_numbers
 from cli.workspace.pupil import Pupil
-from cli.workspace.session import Desk
+from cli.workspace.session import Session
 from cli.workspace.submit import typed_draft
 from ledger.records.family import RESULTS
 from ledger.records.paper import NUMBER_DIGITS
@@ -58,7 +58,7 @@ UNIT_FIELDS = (UNIT_FIELD, "from_org")
 
 def shown_of(pupil: Pupil, title: str, path: str = "", typed: Mapping[str, str] | None = None) -> Shown:
     """Return title and addresses for a page about a pupil. ``path`` is the form's path after the pupil's."""
-    page = f"pupils/{in_address(pupil.pid)}"
+    page = f"pupils/{in_address(pupil.pseudonym)}"
     form = f"{page}/{path}" if path else ""
     return Shown(title=title, about=f"{pupil.name}, {pupil.class_name}", back=page, form=form, typed=typed)
 
@@ -89,29 +89,29 @@ def _form(
 def new(office: Office, sent: PageRequest, pupil: Pupil) -> Answer:
     """Show the form for a new record of the chosen kind. If the form is filled in, propose the record."""
     seen, name = office.seen(), sent.text("kind")
-    if name not in (*written_by_hand(seen.statute), LEAVING):
+    if name not in (*written_by_hand(seen.record_schema), LEAVING):
         return NOTHING
-    kind, path = seen.statute.kinds[name], f"new/{name}"
+    kind, path = seen.record_schema.kinds[name], f"new/{name}"
     title = spoken("title", name)
     fields, typed = fields_of(kind, seen.entries, office.today, UNIT_FIELDS), typed_in(sent)
     if not typed or sent.text("change"):
         return _form(office, pupil, title, path, filled(fields, typed))
 
-    def do(desk: Desk) -> Answer:
+    def do(session: Session) -> Answer:
         """Check the values with the node, and propose the record or show the errors in the form."""
         try:
             draft = (
-                draft_leaving(desk, pupil, typed)
+                draft_leaving(session, pupil, typed)
                 if name == LEAVING
-                else typed_draft(desk, name, pupil.local_id, typed, title)
+                else typed_draft(session, name, pupil.local_id, typed, title)
             )
         except ListRefused as error:
             faults = other_faults(fields, error)
             return _form(office, pupil, title, path, filled(fields, typed, error), faults=faults)
         shown = shown_of(pupil, title, path, _sent(typed))
-        if name != LEAVING and (second := second_numbers([draft], desk)):
+        if name != LEAVING and (second := second_numbers([draft], session)):
             return refuse(shown, second[0].text)
-        return propose_draft(office, desk, shown, draft)
+        return propose_draft(office, session, shown, draft)
 
     return office.begin(say("Asking the node"), do)
 
@@ -138,37 +138,37 @@ def record(office: Office, sent: PageRequest, pupil: Pupil) -> Answer:
         return NOTHING
     path, choice = f"record/{sent.text('record')}", sent.text("wrong")
     reason = sent.text("reason") if sent.text("reason") in REASONS else DEFAULT_REASON
-    title = f"{spoken('title', old.kind)}: {line_about(old, seen.statute)}"
+    title = f"{spoken('title', old.kind)}: {line_about(old, seen.record_schema)}"
     if is_term_mark(old):
         title = f"{subject_name(old.fields['subject_code'])}, {term_name(old.fields['term'])}"
     other = other_pupil(seen, sent)
     if other is not None and choice != "record":  # a choice in the list of pupils counts as this answer
         choice = "pupil"
     if choice == "fields":
-        return GoTo(f"pupils/{in_address(pupil.pid)}/correct/{sent.text('record')}")
+        return GoTo(f"pupils/{in_address(pupil.pseudonym)}/correct/{sent.text('record')}")
     if not choice or (choice == "pupil" and other is None):
         return _ask_what_is_wrong(seen, pupil, old, path, title, is_nobody_chosen=bool(choice))
 
-    def do(desk: Desk) -> Answer:
+    def do(session: Session) -> Answer:
         """Propose the correction, withdrawal, move or answer that the user has chosen."""
-        mender, find = open_tools(desk, [old.hash.hex()], offline=True)
+        mender, find = open_tools(session, [old.hash.hex()], offline=True)
         now, shown = find(old.hash.hex()), shown_of(pupil, title, path, {})
         if choice == "value":
             return propose_mends(
-                office, desk, shown, [mender.correct(now, {"value": sent.text("value")}, reason, title)]
+                office, session, shown, [mender.correct(now, {"value": sent.text("value")}, reason, title)]
             )
         if choice == "right" and old.hash in seen.disputed and old.kind in RESULTS:
             right = {RESULTS[old.kind]: seen.disputed[old.hash].right}
-            return propose_mends(office, desk, shown, [mender.correct(now, right, reason, title)])
+            return propose_mends(office, session, shown, [mender.correct(now, right, reason, title)])
         if choice == "nothing":
             answer = {"target": old.hash.hex(), "date": office.today.isoformat()}
-            draft = typed_draft(desk, "reply", pupil.local_id, answer, title)
+            draft = typed_draft(session, "reply", pupil.local_id, answer, title)
             row = (say("The school's answer to the family"), "", say("It is right"))
-            return propose_draft(office, desk, shown, draft, [row])
+            return propose_draft(office, session, shown, draft, [row])
         if choice == "record":
-            return propose_mends(office, desk, shown, [mender.withdraw(now, reason, title)])
+            return propose_mends(office, session, shown, [mender.withdraw(now, reason, title)])
         assert other is not None
-        return _move(office, desk, shown, mender, now, other)
+        return _move(office, session, shown, mender, now, other)
 
     return office.begin(say("Asking the node"), do)
 
@@ -188,7 +188,7 @@ def _ask_what_is_wrong(
         "title": title,
         "form": path,
         "record": old,
-        "marks": marks_of(seen.statute.kinds[old.kind], old.fields["scale"]) if is_mark else (),
+        "marks": marks_of(seen.record_schema.kinds[old.kind], old.fields["scale"]) if is_mark else (),
         "list": next(iter(lists), None),
         "classes": other_pupils(seen, pupil) if is_movable else [],
         "reasons": REASONS,
@@ -198,7 +198,9 @@ def _ask_what_is_wrong(
     return Page(template="record.html", values={**about(seen, pupil), **values})
 
 
-def _move(office: Office, desk: Desk, shown: Shown, mender: Mender, old: Record, other: Pupil) -> Answer:
+def _move(
+    office: Office, session: Session, shown: Shown, mender: Mender, old: Record, other: Pupil
+) -> Answer:
     """Propose to move a record to the right pupil.
 
     If the right pupil has a record of the same fact, ask which record is correct.
@@ -206,7 +208,7 @@ def _move(office: Office, desk: Desk, shown: Shown, mender: Mender, old: Record,
     seen = office.seen()
     theirs = _same_fact(seen, old, other)
     if theirs is None:
-        mend = mender.refile(old, other.pid, shown.title)
+        mend = mender.refile(old, other.pseudonym, shown.title)
         done = [say("It stands with {name} now.", other.name)]
         if mend.new:
             done.append(
@@ -216,27 +218,29 @@ def _move(office: Office, desk: Desk, shown: Shown, mender: Mender, old: Record,
                     mend.new[0].hash.hex()[:NUMBER_DIGITS],
                 )
             )
-        return propose_mends(office, desk, replace(shown, done=" ".join(done)), [mend])
+        return propose_mends(office, session, replace(shown, done=" ".join(done)), [mend])
     pupil = seen.register.with_pupil(old.subject)
     assert pupil is not None
     values = {
         "title": say("Wrong pupil?"),
         "form": f"both/{in_address(old.hash)}",
         "other": other,
-        "other_address": in_address(other.pid),
-        "line": line_about(old, seen.statute),
-        "their_line": line_about(theirs, seen.statute),
+        "other_address": in_address(other.pseudonym),
+        "line": line_about(old, seen.record_schema),
+        "their_line": line_about(theirs, seen.record_schema),
     }
     return Page(template="both.html", values={**about(seen, pupil), **values})
 
 
 def _same_fact(seen: WorkspaceView, record: Record, other: Pupil) -> Record | None:
     """Return another pupil's record of the same fact, such as a mark for the same subject and term."""
-    identity = record_identity(seen.statute, record)
+    identity = record_identity(seen.record_schema, record)
     candidates = (
         theirs for theirs in seen.about(other) if theirs.kind == record.kind and identity is not None
     )
-    return next((theirs for theirs in candidates if record_identity(seen.statute, theirs) == identity), None)
+    return next(
+        (theirs for theirs in candidates if record_identity(seen.record_schema, theirs) == identity), None
+    )
 
 
 def both(office: Office, sent: PageRequest, pupil: Pupil) -> Answer:
@@ -244,19 +248,19 @@ def both(office: Office, sent: PageRequest, pupil: Pupil) -> Answer:
     seen, old, other = office.seen(), _found(office, sent, pupil), other_pupil(office.seen(), sent)
     theirs = _same_fact(seen, old, other) if old and other else None
     if old is None or theirs is None or sent.text("right") not in ("swapped", "other"):
-        return GoTo(f"pupils/{in_address(pupil.pid)}")
+        return GoTo(f"pupils/{in_address(pupil.pseudonym)}")
 
-    def do(desk: Desk) -> Answer:
+    def do(session: Session) -> Answer:
         """Correct the other pupil's record, and correct or withdraw this record."""
         title = say("Wrong pupil: {kind}", spoken("title", old.kind))
-        mender, find = open_tools(desk, [old.hash.hex(), theirs.hash.hex()], offline=True)
+        mender, find = open_tools(session, [old.hash.hex(), theirs.hash.hex()], offline=True)
         first, second = find(old.hash.hex()), find(theirs.hash.hex())
         mends = [mender.correct(second, cells_between(second, first), DEFAULT_REASON, title)]
         if sent.text("right") == "swapped":
             mends.append(mender.correct(first, cells_between(first, second), DEFAULT_REASON, title))
         else:
             mends.append(mender.withdraw(first, DEFAULT_REASON, title))
-        return propose_mends(office, desk, shown_of(pupil, title), mends)
+        return propose_mends(office, session, shown_of(pupil, title), mends)
 
     return office.begin(say("Asking the node"), do)
 
@@ -269,19 +273,19 @@ def correct(office: Office, sent: PageRequest, pupil: Pupil) -> Answer:
     path, label = f"correct/{sent.text('record')}", spoken("title", old.kind)
     title = say("Correct: {kind}", label)
     recorded = {name: str(value) for name, value in old.fields.items()}
-    fields = filled(fields_of(seen.statute.kinds[old.kind], (), office.today), recorded)
+    fields = filled(fields_of(seen.record_schema.kinds[old.kind], (), office.today), recorded)
     typed, reason = typed_in(sent), sent.text("reason") or DEFAULT_REASON
     if not typed or sent.text("change"):
         return _form(office, pupil, title, path, filled(fields, typed), reason=reason)
     cells = {name: text for name, text in typed.items() if text != recorded.get(name, "")}
 
-    def do(desk: Desk) -> Answer:
+    def do(session: Session) -> Answer:
         """Check the new values with the node, and propose the correction or show the errors in the form."""
-        mender, find = open_tools(desk, [old.hash.hex()], offline=True)
+        mender, find = open_tools(session, [old.hash.hex()], offline=True)
         shown = shown_of(pupil, title, path, {**_sent(typed), "reason": reason})
         try:
             mend = mender.correct(find(old.hash.hex()), cells, reason, label)
-            return propose_mends(office, desk, shown, [mend])
+            return propose_mends(office, session, shown, [mend])
         except ListRefused as error:
             faults = other_faults(fields, error)
             again = filled(fields, typed, error)
@@ -312,15 +316,17 @@ def gap(office: Office, sent: PageRequest, pupil: Pupil) -> Answer:
     similar = similar or [record for record in seen.live if record.kind == "subject_result"]
     scale = similar[-1].fields["scale"]
     choice, title = sent.text("said"), f"{subject_name(subject)}, {term_name(term)}"
-    noted = [NoMark(pupil.pid, subject, year, period) for period in (term, "")]
+    noted = [NoMark(pupil.pseudonym, subject, year, period) for period in (term, "")]
     if choice in ("term", "year", "undo"):
         pupils = without if sent.text("all") else [pupil]
-        rows = [NoMark(absent.pid, subject, year, term if choice == "term" else "") for absent in pupils]
+        rows = [
+            NoMark(absent.pseudonym, subject, year, term if choice == "term" else "") for absent in pupils
+        ]
         no_marks, now_ms = noted if choice == "undo" else rows, int(office.now().timestamp() * 1000)
 
-        def note(desk: Desk) -> Answer:
+        def note(session: Session) -> Answer:
             """Store or delete the notes, and lead back to the class."""
-            say_no_marks(desk.workspace.home, desk.signer, no_marks, now_ms, is_noted=choice != "undo")
+            say_no_marks(session.workspace.home, session.signer, no_marks, now_ms, is_noted=choice != "undo")
             return GoTo(class_page)
 
         return office.begin(say("Noting it"), note)
@@ -330,7 +336,7 @@ def gap(office: Office, sent: PageRequest, pupil: Pupil) -> Answer:
             "title": title,
             "form": f"gap/{sent.text('year')}/{term}/{sent.text('subject')}",
             "back": class_page,
-            "marks": marks_of(seen.statute.kinds["subject_result"], scale),
+            "marks": marks_of(seen.record_schema.kinds["subject_result"], scale),
             "others": len(without) - 1,
             "is_empty": marks is not None and subject not in marks.begun,
             "class_name": stay.school_class.name,
@@ -338,7 +344,7 @@ def gap(office: Office, sent: PageRequest, pupil: Pupil) -> Answer:
         }
         return Page(template="gap.html", values={**about(seen, pupil), **values})
 
-    def do(desk: Desk) -> Answer:
+    def do(session: Session) -> Answer:
         """Propose the record with the new mark."""
         fields = {
             "school_year": year,
@@ -348,15 +354,15 @@ def gap(office: Office, sent: PageRequest, pupil: Pupil) -> Answer:
             "value": sent.text("value"),
             "result_type": "year" if term == "year" else "term",
         }
-        draft = typed_draft(desk, "subject_result", pupil.local_id, fields, title)
-        return propose_draft(office, desk, replace(shown_of(pupil, title), back=class_page), draft)
+        draft = typed_draft(session, "subject_result", pupil.local_id, fields, title)
+        return propose_draft(office, session, replace(shown_of(pupil, title), back=class_page), draft)
 
     return office.begin(say("Asking the node"), do)
 
 
 def choose_kind(office: Office, sent: PageRequest, pupil: Pupil) -> Answer:
     """Lead to the form for a new record of the chosen kind."""
-    return GoTo(f"pupils/{in_address(pupil.pid)}/new/{sent.text('kind')}")
+    return GoTo(f"pupils/{in_address(pupil.pseudonym)}/new/{sent.text('kind')}")
 
 
 def other_pupils(seen: WorkspaceView, pupil: Pupil) -> list[tuple[str, list[tuple[str, Pupil]]]]:
@@ -369,7 +375,7 @@ def other_pupils(seen: WorkspaceView, pupil: Pupil) -> list[tuple[str, list[tupl
         (
             school_class.name,
             [
-                (in_address(classmate.pid), classmate)
+                (in_address(classmate.pseudonym), classmate)
                 for classmate in of_class(seen.register, school_class)
                 if classmate != pupil
             ],
@@ -381,7 +387,9 @@ def other_pupils(seen: WorkspaceView, pupil: Pupil) -> list[tuple[str, list[tupl
 def other_pupil(seen: WorkspaceView, sent: PageRequest) -> Pupil | None:
     """Return the pupil who was chosen in the list of `other_pupils`; None if nobody was chosen."""
     chosen = sent.text("other")
-    return next((pupil for pupil in seen.register.pupils.values() if in_address(pupil.pid) == chosen), None)
+    return next(
+        (pupil for pupil in seen.register.pupils.values() if in_address(pupil.pseudonym) == chosen), None
+    )
 
 
 ROUTES = (

@@ -62,7 +62,11 @@ def card_of(office: Office, pupil: Pupil, year: str) -> ReportCard:
             record.fields["term"]: record for record in records if record.kind == "attendance_summary"
         },
         others=[
-            (_day_of(record), f"{spoken('title', record.kind)}: {line_about(record, seen.statute)}", record)
+            (
+                _day_of(record),
+                f"{spoken('title', record.kind)}: {line_about(record, seen.record_schema)}",
+                record,
+            )
             for record in sorted(records, key=_day_of)
             if record.kind not in _UNTOLD and not is_term_mark(record)
         ],

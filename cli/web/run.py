@@ -28,7 +28,7 @@ from cli.web import (
     signed_lists,
     slips,
 )
-from cli.web.door import held_alone
+from cli.web.access import held_alone
 from cli.web.office import Office
 from cli.web.server import Server
 
@@ -84,6 +84,6 @@ async def _serve(
     finally:
         looking.cancel()
         await runner.cleanup()
-        server.door.close()
+        server.guard.close()
         office.close()
     return office.at_end

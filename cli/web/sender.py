@@ -11,7 +11,7 @@ import time
 from cli.web.office import Office
 from cli.web.work import Work
 from cli.workspace.colleagues import exchange
-from cli.workspace.session import Desk
+from cli.workspace.session import Session
 from ledger.crypto import SigningKey
 from ledger.errors import Conflict
 from node.protocol.client import fetch_json
@@ -59,13 +59,13 @@ class OutboxSender:
         try:
             with HttpClient(workspace.settings.url, ASK_S, line=shown.line) as client:
                 client.run(fetch_json("/v1/status"))
-            with office.desk(signer, shown, 0) as desk:
-                findings = desk.look_after().findings
+            with office.session(signer, shown, 0) as session:
+                findings = session.look_after().findings
                 office.alarms = tuple(finding for finding in findings if finding.word in ALARMS)
-                self._look_for_rights(desk)
-                stopped = desk.send().stopped if office.has_rights and desk.outbox.waiting() else None
+                self._look_for_rights(session)
+                stopped = session.send().stopped if office.has_rights and session.outbox.waiting() else None
                 if office.has_rights and stopped is None:
-                    exchange(desk)
+                    exchange(session)
             if stopped is not None:
                 raise stopped
             office.fault = None
@@ -77,12 +77,12 @@ class OutboxSender:
         except Exception as error:  # any error: the pages show why nothing is sent
             office.fault = error
 
-    def _look_for_rights(self, desk: Desk) -> None:
+    def _look_for_rights(self, session: Session) -> None:
         """Ask the node for the rights of the key. With new rights, refused entries are sent again."""
         office, had_rights = self._office, self._office.has_rights
-        refused = desk.outbox.waiting(with_refused=True)
+        refused = session.outbox.waiting(with_refused=True)
         without = [stored for stored in refused if stored.reason.partition(":")[0] in WITHOUT_RIGHTS]
         if without or not had_rights or office.is_alone:
-            office.keys = desk.colleagues()
+            office.keys = session.colleagues()
         if office.has_rights:
-            desk.outbox.let_wait(without)
+            session.outbox.let_wait(without)

@@ -22,8 +22,8 @@ from aiohttp import BodyPartReader, web
 
 from cli.i18n import LANGUAGES, Language, use
 from cli.web import trouble
+from cli.web.access import COOKIE, HOST, AccessGuard, ShownForm
 from cli.web.answers import ENDED, LOCKED, Answer, Download, GoTo, Page, PageRequest, Upload
-from cli.web.door import COOKIE, HOST, Door, ShownForm
 from cli.web.drawing import draw
 from cli.web.office import Office
 from cli.web.refill import refill
@@ -59,11 +59,11 @@ class Server:
 
     def __init__(self, office: Office, routes: Sequence[Route]) -> None:
         """Register the routes. The server accepts connections after `start`."""
-        self.office, self.door, self.sender = office, Door(office.home), OutboxSender(office)
+        self.office, self.guard, self.sender = office, AccessGuard(office.home), OutboxSender(office)
         self._pages = ThreadPoolExecutor(1, "pages")
         self._application = web.Application(middlewares=[self._guard])
         self._application.router.add_get("/open", self._open)
-        inside = f"/{self.door.folder}/"
+        inside = f"/{self.guard.folder}/"
         self._application.router.add_get(inside + "static/{name}", self._static)
         self._application.router.add_get(inside + "session", self._session)
         self._application.router.add_get(inside + "after/{name}", self._after)
@@ -88,7 +88,7 @@ class Server:
         await runner.setup()
         site = web.TCPSite(runner, HOST, 0)
         await site.start()
-        return runner, self.door.open_at(runner.addresses[0][1])
+        return runner, self.guard.open_at(runner.addresses[0][1])
 
     @web.middleware
     async def _guard(
@@ -97,9 +97,9 @@ class Server:
         """Answer only requests from the browser that has used the key, and add the security headers."""
         use(self._language(request))
         folder = request.path.split("/")[1]
-        is_known = request.path == "/open" or self.door.is_known(folder, request.cookies.get(COOKIE, ""))
-        is_own = request.method in ("GET", "HEAD") or request.headers.get("Origin") == self.door.origin
-        if not (self.door.is_ours(request.host) and is_known and is_own):
+        is_known = request.path == "/open" or self.guard.is_known(folder, request.cookies.get(COOKIE, ""))
+        is_own = request.method in ("GET", "HEAD") or request.headers.get("Origin") == self.guard.origin
+        if not (self.guard.is_ours(request.host) and is_known and is_own):
             answer: web.StreamResponse = self._barred()
         else:
             try:
@@ -121,11 +121,11 @@ class Server:
     async def _open(self, request: web.Request) -> web.StreamResponse:
         """Open the office for a browser with a valid key."""
         ends = [request.get_extra_info(name) for name in ("peername", "sockname")]
-        if system.is_of_another_user(*ends) or not self.door.take_key(request.query.get("key", "")):
+        if system.is_of_another_user(*ends) or not self.guard.take_key(request.query.get("key", "")):
             return self._barred()
         self.office.lock()
         answer = web.Response(status=303, headers={"Location": self._at("")})
-        self._set_cookie(answer, COOKIE, self.door.cookie)
+        self._set_cookie(answer, COOKIE, self.guard.cookie)
         return answer
 
     async def _static(self, request: web.Request) -> web.StreamResponse:
@@ -161,9 +161,9 @@ class Server:
             self.office.note_use()
         if route.method == "GET":
             path = request.path_qs.removeprefix(self._at(""))
-            again = self.door.forms.get(request.query.get("again", ""))
+            again = self.guard.forms.get(request.query.get("again", ""))
             return self._response(await self._run(route, sent), path, again)
-        form = self.door.forms.get(sent.text("number"))
+        form = self.guard.forms.get(sent.text("number"))
         if form is None or self._at(form.action) != request.path:
             return self._drawn(Page(template="too_old.html", status=409))
         sent = replace(sent, page=form.page)
@@ -185,7 +185,7 @@ class Server:
             form.answer.set_result(await self._run(route, sent))
         answer = await form.answer if form.answer else None
         if isinstance(answer, GoTo):
-            again = self.door.forms.get(form.page.partition("?again=")[2])
+            again = self.guard.forms.get(form.page.partition("?again=")[2])
             if again and again.action == form.action:
                 again.typed = None  # the form was handled, so Back must not show the typed values again
             return answer
@@ -239,7 +239,7 @@ class Server:
         typed = again.typed if again else None
         shared: Mapping[str, Any] = {
             "at": self._at,
-            "number": partial(self.door.number, path, self.office.session),
+            "number": partial(self.guard.number, path, self.office.session),
             "again": typed,
             "office": self.office,
             "running": self.office.worker.running,
@@ -262,11 +262,11 @@ class Server:
 
     def _set_cookie(self, answer: web.Response, name: str, value: str) -> None:
         """Set a cookie that is sent only to the random folder of this office."""
-        answer.set_cookie(name, value, path=f"/{self.door.folder}", httponly=True, samesite="Strict")
+        answer.set_cookie(name, value, path=f"/{self.guard.folder}", httponly=True, samesite="Strict")
 
     def _at(self, path: str) -> str:
         """Return the full path for a path inside the office."""
-        return f"/{self.door.folder}/{path}"
+        return f"/{self.guard.folder}/{path}"
 
 
 def _run_screen(screen: Screen, office: Office, sent: PageRequest) -> Answer:

@@ -10,7 +10,7 @@ from cli.web.answers import ENDED, Answer, GoTo, Page, PageRequest
 from cli.web.office import Office
 from cli.web.preferences import LOCK_AFTER_MIN
 from cli.web.route import Route
-from cli.workspace.session import Desk
+from cli.workspace.session import Session
 from ledger.days import day_of
 
 SCHOOL_NAME_MAX, TELEPHONE_MAX = 120, 40
@@ -51,13 +51,13 @@ def language(office: Office, sent: PageRequest) -> Answer:
 def keys(office: Office, sent: PageRequest) -> Answer:
     """Show the keys with rights to the school's records, each with its last day."""
 
-    def do(desk: Desk) -> Answer:
+    def do(session: Session) -> Answer:
         """Ask the node for the keys, and return the page."""
-        office.keys = desk.colleagues()
+        office.keys = session.colleagues()
         rows = sorted(office.keys, key=lambda granted: (granted.unit, granted.role, granted.until))
-        values = {"rows": [(row, day_of(row.until)) for row in rows], "own": desk.signer.public_key}
+        values = {"rows": [(row, day_of(row.until)) for row in rows], "own": session.signer.public_key}
         values["schools"] = sorted(
-            {granted.unit for granted in office.keys if granted.key == desk.signer.public_key}
+            {granted.unit for granted in office.keys if granted.key == session.signer.public_key}
         )
         return Page(template="keys.html", values=values)
 

@@ -11,7 +11,7 @@ from datetime import date
 
 from cli.workspace.paper import EnteredRequest
 from cli.workspace.pupil import Pupil
-from cli.workspace.session import Desk
+from cli.workspace.session import Session
 from cli.workspace.slips import Slip
 from ledger.records.record_types import school_year
 from ledger.sentence import Sentence
@@ -105,12 +105,14 @@ def slip_sheet(slip: Slip, today: date, *, holder: str = "guardian") -> PrintedS
     return PrintedSheet(pupil=slip.pupil, number=slip.number, parts=parts, slip=slip)
 
 
-def wish_sheet(desk: Desk, pupil: Pupil, told: Sequence[Sentence], made: EnteredRequest) -> PrintedSheet:
+def wish_sheet(
+    session: Session, pupil: Pupil, told: Sequence[Sentence], made: EnteredRequest
+) -> PrintedSheet:
     """Return the page that a family keeps after signing a form.
 
     The page has the sentences about the wish (``told``), and says whether the wish is in force.
     """
-    state = Sentence(IN_FORCE, f"{desk.now():%d.%m.%Y}", desk.workspace.settings.unit)
+    state = Sentence(IN_FORCE, f"{session.now():%d.%m.%Y}", session.workspace.settings.unit)
     if made.number:
         state = Sentence(NOT_YET, f"{date.fromisoformat(made.until):%d.%m.%Y}")
     number = made.record.hex()[:NUMBER_CHARS] or made.number

@@ -22,7 +22,7 @@ from cli.web.trouble import trouble_of
 from cli.workspace.corrections import DEFAULT_REASON, REASONS, check_mends, open_tools, record_mends
 from cli.workspace.delivery import Delivery
 from cli.workspace.outbox import foreign_files
-from cli.workspace.session import Desk
+from cli.workspace.session import Session
 from ledger.records.record import Record
 from node.protocol.messages import Unreachable
 
@@ -113,7 +113,7 @@ def one_list(office: Office, sent: PageRequest, chosen: SignedList) -> Answer:
     """Show the records of a list."""
     seen = office.seen()
     content = _content(seen, chosen)
-    common, kind = content.common, seen.statute.kinds.get(content.kind)
+    common, kind = content.common, seen.record_schema.kinds.get(content.kind)
     fields = fields_of(kind, (), office.today) if kind else []
     texts = {name: str(value) for name, value in common.items()}
     return Page(
@@ -138,11 +138,11 @@ def _absent(seen: WorkspaceView, content: ListContent) -> list[str]:
         return []
     pupils = [pupil for pupil in seen.register.pupils.values() if pupil.is_here]
     listed = {record.subject for record in content.records}
-    classes = {class_of(pupil) for pupil in pupils if pupil.pid in listed}
+    classes = {class_of(pupil) for pupil in pupils if pupil.pseudonym in listed}
     return [
         pupil.name
         for pupil in pupils
-        if len(classes) == 1 and class_of(pupil) in classes and pupil.pid not in listed
+        if len(classes) == 1 and class_of(pupil) in classes and pupil.pseudonym not in listed
     ]
 
 
@@ -157,15 +157,20 @@ def _table(seen: WorkspaceView, content: ListContent) -> Mapping[str, object]:
         else:
             column = record.hash.hex()
         rows.setdefault(record.subject, {})[column] = record
-    pupils = {pid: seen.register.with_pupil(pid) for pid in rows}
+    pupils = {pseudonym: seen.register.with_pupil(pseudonym) for pseudonym in rows}
     return {
         "columns": list(dict.fromkeys(column for cells in rows.values() for column in cells))
         if is_marks
         else [],
         "rows": [
-            (pupil, in_address(pid), cells, [line_about(cell, seen.statute) for cell in cells.values()])
-            for pid, cells in rows.items()
-            if (pupil := pupils[pid])
+            (
+                pupil,
+                in_address(pseudonym),
+                cells,
+                [line_about(cell, seen.record_schema) for cell in cells.values()],
+            )
+            for pseudonym, cells in rows.items()
+            if (pupil := pupils[pseudonym])
         ],
     }
 
@@ -179,17 +184,17 @@ def correct_all(office: Office, sent: PageRequest, chosen: SignedList) -> Answer
         cells["result_type"] = "year" if cells["term"] == "year" else "term"
     list_page = f"signed/{chosen.address}"
 
-    def do(desk: Desk) -> Answer:
+    def do(session: Session) -> Answer:
         """Ask the node about the corrections, and show the proposal."""
         names = [record.hash.hex() for record in content.records]
-        mender, _ = open_tools(desk, names, offline=True)
+        mender, _ = open_tools(session, names, offline=True)
         shown = Shown(title=say("Correct the whole list"), about=chosen.title, back=list_page)
         try:
             mends = [
                 mender.correct(record, cells, DEFAULT_REASON, _label(office.seen(), record))
                 for record in content.records
             ]
-            return propose_mends(office, desk, shown, mends)
+            return propose_mends(office, session, shown, mends)
         except ListRefused as error:
             texts = [
                 f"{text} ({say('{count} record', count, plural='{count} records')})"
@@ -223,12 +228,12 @@ def take_back(office: Office, sent: PageRequest, chosen: SignedList) -> Answer:
         }
         return Page(template="back.html", values=values)
 
-    def do(desk: Desk) -> Answer:
+    def do(session: Session) -> Answer:
         """Sign and send the withdrawals."""
-        mender, _ = open_tools(desk, [record.hash.hex() for record in content.records], offline=True)
+        mender, _ = open_tools(session, [record.hash.hex() for record in content.records], offline=True)
         mends = [mender.take_back(record, reason, _label(seen, record)) for record in content.records]
-        check_mends(desk, mends)
-        told = told_of(record_mends(desk, mends, offline=False), say("The list is taken back."))
+        check_mends(session, mends)
+        told = told_of(record_mends(session, mends, offline=False), say("The list is taken back."))
         return GoTo(f"{list_page}/after/{office.keep(told)}")
 
     return office.begin(say("Taking {file} back", chosen.title), do)
@@ -244,15 +249,15 @@ def _undo(office: Office, chosen: SignedList) -> Answer:
         if latest.supersedes and latest.supersedes in records
     ]
 
-    def do(desk: Desk) -> Answer:
+    def do(session: Session) -> Answer:
         """Ask the node about the corrections, and show the proposal."""
-        mender, _ = open_tools(desk, [latest.hash.hex() for latest, _ in pairs], offline=True)
+        mender, _ = open_tools(session, [latest.hash.hex() for latest, _ in pairs], offline=True)
         shown = Shown(title=say("Undo the correction"), about=chosen.title, back=f"signed/{chosen.address}")
         mends = [
             mender.correct(latest, cells_between(latest, original), DEFAULT_REASON, _label(seen, latest))
             for latest, original in pairs
         ]
-        return propose_mends(office, desk, shown, mends)
+        return propose_mends(office, session, shown, mends)
 
     return office.begin(say("Asking the node"), do)
 
@@ -280,18 +285,18 @@ def send(office: Office, sent: PageRequest) -> Answer:
     """Send all waiting entries, and the refused entries that the user has chosen."""
     again = {bytes.fromhex(text) for text in sent.texts("entry")}
 
-    def do(desk: Desk) -> Answer:
+    def do(session: Session) -> Answer:
         """Renew receipts, then send the entries."""
-        desk.look_after()
-        desk.outbox.let_wait(
-            stored for stored in desk.outbox.waiting(with_refused=True) if stored.entry_id in again
+        session.look_after()
+        session.outbox.let_wait(
+            stored for stored in session.outbox.waiting(with_refused=True) if stored.entry_id in again
         )
-        return _told(desk, desk.send())
+        return _told(session, session.send())
 
     return office.begin(say("Sending"), do)
 
 
-def _told(desk: Desk, delivery: Delivery) -> Page:
+def _told(session: Session, delivery: Delivery) -> Page:
     """Return the page with the results of sending."""
     accepted = [outcome for outcome in delivery.outcomes if outcome.stored and not outcome.problem]
     return Page(
@@ -299,9 +304,9 @@ def _told(desk: Desk, delivery: Delivery) -> Page:
         values={
             "recorded": sum(len(outcome.stored.records) for outcome in accepted if outcome.stored),
             "known": sum(len(outcome.known) for outcome in delivery.outcomes),
-            "wrong": wrong_records(delivery, desk.register),
-            "waiting": sum(len(stored.records) for stored in desk.outbox.waiting()),
-            "is_offline": isinstance(delivery.stopped, Unreachable) and desk.line.is_cut,
+            "wrong": wrong_records(delivery, session.register),
+            "waiting": sum(len(stored.records) for stored in session.outbox.waiting()),
+            "is_offline": isinstance(delivery.stopped, Unreachable) and session.line.is_cut,
             "trouble": trouble_of(delivery.stopped) if delivery.stopped else None,
         },
     )
@@ -313,11 +318,13 @@ def discard(office: Office, sent: PageRequest) -> Answer:
     if not sent.text("yes"):
         return Page(template="discard.html", values={"lists": named(office.seen(), list(wanted))})
 
-    def do(desk: Desk) -> Answer:
+    def do(session: Session) -> Answer:
         """Delete the chosen entries from the outbox."""
-        for stored in desk.outbox.waiting(with_refused=True):  # without entries that were accepted meanwhile
+        for stored in session.outbox.waiting(
+            with_refused=True
+        ):  # without entries that were accepted meanwhile
             if stored.entry_id.hex() in wanted:
-                desk.outbox.drop(stored)
+                session.outbox.drop(stored)
         return GoTo("signed")
 
     return office.begin(say("Throwing away"), do)

@@ -19,7 +19,7 @@ from cli.web.route import Route
 from cli.web.sheets import PrintedSheet, slip_sheet, wish_sheet
 from cli.workspace.paper import ENDED, Waiting, countersign, enter, family_of, find_waiting, pupil_of
 from cli.workspace.pupil import Pupil
-from cli.workspace.session import Desk
+from cli.workspace.session import Session
 from cli.workspace.slips import confirm_printed, make_slips, without_slip
 
 SORTS = {
@@ -50,33 +50,33 @@ def make_for_class(office: Office, sent: PageRequest) -> Answer:
     if school_class is None:
         return GoTo("classes")
 
-    def do(desk: Desk) -> Answer:
+    def do(session: Session) -> Answer:
         """Find the pupils without a slip, and make their slips."""
-        here = [pupil for pupil in of_class(desk.register, school_class) if pupil.is_here]
-        missing = without_slip(desk.workspace.home, here, desk.now().date())
+        here = [pupil for pupil in of_class(session.register, school_class) if pupil.is_here]
+        missing = without_slip(session.workspace.home, here, session.now().date())
         back = f"class/{sent.text('class')}"
-        return _make(office, desk, missing, say("Slips: {name}", school_class.name), back)
+        return _make(office, session, missing, say("Slips: {name}", school_class.name), back)
 
     return office.begin(say("Making slips"), do)
 
 
 def make_for_pupil(office: Office, sent: PageRequest, pupil: Pupil) -> Answer:
     """Ask what has happened. Then end a slip, make a new slip, or both."""
-    said, own = sent.text("happened"), f"pupils/{in_address(pupil.pid)}"
+    said, own = sent.text("happened"), f"pupils/{in_address(pupil.pseudonym)}"
     if said not in ("first", *SORTS, *ENDED):
         return _ask_what_happened(office, pupil)
 
-    def do(desk: Desk) -> Answer:
+    def do(session: Session) -> Answer:
         """End a lost slip and make a new slip. If a court has excluded the holder, only end the slip."""
         sort, stopped = "" if said == "first" else said, list[str]()
         if said in ENDED:
-            slips = [slip for slip in family_of(desk, pupil)["slips"] if not slip["is_ended"]]
+            slips = [slip for slip in family_of(session, pupil)["slips"] if not slip["is_ended"]]
             is_clear = len(slips) == 1 and slips[0]["holder"] == "guardian"
             ended = [slip for slip in slips if is_clear or in_address(slip["record"]) == sent.text("slip")]
             if slips and not ended:
                 return _ask_what_happened(office, pupil, said, slips)
             for slip in ended:
-                enter(desk, pupil, "end_slip", record=slip["record"], reason=ENDED[said])
+                enter(session, pupil, "end_slip", record=slip["record"], reason=ENDED[said])
             if said == "court":
                 return GoTo(
                     f"{own}/after/{office.keep(ResultMessage(sort='good', text=say('The slip has ended.')))}"
@@ -84,7 +84,7 @@ def make_for_pupil(office: Office, sent: PageRequest, pupil: Pupil) -> Answer:
             rights = [(slip["holder"], slip["scope"]) for slip in ended]
             sort = next((name for name, right in SORTS.items() if right in rights), "second")
             stopped = [say("The old slip {number} has stopped.", slip["number"]) for slip in ended]
-        return _make(office, desk, [pupil], say("A slip for {name}", pupil.name), own, sort, stopped)
+        return _make(office, session, [pupil], say("A slip for {name}", pupil.name), own, sort, stopped)
 
     return office.begin(say("Making slips"), do)
 
@@ -103,7 +103,7 @@ def _ask_what_happened(
 
 def _make(
     office: Office,
-    desk: Desk,
+    session: Session,
     pupils: Sequence[Pupil],
     title: str,
     back: str,
@@ -116,7 +116,7 @@ def _make(
     """
     holder, scope = SORTS[sort or "second"]
     answer, made = make_slips(
-        desk,
+        session,
         pupils,
         holder=holder,
         scope=scope,
@@ -162,9 +162,9 @@ def came_out(office: Office, sent: PageRequest) -> Answer:
     if printing is None:
         return GoTo("classes")
 
-    def do(desk: Desk) -> Answer:
+    def do(session: Session) -> Answer:
         """Store that the slips are printed, and delete the sheets from memory."""
-        confirm_printed(desk, printing.slips)
+        confirm_printed(session, printing.slips)
         office.forget(sent.text("printing"))
         told = ResultMessage(sort="good", text=say("Hand out each sheet folded, to the family only."))
         return GoTo(f"{printing.back}/after/{office.keep(told)}")
@@ -179,15 +179,15 @@ def find(office: Office, sent: PageRequest) -> Answer:
     """Show a colleague's request for a family. The user types the number that the colleague has told."""
     number = sent.text("waiting").lower()
 
-    def do(desk: Desk) -> Answer:
+    def do(session: Session) -> Answer:
         """Ask the node for the request, and show it."""
-        found = find_waiting(desk, number)
-        return _to_confirm(office, desk, found)
+        found = find_waiting(session, number)
+        return _to_confirm(office, session, found)
 
     return office.begin(say("Asking the node"), do)
 
 
-def _to_confirm(office: Office, desk: Desk, found: Waiting, *, is_other: bool = False) -> Page:
+def _to_confirm(office: Office, session: Session, found: Waiting, *, is_other: bool = False) -> Page:
     """Return the page on which the second member of staff confirms a request.
 
     ``is_other`` says that the user has chosen a different form than the colleague.
@@ -195,7 +195,7 @@ def _to_confirm(office: Office, desk: Desk, found: Waiting, *, is_other: bool = 
     return Page(
         template="confirm.html",
         values={
-            "pupil": pupil_of(desk, found),
+            "pupil": pupil_of(session, found),
             "wish": found.wish,
             "signed_on": found.signed_on,
             "has_scan": found.scan is not None,
@@ -214,15 +214,15 @@ def confirm(office: Office, sent: PageRequest) -> Answer:
     if found is None:
         return GoTo("classes")
 
-    def do(desk: Desk) -> Answer:
+    def do(session: Session) -> Answer:
         """Compare the forms, sign the confirmation, and print the page for the family."""
         if found.scan is not None and (scan is None or scan.sha256 != found.scan):
-            return _to_confirm(office, desk, found, is_other=True)
-        pupil, made = pupil_of(desk, found), countersign(desk, found)
+            return _to_confirm(office, session, found, is_other=True)
+        pupil, made = pupil_of(session, found), countersign(session, found)
         if found.scan is None:
             told = ResultMessage(sort="good", text=say("Confirmed."))
             return GoTo(f"classes/after/{office.keep(told)}")
-        sheet = wish_sheet(desk, pupil, [found.wish], made)
+        sheet = wish_sheet(session, pupil, [found.wish], made)
         printing = Printing(title=say("For the family"), sheets=[sheet], back="classes")
         return GoTo(f"print/{office.keep(printing)}")
 

@@ -25,7 +25,7 @@ KEPT = 20
 class Work:
     """A piece of work with progress, messages and result.
 
-    `Desk` shows messages through this object, as a `Screen`.
+    `Session` shows messages through this object, as a `Screen`.
     """
 
     number: int

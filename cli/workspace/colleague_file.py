@@ -79,7 +79,7 @@ def open_colleague_file(data: bytes, reader: SigningKey) -> ColleagueFile:
             **rest,
         } if not rest:
             lines = tuple(map(parse_pupil, pupils))
-            if len({line.pid for line in lines}) != len(lines):
+            if len({line.pseudonym for line in lines}) != len(lines):
                 raise Malformed("a register names each local id and each pseudonym once")
             return ColleagueFile(
                 writer=writer,

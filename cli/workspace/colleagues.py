@@ -25,7 +25,7 @@ from cli.workspace.no_marks import format_no_marks, note_no_marks, read_no_marks
 from cli.workspace.outbox import Stored
 from cli.workspace.pupil import Movement, Pupil, pupil_line
 from cli.workspace.register import merge_pupils, with_own_ids
-from cli.workspace.session import Desk
+from cli.workspace.session import Session
 from ledger import codec
 from ledger.crypto import SigningKey, sealing_key_of
 from ledger.errors import Malformed, StoreError, Unproven
@@ -168,7 +168,7 @@ def _parse_row(row: object) -> Colleague:
     raise Malformed("{path} is not made by pledger", FILE)
 
 
-def add_colleague(desk: Desk, key: bytes, name: str, until: str = "") -> Colleagues:
+def add_colleague(session: Session, key: bytes, name: str, until: str = "") -> Colleagues:
     """Add a colleague; raise `Usage` for a key without a right to the records of this school.
 
     ``until`` is the last day (ISO) of the exchange, or empty for an exchange without end.
@@ -178,66 +178,71 @@ def add_colleague(desk: Desk, key: bytes, name: str, until: str = "") -> Colleag
         until = until and date.fromisoformat(until).isoformat()
     except ValueError:  # typed in a browser without a calendar; text would compare as later than every date
         raise Usage("{text} is no day: type it like {example}", repr(until), "2027-05-31") from None
-    existing = read_colleagues(desk.workspace.home, desk.signer)
-    if key == desk.signer.public_key:
+    existing = read_colleagues(session.workspace.home, session.signer)
+    if key == session.signer.public_key:
         raise Usage("this is your own key: type your colleague's, from her settings")
-    if key not in _keys_of_school(desk):
+    if key not in _keys_of_school(session):
         raise Usage(_NO_RIGHT)
     if len(existing.all) >= COLLEAGUES_MAX:
         raise Usage("{count} colleagues are named already: end one of them first", COLLEAGUES_MAX)
-    colleague = Colleague(key=key, name=name, until=until, since_s=int(desk.now().timestamp()))
+    colleague = Colleague(key=key, name=name, until=until, since_s=int(session.now().timestamp()))
     colleagues = existing.with_colleague(colleague)
-    write_colleagues(desk.workspace.home, colleagues, desk.signer)
+    write_colleagues(session.workspace.home, colleagues, session.signer)
     return colleagues
 
 
-def _keys_of_school(desk: Desk) -> set[bytes]:
+def _keys_of_school(session: Session) -> set[bytes]:
     """Return the keys that may write records of this school. The own key may have rights elsewhere too."""
-    unit = desk.workspace.settings.unit
+    unit = session.workspace.settings.unit
     return {
-        colleague.key for colleague in desk.colleagues() if colleague.unit == unit and colleague.may_write
+        colleague.key for colleague in session.colleagues() if colleague.unit == unit and colleague.may_write
     }
 
 
 # Files for colleagues
 
 
-def file_for(desk: Desk, reader: bytes) -> bytes:
+def file_for(session: Session, reader: bytes) -> bytes:
     """Return a file with all accepted entries and all names, for a USB stick or a mail.
 
     ``reader`` is a colleague's key, or the own key for a second computer. Raises `Usage` if the key has no
     right to the records, or if the colleague's last day is over.
     """
-    colleague_keys = () if reader == desk.signer.public_key else (reader,)
-    colleague = read_colleagues(desk.workspace.home, desk.signer).called(reader)
-    if colleague_keys and reader not in _keys_of_school(desk):
+    colleague_keys = () if reader == session.signer.public_key else (reader,)
+    colleague = read_colleagues(session.workspace.home, session.signer).called(reader)
+    if colleague_keys and reader not in _keys_of_school(session):
         raise Usage(_NO_RIGHT)
-    if colleague and not _is_in_time(desk, colleague):
+    if colleague and not _is_in_time(session, colleague):
         raise Usage("the last day of {name} is over: add this colleague again", colleague.name)
     entries = [
-        stored for stored in _accepted(desk) if stored.submission.entry.header.author not in colleague_keys
+        stored for stored in _accepted(session) if stored.submission.entry.header.author not in colleague_keys
     ]
     return seal_colleague_file(
-        replace(_names_of(desk), entries=tuple(map(_as_given, entries))), desk.signer, reader
+        replace(_names_of(session), entries=tuple(map(_as_given, entries))), session.signer, reader
     )
 
 
-def names_for(desk: Desk, reader: bytes, classes: Collection[tuple[str, str]]) -> bytes:
+def names_for(session: Session, reader: bytes, classes: Collection[tuple[str, str]]) -> bytes:
     """Return a file with names, local ids and portfolios of some classes, but without records.
 
     ``classes`` are pairs of school and class name. An examination office or a club needs no more.
     """
     sealing_key_of(reader)
-    chosen = [pupil for pupil in desk.register.pupils.values() if pupil.is_here]
+    chosen = [pupil for pupil in session.register.pupils.values() if pupil.is_here]
     pupils = [
-        Pupil(local_id=pupil.local_id, pid=pupil.pid, name=pupil.name, movements=(_class_alone(last),))
+        Pupil(
+            local_id=pupil.local_id,
+            pseudonym=pupil.pseudonym,
+            name=pupil.name,
+            movements=(_class_alone(last),),
+        )
         for pupil in chosen
         if (pupil.school, pupil.class_name) in classes and (last := pupil.enrolment)
     ]
     if not pupils:
         raise Usage("choose at least one class")
     return seal_colleague_file(
-        ColleagueFile(writer=desk.signer.public_key, pupils=tuple(pupils)), desk.signer, reader
+        ColleagueFile(writer=session.signer.public_key, pupils=tuple(pupils)), session.signer, reader
     )
 
 
@@ -254,31 +259,31 @@ def _as_given(stored: Stored) -> Stored:
     return replace(stored, changes=(), number=0, reason="", earlier=(), taken_back=frozenset())
 
 
-def _accepted(desk: Desk, wanted: Collection[bytes] | None = None) -> list[Stored]:
+def _accepted(session: Session, wanted: Collection[bytes] | None = None) -> list[Stored]:
     """Return accepted entries that were signed here or by colleagues.
 
     ``wanted`` are entry ids; None means all.
     """
     entries = list[Stored]()
-    for outbox in (desk.outbox, desk.shared):
+    for outbox in (session.outbox, session.shared):
         ids = outbox.accepted_ids()
         entries += outbox.accepted_among(ids if wanted is None else set(ids).intersection(wanted))
     return entries
 
 
-def _names_of(desk: Desk) -> ColleagueFile:
+def _names_of(session: Session) -> ColleagueFile:
     """Return a file with the class register and the missing marks, but without entries."""
     return ColleagueFile(
-        writer=desk.signer.public_key,
-        made_ms=_now_ms(desk),
-        pupils=(*desk.register.pupils.values(), *desk.register.withdrawn),
-        no_marks=read_no_marks(desk.workspace.home, desk.signer),
+        writer=session.signer.public_key,
+        made_ms=_now_ms(session),
+        pupils=(*session.register.pupils.values(), *session.register.withdrawn),
+        no_marks=read_no_marks(session.workspace.home, session.signer),
     )
 
 
-def _now_ms(desk: Desk) -> int:
+def _now_ms(session: Session) -> int:
     """Return the current time in milliseconds since 1970."""
-    return int(desk.now().timestamp() * 1000)
+    return int(session.now().timestamp() * 1000)
 
 
 def _digest(value: object) -> bytes:
@@ -300,7 +305,7 @@ class ColleagueFileSummary:
 
 
 def take_file(
-    desk: Desk, data: bytes, named: bytes = b"", *, sharing: Collection[bytes] | None = None
+    session: Session, data: bytes, named: bytes = b"", *, sharing: Collection[bytes] | None = None
 ) -> ColleagueFileSummary:
     """Read a colleague's file and store the new entries and names; return what was new.
 
@@ -308,38 +313,40 @@ def take_file(
     keys that may still change names: from all other writers only entries are accepted, because the agency's
     log proves them. Raises `Malformed` or `Unproven` for an invalid file, and then changes nothing.
     """
-    writer, home = writer_of(data), desk.workspace.home
-    colleagues = read_colleagues(home, desk.signer)
-    colleague, is_own = colleagues.called(writer), writer == desk.signer.public_key
+    writer, home = writer_of(data), session.workspace.home
+    colleagues = read_colleagues(home, session.signer)
+    colleague, is_own = colleagues.called(writer), writer == session.signer.public_key
     if not (colleague or is_own or writer == named):
         raise Unproven(
             "the file was made by a key that you have not named: type the key of the colleague who made it"
         )
-    file = open_colleague_file(data, desk.signer)  # after the check: anybody can encrypt a file for this key
+    file = open_colleague_file(
+        data, session.signer
+    )  # after the check: anybody can encrypt a file for this key
     if sharing is not None and writer not in sharing:
         file = ColleagueFile(writer=writer, entries=file.entries)
     new = [
         entry
         for entry in file.entries
-        if not (desk.outbox.knows(entry.entry_id) or desk.shared.knows(entry.entry_id))
+        if not (session.outbox.knows(entry.entry_id) or session.shared.knows(entry.entry_id))
     ]
     for stored in new:
-        _check_entry(desk, stored)
+        _check_entry(session, stored)
     is_newest = colleague is not None and file.made_ms > colleague.names_ms
-    pupils = _take_pupils(desk, file.pupils, colleague if is_newest else None, new, is_own=is_own)
-    desk.shared.update(*map(_as_given, new))
-    note_no_marks(home, desk.signer, file.no_marks)
+    pupils = _take_pupils(session, file.pupils, colleague if is_newest else None, new, is_own=is_own)
+    session.shared.update(*map(_as_given, new))
+    note_no_marks(home, session.signer, file.no_marks)
     if colleague:
         changed = replace(colleague, taken=colleague.taken + len(new))
         if file.pupils and is_newest:
             lines_taken = {**colleague.lines_taken, **_lines_of(file.pupils)}
-            names_ms = min(file.made_ms, _now_ms(desk))
+            names_ms = min(file.made_ms, _now_ms(session))
             changed = replace(changed, lines_taken=lines_taken, names_ms=names_ms)
-        write_colleagues(home, colleagues.with_colleague(changed), desk.signer)
+        write_colleagues(home, colleagues.with_colleague(changed), session.signer)
     return ColleagueFileSummary(entries=len(new), pupils=pupils)
 
 
-def _check_entry(desk: Desk, stored: Stored) -> None:
+def _check_entry(session: Session, stored: Stored) -> None:
     """Raise `Malformed` or `Unproven` unless the agency's log has this entry with exactly these records."""
     header = stored.submission.entry.header
     if stored.receipt is None or stored.state != "accepted" or stored.submission.private is None:
@@ -347,10 +354,10 @@ def _check_entry(desk: Desk, stored: Stored) -> None:
     if abs(stored.created_ms // (_DAY_S * 1000) - header.created_day) > 1:
         raise Unproven("a colleague's entry has another day than the agency's log")
     origin = parse_note(parse_proof(stored.receipt).checkpoint).text.split("\n")[0]
-    check_receipt(stored.receipt, header.entry_id, desk.workspace.log(origin))
+    check_receipt(stored.receipt, header.entry_id, session.workspace.log(origin))
     if records_root(stored.hashes()) != header.records_root:
         raise Unproven("a colleague's entry has other records than the agency's log")
-    unit = desk.workspace.settings.unit
+    unit = session.workspace.settings.unit
     if not all(is_kept_by(record.subject, unit) or record.office == unit for record in stored.records):
         raise Unproven("a colleague's entry is of another school")
 
@@ -360,18 +367,18 @@ def _lines_of(pupils: Iterable[Pupil]) -> dict[bytes, bytes]:
 
     The local id is left out, as it may differ between computers.
     """
-    return {pupil.pid: _digest(pupil_line(pupil)[1:]) for pupil in pupils}
+    return {pupil.pseudonym: _digest(pupil_line(pupil)[1:]) for pupil in pupils}
 
 
-def _ended_records(desk: Desk, new: Iterable[Stored]) -> set[bytes]:
+def _ended_records(session: Session, new: Iterable[Stored]) -> set[bytes]:
     """Return the hashes of records that were corrected or withdrawn, here or by colleagues."""
-    entries = [*desk.outbox.entries(), *desk.shared.entries(), *new]
+    entries = [*session.outbox.entries(), *session.shared.entries(), *new]
     live = [entry for entry in entries if entry.state != "refused"]
     return {record.supersedes for entry in live for record in entry.records if record.supersedes}
 
 
 def _take_pupils(
-    desk: Desk,
+    session: Session,
     pupils: Sequence[Pupil],
     colleague: Colleague | None,
     new: Iterable[Stored],
@@ -385,13 +392,15 @@ def _take_pupils(
     """
     if not pupils:
         return ()
-    lines, ended = _lines_of(pupils), _ended_records(desk, new)
-    own_pupils = {name: pupil.without(ended) for name, pupil in desk.register.pupils.items()}
-    unchanged_pids = {pupil.pid for name, pupil in own_pupils.items() if pupil == desk.register.pupils[name]}
-    withdrawn = {pupil.pid for pupil in desk.register.withdrawn}
+    lines, ended = _lines_of(pupils), _ended_records(session, new)
+    own_pupils = {name: pupil.without(ended) for name, pupil in session.register.pupils.items()}
+    unchanged_pseudonyms = {
+        pupil.pseudonym for name, pupil in own_pupils.items() if pupil == session.register.pupils[name]
+    }
+    withdrawn = {pupil.pseudonym for pupil in session.register.withdrawn}
     theirs = [pupil.without(ended) for pupil in pupils]
-    theirs = [pupil for pupil in theirs if pupil.is_enrolled or pupil.pid not in withdrawn]
-    merged = merge_pupils(replace(desk.register, pupils=own_pupils), theirs)
+    theirs = [pupil for pupil in theirs if pupil.is_enrolled or pupil.pseudonym not in withdrawn]
+    merged = merge_pupils(replace(session.register, pupils=own_pupils), theirs)
 
     def is_changed(portfolio: bytes) -> bool:
         """Return whether the colleague has changed the line since both computers exchanged it."""
@@ -403,53 +412,53 @@ def _take_pupils(
     changed = [
         pupil
         for pupil in with_own_ids(theirs, merged.register)
-        if is_own or pupil.pid not in unchanged_pids or is_changed(pupil.pid)
+        if is_own or pupil.pseudonym not in unchanged_pseudonyms or is_changed(pupil.pseudonym)
     ]
     register = merge_pupils(merged.register, changed, theirs=True).register
-    if register != desk.register:
-        desk.save_register(register)
+    if register != session.register:
+        session.save_register(register)
     return merged.added
 
 
 # The shared folder
 
 
-def exchange(desk: Desk) -> int:
+def exchange(session: Session) -> int:
     """Read and write files in the shared folder; return the number of new entries from colleagues.
 
     Raises `StoreError` if the folder cannot be read or written.
     """
-    colleagues = read_colleagues(desk.workspace.home, desk.signer)
+    colleagues = read_colleagues(session.workspace.home, session.signer)
     if not colleagues.folder:
         return 0
-    folder, own_key, rights = Path(colleagues.folder), desk.signer.public_key, _keys_of_school(desk)
+    folder, own_key, rights = Path(colleagues.folder), session.signer.public_key, _keys_of_school(session)
     if own_key not in rights:
         return 0
     sharing = {
         colleague.key
         for colleague in colleagues.all
-        if colleague.key in rights and _is_in_time(desk, colleague)
+        if colleague.key in rights and _is_in_time(session, colleague)
     }
     _remove_files_for_others(folder, own_key, sharing)
     if not colleagues.all:
         return 0
-    count = _take_all(desk, _subfolder(folder, own_key), sharing)
+    count = _take_all(session, _subfolder(folder, own_key), sharing)
     if count:
-        desk.hear_of_families()
-    for colleague in read_colleagues(desk.workspace.home, desk.signer).all:
+        session.hear_of_families()
+    for colleague in read_colleagues(session.workspace.home, session.signer).all:
         if colleague.key in sharing:
-            updated = _give(desk, colleague, _subfolder(folder, colleague.key))
+            updated = _give(session, colleague, _subfolder(folder, colleague.key))
         else:  # if the colleague gets the rights again, all files are written again
             updated = replace(colleague, given={}, names_given=b"")
-        current = read_colleagues(desk.workspace.home, desk.signer)
+        current = read_colleagues(session.workspace.home, session.signer)
         if updated != colleague:
-            write_colleagues(desk.workspace.home, current.with_colleague(updated), desk.signer)
+            write_colleagues(session.workspace.home, current.with_colleague(updated), session.signer)
     return count
 
 
-def _is_in_time(desk: Desk, colleague: Colleague) -> bool:
+def _is_in_time(session: Session, colleague: Colleague) -> bool:
     """Return whether the exchange with a colleague has not ended."""
-    return not colleague.until or colleague.until >= desk.now().date().isoformat()
+    return not colleague.until or colleague.until >= session.now().date().isoformat()
 
 
 def _remove_files_for_others(folder: Path, own_key: bytes, sharing: Collection[bytes]) -> None:
@@ -478,7 +487,7 @@ def _subfolder(folder: Path, reader: bytes) -> Path:
     return path
 
 
-def _take_all(desk: Desk, folder: Path, sharing: Collection[bytes]) -> int:
+def _take_all(session: Session, folder: Path, sharing: Collection[bytes]) -> int:
     """Read and delete the files for this computer; return the number of new entries. All other files stay."""
     count = 0
     for path in _files_in(folder):
@@ -487,7 +496,7 @@ def _take_all(desk: Desk, folder: Path, sharing: Collection[bytes]) -> int:
         except StoreError:  # too large, not readable or deleted just now; the next file may be fine
             continue
         with suppress(Malformed, Unproven):
-            count += take_file(desk, data, sharing=sharing).entries
+            count += take_file(session, data, sharing=sharing).entries
             remove_files(path)
     replace_file(folder / _HERE, b"")
     return count
@@ -502,16 +511,16 @@ def _files_in(folder: Path) -> list[Path]:
         return sorted(path for path in folder.glob(f"*{_SUFFIX}") if path.is_file())
 
 
-def _give(desk: Desk, colleague: Colleague, folder: Path) -> Colleague:
+def _give(session: Session, colleague: Colleague, folder: Path) -> Colleague:
     """Write the new entries for a colleague, and delete old files.
 
     Returns the colleague with the updated list of entries.
     """
-    now_s, given = desk.now().timestamp(), dict(colleague.given)
-    mark = _mark_of(desk.signer.public_key)
+    now_s, given = session.now().timestamp(), dict(colleague.given)
+    mark = _mark_of(session.signer.public_key)
     own_files = {path.name.removesuffix(mark): path for path in _files_in(folder) if path.name.endswith(mark)}
     waiting = {entry_id for entry_id in given if entry_id.hex() in own_files}
-    erased = {stored.entry_id: len(stored.gone) for stored in _accepted(desk, waiting)}
+    erased = {stored.entry_id: len(stored.gone) for stored in _accepted(session, waiting)}
     for entry_id in waiting:
         path = own_files[entry_id.hex()]
         if _age_s(path, now_s) > KEPT_DAYS * _DAY_S or erased.get(entry_id) != given[entry_id]:
@@ -523,17 +532,17 @@ def _give(desk: Desk, colleague: Colleague, folder: Path) -> Colleague:
 
     def write(name: str, file: ColleagueFile) -> None:
         """Encrypt a file for the colleague and write it into the folder."""
-        sealed = seal_colleague_file(file, desk.signer, colleague.key)
+        sealed = seal_colleague_file(file, session.signer, colleague.key)
         # The reader may be another user of this computer.
         replace_file(folder / f"{name}{mark}", sealed, mode=PUBLIC_MODE)
 
-    ids = {*desk.outbox.accepted_ids(), *desk.shared.accepted_ids()} - given.keys()
-    for stored in _accepted(desk, ids):
+    ids = {*session.outbox.accepted_ids(), *session.shared.accepted_ids()} - given.keys()
+    for stored in _accepted(session, ids):
         if stored.submission.entry.header.author != colleague.key:
-            file = ColleagueFile(writer=desk.signer.public_key, entries=(_as_given(stored),))
+            file = ColleagueFile(writer=session.signer.public_key, entries=(_as_given(stored),))
             write(stored.entry_id.hex(), file)
         given[stored.entry_id] = len(stored.gone)
-    names = _names_of(desk)
+    names = _names_of(session)
     digest = _digest([[pupil_line(pupil) for pupil in names.pupils], format_no_marks(names.no_marks)])
     if digest != colleague.names_given:
         remove_files(*(path for name, path in own_files.items() if name.startswith(_NAMES)))

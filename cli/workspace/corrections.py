@@ -23,13 +23,13 @@ from cli.imports.values import value_of
 from cli.workspace.delivery import sign_records
 from cli.workspace.outbox import PREFIX_MIN, Stored
 from cli.workspace.register import Register
-from cli.workspace.session import Desk
+from cli.workspace.session import Session
 from cli.workspace.submit import deliver, tell
 from ledger.errors import Refused
 from ledger.records.portfolio import expected_period, order_in_entry
 from ledger.records.record import SALT_BYTES, Basis, Record, make_record
 from ledger.records.record_types import (
-    Statute,
+    RecordSchema,
     applied_kind,
     check_fields,
     is_misfiled,
@@ -88,7 +88,7 @@ class SignedRecords:
     """Records that stood with the wrong pupil and whose content was deleted. They have no fields."""
     refiled: Mapping[bytes, Record]
     """Hash of a record for the wrong pupil to the new record for the right pupil."""
-    statute: Statute = field(repr=False)
+    record_schema: RecordSchema = field(repr=False)
 
     def newest(self, record: Record) -> Record | None:
         """Return the latest correction of a record; None if the fact was withdrawn or refused.
@@ -107,7 +107,7 @@ class SignedRecords:
                 yield record
 
 
-def read_signed(entries: Sequence[Stored], statute: Statute) -> SignedRecords:
+def read_signed(entries: Sequence[Stored], record_schema: RecordSchema) -> SignedRecords:
     """Return the records in the entries of an outbox, with their corrections."""
     pairs = [(record, stored.state) for stored in entries for record in stored.records]
     successors = {
@@ -135,7 +135,7 @@ def read_signed(entries: Sequence[Stored], statute: Statute) -> SignedRecords:
         successors=successors,
         erased=tuple(erased.values()),
         refiled={name: record for name, record in moved if record is not None},
-        statute=statute,
+        record_schema=record_schema,
     )
 
 
@@ -159,7 +159,7 @@ class Mender:
         """
         if not old.fields:
             refuse_dead(old.hash, say("{record} was withdrawn", old.hash.hex()[:16]))
-        kind = self.signed.statute.kinds[old.kind]
+        kind = self.signed.record_schema.kinds[old.kind]
         parts = kind.schema["properties"]
         typed = {name: value_of(text, parts.get(name, {}), name) for name, text in cells.items() if text}
         fields = {name: value for name, value in old.fields.items() if name not in cells}
@@ -347,15 +347,17 @@ def said(fields: Mapping[str, Any]) -> str:
     return ", ".join(f"{name}={value}" for name, value in fields.items())
 
 
-def open_tools(desk: Desk, names: Iterable[str], *, offline: bool) -> tuple[Mender, Callable[[str], Record]]:
+def open_tools(
+    session: Session, names: Iterable[str], *, offline: bool
+) -> tuple[Mender, Callable[[str], Record]]:
     """Return a `Mender`, and a function that finds a record by the first digits of the hash.
 
     ``names`` are all digits that the function will be called with. With ``offline`` the node is not asked for
     records that were signed elsewhere.
     """
     wanted = [name.lower() for name in names]
-    entries = [*desk.outbox.about(wanted), *desk.shared.about(wanted)]
-    signed = read_signed(entries, desk.statute)
+    entries = [*session.outbox.about(wanted), *session.shared.about(wanted)]
+    signed = read_signed(entries, session.record_schema)
 
     def find(name: str) -> Record:
         """Return the record whose hash starts with ``name``; raise `Usage` unless there is exactly one."""
@@ -365,7 +367,7 @@ def open_tools(desk: Desk, names: Iterable[str], *, offline: bool) -> tuple[Mend
             )
         matches = [record for record in signed.records.values() if record.hash.hex().startswith(name)]
         if not matches and _HASH.fullmatch(name) and not offline:
-            matches = [_read(desk, bytes.fromhex(name))]
+            matches = [_read(session, bytes.fromhex(name))]
         if len(matches) != 1:
             raise Usage(_not_found(name, len(matches)))
         if is_withdrawal(matches[0].fields):
@@ -377,12 +379,12 @@ def open_tools(desk: Desk, names: Iterable[str], *, offline: bool) -> tuple[Mend
     return Mender(signed=signed, random=os.urandom), find
 
 
-def records_of(desk: Desk, name: str) -> Sequence[Record]:
+def records_of(session: Session, name: str) -> Sequence[Record]:
     """Return the records of the entry whose id starts with ``name``; nothing if no entry fits.
 
     Raises `Usage` for an entry of corrections, whose records have to be named separately.
     """
-    matches = [stored for stored in desk.outbox.about([name]) if stored.entry_id.hex().startswith(name)]
+    matches = [stored for stored in session.outbox.about([name]) if stored.entry_id.hex().startswith(name)]
     if len(name) < PREFIX_MIN or len(matches) != 1:
         return ()
     if any(record.supersedes for record in matches[0].records):
@@ -392,10 +394,10 @@ def records_of(desk: Desk, name: str) -> Sequence[Record]:
     return matches[0].records
 
 
-def _read(desk: Desk, record_hash: bytes) -> Record:
+def _read(session: Session, record_hash: bytes) -> Record:
     """Return a live record from the node. The family will see that the record was read."""
     try:
-        return desk.ask(lambda asker: ask_read(record_hash, asker))
+        return session.ask(lambda asker: ask_read(record_hash, asker))
     except ProblemAnswer as answer:
         if answer.problem.code != "node.unreadable":
             raise
@@ -417,19 +419,19 @@ def _not_found(name: str, count: int) -> str:
     )
 
 
-def check_mends(desk: Desk, mends: Sequence[Mend]) -> None:
+def check_mends(session: Session, mends: Sequence[Mend]) -> None:
     """Raise `ListRefused` with all corrections that the node would refuse.
 
     If the node cannot answer, nothing is raised; the node will judge the entry when it is sent. The same
     holds while older entries wait, because the corrections may be about records in them.
     """
-    desk.check_alone()
+    session.check_alone()
     for part in _parts(mends):
-        if desk.outbox.waiting() or not part:
+        if session.outbox.waiting() or not part:
             continue
         judged = order_in_entry(record for record, _ in part)
         try:
-            verdicts = dict(zip([record.hash for record in judged], desk.check(judged), strict=True))
+            verdicts = dict(zip([record.hash for record in judged], session.check(judged), strict=True))
         except Unreachable:
             return
         except ProblemAnswer as answer:
@@ -449,18 +451,18 @@ def check_mends(desk: Desk, mends: Sequence[Mend]) -> None:
             raise ListRefused(problems)
 
 
-def record_mends(desk: Desk, mends: Sequence[Mend], *, offline: bool) -> Answer:
+def record_mends(session: Session, mends: Sequence[Mend], *, offline: bool) -> Answer:
     """Sign and store the corrections, send them unless ``offline``, and return the result."""
     entries = [
         stored
         for part in _parts(mends)
         for stored in sign_records(
-            [record for record, _ in part], [label for _, label in part], desk.author()
+            [record for record, _ in part], [label for _, label in part], session.author()
         )
     ]
-    desk.keep([replace(entry, taken_back=_taken_back(desk, mends, entry)) for entry in entries])
+    session.keep([replace(entry, taken_back=_taken_back(session, mends, entry)) for entry in entries])
     if entries:
-        return deliver(desk, entries, offline=offline)
+        return deliver(session, entries, offline=offline)
     nothing_sent = tell([], None)
     parts = (say("nothing to do: {count} as they should be already", len(mends)),)
     return replace(nothing_sent, value={**nothing_sent.value, "already_recorded": len(mends)}, parts=parts)
@@ -477,17 +479,17 @@ def _parts(mends: Sequence[Mend]) -> list[list[tuple[Record, str]]]:
     ]
 
 
-def _taken_back(desk: Desk, mends: Sequence[Mend], stored: Stored) -> frozenset[bytes]:
+def _taken_back(session: Session, mends: Sequence[Mend], stored: Stored) -> frozenset[bytes]:
     """Return the facts that an entry ends, because their records are withdrawn or now state another fact."""
-    hashes, tags = {record.hash for record in stored.records}, desk.outbox.tags
+    hashes, tags = {record.hash for record in stored.records}, session.outbox.tags
     ended = [mend for mend in mends if mend.new and mend.new[0].hash in hashes]
     facts = {tags.fact_of(mend.old) for mend in ended} - {tags.fact_of(mend.new[0]) for mend in ended}
     return frozenset(fact for fact in facts if fact)
 
 
-def preview(desk: Desk, mends: Sequence[Mend]) -> Table:
+def preview(session: Session, mends: Sequence[Mend]) -> Table:
     """Return a table with old and new values."""
-    rows = [row for mend in mends if mend.new for row in _preview_rows(desk, mend)]
+    rows = [row for mend in mends if mend.new for row in _preview_rows(session, mend)]
     title = say("{count} to mend", len(mends))
     if len(rows) > ROWS_SHOWN:
         title += " (" + say("… and {count} more", len(rows) - ROWS_SHOWN) + ")"
@@ -495,17 +497,17 @@ def preview(desk: Desk, mends: Sequence[Mend]) -> Table:
     return Table(columns=columns, rows=rows[:ROWS_SHOWN], title=title)
 
 
-def _preview_rows(desk: Desk, mend: Mend) -> list[list[str]]:
+def _preview_rows(session: Session, mend: Mend) -> list[list[str]]:
     """Return the changes for the old record's pupil, and the new records for another pupil."""
-    rows = [[say_label(mend.label), _pupil(desk, mend.old), mend.old.kind, *row] for row in mend.rows]
+    rows = [[say_label(mend.label), _pupil(session, mend.old), mend.old.kind, *row] for row in mend.rows]
     entered = [record for record in mend.new if record.subject != mend.old.subject]
     return rows + [
-        [say_label(mend.label), _pupil(desk, record), record.kind, "", "", said(record.fields)]
+        [say_label(mend.label), _pupil(session, record), record.kind, "", "", said(record.fields)]
         for record in entered
     ]
 
 
-def _pupil(desk: Desk, record: Record) -> str:
+def _pupil(session: Session, record: Record) -> str:
     """Return the local id of a record's pupil."""
-    pupil = desk.register.with_pupil(record.subject)
+    pupil = session.register.with_pupil(record.subject)
     return pupil.local_id if pupil else say("not in the register")

@@ -83,7 +83,7 @@ class RecordedFact:
 
     label: str
     record: Record
-    standing: bytes | None
+    existing: bytes | None
     """Hash of the record that has the fact; None if the node did not name the record."""
 
 
@@ -213,7 +213,7 @@ class _AcceptedEntries:
         """Apply the changes of records that the ledger has already. The caller drops these records next."""
         self.keep()
         changes = (change for change in stored.changes if change.record in equal)
-        self._settle([change.standing(equal[change.record].standing) for change in changes])
+        self._settle([change.recorded_as(equal[change.record].existing) for change in changes])
 
 
 def is_repetition(one: Obstacle) -> bool:
@@ -255,7 +255,7 @@ def _settle(
                 return Outcome(signed=signed, stored=kept, known=tuple(known_records), problem=answer.problem)
             known_records += [
                 RecordedFact(
-                    label=stored.label_of(record.hash), record=record, standing=equal[record.hash].standing
+                    label=stored.label_of(record.hash), record=record, existing=equal[record.hash].existing
                 )
                 for record in stored.records
                 if record.hash in equal

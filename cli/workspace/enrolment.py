@@ -25,7 +25,7 @@ from cli.imports.rows import LOCAL_ID, Draft, Row, SimilarIds, draft_row
 from cli.workspace.outbox import Stored
 from cli.workspace.pupil import LEVEL, Namesakes, Pupil, stage_of
 from cli.workspace.register import Named
-from cli.workspace.session import Desk
+from cli.workspace.session import Session
 from cli.workspace.submit import typed_draft
 from ledger.errors import Malformed
 from ledger.records.record import SUBJECT_BYTES
@@ -106,7 +106,7 @@ class Enrolment:
         """Names and classes of the children who will be enrolled. Records do not contain them."""
         return Named(
             newcomers=tuple(child.pupil for child in self.chosen if not child.pupil.is_enrolled),
-            classes={child.pupil.pid: child.row.cells["class"] for child in self.chosen},
+            classes={child.pupil.pseudonym: child.row.cells["class"] for child in self.chosen},
         )
 
     def parts(self) -> list[Part]:
@@ -139,7 +139,7 @@ class Enrolment:
 
 
 def read_enrolment(
-    desk: Desk, rows: Iterable[Row], notice: Notice, said: Mapping[str, bool], *, again: bool = False
+    session: Session, rows: Iterable[Row], notice: Notice, said: Mapping[str, bool], *, again: bool = False
 ) -> Enrolment:
     """Return the enrolment for the rows of a class list.
 
@@ -148,32 +148,34 @@ def read_enrolment(
     """
     refused = [
         stored
-        for stored in desk.outbox.waiting(with_refused=True)
+        for stored in session.outbox.waiting(with_refused=True)
         if stored.changes and stored.state == "refused"
     ]
     refused_pupils = [change.pupil for stored in refused for change in stored.changes]
-    finder = _ChildFinder(desk, refused_pupils, notice, said, again=again)
+    finder = _ChildFinder(session, refused_pupils, notice, said, again=again)
     children = [finder.find(row) for row in rows]
-    drafts, problems = _drafts(desk, children, notice)
+    drafts, problems = _drafts(session, children, notice)
     return Enrolment(children=children, drafts=drafts, problems=problems, refused=refused)
 
 
-def forget_refused(desk: Desk, enrolment: Enrolment) -> None:
+def forget_refused(session: Session, enrolment: Enrolment) -> None:
     """Drop refused enrolments whose pupils are all enrolled anew."""
-    enrolled = {child.pupil.pid for child in enrolment.chosen}
+    enrolled = {child.pupil.pseudonym for child in enrolment.chosen}
     for stored in enrolment.refused:
-        if enrolled.issuperset(change.pupil.pid for change in stored.changes):
-            desk.outbox.drop(stored)
+        if enrolled.issuperset(change.pupil.pseudonym for change in stored.changes):
+            session.outbox.drop(stored)
 
 
 def _drafts(
-    desk: Desk, children: Iterable[ListedChild], notice: Notice
+    session: Session, children: Iterable[ListedChild], notice: Notice
 ) -> tuple[list[Draft], list[CellProblem]]:
     """Return notice and enrolment of each child, and all problems of the list."""
-    drafts, problems, kinds = list[Draft](), list[CellProblem](), desk.statute.kinds
+    drafts, problems, kinds = list[Draft](), list[CellProblem](), session.record_schema.kinds
     chosen = [child for child in children if child.is_chosen]
     writer = replace(
-        desk.writer(), pids={child.pupil.local_id: child.pupil.pid for child in chosen}, schools={}
+        session.writer(),
+        pseudonyms={child.pupil.local_id: child.pupil.pseudonym for child in chosen},
+        schools={},
     )
     for child in children:
         if child.state == "wrong":
@@ -197,14 +199,27 @@ class _ChildFinder:
     """Compares the children in a list with the class register, row by row."""
 
     def __init__(
-        self, desk: Desk, before: Iterable[Pupil], notice: Notice, said: Mapping[str, bool], *, again: bool
+        self,
+        session: Session,
+        before: Iterable[Pupil],
+        notice: Notice,
+        said: Mapping[str, bool],
+        *,
+        again: bool,
     ) -> None:
-        register = desk.register
-        self._unit, self._notice, self._said, self._again = desk.workspace.settings.unit, notice, said, again
+        register = session.register
+        self._unit, self._notice, self._said, self._again = (
+            session.workspace.settings.unit,
+            notice,
+            said,
+            again,
+        )
         self._pupils = register.pupils
-        pids = {pupil.pid for pupil in register.pupils.values()}
+        pseudonyms = {pupil.pseudonym for pupil in register.pupils.values()}
         self._before = {
-            pupil.local_id: pupil for pupil in (*register.withdrawn, *before) if pupil.pid not in pids
+            pupil.local_id: pupil
+            for pupil in (*register.withdrawn, *before)
+            if pupil.pseudonym not in pseudonyms
         }
         self._similar, self._namesakes = SimilarIds(register.pupils), Namesakes(register.pupils.values())
         self._seen = set[str]()
@@ -266,7 +281,7 @@ class _ChildFinder:
     def _back(self, row: Row, known: Pupil) -> ListedChild:
         """Return a child who came back. Slips from the first stay must not open the new portfolio."""
         pupil = Pupil(
-            local_id=known.local_id, pid=self._portfolio_of(known.local_id, known.name), name=known.name
+            local_id=known.local_id, pseudonym=self._portfolio_of(known.local_id, known.name), name=known.name
         )
         is_said = row.cells.get("entry_type") in ("re_entry", "transfer")
         day = max(row.cells["date"], known.left[:ISO_DATE_CHARS])
@@ -278,7 +293,7 @@ class _ChildFinder:
         """Return a child who is not in the class register. A pupil with the same name may be there."""
         fault = self._similar.fault(local_id) if local_id else ""
         local_id = local_id or self._next_id(row.cells["class"])
-        nobody = Pupil(local_id=local_id, pid=bytes(SUBJECT_BYTES), name="?")
+        nobody = Pupil(local_id=local_id, pseudonym=bytes(SUBJECT_BYTES), name="?")
         if local_id in self._seen:
             fault = say("stands twice in this list: one line for each pupil")
         elif re.search(r"\d", name) and not re.search(r"\d", local_id):
@@ -286,7 +301,7 @@ class _ChildFinder:
         if fault:
             return ListedChild(row=row, state="wrong", pupil=nobody, text=fault)
         try:
-            pupil = Pupil(local_id=local_id, pid=self._portfolio_of(local_id, name), name=name)
+            pupil = Pupil(local_id=local_id, pseudonym=self._portfolio_of(local_id, name), name=name)
         except Malformed as error:
             return ListedChild(row=row, state="wrong", pupil=nobody, text=str(error))
         row = row._replace(cells={**row.cells, LOCAL_ID: local_id})
@@ -333,20 +348,20 @@ class _ChildFinder:
         Records may wait for the earlier pseudonym.
         """
         earlier = self._before.get(local_id)
-        if earlier and is_named(earlier.name, name) and is_kept_by(earlier.pid, self._unit):
-            return earlier.pid
+        if earlier and is_named(earlier.name, name) and is_kept_by(earlier.pseudonym, self._unit):
+            return earlier.pseudonym
         return new_portfolio(self._unit, os.urandom)
 
 
-def draft_leaving(desk: Desk, pupil: Pupil, cells: Mapping[str, str]) -> Draft:
+def draft_leaving(session: Session, pupil: Pupil, cells: Mapping[str, str]) -> Draft:
     """Return the draft of a transfer from the school that keeps the pupil's portfolio.
 
     The pupil stays in the class register, and can still be found there.
     """
-    return _draft(desk, "transfer", pupil, {"from_org": pupil.school, **cells})
+    return _draft(session, "transfer", pupil, {"from_org": pupil.school, **cells})
 
 
-def draft_same_child(desk: Desk, pupil: Pupil, other: Pupil) -> Draft:
+def draft_same_child(session: Session, pupil: Pupil, other: Pupil) -> Draft:
     """Return the draft of a record that says that two pupils are one child.
 
     New records go to the first pupil. Both pseudonyms stay in the class register, because records exist under
@@ -358,9 +373,9 @@ def draft_same_child(desk: Desk, pupil: Pupil, other: Pupil) -> Draft:
         raise Usage(
             "{local_id} is itself another of {other}: name that one first", pupil.local_id, pupil.alias_of
         )
-    return _draft(desk, "alias", pupil, {"other_subject": other.pid.hex()})
+    return _draft(session, "alias", pupil, {"other_subject": other.pseudonym.hex()})
 
 
-def _draft(desk: Desk, kind: str, pupil: Pupil, cells: Mapping[str, str]) -> Draft:
+def _draft(session: Session, kind: str, pupil: Pupil, cells: Mapping[str, str]) -> Draft:
     """Return the draft of a record about a pupil; raise `ListRefused` for invalid values."""
-    return typed_draft(desk, kind, pupil.local_id, cells, pupil.local_id)
+    return typed_draft(session, kind, pupil.local_id, cells, pupil.local_id)

@@ -22,7 +22,7 @@ from cli.workspace.import_memory import ImportMemory, read_import_memory, write_
 from cli.workspace.precheck import ListPlan, make_plan, record_plan
 from cli.workspace.pupil import Pupil
 from cli.workspace.register import NOBODY
-from cli.workspace.session import Desk
+from cli.workspace.session import Session
 from ledger.records.record_types import school_year
 
 
@@ -66,7 +66,7 @@ class Preview:
 
 
 def look_at(
-    desk: Desk, file: ImportedFile, *, offline: bool = False, dry_run: bool = False, again: bool = False
+    session: Session, file: ImportedFile, *, offline: bool = False, dry_run: bool = False, again: bool = False
 ) -> Preview:
     """Read a file and return the records that would be signed.
 
@@ -75,8 +75,8 @@ def look_at(
     read.
     """
     sources = parse_sheets(file.data, file.name, encoding=file.encoding, sheet=file.sheet)
-    remembered = read_import_memory(desk.workspace.answers_path, desk.signer)
-    school = school_of(desk, remembered)
+    remembered = read_import_memory(session.workspace.answers_path, session.signer)
+    school = school_of(session, remembered)
     reading = read_file(sources, school, file.answers)
     column_answers = {} if file.is_anew else remembered.answers(reading)
     if column_answers:
@@ -87,50 +87,50 @@ def look_at(
         if file.notice is None:
             return preview
         chosen = {about: value == YES for (name, about), value in file.answers.items() if name == "enrol"}
-        enrolment = read_enrolment(desk, reading.rows, file.notice, chosen, again=again)
+        enrolment = read_enrolment(session, reading.rows, file.notice, chosen, again=again)
         plan = make_plan(
-            desk, enrolment.drafts, enrolment.problems, offline=offline, dry_run=dry_run, again=True
+            session, enrolment.drafts, enrolment.problems, offline=offline, dry_run=dry_run, again=True
         )
         return replace(preview, plan=plan, enrolment=enrolment)
     if not reading.rows:
         return preview
-    kind, digest = desk.statute.kinds[reading.kind], hashlib.sha256(file.data).digest()
-    drafts, problems = draft_rows(reading.rows, kind, desk.writer(), digest)
+    kind, digest = session.record_schema.kinds[reading.kind], hashlib.sha256(file.data).digest()
+    drafts, problems = draft_rows(reading.rows, kind, session.writer(), digest)
     return replace(
-        preview, plan=make_plan(desk, drafts, problems, offline=offline, dry_run=dry_run, again=again)
+        preview, plan=make_plan(session, drafts, problems, offline=offline, dry_run=dry_run, again=again)
     )
 
 
-def sign(desk: Desk, file: ImportedFile, preview: Preview, *, offline: bool = False) -> Answer:
+def sign(session: Session, file: ImportedFile, preview: Preview, *, offline: bool = False) -> Answer:
     """Sign and send the records of a preview, and remember the answers for later files."""
     assert preview.plan is not None
     named = preview.enrolment.named if preview.enrolment else NOBODY
-    answer = record_plan(desk, preview.plan, named=named, offline=offline)
+    answer = record_plan(session, preview.plan, named=named, offline=offline)
     if not answer.is_refused:
         if preview.enrolment:
-            forget_refused(desk, preview.enrolment)
-        remembered = read_import_memory(desk.workspace.answers_path, desk.signer)
+            forget_refused(session, preview.enrolment)
+        remembered = read_import_memory(session.workspace.answers_path, session.signer)
         after = (remembered.without(preview.reading) if file.is_anew else remembered).after(
             preview.reading, file.answers
         )
-        write_import_memory(desk.workspace.answers_path, after, desk.signer)
+        write_import_memory(session.workspace.answers_path, after, session.signer)
     return answer
 
 
-def school_of(desk: Desk, remembered: ImportMemory) -> SchoolData:
+def school_of(session: Session, remembered: ImportMemory) -> SchoolData:
     """Return the school's pupils, subjects and earlier values, which help to read a file."""
-    pupils = [pupil for pupil in desk.register.pupils.values() if not pupil.is_former]
+    pupils = [pupil for pupil in session.register.pupils.values() if not pupil.is_former]
     finder = PupilFinder(
         [_known(pupil) for pupil in pupils if not pupil.alias_of],
         {pupil.local_id: pupil.alias_of for pupil in pupils if pupil.alias_of},
     )
-    settings = desk.workspace.settings
+    settings = session.workspace.settings
     return SchoolData(
         pupils=finder,
         subjects=Subjects(
             remembered.words.get("subject_code", {}), _names(remembered.used.get("subject_code", ()))
         ),
-        kinds=desk.statute.kinds,
+        kinds=session.record_schema.kinds,
         scales=frozenset(remembered.used.get("scale", ())),
         unit=settings.unit,
         is_office=settings.is_office,

@@ -135,7 +135,7 @@ class Gradebook:
     def _owners(self) -> Mapping[bytes, Pupil]:
         """Portfolio to pupil. A child who was enrolled twice has two portfolios."""
         by_id = {pupil.local_id: pupil for pupil in self.pupils}
-        return {pupil.pid: by_id.get(pupil.alias_of, pupil) for pupil in self.pupils}
+        return {pupil.pseudonym: by_id.get(pupil.alias_of, pupil) for pupil in self.pupils}
 
     @cached_property
     def _own(self) -> Mapping[bytes, Sequence[Record]]:
@@ -143,39 +143,39 @@ class Gradebook:
         by_pupil = dict[bytes, list[Record]]()
         for record in self.records:
             if record.period == self.year and (pupil := self._owners.get(record.subject)):
-                by_pupil.setdefault(pupil.pid, []).append(record)
+                by_pupil.setdefault(pupil.pseudonym, []).append(record)
         return by_pupil
 
     def records_of(self, pupil: Pupil) -> Sequence[Record]:
         """Return all records of a pupil from the school year."""
-        return self._own.get(pupil.pid, ())
+        return self._own.get(pupil.pseudonym, ())
 
     @cached_property
     def _marks(self) -> Mapping[bytes, Mapping[tuple[str, str], Record]]:
         """Portfolio to the marks by subject and term."""
         by_pupil = dict[bytes, dict[tuple[str, str], Record]]()
-        for pid, records in self._own.items():
+        for pseudonym, records in self._own.items():
             marks = [record for record in records if is_term_mark(record)]
-            by_pupil[pid] = {(mark.fields["subject_code"], mark.fields["term"]): mark for mark in marks}
+            by_pupil[pseudonym] = {(mark.fields["subject_code"], mark.fields["term"]): mark for mark in marks}
         return by_pupil
 
     def marks_of(self, pupil: Pupil) -> Mapping[tuple[str, str], Record]:
         """Return a pupil's marks for terms and for the year, by subject and term."""
-        return self._marks.get(pupil.pid, {})
+        return self._marks.get(pupil.pseudonym, {})
 
     @cached_property
     def _classes(self) -> Mapping[SchoolClass, Mapping[str, set[str]]]:
         """Class to the subjects with marks, each with the terms."""
         subjects_by_class = dict[SchoolClass, dict[str, set[str]]]()
         classes = {
-            (pupil.pid, term): school_class
+            (pupil.pseudonym, term): school_class
             for term in TERMS
             for school_class, members in self._members(self.last_day(term)).items()
             for pupil, _ in members
         }
-        for pid, marks in self._marks.items():
+        for pseudonym, marks in self._marks.items():
             for subject, term in marks:
-                if school_class := classes.get((pid, term)):
+                if school_class := classes.get((pseudonym, term)):
                     subjects_by_class.setdefault(school_class, {}).setdefault(subject, set()).add(term)
         return subjects_by_class
 
@@ -298,7 +298,7 @@ class Gradebook:
     def _will_not_come(self, pupil: Pupil, subject: str, term: str) -> bool:
         """Return whether staff have said that a mark will not come."""
         return any(
-            NoMark(pupil.pid, subject, self.year, covered_term) in self.no_marks
+            NoMark(pupil.pseudonym, subject, self.year, covered_term) in self.no_marks
             for covered_term in (term, "")
         )
 

@@ -37,7 +37,7 @@ from ledger.crypto import SigningKey
 from ledger.errors import Conflict, Malformed, StoreError, Unproven
 from ledger.records.entry import RECORDS_MAX, Entry, PrivateBodies, check_parts, parse_header
 from ledger.records.record import Record, parse_record
-from ledger.records.record_types import Statute, is_misfiled
+from ledger.records.record_types import RecordSchema, is_misfiled
 from ledger.sentence import Sentence, pack, unpack
 from ledger.tlog.proof import parse_proof
 from node import system
@@ -159,7 +159,7 @@ class Stored:
     def called(self, pupil: Pupil) -> Stored:
         """Return the entry with the pupil's new name instead of an earlier name."""
         changes = (
-            replace(change, pupil=pupil) if change.pupil.pid == pupil.pid else change
+            replace(change, pupil=pupil) if change.pupil.pseudonym == pupil.pseudonym else change
             for change in self.changes
         )
         return replace(self, changes=tuple(changes))
@@ -184,12 +184,12 @@ class Outbox:
         folder: Path,
         signer: SigningKey,
         random: RandomBytes,
-        statute: Statute | None = None,
+        record_schema: RecordSchema | None = None,
         cache: EntryCache | None = None,
     ) -> None:
         """Use an outbox folder, which is created with the first entry.
 
-        ``statute`` says which records state the same fact. ``cache`` keeps the entries that were read, for
+        ``record_schema`` says which records state the same fact. ``cache`` keeps the entries that were read, for
         the next outbox of the same folder.
         """
         self._cache = {} if cache is None else cache
@@ -197,7 +197,7 @@ class Outbox:
         self._accepted, self._certified = folder / "accepted", folder / "certified"
         self._key = hashlib.sha256(_DOMAIN + signer.seed).digest()
         self._random = random
-        self.tags = Tags(signer.seed, statute)
+        self.tags = Tags(signer.seed, record_schema)
         self._index = OutboxIndex(folder / INDEX_FILE, self.tags, self._tags_of_file)
         self._last = 0
         self._known: dict[str, Stored] | None = None

@@ -19,7 +19,7 @@ from ledger import codec
 from ledger.errors import StoreError
 from ledger.records.portfolio import record_identity
 from ledger.records.record import SALT_BYTES, Record
-from ledger.records.record_types import Statute
+from ledger.records.record_types import RecordSchema
 from node.files import remove_files
 from node.store.database import Schema, batches
 from node.store.sqlite import SqliteDatabase
@@ -46,14 +46,14 @@ _SCHEMA = Schema(
 class Tags:
     """Computes the keyed hashes (tags) of records and facts, with a key that is derived from a staff key."""
 
-    def __init__(self, seed: bytes, statute: Statute | None = None) -> None:
+    def __init__(self, seed: bytes, record_schema: RecordSchema | None = None) -> None:
         """Derive the key for the hashes from ``seed``, the seed of the staff key.
 
-        Without ``statute`` no record has a fact: the records of registrars are about no pupil.
+        Without ``record_schema`` no record has a fact: the records of registrars are about no pupil.
         """
         key = hashlib.sha256(_DOMAIN + seed).digest()
         self._mac = hashlib.blake2b(key=key, digest_size=TAG_BYTES)
-        self._statute = statute
+        self._record_schema = record_schema
         self._identities: dict[bytes, bytes | None] = {}
 
     def name(self, digits: str) -> bytes:
@@ -69,11 +69,11 @@ class Tags:
 
         Withdrawals state no fact. Records of some kinds can be repeated, so their facts are not unique.
         """
-        if self._statute is None:
+        if self._record_schema is None:
             return None
         head = record.shown_part[:-SALT_BYTES]  # the same for many rows of a list, so worth caching
         if head not in self._identities:
-            self._identities[head] = record_identity(self._statute, record)
+            self._identities[head] = record_identity(self._record_schema, record)
         identity = self._identities[head]
         return None if identity is None else self.fact(record.subject, identity)
 
@@ -82,7 +82,7 @@ class Tags:
 
         An index with another tag has to be rebuilt.
         """
-        kinds = self._statute.kinds.values() if self._statute else ()
+        kinds = self._record_schema.kinds.values() if self._record_schema else ()
         return self._tag(b"owner", codec.encode([[kind.name, *kind.identity] for kind in kinds]))
 
     def of(self, record: Record) -> set[bytes]:

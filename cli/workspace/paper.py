@@ -14,11 +14,11 @@ from typing import Any
 from cli.errors import Usage
 from cli.spoken import text
 from cli.workspace.pupil import Pupil
-from cli.workspace.session import Desk
+from cli.workspace.session import Session
 from cli.workspace.sharing import SharingTerms, grouped
 from ledger.errors import Malformed
 from ledger.records.paper import CONFIRM, NUMBER_DIGITS, subject_of
-from ledger.records.record_types import Statute
+from ledger.records.record_types import RecordSchema
 from ledger.records.requests import PAPER, Envelope, parse_envelope
 from ledger.records.slip import draw_digits
 from ledger.records.vocabulary import PURPOSES
@@ -62,33 +62,33 @@ class Waiting:
     """SHA-256 of the scanned form; None without a form."""
 
 
-def enter(desk: Desk, pupil: Pupil, name: str, **arguments: Any) -> EnteredRequest:
+def enter(session: Session, pupil: Pupil, name: str, **arguments: Any) -> EnteredRequest:
     """Send a request for a pupil's family; raise `ProblemAnswer` with the reason if the node refuses."""
-    return _entered(_ask(desk, name, subject=pupil.pid, **arguments))
+    return _entered(_ask(session, name, subject=pupil.pseudonym, **arguments))
 
 
-def countersign(desk: Desk, waiting: Waiting) -> EnteredRequest:
+def countersign(session: Session, waiting: Waiting) -> EnteredRequest:
     """Confirm a colleague's request as the second member of staff."""
-    return _entered(_ask(desk, CONFIRM, request=waiting.id))
+    return _entered(_ask(session, CONFIRM, request=waiting.id))
 
 
-def find_waiting(desk: Desk, number: str) -> Waiting:
+def find_waiting(session: Session, number: str) -> Waiting:
     """Return the request with the given number, so that the user can confirm it.
 
     The node could invent a request. Therefore the signature of the colleague is checked. Raises `Malformed`
     for an invalid answer.
     """
-    match _ask(desk, "waiting", number=number):
+    match _ask(session, "waiting", number=number):
         case {"request": [bytes(raw), bytes(signature)], "until": str(), **rest} if not rest:
             request = parse_envelope(raw, signature)
             request.check()
-            _check_kinds(request, desk.workspace.statute())
+            _check_kinds(request, session.workspace.record_schema())
             if request.id.hex().startswith(number):
                 subject, arguments = subject_of(request), request.arguments
                 form = {name: arguments[name] for name in ("signed_on", "scan") if name in arguments}
                 return Waiting(id=request.id, subject=subject, wish=told_of(request), **form)
         case {"misfiled": bytes(withdrawal), "subject": bytes(subject), "kind": str(kind), **rest} if (
-            not rest and kind in desk.statute.kinds and withdrawal.hex().startswith(number)
+            not rest and kind in session.record_schema.kinds and withdrawal.hex().startswith(number)
         ):
             title = Sentence(text("title", kind) or kind)
             wish = Sentence("Destroy a record that a colleague entered for the wrong child: {kind}", title)
@@ -96,17 +96,17 @@ def find_waiting(desk: Desk, number: str) -> Waiting:
     raise Malformed("the answer about what waits is {request, until} or {misfiled, subject, kind}")
 
 
-def family_of(desk: Desk, pupil: Pupil) -> dict[str, Any]:
+def family_of(session: Session, pupil: Pupil) -> dict[str, Any]:
     """Return the requests (``acts``) and the ``slips`` of a pupil's family. The family sees this query."""
-    return _ask(desk, "family", subject=pupil.pid)
+    return _ask(session, "family", subject=pupil.pseudonym)
 
 
-def pupil_of(desk: Desk, waiting: Waiting) -> Pupil:
+def pupil_of(session: Session, waiting: Waiting) -> Pupil:
     """Return the pupil of a request; raise `Usage` if the class register does not have the pupil.
 
     Nobody should confirm a request without knowing the child.
     """
-    pupil = desk.register.with_pupil(waiting.subject)
+    pupil = session.register.with_pupil(waiting.subject)
     if pupil is None:
         raise Usage(
             "your class register does not say which child this is about. Name the colleague who entered it, "
@@ -115,9 +115,9 @@ def pupil_of(desk: Desk, waiting: Waiting) -> Pupil:
     return pupil
 
 
-def erasable(statute: Statute) -> list[str]:
+def erasable(record_schema: RecordSchema) -> list[str]:
     """Return the kinds of records that a family may have erased, because no law requires them."""
-    return [kind.name for kind in statute.kinds.values() if kind.writers and kind.basis != "law"]
+    return [kind.name for kind in record_schema.kinds.values() if kind.writers and kind.basis != "law"]
 
 
 # Sentences for the person who signs or confirms a request.
@@ -134,15 +134,15 @@ def agreed(terms: SharingTerms) -> Sentence:
     )
 
 
-def agree(desk: Desk, terms: SharingTerms) -> dict[str, Any]:
+def agree(session: Session, terms: SharingTerms) -> dict[str, Any]:
     """Return the arguments of ``allow``, with the ``number`` that the family gives to the other agency."""
-    number, target = draw_digits(os.urandom), desk.workspace.target()
+    number, target = draw_digits(os.urandom), session.workspace.target()
     return terms.arguments(number, target.ledger_id, target.agency, agreed(terms)) | {"number": number}
 
 
-def told_in_paper(desk: Desk, action: str, arguments: Mapping[str, Any], number: str) -> list[Sentence]:
+def told_in_paper(session: Session, action: str, arguments: Mapping[str, Any], number: str) -> list[Sentence]:
     """Return the sentences about a wish for the family. ``number`` is empty unless records are shown."""
-    values = {"number": grouped(number), "home": desk.workspace.settings.agency}
+    values = {"number": grouped(number), "home": session.workspace.settings.agency}
     more = [Sentence(GIVE, agency=arguments["recipient"], **values)] if number else []
     return [told(action, arguments), *more]
 
@@ -184,18 +184,18 @@ def told(action: str, arguments: Mapping[str, Any]) -> Sentence:
     return Sentence("Take back what was asked for as record {record}.", arguments["record"].hex()[:8])
 
 
-def _check_kinds(request: Envelope, statute: Statute) -> None:
+def _check_kinds(request: Envelope, record_schema: RecordSchema) -> None:
     """Raise `Malformed` if a request names an unknown kind of record. A false node can write requests too."""
     match request.arguments:
         case {"arguments": {"kinds": list(kinds)}} if not all(
-            isinstance(kind, str) and kind in statute.kinds for kind in kinds
+            isinstance(kind, str) and kind in record_schema.kinds for kind in kinds
         ):
             raise Malformed("the node names a kind of record that is not in the record schema")
 
 
-def _ask(desk: Desk, name: str, **arguments: Any) -> dict[str, Any]:
+def _ask(session: Session, name: str, **arguments: Any) -> dict[str, Any]:
     """Send a signed request to the node, and return the answer."""
-    return desk.ask(lambda asker: ask_staff(name, arguments, asker))
+    return session.ask(lambda asker: ask_staff(name, arguments, asker))
 
 
 def _entered(answer: dict[str, Any]) -> EnteredRequest:

@@ -26,12 +26,12 @@ from cli.imports.rows import LOCAL_ID, UNIT_FIELD, Draft, Making
 from cli.workspace.corrections import read_signed
 from cli.workspace.receipts import LOOK_TIMEOUT_S
 from cli.workspace.register import NOBODY, Named, changes_of
-from cli.workspace.session import Desk
+from cli.workspace.session import Session
 from cli.workspace.submit import KNOWN_SHOWN, record_drafts, remark_others, row_problem, tell
 from ledger.errors import LedgerError
 from ledger.records.entry import RECORDS_MAX
 from ledger.records.record import Record
-from ledger.records.record_types import Statute
+from ledger.records.record_types import RecordSchema
 from ledger.sentence import Sentence
 from node.protocol.http_client import TIMEOUT_S
 from node.protocol.messages import ProblemAnswer, Unreachable, is_refusal
@@ -55,7 +55,7 @@ class CheckedDrafts:
     drafts: Sequence[Draft]
     records: Sequence[Record]
     verdicts: Sequence[CheckVerdict]
-    statute: Statute
+    record_schema: RecordSchema
     own_key: bytes
     again: bool = False
     """Whether the user wants to record withdrawn facts again."""
@@ -77,13 +77,13 @@ class CheckedDrafts:
         """
         return verdict.word in self.wrong and verdict.rule != ERASED
 
-    def standing(self) -> list[Record]:
+    def recorded(self) -> list[Record]:
         """Return the records that are in the ledger already, each with the hash in the ledger."""
         pairs = zip(self.records, self.verdicts, strict=True) if self.counts["recorded"] else ()
         return [
-            record._replace(hash=verdict.standing)
+            record._replace(hash=verdict.existing)
             for record, verdict in pairs
-            if verdict.word == "recorded" and verdict.standing
+            if verdict.word == "recorded" and verdict.existing
         ]
 
     def left(self) -> tuple[list[Draft], list[Record]]:
@@ -117,7 +117,7 @@ class CheckedDrafts:
                     "verdict": verdict.word,
                     "rule": verdict.rule,
                     "text": verdict.text,
-                    "standing": verdict.standing.hex() if verdict.standing else None,
+                    "existing": verdict.existing.hex() if verdict.existing else None,
                     "recorded_by": verdict.signer.hex() if verdict.signer else None,
                     "since": _since(verdict) or None,
                     "command": self._command(draft, verdict),
@@ -193,7 +193,7 @@ class CheckedDrafts:
     def _problem_text(self, draft: Draft, verdict: CheckVerdict) -> str:
         """Return the text for a problem: the reason, the known record, the signer, and advice."""
         text = _said(verdict)
-        if verdict.standing is not None and verdict.word != "withdrawn":
+        if verdict.existing is not None and verdict.word != "withdrawn":
             text = say("{text} (recorded as {record})", text, _name(verdict))
         if verdict.signer is not None:
             text += say(", by {signer}, since {since} UTC", self._signer(verdict), _since(verdict))
@@ -211,9 +211,9 @@ class CheckedDrafts:
 
     def _command(self, draft: Draft, verdict: CheckVerdict) -> str | None:
         """Return the command that gives the known record the values of the row; None without a conflict."""
-        if verdict.word != "conflict" or verdict.standing is None:
+        if verdict.word != "conflict" or verdict.existing is None:
             return None
-        return _correction(draft, verdict.standing, self.statute)
+        return _correction(draft, verdict.existing, self.record_schema)
 
 
 def _advice(verdict: CheckVerdict) -> str:
@@ -221,9 +221,9 @@ def _advice(verdict: CheckVerdict) -> str:
     return say(_AGAIN) if verdict.word == "withdrawn" else ""
 
 
-def corrected(draft: Draft, statute: Statute) -> dict[str, str]:
+def corrected(draft: Draft, record_schema: RecordSchema) -> dict[str, str]:
     """Return the fields of a draft that a correction has to change, as text by name."""
-    kind = statute.kinds[draft.kind]
+    kind = record_schema.kinds[draft.kind]
     return {
         name: ",".join(map(str, value)) if isinstance(value, list | tuple) else str(value)
         for name, value in draft.fields.items()
@@ -231,9 +231,9 @@ def corrected(draft: Draft, statute: Statute) -> dict[str, str]:
     }
 
 
-def _correction(draft: Draft, record: bytes, statute: Statute) -> str | None:
+def _correction(draft: Draft, record: bytes, record_schema: RecordSchema) -> str | None:
     """Return the command that corrects a record to the values of a draft; None if no field can differ."""
-    fields = [f"{name}={text}" for name, text in corrected(draft, statute).items()]
+    fields = [f"{name}={text}" for name, text in corrected(draft, record_schema).items()]
     return as_typed(["pledger", "correct", record.hex(), *fields]) if fields else None
 
 
@@ -246,7 +246,7 @@ def _said(verdict: CheckVerdict) -> str:
 
 def _name(verdict: CheckVerdict) -> str:
     """Return the first digits of the known record's hash."""
-    return verdict.standing.hex()[:16] if verdict.standing else ""
+    return verdict.existing.hex()[:16] if verdict.existing else ""
 
 
 def _since(verdict: CheckVerdict) -> str:
@@ -300,7 +300,7 @@ class ListPlan:
 
 
 def make_plan(
-    desk: Desk,
+    session: Session,
     drafts: Sequence[Draft],
     problems: Sequence[CellProblem] = (),
     *,
@@ -316,16 +316,16 @@ def make_plan(
     """
     records: Sequence[Record] = Making(drafts, os.urandom)
     foreseen = None
-    if drafts and not offline and (dry_run or send_first(desk)):
-        foreseen = foresee(desk, drafts, records, again=again)
+    if drafts and not offline and (dry_run or send_first(session)):
+        foreseen = foresee(session, drafts, records, again=again)
     new_drafts, new_records, waiting = drafts, records, 0
     if foreseen:
         new_drafts, new_records = foreseen.left()
     elif not again:
-        new_drafts, clashes = _not_waiting(desk, drafts)
+        new_drafts, clashes = _not_waiting(session, drafts)
         new_records, waiting = Making(new_drafts, os.urandom), len(drafts) - len(new_drafts) - len(clashes)
         problems = [*problems, *clashes]
-    withdrawn = [] if again else taken_back(desk, new_drafts)
+    withdrawn = [] if again else taken_back(session, new_drafts)
     if withdrawn:
         rows = {problem.where for problem in withdrawn}
         kept = [pair for pair in zip(new_drafts, new_records, strict=True) if pair[0].where not in rows]
@@ -347,12 +347,12 @@ def _ordered(problems: Iterable[CellProblem]) -> list[CellProblem]:
     return sorted(dict.fromkeys(problems), key=lambda problem: problem.row or 0)
 
 
-def _not_waiting(desk: Desk, drafts: Sequence[Draft]) -> tuple[list[Draft], list[CellProblem]]:
+def _not_waiting(session: Session, drafts: Sequence[Draft]) -> tuple[list[Draft], list[CellProblem]]:
     """Return the drafts that are not in the outbox yet, and problems.
 
     A draft is a problem if the outbox has the same fact with different values.
     """
-    tags, signed = desk.outbox.tags, read_signed(desk.outbox.waiting(), desk.statute)
+    tags, signed = session.outbox.tags, read_signed(session.outbox.waiting(), session.record_schema)
     waiting = {fact: record for record in signed.live() if (fact := tags.fact_of(record))}
     new_drafts, clashes = list[Draft](), list[CellProblem]()
     for draft in drafts:
@@ -361,19 +361,19 @@ def _not_waiting(desk: Desk, drafts: Sequence[Draft]) -> tuple[list[Draft], list
             new_drafts.append(draft)
         elif waiting_record.fields != draft.fields:
             text = say("waits here with other content: correct it instead")
-            command = _correction(draft, waiting_record.hash, desk.statute) or say(NOTHING_DIFFERS)
+            command = _correction(draft, waiting_record.hash, session.record_schema) or say(NOTHING_DIFFERS)
             clashes.append(row_problem(draft, "", f"{text}; {command}"))
     return new_drafts, clashes
 
 
-def record_plan(desk: Desk, plan: ListPlan, *, named: Named = NOBODY, offline: bool) -> Answer:
+def record_plan(session: Session, plan: ListPlan, *, named: Named = NOBODY, offline: bool) -> Answer:
     """Sign and send the new records of a list.
 
     Records in the ledger update the class register too, even if somebody else has signed them.
     """
-    recorded = plan.foreseen.standing() if plan.foreseen else []
-    standing = changes_of(recorded, desk.register, named)
-    answer = record_drafts(desk, plan.drafts, plan.records, named=named, standing=standing, offline=offline)
+    recorded = plan.foreseen.recorded() if plan.foreseen else []
+    settled = changes_of(recorded, session.register, named)
+    answer = record_drafts(session, plan.drafts, plan.records, named=named, settled=settled, offline=offline)
     return _with_known(answer, plan)
 
 
@@ -390,35 +390,35 @@ def _with_known(answer: Answer, plan: ListPlan) -> Answer:
     return replace(answer, value={**answer.value, "already_recorded": count})
 
 
-def taken_back(desk: Desk, drafts: Sequence[Draft]) -> list[CellProblem]:
+def taken_back(session: Session, drafts: Sequence[Draft]) -> list[CellProblem]:
     """Return the problems of drafts whose fact was withdrawn with this key, and not recorded again since."""
-    tags = desk.outbox.tags
+    tags = session.outbox.tags
     facts = {tags.fact(draft.subject, draft.identity): draft for draft in drafts if draft.identity}
-    withdrawn = desk.outbox.which_taken_back(facts.keys())
+    withdrawn = session.outbox.which_taken_back(facts.keys())
     if not withdrawn:
         return []
-    signed = read_signed(desk.outbox.about(facts=withdrawn), desk.statute)
-    standing = {tags.fact_of(record) for record in signed.live()}
+    signed = read_signed(session.outbox.about(facts=withdrawn), session.record_schema)
+    live = {tags.fact_of(record) for record in signed.live()}
     text = f"{say(_WITHDRAWN, say('signed here'))}; {say(_AGAIN)}"
-    return [row_problem(facts[fact], "", text) for fact in sorted(withdrawn - standing)]
+    return [row_problem(facts[fact], "", text) for fact in sorted(withdrawn - live)]
 
 
-def withdrawn_before(desk: Desk, draft: Draft, *, offline: bool) -> list[CellProblem]:
+def withdrawn_before(session: Session, draft: Draft, *, offline: bool) -> list[CellProblem]:
     """Return the problems of a draft whose fact was withdrawn before, by this key or by anybody else.
 
     With ``offline`` only the outbox is searched.
     """
-    if (problems := taken_back(desk, [draft])) or offline:
+    if (problems := taken_back(session, [draft])) or offline:
         return problems
     with suppress(ListRefused):  # the key has no rights; the node will say so when the entry is sent
-        foreseen = foresee(desk, [draft], Making([draft], os.urandom), timeout_s=LOOK_TIMEOUT_S)
+        foreseen = foresee(session, [draft], Making([draft], os.urandom), timeout_s=LOOK_TIMEOUT_S)
         if foreseen is not None and foreseen.counts["withdrawn"]:
             return foreseen.problems()
     return []
 
 
 def foresee(
-    desk: Desk,
+    session: Session,
     drafts: Sequence[Draft],
     records: Sequence[Record],
     *,
@@ -431,18 +431,18 @@ def foresee(
     node would refuse the list too.
     """
     try:
-        verdicts = desk.check(records, timeout_s)
+        verdicts = session.check(records, timeout_s)
     except (Unreachable, Undone, ProblemAnswer) as error:
         if isinstance(error, ProblemAnswer) and is_refusal(error.problem.status):
             raise ListRefused([_refused_as_a_whole(drafts, error)]) from None
-        _remark_not_asked(desk, error)
+        _remark_not_asked(session, error)
         return None
     return CheckedDrafts(
         drafts=drafts,
         records=records,
         verdicts=verdicts,
-        statute=desk.statute,
-        own_key=desk.signer.public_key,
+        record_schema=session.record_schema,
+        own_key=session.signer.public_key,
         again=again,
     )
 
@@ -455,36 +455,40 @@ def _refused_as_a_whole(drafts: Sequence[Draft], answer: ProblemAnswer) -> CellP
     return CellProblem(file=drafts[0].file, text=text)
 
 
-def send_first(desk: Desk) -> bool:
+def send_first(session: Session) -> bool:
     """Send all entries that were waiting before; return whether all were sent.
 
     The node needs them for correct verdicts on new records.
     """
     try:
-        if not desk.outbox.waiting():
-            desk.check_alone()
+        if not session.outbox.waiting():
+            session.check_alone()
             return True
-        delivery = desk.send()
+        delivery = session.send()
     except Undone as error:
-        _remark_not_asked(desk, error)
+        _remark_not_asked(session, error)
         return False
-    remark_others(desk.screen.remark, delivery, ())
+    remark_others(session.screen.remark, delivery, ())
     if delivery.stopped is not None:
-        _remark_not_asked(desk, delivery.stopped)
+        _remark_not_asked(session, delivery.stopped)
     return delivery.stopped is None
 
 
-def _remark_not_asked(desk: Desk, error: LedgerError) -> None:
+def _remark_not_asked(session: Session, error: LedgerError) -> None:
     """Tell the user why the node could not be asked."""
-    desk.screen.remark(say("the node could not be asked: {reason}", translated(str(error))))
+    session.screen.remark(say("the node could not be asked: {reason}", translated(str(error))))
 
 
-def who_left(drafts: Iterable[Draft], desk: Desk, left: Collection[str]) -> list[CellProblem]:
+def who_left(drafts: Iterable[Draft], session: Session, left: Collection[str]) -> list[CellProblem]:
     """Return the problems of drafts about pupils who have left. Local ids in ``left`` are allowed."""
     problems = []
     for draft in drafts:
-        pupil = desk.register.pupils[draft.local_id]
-        if pupil.left and pupil.local_id not in left and desk.statute.kinds[draft.kind].basis == "notice":
+        pupil = session.register.pupils[draft.local_id]
+        if (
+            pupil.left
+            and pupil.local_id not in left
+            and session.record_schema.kinds[draft.kind].basis == "notice"
+        ):
             text = say(
                 "{local_id} has left ({left}). If this pupil is meant, add --left {local_id}",
                 pupil.local_id,
@@ -494,12 +498,12 @@ def who_left(drafts: Iterable[Draft], desk: Desk, left: Collection[str]) -> list
     return list(dict.fromkeys(problems))
 
 
-def second_numbers(drafts: Iterable[Draft], desk: Desk) -> list[CellProblem]:
+def second_numbers(drafts: Iterable[Draft], session: Session) -> list[CellProblem]:
     """Return the problems of drafts with the second local id of a child.
 
     Otherwise the same fact could be recorded under both pseudonyms.
     """
-    pupils = desk.register.pupils
+    pupils = session.register.pupils
     pairs = ((draft, pupils[draft.local_id].alias_of) for draft in drafts)
     problems = (
         _pupil_problem(draft, say("enrolled twice: see {local_id}", main_id))

@@ -73,18 +73,18 @@ class Namesakes:
     def called(self, name: str) -> list[Pupil]:
         """Return all pupils who may have the given name."""
         words = _own_looks(name)
-        candidates = {pupil.pid: pupil for word in words for pupil in self._called.get(word, ())}
-        shared = Counter(pupil.pid for word in words for pupil in self._called.get(word, ()))
+        candidates = {pupil.pseudonym: pupil for word in words for pupil in self._called.get(word, ())}
+        shared = Counter(pupil.pseudonym for word in words for pupil in self._called.get(word, ()))
         return [
             pupil
             for pupil in candidates.values()
-            if shared[pupil.pid] >= min(len(words), len(_own_looks(pupil.name)))
+            if shared[pupil.pseudonym] >= min(len(words), len(_own_looks(pupil.name)))
             and is_called(pupil.name, name)
         ]
 
     def of(self, pupil: Pupil) -> list[Pupil]:
         """Return other pupils who may have the same name as a pupil."""
-        return [namesake for namesake in self.called(pupil.name) if namesake.pid != pupil.pid]
+        return [namesake for namesake in self.called(pupil.name) if namesake.pseudonym != pupil.pseudonym]
 
 
 @lru_cache(maxsize=8192)  # a school's pupils, each compared with some others
@@ -146,7 +146,7 @@ class Pupil:
     """A pupil with the school's local id, the pseudonym in the ledger, the name, and the movements."""
 
     local_id: str
-    pid: bytes
+    pseudonym: bytes
     name: str
     movements: tuple[Movement, ...] = ()
     is_declined: bool = False
@@ -155,7 +155,7 @@ class Pupil:
     def __post_init__(self) -> None:
         _check_text("local_id", self.local_id)
         _check_text("name", self.name)
-        if len(self.pid) != SUBJECT_BYTES:
+        if len(self.pseudonym) != SUBJECT_BYTES:
             raise Malformed("a pseudonym has {count} bytes", SUBJECT_BYTES)
 
     @property
@@ -270,7 +270,7 @@ class Change:
     after: Movement | None = None
     """The new movement; None for a withdrawal."""
 
-    def standing(self, record: bytes | None) -> Change:
+    def recorded_as(self, record: bytes | None) -> Change:
         """Return the change with the hash of an earlier record, which states the same fact."""
         return replace(self, after=replace(self.after, record=record)) if self.after and record else self
 
@@ -289,16 +289,16 @@ class Change:
 def pupil_line(pupil: Pupil) -> list[object]:
     """Return the pupil as a list for the file."""
     movements = [_movement_line(movement) for movement in pupil.movements]
-    return [pupil.local_id, pupil.pid, pupil.name, movements, int(pupil.is_declined)]
+    return [pupil.local_id, pupil.pseudonym, pupil.name, movements, int(pupil.is_declined)]
 
 
 def parse_pupil(line: object) -> Pupil:
     """Return the pupil from a list in the file; raise `Malformed` for an invalid list."""
     match line:
-        case [str(local_id), bytes(pid), str(name), list(movements), int(is_declined)]:
+        case [str(local_id), bytes(pseudonym), str(name), list(movements), int(is_declined)]:
             return Pupil(
                 local_id=local_id,
-                pid=pid,
+                pseudonym=pseudonym,
                 name=name,
                 movements=tuple(map(_parse_movement, movements)),
                 is_declined=bool(is_declined),

@@ -222,7 +222,7 @@ def judge_receipt(receipt: bytes, entry_id: bytes, cards: Cards) -> ProvenPlace:
     note = parse_note(parse_proof(receipt).checkpoint)
     origin = parse_origin(note.text.split("\n")[0])
     proof, _, checkpoint = check_receipt(receipt, entry_id, cards.log(origin))
-    standing = ProvenPlace(
+    place = ProvenPlace(
         receipt=receipt,
         index=proof.index,
         checkpoint=checkpoint,
@@ -230,10 +230,10 @@ def judge_receipt(receipt: bytes, entry_id: bytes, cards: Cards) -> ProvenPlace:
         cosigned=(),
         missing=(),
     )
-    return _cosigned(standing, cards.cosigners(note, origin), cards)
+    return _cosigned(place, cards.cosigners(note, origin), cards)
 
 
-def standing_of(entry_id: bytes, cards: Cards) -> Procedure[ProvenPlace]:
+def fetch_place(entry_id: bytes, cards: Cards) -> Procedure[ProvenPlace]:
     """Fetch the newest receipt of an entry from the node, and return what the receipt proves.
 
     Raises `ProblemAnswer` (404) if the node does not have the entry, and `Unproven` for a false receipt.
@@ -241,18 +241,18 @@ def standing_of(entry_id: bytes, cards: Cards) -> Procedure[ProvenPlace]:
     return (yield from settled(judge_receipt((yield from fetch_receipt(entry_id)), entry_id, cards), cards))
 
 
-def settled(standing: ProvenPlace, cards: Cards) -> Procedure[ProvenPlace]:
-    """Return the standing as certified if the certified opening of a later era keeps the entry."""
-    if standing.is_certified:
-        return standing
-    for later in cards.keeping(standing.origin, standing.index):
+def settled(place: ProvenPlace, cards: Cards) -> Procedure[ProvenPlace]:
+    """Return the place as certified if the certified opening of a later era keeps the entry."""
+    if place.is_certified:
+        return place
+    for later in cards.keeping(place.origin, place.index):
         assert later.opening_id is not None and later.kept is not None
-        kept = Checkpoint(origin=str(standing.origin), size=later.kept.size, root=later.kept.root)
+        kept = Checkpoint(origin=str(place.origin), size=later.kept.size, root=later.kept.root)
         with suppress(ProblemAnswer, Malformed, Unproven):
-            opening = yield from standing_of(later.opening_id, cards)
-            if opening.is_certified and (yield from is_one_history(standing.checkpoint, kept)):
-                return replace(_cosigned(standing, opening.cosigned, cards), is_certified=True)
-    return standing
+            opening = yield from fetch_place(later.opening_id, cards)
+            if opening.is_certified and (yield from is_one_history(place.checkpoint, kept)):
+                return replace(_cosigned(place, opening.cosigned, cards), is_certified=True)
+    return place
 
 
 def is_one_history(*pair: Checkpoint) -> Procedure[bool | None]:
@@ -291,10 +291,10 @@ def _branches(origin: Origin) -> Procedure[list[str]]:
         return []
 
 
-def _cosigned(standing: ProvenPlace, names: tuple[str, ...], cards: Cards) -> ProvenPlace:
-    """Return the standing with the agencies that have cosigned, and with the missing agencies."""
+def _cosigned(place: ProvenPlace, names: tuple[str, ...], cards: Cards) -> ProvenPlace:
+    """Return the place with the agencies that have cosigned, and with the missing agencies."""
     missing = tuple(name for name in cards.roster.agencies if name not in names)
-    return replace(standing, cosigned=names, missing=missing)
+    return replace(place, cosigned=names, missing=missing)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -381,35 +381,35 @@ def _renew_entry(run: _Round, stored: Stored) -> Procedure[None]:
         yield from _send_again(run, stored)
         return
     try:
-        standing = judge_receipt(receipt, stored.entry_id, run.cards)
-        if standing.origin.agency != run.target.agency:
-            raise Unproven("it is of the log {origin}", standing.checkpoint.origin)
+        place = judge_receipt(receipt, stored.entry_id, run.cards)
+        if place.origin.agency != run.target.agency:
+            raise Unproven("it is of the log {origin}", place.checkpoint.origin)
     except (Malformed, Unproven) as error:
         run.tell(stored, "false", str(error))
         return
     if lacks_bodies and not (yield from _send_bodies(run, stored)):
         return
-    yield from _compare(run, stored, (yield from settled(standing, run.cards)))
+    yield from _compare(run, stored, (yield from settled(place, run.cards)))
 
 
-def _compare(run: _Round, stored: Stored, standing: ProvenPlace) -> Procedure[None]:
+def _compare(run: _Round, stored: Stored, place: ProvenPlace) -> Procedure[None]:
     """Store the new receipt if it proves more than the old receipt, or if the two contradict each other."""
     assert stored.receipt is not None
-    cosigned = standing.cosigned if standing.is_certified else ()
+    cosigned = place.cosigned if place.is_certified else ()
     old = parse_checkpoint(parse_note(parse_proof(stored.receipt).checkpoint).text)
     era = parse_origin(old.origin).era
-    if standing.origin.era != era:
-        if cosigned or standing.origin.era > era:
-            run.keep(accepted(stored, standing.receipt, cosigned=cosigned), "moved")
-    elif not is_same_place(stored.receipt, standing.receipt):
-        run.keep(accepted(stored, standing.receipt, cosigned=cosigned), "contradicts")
+    if place.origin.era != era:
+        if cosigned or place.origin.era > era:
+            run.keep(accepted(stored, place.receipt, cosigned=cosigned), "moved")
+    elif not is_same_place(stored.receipt, place.receipt):
+        run.keep(accepted(stored, place.receipt, cosigned=cosigned), "contradicts")
     elif cosigned:
-        pair = old, standing.checkpoint
+        pair = old, place.checkpoint
         if pair not in run.continued:
             run.continued[pair] = yield from is_one_history(*pair)
         is_continued = run.continued[pair]
         if is_continued is not None:
-            kept = accepted(stored, standing.receipt, cosigned=cosigned, contradicts=not is_continued)
+            kept = accepted(stored, place.receipt, cosigned=cosigned, contradicts=not is_continued)
             run.keep(kept, "certified" if is_continued else "contradicts")
 
 

@@ -42,13 +42,16 @@ class Register:
     """Pupils without a valid enrolment, because all enrolments were withdrawn. Records may exist under the
     pseudonym, and a child who is enrolled again gets the same pseudonym again."""
 
-    def pids(self) -> dict[str, bytes]:
+    def pseudonyms(self) -> dict[str, bytes]:
         """Return a mapping from local id to pseudonym."""
-        return {local_id: pupil.pid for local_id, pupil in self.pupils.items()}
+        return {local_id: pupil.pseudonym for local_id, pupil in self.pupils.items()}
 
-    def with_pupil(self, pid: bytes) -> Pupil | None:
+    def with_pupil(self, pseudonym: bytes) -> Pupil | None:
         """Return the pupil with a pseudonym; None if the register does not know the pseudonym."""
-        return next((pupil for pupil in (*self.pupils.values(), *self.withdrawn) if pupil.pid == pid), None)
+        return next(
+            (pupil for pupil in (*self.pupils.values(), *self.withdrawn) if pupil.pseudonym == pseudonym),
+            None,
+        )
 
     def after(self, changes: Iterable[Change]) -> Register:
         """Return the register with the changes of entries, in the given order.
@@ -58,10 +61,10 @@ class Register:
         changes = tuple(changes)
         if not changes:  # marks change nothing, and rebuilding thousands of lines takes time
             return self
-        lines = {pupil.pid: pupil for pupil in (*self.pupils.values(), *self.withdrawn)}
+        lines = {pupil.pseudonym: pupil for pupil in (*self.pupils.values(), *self.withdrawn)}
         for change in changes:
-            known_line = lines.get(change.pupil.pid)
-            lines[change.pupil.pid] = change.applied(
+            known_line = lines.get(change.pupil.pseudonym)
+            lines[change.pupil.pseudonym] = change.applied(
                 known_line if known_line and known_line.is_enrolled else change.pupil
             )
         pupils: dict[str, Pupil] = {}
@@ -76,8 +79,8 @@ class Register:
     def knowing(self, pupils: Iterable[Pupil]) -> Register:
         """Return the register with ``pupils`` added. A pupil replaces the line with the same local id."""
         lines = {pupil.local_id: pupil for pupil in pupils}
-        pids = {line.pid for line in lines.values()}
-        withdrawn = tuple(pupil for pupil in self.withdrawn if pupil.pid not in pids)
+        pseudonyms = {line.pseudonym for line in lines.values()}
+        withdrawn = tuple(pupil for pupil in self.withdrawn if pupil.pseudonym not in pseudonyms)
         return replace(self, pupils={**self.pupils, **lines}, withdrawn=withdrawn)
 
 
@@ -135,10 +138,10 @@ def merge_pupils(register: Register, pupils: Iterable[Pupil], *, theirs: bool = 
     A new pupil whose local id is taken gets a different local id. Only a person can say whether both are one
     child.
     """
-    by_pid = {pupil.pid: pupil for pupil in register.pupils.values()}
+    by_pseudonym = {pupil.pseudonym: pupil for pupil in register.pupils.values()}
     merged, added = dict(register.pupils), list[str]()
     for pupil in sorted(pupils, key=lambda pupil: not pupil.is_former):
-        if (known := by_pid.get(pupil.pid)) is not None:
+        if (known := by_pseudonym.get(pupil.pseudonym)) is not None:
             if theirs and len(known.movements) > len(pupil.movements) and _has_all_movements(known, pupil):
                 continue
             if pupil.is_former and not known.is_former and pupil.local_id not in merged:
@@ -160,8 +163,8 @@ def with_own_ids(pupils: Sequence[Pupil], register: Register) -> list[Pupil]:
     A child who was enrolled twice has a line that refers to the main local id (``alias_of``). The same local
     id may belong to a different child in the other register.
     """
-    local_ids = {pupil.pid: pupil.local_id for pupil in register.pupils.values()}
-    ids = {pupil.local_id: local_ids.get(pupil.pid, "") for pupil in pupils if pupil.is_enrolled}
+    local_ids = {pupil.pseudonym: pupil.local_id for pupil in register.pupils.values()}
+    ids = {pupil.local_id: local_ids.get(pupil.pseudonym, "") for pupil in pupils if pupil.is_enrolled}
     return [
         replace(pupil, movements=tuple(_renamed(movement, ids) for movement in pupil.movements))
         for pupil in pupils
@@ -199,7 +202,7 @@ def _parse_pupils(content: list[object]) -> list[Pupil]:
         raise Malformed("a register has at most {count} pupils", PUPILS_MAX)
     pupils = list(map(parse_pupil, content))
     local_ids = [pupil.local_id for pupil in pupils if pupil.is_enrolled]
-    if len(set(local_ids)) != len(local_ids) or len({pupil.pid for pupil in pupils}) != len(pupils):
+    if len(set(local_ids)) != len(local_ids) or len({pupil.pseudonym for pupil in pupils}) != len(pupils):
         raise Malformed("a register names each local id and each pseudonym once")
     return pupils
 
@@ -224,7 +227,9 @@ def changes_of(records: Sequence[Record], register: Register, named: Named = NOB
     """Return the changes that an entry with these records makes in the register."""
     if not any(record.kind in _KINDS for record in records):
         return ()
-    lines = {pupil.pid: pupil for pupil in (*register.pupils.values(), *register.withdrawn, *named.newcomers)}
+    lines = {
+        pupil.pseudonym: pupil for pupil in (*register.pupils.values(), *register.withdrawn, *named.newcomers)
+    }
     places = {movement.record: (line, movement) for line in lines.values() for movement in line.movements}
     listed = {record.subject: place for place, record in reversed(list(enumerate(records)))}
     return tuple(

@@ -1,6 +1,6 @@
 """Opens a workspace with the staff key, for commands and pages.
 
-`Desk.keep` stores signed entries on disk before `Desk.send` sends them, so an interruption loses nothing.
+`Session.keep` stores signed entries on disk before `Session.send` sends them, so an interruption loses nothing.
 
 The staff key signs each request, with the time. If this computer's clock differs from the node's clock by
 more than some minutes, the node refuses the request and names the correct time. The request is then repeated
@@ -38,7 +38,7 @@ from ledger.log.layout import Progress
 from ledger.origin import Place, parse_origin
 from ledger.records.portfolio import is_plain
 from ledger.records.record import Record
-from ledger.records.record_types import Statute
+from ledger.records.record_types import RecordSchema
 from ledger.sentence import Sentence
 from ledger.tlog.note import parse_note
 from ledger.tlog.proof import parse_proof
@@ -89,7 +89,7 @@ class Screen(Protocol):
 
 
 @dataclass(slots=True, kw_only=True)
-class Desk:
+class Session:
     """An open workspace. The lock on the folder keeps other commands out."""
 
     workspace: Workspace
@@ -102,7 +102,7 @@ class Desk:
     """The class register as written on disk."""
     register: Register = field(init=False)
     """The class register with the changes of all waiting entries."""
-    statute: Statute
+    record_schema: RecordSchema
     screen: Screen
     now: Callable[[], datetime.datetime]
     """Returns the current time of this computer, in UTC."""
@@ -123,10 +123,10 @@ class Desk:
         """Return the school's data that fill in the missing fields of records."""
         unit, pupils = self.workspace.settings.unit, self.register.pupils.values()
         return Writer(
-            statute=self.statute,
+            record_schema=self.record_schema,
             unit=unit,
             is_office=self.workspace.settings.is_office,
-            pids=self.register.pids(),
+            pseudonyms=self.register.pseudonyms(),
             schools={pupil.local_id: pupil.school for pupil in pupils if pupil.school not in ("", unit)},
             today=self.now().date(),
             declined=frozenset(pupil.local_id for pupil in pupils if pupil.is_declined),
@@ -329,7 +329,7 @@ class Desk:
         whose families want no optional records.
         """
         entries = [*self.outbox.accepted_ids(), *self.shared.accepted_ids()]
-        pupils = {pupil.pid: pupil for pupil in self.settled.pupils.values()}
+        pupils = {pupil.pseudonym: pupil for pupil in self.settled.pupils.values()}
         if not (entries or pupils):
             return
         with suppress(Unreachable, ProblemAnswer, Malformed, Unproven):
@@ -339,7 +339,11 @@ class Desk:
                 self.screen.remark(say(DESTROYED, count=count))
             if count := keep_wishes(self.workspace.home, Wishes(news.disputed, frozenset(news.hidden))):
                 self.screen.remark(say(DISPUTED, count=count))
-            changed = [pupil for pid, pupil in pupils.items() if pupil.is_declined != (pid in news.declined)]
+            changed = [
+                pupil
+                for pseudonym, pupil in pupils.items()
+                if pupil.is_declined != (pseudonym in news.declined)
+            ]
             if changed:
                 updated = [replace(pupil, is_declined=not pupil.is_declined) for pupil in changed]
                 self._write(self.settled.knowing(updated))
@@ -461,7 +465,7 @@ def time_text(time_ms: int) -> str:
 
 
 @contextlib.contextmanager
-def hold_desk(
+def hold_session(
     workspace: Workspace,
     signer: SigningKey,
     screen: Screen,
@@ -469,29 +473,29 @@ def hold_desk(
     line: CancelSwitch | None = None,
     patience_s: float = 0,
     cache: EntryCache | None = None,
-) -> Iterator[Desk]:
-    """Lock a workspace and yield it as a `Desk`. A missing class register is rebuilt from the outbox.
+) -> Iterator[Session]:
+    """Lock a workspace and yield it as a `Session`. A missing class register is rebuilt from the outbox.
 
     ``line`` lets another thread cancel requests to nodes. ``patience_s`` is the time to wait for another
     command that holds the lock. ``cache`` keeps the entries that were read, for the next call.
     """
-    statute = workspace.statute()
+    record_schema = workspace.record_schema()
     with workspace.locked(patience_s):
-        outbox = Outbox(workspace.outbox_path, signer, os.urandom, statute, cache)
-        desk = Desk(
+        outbox = Outbox(workspace.outbox_path, signer, os.urandom, record_schema, cache)
+        session = Session(
             workspace=workspace,
             signer=signer,
             outbox=outbox,
-            shared=Outbox(workspace.home / SHARED, signer, os.urandom, statute, cache),
+            shared=Outbox(workspace.home / SHARED, signer, os.urandom, record_schema, cache),
             settled=read_register(workspace.register_path, signer),
-            statute=statute,
+            record_schema=record_schema,
             screen=screen,
             now=now,
             line=line or CancelSwitch(),
         )
-        if desk.settled.version == 0:
+        if session.settled.version == 0:
             accepted_entries = sorted(
                 (entry for entry in outbox.entries() if entry.state == "accepted"), key=_place_of
             )
-            desk.settle([change for stored in accepted_entries for change in stored.changes])
-        yield desk
+            session.settle([change for stored in accepted_entries for change in stored.changes])
+        yield session

@@ -36,7 +36,7 @@ from ledger.errors import Conflict, Malformed, Unproven
 from ledger.governance.roster import Roster
 from ledger.log.layout import RosterPath, Source, format_tree_path, read_file
 from ledger.origin import check_name
-from ledger.records.record_types import Statute
+from ledger.records.record_types import RecordSchema
 from ledger.sentence import Sentence
 from ledger.tlog.note import NoteVerifier, format_vkey, parse_vkey
 from ledger.verify.rosters import read_checked_rosters
@@ -153,9 +153,9 @@ class Workspace:
             raise self._unconnected()
         return read_checked_rosters(DirectorySource(self.home), self.ledger_id)
 
-    def statute(self) -> Statute:
+    def record_schema(self) -> RecordSchema:
         """Return the record schema in force, which says what may be recorded."""
-        return self.rosters()[-1].statute
+        return self.rosters()[-1].record_schema
 
     def target(self) -> Target:
         """Return address and keys of the agency's node; raise `Undone` before `staff connect`."""

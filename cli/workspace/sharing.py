@@ -18,7 +18,7 @@ from typing import Any
 
 from cli.errors import Usage
 from cli.i18n import current, translated
-from cli.workspace.session import Desk
+from cli.workspace.session import Session
 from ledger.errors import LedgerError, Malformed
 from ledger.records.slip import share_mark, share_of
 from ledger.sentence import Sentence
@@ -77,25 +77,27 @@ class AnsweredQuery:
     """The day on which the family ended the sharing; an empty text until the day is known."""
 
 
-def query(desk: Desk, number: str, agency: str) -> dict[str, Any]:
+def query(session: Session, number: str, agency: str) -> dict[str, Any]:
     """Return the records that a family shares under ``number``, or ``{ended}`` if the sharing has ended.
 
     The query is noted in ``queries.json``. Raises `ProblemAnswer` if the node refuses.
     """
-    share = share_of(number, desk.workspace.ledger_id, agency)
-    answer = _ask(desk, agency, share, "query")
+    share = share_of(number, session.workspace.ledger_id, agency)
+    answer = _ask(session, agency, share, "query")
     if "records" in answer:
         ending = re.sub("[^0-9]", "", number)[-_ENDING:]
         asked = AnsweredQuery(
-            agency=agency, share=share.hex(), ending=ending, day=desk.now().date().isoformat()
+            agency=agency, share=share.hex(), ending=ending, day=session.now().date().isoformat()
         )
-        _keep(desk, [*(earlier for earlier in asked_before(desk) if earlier.share != asked.share), asked])
+        _keep(
+            session, [*(earlier for earlier in asked_before(session) if earlier.share != asked.share), asked]
+        )
     return answer
 
 
-def asked_before(desk: Desk) -> list[AnsweredQuery]:
+def asked_before(session: Session) -> list[AnsweredQuery]:
     """Return the queries whose notes are not reported as destroyed, the oldest first."""
-    path = desk.workspace.home / FILE
+    path = session.workspace.home / FILE
     if not path.exists():
         return []
     try:
@@ -106,31 +108,31 @@ def asked_before(desk: Desk) -> list[AnsweredQuery]:
         ) from None
 
 
-def look_for_ended(desk: Desk) -> tuple[list[AnsweredQuery], list[LedgerError]]:
+def look_for_ended(session: Session) -> tuple[list[AnsweredQuery], list[LedgerError]]:
     """Ask the nodes for each query whether the family has ended the sharing.
 
     Returns the ended queries, and the errors of nodes that did not answer. An error does not stop the other
     requests.
     """
-    queries, faults = asked_before(desk), list[LedgerError]()
+    queries, faults = asked_before(session), list[LedgerError]()
     for place, asked in enumerate(queries):
         if not asked.ended:
             try:
-                queries[place] = replace(asked, ended=_ended(desk, asked))
+                queries[place] = replace(asked, ended=_ended(session, asked))
             except LedgerError as error:
                 faults.append(error)
-    _keep(desk, queries)
+    _keep(session, queries)
     return [asked for asked in queries if asked.ended], faults
 
 
-def tell_destroyed(desk: Desk, ending: str) -> AnsweredQuery:
+def tell_destroyed(session: Session, ending: str) -> AnsweredQuery:
     """Report to the node, and so to the family, that all notes from an ended query are destroyed.
 
     ``ending`` is the number or the last digits. Raises `Usage` if no query fits, or if the sharing has not
     ended.
     """
-    digits, ledger_id = re.sub("[^0-9]", "", ending), desk.workspace.ledger_id
-    matches = [asked for asked in asked_before(desk) if asked.ending == digits[-_ENDING:]]
+    digits, ledger_id = re.sub("[^0-9]", "", ending), session.workspace.ledger_id
+    matches = [asked for asked in asked_before(session) if asked.ending == digits[-_ENDING:]]
     if len(digits) > _ENDING:  # another family's number may end in the same digits
         matches = [
             asked for asked in matches if asked.share == share_of(digits, ledger_id, asked.agency).hex()
@@ -138,18 +140,18 @@ def tell_destroyed(desk: Desk, ending: str) -> AnsweredQuery:
     if not matches:
         raise Usage("nothing was shown here by a number that ends in {ending}", ending)
     for ended in matches:
-        if not _ask(desk, ended.agency, bytes.fromhex(ended.share), "destroyed").get("ended"):
+        if not _ask(session, ended.agency, bytes.fromhex(ended.share), "destroyed").get("ended"):
             raise Usage(
                 "the family still shows this, and you may look again: type it once the family has ended this"
             )
-    _keep(desk, [asked for asked in asked_before(desk) if asked not in matches])
+    _keep(session, [asked for asked in asked_before(session) if asked not in matches])
     return matches[0]
 
 
-def only_other_agency(desk: Desk) -> str:
+def only_other_agency(session: Session) -> str:
     """Return the other agency of the ledger; raise `Usage` with all names if there are several."""
-    cards = desk.follow().cards
-    others = sorted(set(cards.newest) - {desk.workspace.settings.agency}) if cards else []
+    cards = session.follow().cards
+    others = sorted(set(cards.newest) - {session.workspace.settings.agency}) if cards else []
     if len(others) != 1:
         raise Usage(
             "say which agency has the child's records, as the family told you: --at and one of {agencies}",
@@ -158,22 +160,22 @@ def only_other_agency(desk: Desk) -> str:
     return others[0]
 
 
-def _ended(desk: Desk, asked: AnsweredQuery) -> str:
+def _ended(session: Session, asked: AnsweredQuery) -> str:
     """Return the day on which the family ended the sharing; an empty text if it has not ended."""
-    return str(_ask(desk, asked.agency, bytes.fromhex(asked.share), "ended").get("ended", ""))
+    return str(_ask(session, asked.agency, bytes.fromhex(asked.share), "ended").get("ended", ""))
 
 
-def _ask(desk: Desk, agency: str, share: bytes, word: QueryWord) -> dict[str, Any]:
+def _ask(session: Session, agency: str, share: bytes, word: QueryWord) -> dict[str, Any]:
     """Send a query to another agency's node, together with the own agency's grants for this key."""
-    scopes = desk.ask(ask_scopes)
+    scopes = session.ask(ask_scopes)
     if not scopes:
         raise Usage("your agency's node has no grant of yours: ask your registrar")
-    own_agency = desk.workspace.settings.agency
+    own_agency = session.workspace.settings.agency
     question = Query(word=word, agency=own_agency, share=share, scopes=scopes)
-    return desk.ask_other(agency, lambda asker: ask_query(question, asker))
+    return session.ask_other(agency, lambda asker: ask_query(question, asker))
 
 
-def _keep(desk: Desk, asked: Sequence[AnsweredQuery]) -> None:
+def _keep(session: Session, asked: Sequence[AnsweredQuery]) -> None:
     """Replace the stored queries."""
     rows = [{name: getattr(query_, name) for name in AnsweredQuery.__slots__} for query_ in asked]
-    replace_file(desk.workspace.home / FILE, json.dumps(rows).encode())
+    replace_file(session.workspace.home / FILE, json.dumps(rows).encode())

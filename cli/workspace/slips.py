@@ -22,7 +22,7 @@ from cli.errors import Usage
 from cli.imports.rows import Draft, make_records
 from cli.workspace.paper import EnteredRequest, enter
 from cli.workspace.pupil import Pupil
-from cli.workspace.session import Desk
+from cli.workspace.session import Session
 from cli.workspace.submit import record_drafts, typed_draft
 from ledger.days import day_number
 from ledger.records.link import SECRET_BYTES, link_key, seal_name
@@ -65,7 +65,13 @@ class Slip:
 
 
 def make_slips(
-    desk: Desk, pupils: Sequence[Pupil], *, holder: str, scope: str, with_further: bool, school: str = ""
+    session: Session,
+    pupils: Sequence[Pupil],
+    *,
+    holder: str,
+    scope: str,
+    with_further: bool,
+    school: str = "",
 ) -> tuple[Answer, list[Slip]]:
     """Record the keys of new slips; return the answer about these records, and the slips to print.
 
@@ -75,7 +81,9 @@ def make_slips(
     signed no address for families.
     """
     seeds = [os.urandom(SEED_BYTES) for _ in pupils]
-    proofs = [slip_key(seed).sign(SLIP_DOMAIN + pupil.pid) for pupil, seed in zip(pupils, seeds, strict=True)]
+    proofs = [
+        slip_key(seed).sign(SLIP_DOMAIN + pupil.pseudonym) for pupil, seed in zip(pupils, seeds, strict=True)
+    ]
     drafts = []
     for pupil, seed, proof in zip(pupils, seeds, proofs, strict=True):
         cells = {
@@ -85,25 +93,25 @@ def make_slips(
             "made_by": "agency",
             "who": _who(pupil, seed).hex(),
         }
-        draft = typed_draft(desk, KEY_KIND, pupil.local_id, cells, pupil.local_id)
+        draft = typed_draft(session, KEY_KIND, pupil.local_id, cells, pupil.local_id)
         drafts.append(draft._replace(proof=proof))
     records = make_records(drafts, os.urandom)
-    takes_two = [verdict.rule == "record.family_key" for verdict in desk.check(records)]
-    url = address_for_families(desk)
+    takes_two = [verdict.rule == "record.family_key" for verdict in session.check(records)]
+    url = address_for_families(session)
     if not with_further:  # a family that has opened a slip has the slip on paper
         opened = [pupil.slip for pupil, is_further in zip(pupils, takes_two, strict=True) if is_further]
-        confirm_printed(desk, opened)
-        _keep(desk, OPENED_FILE, _numbers(desk.workspace.home, OPENED_FILE).union(opened))
+        confirm_printed(session, opened)
+        _keep(session, OPENED_FILE, _numbers(session.workspace.home, OPENED_FILE).union(opened))
     first = [position for position, is_further in enumerate(takes_two) if not is_further]
     answer = Answer(value={}, parts=(), errors=())
     if first:
         numbers = [number_of(slip_key(seeds[position]).public_key) for position in first]
-        _keep(desk, UNPRINTED_FILE, _numbers(desk.workspace.home, UNPRINTED_FILE).union(numbers))
+        _keep(session, UNPRINTED_FILE, _numbers(session.workspace.home, UNPRINTED_FILE).union(numbers))
         answer = _record(
-            desk, [drafts[position] for position in first], [records[position] for position in first]
+            session, [drafts[position] for position in first], [records[position] for position in first]
         )
         if answer.errors:
-            confirm_printed(desk, numbers)
+            confirm_printed(session, numbers)
             return answer, []
     slips = []
     for pupil, seed, proof, is_further in zip(pupils, seeds, proofs, takes_two, strict=True):
@@ -112,36 +120,36 @@ def make_slips(
         key, entered = slip_key(seed).public_key, EnteredRequest()
         if is_further:
             details = {"key": key, "proof": proof, "holder": holder, "scope": scope, "who": _who(pupil, seed)}
-            entered = enter(desk, pupil, "slip", **details)
+            entered = enter(session, pupil, "slip", **details)
         link = f"{url}{PAGE}#{seed.hex()}+{_in_link(pupil.name, school)}"
         slips.append(Slip(pupil=pupil, seed=seed, link=link, entered=entered))
     return answer, slips
 
 
-def make_certificate(desk: Desk, pupil: Pupil, records: Sequence[bytes]) -> str:
+def make_certificate(session: Session, pupil: Pupil, records: Sequence[bytes]) -> str:
     """Record a certificate of these records (hashes) for a year; return the certificate's address.
 
     The node does not receive the pupil's name. The family sees who made the certificate. Raises
     `ProblemAnswer` if a record may not be shown.
     """
-    address = address_for_families(desk)
+    address = address_for_families(session)
     secret, name_secret = os.urandom(SECRET_BYTES), os.urandom(SECRET_BYTES)
     link = link_key(secret).public_key
     terms = {
-        "subject": pupil.pid,
+        "subject": pupil.pseudonym,
         "key": link,
         "who": name_hash(pupil.name, name_secret),
         "sealed_name": seal_name(link, pupil.name, name_secret),
         "records": b"".join(records),
-        "until": day_number(desk.now().date() + timedelta(days=CERTIFICATE_DAYS)),
+        "until": day_number(session.now().date() + timedelta(days=CERTIFICATE_DAYS)),
     }
-    desk.ask(lambda asker: ask_staff("certificate", terms, asker))
+    session.ask(lambda asker: ask_staff("certificate", terms, asker))
     return f"{address}{CERTIFICATE_PAGE}#{secret.hex()}"
 
 
-def confirm_printed(desk: Desk, numbers: Iterable[str]) -> None:
+def confirm_printed(session: Session, numbers: Iterable[str]) -> None:
     """Store that the slips with these numbers are printed."""
-    _keep(desk, UNPRINTED_FILE, _numbers(desk.workspace.home, UNPRINTED_FILE).difference(numbers))
+    _keep(session, UNPRINTED_FILE, _numbers(session.workspace.home, UNPRINTED_FILE).difference(numbers))
 
 
 def without_slip(home: Path, pupils: Iterable[Pupil], day: date) -> list[Pupil]:
@@ -168,13 +176,13 @@ def _in_link(*names: str) -> str:
     return base64.urlsafe_b64encode("\n".join(names).encode()).rstrip(b"=").decode()
 
 
-def address_for_families(desk: Desk) -> str:
+def address_for_families(session: Session) -> str:
     """Return the https address of the node, as signed in the agency's newest card.
 
     The address in the workspace is not used. A person typed that address, and it could lead to a false page
     that stores the family's secrets. Raises `Usage` if there is no such address, or no current card.
     """
-    cards, target = desk.follow().cards, desk.workspace.target()
+    cards, target = session.follow().cards, session.workspace.target()
     card = cards.newest.get(target.agency) if cards else None
     if card is None or card.number < target.card:
         raise Usage("no slip is printed: the node does not show the newest card that its agency has signed")
@@ -194,19 +202,19 @@ def _numbers(home: Path, name: str) -> frozenset[str]:
     return frozenset(json.loads(read_file(path, bytes_max=NUMBERS_BYTES_MAX)) if path.exists() else ())
 
 
-def _keep(desk: Desk, name: str, numbers: Iterable[str]) -> None:
+def _keep(session: Session, name: str, numbers: Iterable[str]) -> None:
     """Replace the slip numbers in a file of the workspace."""
-    replace_file(desk.workspace.home / name, json.dumps(sorted(numbers)).encode())
+    replace_file(session.workspace.home / name, json.dumps(sorted(numbers)).encode())
 
 
-def _record(desk: Desk, drafts: Sequence[Draft], records: Sequence[Record]) -> Answer:
+def _record(session: Session, drafts: Sequence[Draft], records: Sequence[Record]) -> Answer:
     """Record the keys of slips at once, or not at all.
 
     Keys that the node has not accepted are deleted from the outbox, because nobody prints their slips.
     """
-    before = {stored.entry_id for stored in desk.outbox.waiting(with_refused=True)}
-    answer = record_drafts(desk, drafts, records, offline=False)
-    for stored in desk.outbox.waiting(with_refused=True):
+    before = {stored.entry_id for stored in session.outbox.waiting(with_refused=True)}
+    answer = record_drafts(session, drafts, records, offline=False)
+    for stored in session.outbox.waiting(with_refused=True):
         if stored.entry_id not in before:
-            desk.outbox.drop(stored)
+            session.outbox.drop(stored)
     return answer

@@ -16,7 +16,7 @@ from cli.workspace.delivery import Delivery, Outcome, is_repetition
 from cli.workspace.outbox import Stored
 from cli.workspace.pupil import Change
 from cli.workspace.register import NOBODY, Named
-from cli.workspace.session import Desk
+from cli.workspace.session import Session
 from ledger.records.record import Record
 from node.protocol.messages import Obstacle
 
@@ -27,14 +27,16 @@ KNOWN_SHOWN = 10
 """Most known records to show. A list that is imported twice would otherwise fill the screen."""
 
 
-def typed_draft(desk: Desk, kind_name: str, local_id: str, cells: Mapping[str, str], typed: str) -> Draft:
+def typed_draft(
+    session: Session, kind_name: str, local_id: str, cells: Mapping[str, str], typed: str
+) -> Draft:
     """Return the draft of a record that was typed by hand; raise `ListRefused` with all errors.
 
     ``typed`` stands in error messages where a file name would be.
     """
     all_cells = {LOCAL_ID: local_id, **{name: text for name, text in cells.items() if text}}
     draft = draft_row(
-        Row(number=0, cells=all_cells, file=typed), desk.statute.kinds[kind_name], desk.writer()
+        Row(number=0, cells=all_cells, file=typed), session.record_schema.kinds[kind_name], session.writer()
     )
     if not isinstance(draft, Draft):
         raise ListRefused(draft)
@@ -42,30 +44,30 @@ def typed_draft(desk: Desk, kind_name: str, local_id: str, cells: Mapping[str, s
 
 
 def record_drafts(
-    desk: Desk,
+    session: Session,
     drafts: Sequence[Draft],
     records: Sequence[Record] | None = None,
     *,
     named: Named = NOBODY,
-    standing: Sequence[Change] = (),
+    settled: Sequence[Change] = (),
     offline: bool,
 ) -> Answer:
     """Sign and store records, send them unless ``offline``, and return the result.
 
     ``records`` are the records of ``drafts``, if the caller has made them already. ``named`` has names and
-    classes that records do not contain. ``standing`` are changes from records in the ledger that the class
+    classes that records do not contain. ``settled`` are changes from records in the ledger that the class
     register does not have yet.
     """
     if drafts and not offline:
-        desk.check_alone()
-    pupils_before = desk.register.pupils
-    desk.settle(standing)
-    entries = desk.sign(drafts, records)
-    desk.keep(entries, named)
-    answer = deliver(desk, entries, drafts, offline=offline)
+        session.check_alone()
+    pupils_before = session.register.pupils
+    session.settle(settled)
+    entries = session.sign(drafts, records)
+    session.keep(entries, named)
+    answer = deliver(session, entries, drafts, offline=offline)
     left_count = sum(
         bool(pupil.left) and not old.left
-        for local_id, pupil in desk.register.pupils.items()
+        for local_id, pupil in session.register.pupils.items()
         if (old := pupils_before.get(local_id, pupil)) is not pupil
     )
     return (
@@ -85,12 +87,14 @@ def record_drafts(
     )
 
 
-def deliver(desk: Desk, entries: Sequence[Stored], drafts: Sequence[Draft] = (), *, offline: bool) -> Answer:
+def deliver(
+    session: Session, entries: Sequence[Stored], drafts: Sequence[Draft] = (), *, offline: bool
+) -> Answer:
     """Send ``entries`` and all other waiting entries unless ``offline``; return the result for
     ``entries``."""
-    delivery = None if offline or not entries else desk.send()
+    delivery = None if offline or not entries else session.send()
     if delivery is not None:
-        remark_others(desk.screen.remark, delivery, entries)
+        remark_others(session.screen.remark, delivery, entries)
     return tell(entries, delivery, drafts)
 
 
@@ -163,7 +167,7 @@ def _parts(outcomes: Sequence[Outcome], left: Sequence[Stored], *, is_stopped: b
             [
                 say_label(record.label),
                 record.record.kind,
-                record.standing.hex()[:16] if record.standing else "",
+                record.existing.hex()[:16] if record.existing else "",
             ]
             for record in known_records[:KNOWN_SHOWN]
         ]
@@ -222,8 +226,8 @@ def _count_known(outcome: Outcome) -> int:
 def _obstacle_problem(obstacle: Obstacle, stored: Stored, drafts: Mapping[str, Draft]) -> CellProblem:
     """Return a reason against an entry as a problem, with row and column if the draft is known."""
     text = f"{obstacle.code}: {translated_under(obstacle.code, obstacle.detail)}"
-    if obstacle.standing is not None:
-        text = say("{text} (recorded as {record})", text, obstacle.standing.hex()[:16])
+    if obstacle.existing is not None:
+        text = say("{text} (recorded as {record})", text, obstacle.existing.hex()[:16])
     if advice := advice_on(obstacle.code):
         text += f"; {advice}"
     label = stored.label_of(obstacle.record) if obstacle.record else ""

@@ -73,7 +73,7 @@ def _displaced(breach: Violation) -> Violation:
     text = Sentence("stood at its first place, and only by the move: {value}", breach)
     return replace(
         violation("record.displaced", text, record=breach.record),
-        standing=breach.standing,
+        existing=breach.existing,
         is_equal=breach.is_equal,
     )
 

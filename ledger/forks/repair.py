@@ -43,7 +43,7 @@ from ledger.tlog.merkle import EMPTY_ROOT, leaf_hash, root_of
 BATCH = 256
 """Signatures that are checked together: as many as a bundle has entries."""
 
-Standing: TypeAlias = Literal["part", "ended", "open", "closed", "late"]
+BranchStatus: TypeAlias = Literal["part", "ended", "open", "closed", "late"]
 """Status of a branch. part: belongs to the log. ended: lies beyond where a roster ends the log. open: a fork
 that no certified opening has repaired. closed: a certified opening closed the branch. late: of an earlier
 era, and no opening closed it."""
@@ -208,7 +208,7 @@ def check_lists(
     return [violation("reconcile.lists", text, index=0)], lists
 
 
-def standing(
+def branch_status(
     branches: Branches,
     head: Head,
     log: History,
@@ -216,7 +216,7 @@ def standing(
     settled: Collection[int],
     closed: Branches,
     ends: Iterable[Ends] = (),
-) -> Standing:
+) -> BranchStatus:
     """Return the status of the branch ``head`` in relation to the ``log``.
 
     ``settled`` are the eras of the log with a certified opening (in a ledger with a single agency: a

@@ -136,7 +136,7 @@ class Authority:
         roster = self.roster
         return None if roster is None else roster.agencies.get(self.origin.agency)
 
-    def standing(self, size: int) -> AdoptedRosters:
+    def adopted_at(self, size: int) -> AdoptedRosters:
         """Return the adopts and the card that applied when the log had ``size`` leaves in this era.
 
         The state itself may be newer. Grants are not part of the result.

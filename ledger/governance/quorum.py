@@ -204,7 +204,7 @@ def is_certified(
     ``cards`` maps record hashes to cards in valid logs. ``transitions`` maps roster versions to the certified
     transitions into them. `transition_of` returns the version into which a certified note is the transition.
     """
-    newest = _standing(note, authority).adopts[-1:]
+    newest = _adopted_rosters(note, authority).adopts[-1:]
     if not newest or len(newest[0].roster.agencies) == 1 or len(note.lines) < newest[0].roster.quorum:
         return False
     terms = _terms(note, authority, transitions)
@@ -217,7 +217,7 @@ def transition_of(note: Note, authority: Authority) -> int | None:
 
     Callers keep the first certified note of each version as the transition into the version.
     """
-    terms = list(islice(_standing(note, authority).terms(), 2))
+    terms = list(islice(_adopted_rosters(note, authority).terms(), 2))
     return terms[0].roster.version if len(terms) > 1 else None
 
 
@@ -267,7 +267,7 @@ def uncounted(
     Lines that count are the signature of the log's own key, and the cosignatures by the keys of
     `counting_cards`.
     """
-    card = _standing(note, authority).card
+    card = _adopted_rosters(note, authority).card
     log = named([verifier_of(str(authority.origin), card.card.log_key)] if card else [])
     lines = [line for line in note.lines if (line.name, line.key_id) not in log]
     if not lines:
@@ -297,7 +297,7 @@ def _counting(
     """Return the result of `counting_cards`. ``terms`` is the result of `_terms`."""
     own = authority.origin
     voters = {name for roster in _needed(terms) for name in roster.agencies} - {own.agency}
-    placed = _standing(note, authority).card
+    placed = _adopted_rosters(note, authority).card
     counting = {} if placed is None else {own.agency: placed.card}
     for term in terms:
         for name in voters.intersection(term.adopt.cards):
@@ -322,7 +322,7 @@ def _terms(note: Note, authority: Authority, transitions: Mapping[int, Note]) ->
     has the version before, because the agencies of both versions count on a transition.
     """
     terms = []
-    for term in _standing(note, authority).terms():
+    for term in _adopted_rosters(note, authority).terms():
         terms.append(term)
         transition = transitions.get(term.roster.version)
         if transition is not None and transition != note and _place(transition) <= _place(note):
@@ -381,11 +381,11 @@ def _has_quorum(roster: Roster, signed: Mapping[str, bytes]) -> bool:
     return len({key for name, key in signed.items() if name in roster.agencies}) >= roster.quorum
 
 
-def _standing(note: Note, authority: Authority) -> AdoptedRosters:
+def _adopted_rosters(note: Note, authority: Authority) -> AdoptedRosters:
     """Return the adopts and the card that apply at the note's size; none for a checkpoint of another log."""
     checkpoint = parse_checkpoint(note.text)
     is_own = checkpoint.origin == str(authority.origin)
-    return authority.standing(checkpoint.size if is_own else 0)
+    return authority.adopted_at(checkpoint.size if is_own else 0)
 
 
 def _place(note: Note) -> Place:

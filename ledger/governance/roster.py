@@ -33,7 +33,7 @@ from ledger.errors import Malformed, Unproven
 from ledger.governance.events import BODY_BYTES_MAX, CARDS_MAX, Adopt, encode_governance
 from ledger.json_reader import parse_json
 from ledger.origin import ERA_MAX, NAME, Head, recovery_key_name, root_key_name
-from ledger.records.record_types import Statute, parse_statute
+from ledger.records.record_types import RecordSchema, parse_record_schema
 from ledger.tlog import note
 
 ROSTER_BYTES_MAX = 4 * 1024 * 1024
@@ -101,16 +101,16 @@ class Roster:
     sunset: int | None
     """The last day (since 1970) on which staff may write, or None."""
     ends: Mapping[str, Ends]
-    statute_value: dict[str, Any]
+    record_schema_json: dict[str, Any]
 
     @cached_property
-    def statute(self) -> Statute:
+    def record_schema(self) -> RecordSchema:
         """The record schema; raises `Malformed`, which names the place of the problem, if invalid.
 
         Verdicts on leaves do not need the record schema, so `parse_roster` does not check this part. Agencies
         check it before they sign a version, and nodes before they use the version.
         """
-        return parse_statute(self.statute_value)
+        return parse_record_schema(self.record_schema_json)
 
     @property
     def quorum(self) -> int:
@@ -183,7 +183,7 @@ def _parse(raw: bytes) -> Roster:
             name: Ends(head=Head(end.era, end.size, bytes.fromhex(end.root)), next_era=end.next_era)
             for name, end in value.ends.items()
         },
-        statute_value=value.statute,
+        record_schema_json=value.statute,
     )
     if roster.recovery_key in agencies.values():
         raise Malformed("the recovery key must not be a root key")
@@ -198,7 +198,7 @@ def format_roster(
     *,
     ledger: str,
     agencies: Mapping[str, bytes],
-    statute: dict[str, Any],
+    record_schema: dict[str, Any],
     version: int = 1,
     before: bytes | None = None,
     recovery_key: bytes | None = None,
@@ -222,7 +222,7 @@ def format_roster(
             }
             for name, end in (ends or {}).items()
         },
-        "statute": statute,
+        "statute": record_schema,
     }
     raw = (json.dumps(value, ensure_ascii=False, indent=1) + "\n").encode()
     check_usable(parse_roster(raw))
@@ -235,7 +235,7 @@ def check_usable(roster: Roster) -> None:
     To adopt a version, an agency writes a public record that names the cards of all agencies. This record
     must fit in a leaf.
     """
-    assert roster.statute
+    assert roster.record_schema
     pins = dict.fromkeys(roster.agencies, (CARDS_MAX, bytes(32)))
     adopt = encode_governance(Adopt(version=roster.version, hash=roster.hash, cards=pins))
     if len(adopt) > BODY_BYTES_MAX:
@@ -295,7 +295,7 @@ def check_successor(versions: Sequence[Roster], after: Roster) -> None:
     in time. Auditors do not need this check, because verdicts on leaves do not depend on the record schema.
     """
     check_chain(versions[-1], after, members_of(versions))
-    if gone := sorted(versions[-1].statute.kinds.keys() - after.statute.kinds.keys()):
+    if gone := sorted(versions[-1].record_schema.kinds.keys() - after.record_schema.kinds.keys()):
         raise Unproven(
             "version {version} drops {kinds}: a kind is switched off by leaving it without writers",
             after.version,
@@ -366,7 +366,7 @@ def _only_changed_agency(before: Roster, after: Roster) -> str | None:
     dropped = [name for name in before.agencies if name not in after.agencies]
     rekeyed = [name for name, key in after.agencies.items() if before.agencies.get(name, key) != key]
     added = [name for name in after.agencies if name not in before.agencies]
-    same_rest = (before.sunset, before.statute_value) == (after.sunset, after.statute_value)
+    same_rest = (before.sunset, before.record_schema_json) == (after.sunset, after.record_schema_json)
     if None not in (before.recovery_key, after.recovery_key):
         same_rest = same_rest and before.recovery_key == after.recovery_key
     if len(dropped) + len(rekeyed) != 1 or added or not same_rest:

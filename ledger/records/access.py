@@ -32,7 +32,7 @@ class Recipient:
 def is_shown(portfolio: Portfolio, record: Record, scope: Scope, purpose: str) -> bool:
     """Return whether a grant lets staff read a record for a purpose. The record must be live and not
     erased."""
-    kind = portfolio.statute.kinds.get(record.kind)
+    kind = portfolio.record_schema.kinds.get(record.kind)
     if kind is None or record.hash not in portfolio.live or _is_erased(portfolio, kind, record):
         return False
     return may_read(scope, kind, record, purpose)
@@ -83,7 +83,7 @@ def _open_to_others(portfolio: Portfolio) -> Iterator[tuple[Kind, Record]]:
         return
     disputed = open_objections(portfolio)
     for name, record in portfolio.live.items():
-        kind = portfolio.statute.kinds.get(record.kind)
+        kind = portfolio.record_schema.kinds.get(record.kind)
         if kind is not None and not _is_erased(portfolio, kind, record) and name not in disputed:
             yield kind, record
 

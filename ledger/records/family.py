@@ -147,7 +147,7 @@ def _dispute(asked: Envelope, held: PortfolioRecords, _: Record | None) -> Reque
             right, record = rest.get("right", ""), held.known.get(target)
             if type(right) is not str:
                 return None
-            if right and record and not is_possible(held.statute.kinds[record.kind], record, right):
+            if right and record and not is_possible(held.record_schema.kinds[record.kind], record, right):
                 return None
             fields = {"target": target.hex(), "reason_code": reason, "date": asked.day.isoformat()}
             return RequestedRecord("objection", fields | ({"right": right} if right else {}))
@@ -177,7 +177,7 @@ def _erase(asked: Envelope, held: PortfolioRecords, _: Record | None) -> Request
     """Create a request to erase records. Kinds that a law requires are refused."""
     match asked.arguments:
         case {"kinds": list(kinds), "period": str(period), **rest} if not rest:
-            known = {name for name, kind in held.statute.kinds.items() if kind.basis != "law"}
+            known = {name for name, kind in held.record_schema.kinds.items() if kind.basis != "law"}
             if not kinds or any(type(kind) is not str or kind not in known for kind in kinds):
                 return None
             fields = {

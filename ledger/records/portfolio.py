@@ -25,7 +25,7 @@ from ledger.records.paper import request_fault
 from ledger.records.record import Basis, Record
 from ledger.records.record_types import (
     Kind,
-    Statute,
+    RecordSchema,
     applied_kind,
     check_shown_fields,
     check_withdrawal_fields,
@@ -79,7 +79,7 @@ class PortfolioSummary:
 class Portfolio:
     """The records of one child at one school, up to a position in the log."""
 
-    statute: Statute
+    record_schema: RecordSchema
     live: LayeredMap[bytes, Record] = field(default_factory=LayeredMap)
     """Record hash to record, for the records that were neither corrected nor withdrawn."""
     identities: LayeredMap[bytes, bytes] = field(default_factory=LayeredMap)
@@ -139,7 +139,7 @@ class Portfolio:
         return min((str(record.fields["date"]) for record in self.enrolments), default=None)
 
     @property
-    def standing(self) -> PortfolioSummary:
+    def summary(self) -> PortfolioSummary:
         """Summary of the portfolio, which is enough to judge most new records."""
         return self.known or PortfolioSummary(
             is_enrolled=bool(self.enrolments),
@@ -157,19 +157,19 @@ class Portfolio:
     def ended_identities(self) -> dict[bytes | None, Record]:
         """Return, by identity, the correction or withdrawal that ended the last record with the identity."""
         pairs = ((old, after) for old, after in self.ended.values() if old is not None)
-        return {record_identity(self.statute, old): after for old, after in pairs}
+        return {record_identity(self.record_schema, old): after for old, after in pairs}
 
 
-def format_standing(standing: PortfolioSummary) -> bytes:
+def format_summary(summary: PortfolioSummary) -> bytes:
     """Return the canonical bytes of a summary."""
-    flags = map(int, (standing.is_enrolled, standing.is_declined, standing.has_notice))
-    erased = [list(kind_and_period) for kind_and_period in sorted(standing.erased)]
-    return codec.encode([*flags, standing.first_enrolled, erased])
+    flags = map(int, (summary.is_enrolled, summary.is_declined, summary.has_notice))
+    erased = [list(kind_and_period) for kind_and_period in sorted(summary.erased)]
+    return codec.encode([*flags, summary.first_enrolled, erased])
 
 
 @lru_cache(maxsize=4096)
-def parse_standing(data: bytes) -> PortfolioSummary:
-    """Return the summary that `format_standing` encoded as ``data``.
+def parse_summary(data: bytes) -> PortfolioSummary:
+    """Return the summary that `format_summary` encoded as ``data``.
 
     Results are cached, because the pupils of a school have only a few different summaries.
     """
@@ -195,7 +195,7 @@ def order_in_entry(records: Iterable[Record]) -> list[Record]:
 
 
 def is_plain(record: Record) -> bool:
-    """Return whether the identity and `Portfolio.standing` are enough to judge a record.
+    """Return whether the identity and `Portfolio.summary` are enough to judge a record.
 
     A plain record also leaves the summary of the portfolio unchanged. Most records of a school are plain.
     """
@@ -207,13 +207,13 @@ def is_plain(record: Record) -> bool:
     )
 
 
-def record_identity(statute: Statute, record: Record) -> bytes | None:
+def record_identity(record_schema: RecordSchema, record: Record) -> bytes | None:
     """Return the identity of a record, or None for a withdrawal and for a kind without identity.
 
     The results of an office have separate identities, so that an office does not learn what the school
     recorded. The requests of two parents have separate identities too.
     """
-    kind = statute.kinds.get(record.kind)
+    kind = record_schema.kinds.get(record.kind)
     if kind is None or not kind.identity or is_withdrawal(record.fields):
         return None
     identity = identity_of(kind, record.fields)
@@ -256,7 +256,7 @@ def _keys_of_guardians(portfolio: Portfolio) -> list[Record]:
 
 def _with(portfolio: Portfolio, record: Record) -> Portfolio:
     """Return the portfolio with a new live record."""
-    identity, identities = record_identity(portfolio.statute, record), portfolio.identities
+    identity, identities = record_identity(portfolio.record_schema, record), portfolio.identities
     if identity is not None and identity not in identities:
         identities = identities.with_item(identity, record.hash)
     notices = portfolio.notices | ({record.hash} if record.kind == "notice" else frozenset())
@@ -267,7 +267,7 @@ def _with(portfolio: Portfolio, record: Record) -> Portfolio:
 
 def _without(portfolio: Portfolio, record: Record) -> Portfolio:
     """Return the portfolio without a live record."""
-    identity, identities = record_identity(portfolio.statute, record), portfolio.identities
+    identity, identities = record_identity(portfolio.record_schema, record), portfolio.identities
     if identity is not None and identities.get(identity) == record.hash:
         identities = identities.without(identity)
     gone = {record.hash}
@@ -285,10 +285,10 @@ def judge(portfolio: Portfolio, record: Record, author: RecordAuthor, *, day: in
 
     ``day`` (since 1970) is the day on which the log received the record. The verdict depends on no clock.
     """
-    findings, is_decided = _judge_unread(portfolio.statute, record, author, day)
+    findings, is_decided = _judge_unread(portfolio.record_schema, record, author, day)
     if is_decided:
         return _named(findings, record)
-    listed = portfolio.statute.kinds[record.kind]
+    listed = portfolio.record_schema.kinds[record.kind]
     before = _written_before(portfolio, record)
     old = before[0] if before else _live_before(portfolio, record)
     kind = _applied(listed, record, old)
@@ -296,7 +296,7 @@ def judge(portfolio: Portfolio, record: Record, author: RecordAuthor, *, day: in
     if scope:  # otherwise an author without this right finds a grade by trying all grades
         return _named(scope, record)
     findings += [] if before else _judge_supersedes(portfolio, record)
-    findings += _judge_pupil(portfolio.standing, kind, record)
+    findings += _judge_pupil(portfolio.summary, kind, record)
     findings += _judge_return(portfolio, record)
     if old is not None and old.kind == record.kind:  # no teacher may turn an exam into a term result
         findings += _judge_scope(applied_kind(listed, old.fields), old, author)
@@ -309,13 +309,15 @@ def judge(portfolio: Portfolio, record: Record, author: RecordAuthor, *, day: in
     return in_order([*_named(findings, record), *(repeated or _judge_identity(portfolio, record))])
 
 
-def judge_unread(statute: Statute, record: Record, author: RecordAuthor, *, day: int) -> list[Violation]:
+def judge_unread(
+    record_schema: RecordSchema, record: Record, author: RecordAuthor, *, day: int
+) -> list[Violation]:
     """Return the violations if the verdict does not depend on the portfolio's records, else an empty list.
 
     Staff without a right to a portfolio get the same answer, after the same work, whether the portfolio
     exists or not.
     """
-    findings, is_decided = _judge_unread(statute, record, author, day)
+    findings, is_decided = _judge_unread(record_schema, record, author, day)
     return _named(findings, record) if is_decided else []
 
 
@@ -328,13 +330,13 @@ def _named(findings: list[Finding], record: Record) -> list[Violation]:
 
 
 def _judge_unread(
-    statute: Statute, record: Record, author: RecordAuthor, day: int
+    record_schema: RecordSchema, record: Record, author: RecordAuthor, day: int
 ) -> tuple[list[Finding], bool]:
     """Return the rules that a record breaks by the content or the subject, and whether the verdict is final.
 
     The function does not read the portfolio.
     """
-    kind = statute.kinds.get(record.kind)
+    kind = record_schema.kinds.get(record.kind)
     if kind is None:
         return [("record.kind", Sentence("{kind} is not on the list", repr(record.kind)))], True
     findings = _judge_fields(kind, record, day)
@@ -474,7 +476,7 @@ def _judge_supersedes(portfolio: Portfolio, record: Record) -> list[Finding]:
     return []
 
 
-def _judge_pupil(standing: PortfolioSummary, kind: Kind, record: Record) -> list[Finding]:
+def _judge_pupil(summary: PortfolioSummary, kind: Kind, record: Record) -> list[Finding]:
     """Check a record against the summary of the portfolio.
 
     The checks are: a notice and an enrolment exist, the family has not declined or erased this kind, and no
@@ -484,23 +486,23 @@ def _judge_pupil(standing: PortfolioSummary, kind: Kind, record: Record) -> list
     if kind.name == "notice" or is_act(record):
         return []
     findings: list[Finding] = []
-    if not standing.has_notice:
+    if not summary.has_notice:
         findings.append(("record.notice", "no notice to the family stands before this record"))
     if kind.name == "enrolment":
         return findings
-    if kind.unit_bound and not standing.is_enrolled:
+    if kind.unit_bound and not summary.is_enrolled:
         findings.append(("record.enrolment", "enrol the pupil first"))
-    if standing.is_declined and kind.basis != "law" and not is_withdrawal(record.fields):
+    if summary.is_declined and kind.basis != "law" and not is_withdrawal(record.fields):
         findings.append(
             ("record.declined", Sentence("the family declined; {kind} is not required by law", kind.name))
         )
     if (
-        not standing.erased.isdisjoint({(kind.name, ""), (kind.name, record.period)})
+        not summary.erased.isdisjoint({(kind.name, ""), (kind.name, record.period)})
         and kind.basis != "law"
         and not is_withdrawal(record.fields)
     ):
         findings.append(("record.erased", Sentence("the family had {kind} of that year erased", kind.name)))
-    first = None if record.office else standing.first_enrolled
+    first = None if record.office else summary.first_enrolled
     for name in kind.past_dates:
         value = record.fields.get(name)
         if first is not None and value is not None and value < first:
@@ -602,7 +604,10 @@ def _judge_act_of_family(portfolio: Portfolio, record: Record, author: RecordAut
 def portfolio_records(portfolio: Portfolio) -> PortfolioRecords:
     """Return the records that decide about a family's requests and rights."""
     return PortfolioRecords(
-        statute=portfolio.statute, live=portfolio.live, ended=portfolio.ended, stolen=portfolio.stolen
+        record_schema=portfolio.record_schema,
+        live=portfolio.live,
+        ended=portfolio.ended,
+        stolen=portfolio.stolen,
     )
 
 
@@ -635,12 +640,13 @@ def _judge_identity(portfolio: Portfolio, record: Record) -> list[Violation]:
     """Refuse a record if another live record of the pupil has the same identity."""
     if portfolio.known is not None:  # a summary only judges records whose identity is free
         return []
-    identity = record_identity(portfolio.statute, record)
+    identity = record_identity(portfolio.record_schema, record)
     existing = portfolio.with_identity(identity) if identity is not None else None
     if existing is None or existing.hash == record.supersedes:
         return []
     is_equal = existing.content() == record.content() or (
-        record.supersedes is None and _say_the_same(portfolio.statute.kinds[record.kind], existing, record)
+        record.supersedes is None
+        and _say_the_same(portfolio.record_schema.kinds[record.kind], existing, record)
     )
     return [_identity_violation(record, existing, is_equal=is_equal)]
 
@@ -661,4 +667,4 @@ def _identity_violation(record: Record, existing: Record, *, is_equal: bool) -> 
         if is_equal
         else Sentence("recorded with other content: correct it instead")
     )
-    return violation("record.identity", text, record=record.hash, standing=existing.hash, is_equal=is_equal)
+    return violation("record.identity", text, record=record.hash, existing=existing.hash, is_equal=is_equal)

@@ -2,7 +2,7 @@
 
 Each roster contains a record schema, which a quorum of agencies signs. The package contains a default record
 schema (``record_types.json``). Records of a kind that is not in the record schema are refused.
-`parse_statute` enforces what families were promised:
+`parse_record_schema` enforces what families were promised:
 
 - Each kind names its law, article, responsible office and retention time, and has an explanation in Russian
   and English.
@@ -160,7 +160,7 @@ class Kind:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Statute:
+class RecordSchema:
     """A parsed record schema.
 
     Kinds and acts are in the order of the JSON. Two objects are equal if their record schemas are equal.
@@ -172,7 +172,7 @@ class Statute:
     roles: tuple[str, ...]
 
 
-def default_statute_json() -> dict[str, Json]:
+def default_schema_json() -> dict[str, Json]:
     """Return a new copy of the package's record schema, for the first roster of a ledger.
 
     The function fills in three fields that list other kinds. An access record can name every kind. A consent
@@ -349,7 +349,7 @@ _DAY = re.compile("[0-9]{4}-[0-9]{2}-[0-9]{2}")
 _ACT_ID = re.compile("[a-z0-9](?:[a-z0-9.-]{0,38}[a-z0-9])?")
 
 
-def parse_statute(value: Json) -> Statute:
+def parse_record_schema(value: Json) -> RecordSchema:
     """Return the record schema in ``value``, which is part of a roster's JSON.
 
     Raises `Malformed`, which names the path of the problem, if the record schema is invalid.
@@ -357,7 +357,7 @@ def parse_statute(value: Json) -> Statute:
     top = take_members(value, "statute", ("schema_dialect", "acts", "roles", "purposes", "kinds"))
     take_word(top["schema_dialect"], "schema_dialect", (DIALECT,))
     acts = {name: _parse_act(name, act) for name, act in take_map(top["acts"], "acts").items()}
-    frame = Statute(
+    frame = RecordSchema(
         kinds={},
         acts=MappingProxyType(acts),
         purposes=take_purposes(top["purposes"], "purposes"),
@@ -389,7 +389,7 @@ def _day(value: Json, path: str) -> str:
         raise Malformed("{path}: {text} is no day of the calendar", path, text) from None
 
 
-def _parse_kind(name: str, value: Json, frame: Statute) -> Kind:
+def _parse_kind(name: str, value: Json, frame: RecordSchema) -> Kind:
     path = f"kinds.{name}"
     if name in ("erasure", "padding"):  # check_name refuses the other public kinds
         raise Malformed(
@@ -417,7 +417,7 @@ def _parse_kind(name: str, value: Json, frame: Statute) -> Kind:
     return replace(kind, variant=_parse_variant(members["variant"], f"{path}.variant", kind, frame))
 
 
-def _parse_terms(members: dict[str, Json], path: str, frame: Statute) -> dict[str, Any]:
+def _parse_terms(members: dict[str, Json], path: str, frame: RecordSchema) -> dict[str, Any]:
     """Return the members that a variant can define again."""
     act = members["act"]
     if type(act) is not str or act not in frame.acts:
@@ -454,7 +454,7 @@ def _parse_uses(members: dict[str, Json], path: str, schema: Schema) -> dict[str
     }
 
 
-def _parse_variant(value: Json, path: str, kind: Kind, frame: Statute) -> Variant:
+def _parse_variant(value: Json, path: str, kind: Kind, frame: RecordSchema) -> Variant:
     members = take_members(value, path, ("field", "values", *_TERMS))
     selector = take_word(members["field"], f"{path}.field", kind.required)
     words = kind.schema["properties"][selector].get("enum", ())
@@ -473,7 +473,7 @@ def _parse_explanation(value: Json, path: str) -> Mapping[str, str]:
     return MappingProxyType(texts)
 
 
-def _check_vocabularies(kinds: Mapping[str, Kind], frame: Statute) -> None:
+def _check_vocabularies(kinds: Mapping[str, Kind], frame: RecordSchema) -> None:
     """Raise `Malformed` if a field allows a kind, purpose or role that the record schema does not define.
 
     The fields are named ``kinds``, ``purpose`` and ``role``.

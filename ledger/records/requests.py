@@ -20,7 +20,7 @@ from ledger.errors import Malformed
 from ledger.origin import check_name
 from ledger.records.entry import check_parts
 from ledger.records.record import Record
-from ledger.records.record_types import Statute, applied_kind, is_misfiled, is_withdrawal
+from ledger.records.record_types import RecordSchema, applied_kind, is_misfiled, is_withdrawal
 
 VERSION = 1
 DOMAIN = b"pledger/request/v1\x00"
@@ -103,7 +103,7 @@ def parse_envelope(raw: bytes, signature: bytes, *, bytes_max: int = codec.BYTES
 class PortfolioRecords:
     """The records of a portfolio that decide about the family's requests and rights."""
 
-    statute: Statute
+    record_schema: RecordSchema
     live: Mapping[bytes, Record]
     ended: Mapping[bytes, tuple[Record | None, Record]]
     """Hash of an ended record to (that record or None, the correction or withdrawal that ended it)."""
@@ -139,7 +139,7 @@ class PortfolioRecords:
         kinds, period = act.fields.get("kinds", ()), act.fields.get("period", "")
         known, covered = self.known, dict[bytes, Record]()
         for record in known.values():
-            kind = self.statute.kinds.get(record.kind)
+            kind = self.record_schema.kinds.get(record.kind)
             is_law = kind is not None and applied_kind(kind, record.fields).basis == "law"
             is_meant = record.kind in kinds and period in ("", record.period) and not is_law
             erased = record if is_meant else None

@@ -535,7 +535,7 @@ class _Judgement:
         """
         head = log.head
         ends = self._agency.membership.ends.values()
-        status = repair.standing(
+        status = repair.branch_status(
             self._branches, head, self._history, settled=self._settled, closed=closed, ends=ends
         )
         if status in ("part", "ended"):

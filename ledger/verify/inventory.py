@@ -34,10 +34,10 @@ from ledger.log.leaf import Leaf, parse_leaf
 from ledger.origin import Place, check_name
 from ledger.records.entry import check_parts, records_root
 from ledger.records.record import Record, parse_record
-from ledger.records.record_types import Statute, applied_kind, is_misfiled, kept_until
+from ledger.records.record_types import RecordSchema, applied_kind, is_misfiled, kept_until
 from ledger.tlog.merkle import HASH_BYTES, CompactRange, leaf_hash
 from ledger.tlog.proof import HEADER
-from ledger.verify.presentation import Presentation, check_among, parse_presentation
+from ledger.verify.record_proof import RecordProof, check_among, parse_record_proof
 
 VERSION = 1
 DOMAIN = b"pledger/inventory/v1\x00"
@@ -73,7 +73,7 @@ class Saved:
     inventory: Inventory | None = None
     """None if the node signed no inventory, or if the file is a single proof."""
     records: Mapping[bytes, Record] = field(repr=False)
-    proofs: Mapping[bytes, Presentation] = field(repr=False)
+    proofs: Mapping[bytes, RecordProof] = field(repr=False)
     others: Set[bytes] = frozenset()
     """Hashes of records that say to whom another slip of the family shows something. The node shows only
     these hashes."""
@@ -146,11 +146,11 @@ def parse_inventory(raw: bytes, signature: bytes) -> Inventory:
 def parse_saved(data: bytes) -> Saved:
     """Return the content of a family's file; raise `Malformed` if the file is of another kind, or damaged.
 
-    The file is a node's answer to ``see`` with proofs, or a presentation that says whose record it shows. The
+    The file is a node's answer to ``see`` with proofs, or a record proof that says whose record it shows. The
     answer is JSON, with bytes in hex; the parts without proofs are for people.
     """
     if data.startswith(HEADER.encode()):
-        shown = parse_presentation(data)
+        shown = parse_record_proof(data)
         if shown.owner_part is None:
             raise Malformed("this proof does not say whose record it shows: pledger prove --for-family")
         record = parse_record(shown.owner_part, shown.shown_part)
@@ -174,14 +174,14 @@ def parse_saved(data: bytes) -> Saved:
     return Saved(inventory=inventory, records=records, proofs=proofs, others=others - records.keys())
 
 
-def _read_row(row: Sequence[str]) -> tuple[Record, Presentation]:
+def _read_row(row: Sequence[str]) -> tuple[Record, RecordProof]:
     """Return the record and the proof in a row of the file."""
     owner, shown, proof = row
     record = parse_record(bytes.fromhex(owner), bytes.fromhex(shown))
-    presentation = parse_presentation(str(proof).encode())
-    if presentation.record_hash != record.hash:
+    record_proof = parse_record_proof(str(proof).encode())
+    if record_proof.record_hash != record.hash:
         raise Malformed("a proof stands beside another record than its own")
-    return record, presentation
+    return record, record_proof
 
 
 class LogNotes:
@@ -242,7 +242,9 @@ def contradiction(one: Saved, other: Saved) -> set[bytes]:
     return set(one.hashes ^ other.hashes) if is_same else set()
 
 
-def kept_back(saved: Saved, shown: Saved, notes: LogNotes, statutes: Sequence[Statute]) -> Iterator[bytes]:
+def kept_back(
+    saved: Saved, shown: Saved, notes: LogNotes, statutes: Sequence[RecordSchema]
+) -> Iterator[bytes]:
     """Yield the hashes of ``shown`` records that the inventory leaves out, though the log had them.
 
     Records that may have been destroyed by right are passed over. The family may have had records of the kind
@@ -275,7 +277,9 @@ class Conviction:
     """Hashes of the records that the node hides."""
 
 
-def convictions(files: Mapping[str, Saved], notes: LogNotes, statutes: Sequence[Statute]) -> list[Conviction]:
+def convictions(
+    files: Mapping[str, Saved], notes: LogNotes, statutes: Sequence[RecordSchema]
+) -> list[Conviction]:
     """Compare each checked file with each other, and return what convicts the node.
 
     ``files`` has the files by name. ``statutes`` are the record schemas of all roster versions: a record may
@@ -290,9 +294,11 @@ def convictions(files: Mapping[str, Saved], notes: LogNotes, statutes: Sequence[
     return proven
 
 
-def _is_over(record: Record, leaf: Leaf, day: int, statutes: Iterable[Statute]) -> bool:
+def _is_over(record: Record, leaf: Leaf, day: int, statutes: Iterable[RecordSchema]) -> bool:
     """Return whether a record's last day was before ``day``, by the schema with the shortest retention."""
-    kinds = [statute.kinds[record.kind] for statute in statutes if record.kind in statute.kinds]
+    kinds = [
+        record_schema.kinds[record.kind] for record_schema in statutes if record.kind in record_schema.kinds
+    ]
     months = min((applied_kind(kind, record.fields).retention_months for kind in kinds), default=0)
     return kept_until(months, day_of(leaf.day)) < day_of(day)
 

@@ -412,7 +412,7 @@ class LogVerifier:
 
     def _lacking(self, found: Certified) -> str:
         """Return a text that names the missing transition, without which no later checkpoint counts."""
-        terms = list(self.state.authority.standing(self.state.size).terms())[:-1]
+        terms = list(self.state.authority.adopted_at(self.state.size).terms())[:-1]
         lacking = [
             term.roster.version for term in reversed(terms) if term.roster.version not in found.transitions
         ]

@@ -26,7 +26,7 @@ from ledger.tlog.proof import HEADER, TlogProof, check_proof, parse_proof
 from ledger.verify.agency import AgencyVerifier, ProofTarget, witnesses_of
 from ledger.verify.ledger import cards_of, open_agencies
 from ledger.verify.log import LogVerifier
-from ledger.verify.presentation import Presentation, check_presentation, parse_presentation
+from ledger.verify.record_proof import RecordProof, check_record_proof, parse_record_proof
 from ledger.verify.report import (
     NEWER,
     Level,
@@ -159,10 +159,10 @@ def _judge(data: bytes, ledger_id: bytes, key: NoteVerifier, log: LogVerifier | 
     ``log`` is None if there is no static tree.
     """
     try:
-        leaf, checkpoint, presentation = _check(data, key)
+        leaf, checkpoint, record_proof = _check(data, key)
     except LedgerError as error:
         return problem_report(ledger_id, "record.proof", str(error))
-    unchecked = [SINCE, NOT_OPEN] if presentation else [NEWER]
+    unchecked = [SINCE, NOT_OPEN] if record_proof else [NEWER]
     violations: list[Violation] = []
     if leaf.header.ledger_id != ledger_id:
         violations.append(
@@ -191,8 +191,8 @@ def _judge(data: bytes, ledger_id: bytes, key: NoteVerifier, log: LogVerifier | 
         root=checkpoint.root,
         certified_size=0,
     )
-    records = 1 if presentation else leaf.header.records_count
-    bodies = count_bodies(held=1) if presentation else count_bodies(withheld=records)
+    records = 1 if record_proof else leaf.header.records_count
+    bodies = count_bodies(held=1) if record_proof else count_bodies(withheld=records)
     return Report(
         ledger_id=ledger_id,
         logs=(line,),
@@ -202,18 +202,18 @@ def _judge(data: bytes, ledger_id: bytes, key: NoteVerifier, log: LogVerifier | 
         problems=tuple(problems_of(checkpoint.origin, violations)),
         warnings=(),
         unchecked=tuple(unchecked),
-        presented=presentation.content if presentation else None,
+        presented=record_proof.content if record_proof else None,
     )
 
 
-def _check(data: bytes, key: NoteVerifier) -> tuple[Leaf, Checkpoint, Presentation | None]:
+def _check(data: bytes, key: NoteVerifier) -> tuple[Leaf, Checkpoint, RecordProof | None]:
     """Return the leaf, the checkpoint and the shown record, if any; raise `LedgerError` for a false proof."""
     proof = parse_proof(data)
     try:
         leaf = parse_leaf(proof.extra or b"")
     except Malformed:
-        presentation = parse_presentation(data)
-        return presentation.leaf, check_presentation(presentation, key), presentation
+        record_proof = parse_record_proof(data)
+        return record_proof.leaf, check_record_proof(record_proof, key), record_proof
     check_none(own_violations(leaf, is_signed=is_signature(*leaf.entry.signed_message)))
     checkpoint = check_proof(proof, leaf.hash, key)
     if parse_origin(checkpoint.origin).agency != leaf.header.agency:

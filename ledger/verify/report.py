@@ -78,7 +78,7 @@ class Report:
     unchecked: tuple[str, ...] = (NEWER,)
     """Questions that the files cannot answer, even if all of them are valid."""
     presented: Mapping[str, Any] | None = None
-    """What a presentation says about its record, true or false. Show only `shown` to people."""
+    """What a record proof says about its record, true or false. Show only `shown` to people."""
 
     def __post_init__(self) -> None:
         """Sort the problems by log, index and the order of the rules."""
@@ -91,7 +91,7 @@ class Report:
 
     @property
     def shown(self) -> Mapping[str, Any] | None:
-        """Kind, period and fields of the record that a presentation proves; None unless all is valid."""
+        """Kind, period and fields of the record that a record proof proves; None unless all is valid."""
         return self.presented if self.verdict == "verified" else None
 
     def value(self) -> dict[str, Any]:

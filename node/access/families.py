@@ -177,7 +177,7 @@ class Families:
         if asked.name == "open" and (day := other_opened_on(held.keys()[asked.key], held)):
             return {"other_opened": day}
         act = act_of(asked, held)
-        if act is None or act.kind not in portfolio.statute.kinds or not is_about_live(act, held):
+        if act is None or act.kind not in portfolio.record_schema.kinds or not is_about_live(act, held):
             return None
         subject = next(iter(held.live.values())).subject
         if self._waiting_of(subject, held.number_of_slip(asked.key), held) >= ACTS_WAITING_MAX:
@@ -205,12 +205,12 @@ class Families:
 
         ``untold`` has the hashes of the consents whose recipient the holder may not know.
         """
-        held, statute = portfolio_records(portfolio), portfolio.statute
+        held, record_schema = portfolio_records(portfolio), portfolio.record_schema
         misfiled = held.misfiled()
         records = [
             record
             for name, record in held.known.items()
-            if name not in misfiled and record.kind in statute.kinds.keys() - {ACCESS, KEY_KIND}
+            if name not in misfiled and record.kind in record_schema.kinds.keys() - {ACCESS, KEY_KIND}
         ]
         enrolled = portfolio.enrolments[-1].fields if portfolio.enrolments else {}
         looks = [record for record in portfolio.live.values() if record.kind == ACCESS]
@@ -255,7 +255,10 @@ class Families:
 
     def _sharing(self) -> dict[str, Any]:
         """Return the choices for a share: the agencies, and for each purpose the kinds that may be shown."""
-        roster, kinds = self.release.sequencer.state.authority.roster, self.release.sequencer.statute.kinds
+        roster, kinds = (
+            self.release.sequencer.state.authority.roster,
+            self.release.sequencer.record_schema.kinds,
+        )
         purposes = {
             purpose: [name for name, kind in kinds.items() if purpose in _purposes_outside(kind)]
             for purpose in PURPOSES
@@ -267,7 +270,7 @@ class Families:
 
     def _record_value(self, record: Record, portfolio: Portfolio, held: PortfolioRecords) -> dict[str, Any]:
         """Return a record in the form for the family's page."""
-        kind = applied_kind(portfolio.statute.kinds[record.kind], record.fields)
+        kind = applied_kind(portfolio.record_schema.kinds[record.kind], record.fields)
         author, day = self._written_by(record)
         ended = portfolio.ended.get(record.hash)
         state = "live" if ended is None else "withdrawn" if is_withdrawal(ended[1].fields) else "corrected"
@@ -330,7 +333,7 @@ def record_of(
     random: Random,
 ) -> Record:
     """Return the record that a request creates, with the signed ``request`` if there is one."""
-    kind, old = portfolio.statute.kinds[act.kind], portfolio.live.get(act.supersedes or b"")
+    kind, old = portfolio.record_schema.kinds[act.kind], portfolio.live.get(act.supersedes or b"")
     today = day_of(hour // _HOURS_A_DAY)
     return make_record(
         subject=subject,

@@ -38,7 +38,7 @@ class HourlyEntryResult:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class DeskEntries:
+class HourlyEntries:
     """Writes the hourly entries of a node."""
 
     ledger_id: bytes
@@ -117,13 +117,13 @@ class DeskEntries:
         numbers = set(first.values())
         opened = [(row, row.record) for row in rows if row.record is not None and row.number in numbers]
         records = [record for _, record in opened]
-        judged = admission.judge_each(records, desk, self.release.sequencer.statute, day)
+        judged = admission.judge_each(records, desk, self.release.sequencer.record_schema, day)
         good = {record.hash for record, breaches in judged if not breaches}
         return [(row, record) for row, record in opened if record.hash in good]
 
     def _identity(self, record: Record) -> tuple[bytes, bytes]:
         """Return the identity of a record, which no two live records of a pupil have in common."""
-        return record.subject, record_identity(self.release.sequencer.statute, record) or record.hash
+        return record.subject, record_identity(self.release.sequencer.record_schema, record) or record.hash
 
     def _signed(self, records: list[Record], day: int, random: Callable[[int], bytes]) -> Submission:
         """Return the signed entry for the records; an entry of padding if there are none."""

@@ -24,7 +24,7 @@ from ledger.records.entry import PrivateBodies
 from ledger.records.record import Record, parse_record
 from ledger.tlog.proof import parse_proof
 from ledger.verify.inventory import sign_inventory
-from ledger.verify.presentation import make_presentation
+from ledger.verify.record_proof import make_record_proof
 from node.access.read import Release
 from node.protocol.signed_request import SignedRequest
 
@@ -88,7 +88,7 @@ class Inventories:
         receipt = None if place is None else self._release.sequencer.receipt(place.entry_id)
         if place is None or receipt is None:
             return None
-        return make_presentation(parse_proof(receipt), record, self._hashes(place.entry_id))
+        return make_record_proof(parse_proof(receipt), record, self._hashes(place.entry_id))
 
     def _proofs(self, subject: bytes) -> Iterator[tuple[Record, bytes]]:
         """Yield the child's records in the log with their proofs, in the order of the log."""
@@ -103,7 +103,7 @@ class Inventories:
                 entries[place.entry_id] = sequencer.receipt(place.entry_id), self._hashes(place.entry_id)
             receipt, hashes = entries[place.entry_id]
             if receipt is not None:  # without a receipt the entry is on a branch that the log does not have
-                yield record, make_presentation(parse_proof(receipt), record, hashes)
+                yield record, make_record_proof(parse_proof(receipt), record, hashes)
 
     def _hashes(self, entry_id: bytes) -> list[bytes]:
         """Return the hashes of all records in an entry, including padding."""

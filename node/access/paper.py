@@ -34,7 +34,7 @@ _HOURS_A_DAY = 24
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class PaperDesk:
+class PaperRequests:
     """Writes the records that staff sign for a family."""
 
     release: Release
@@ -64,7 +64,7 @@ class PaperDesk:
             act = paper_act(first, held, second)
         except Malformed as error:
             raise _refused(Sentence("{problem}", error)) from None
-        if act.kind not in portfolio.statute.kinds:
+        if act.kind not in portfolio.record_schema.kinds:
             raise _refused(Sentence("{kind} is no longer on the list", act.kind))
         if not is_about_live(act, held):
             raise _refused(Sentence("the record that this is about stands no more"))
@@ -72,7 +72,7 @@ class PaperDesk:
         record = record_of(act, subject, portfolio, request_value(first, second), hour, random)
         records = [record]
         is_told = any(record.kind == "handover" for record in portfolio.live.values())
-        if hands_over(record) and not is_told and "handover" in portfolio.statute.kinds:
+        if hands_over(record) and not is_told and "handover" in portfolio.record_schema.kinds:
             # Families do not see the records of their slips. This record tells them the day.
             day = RequestedRecord("handover", {"date": day_of(hour // _HOURS_A_DAY).isoformat()})
             records.append(record_of(day, subject, portfolio, None, hour, random))
@@ -215,7 +215,7 @@ class PaperDesk:
         answer does not tell whether the portfolio exists.
         """
         scopes = self.release.admission().scopes_of(author)
-        kind = self.release.sequencer.statute.kinds.get(KEY_KIND)
+        kind = self.release.sequencer.record_schema.kinds.get(KEY_KIND)
         is_own = (
             any(kind is not None and may_speak_for(scope, kind, subject) for scope in scopes)
             if is_clerk

@@ -26,7 +26,7 @@ from ledger.governance.authorization import Author
 from ledger.records.access import is_shown
 from ledger.records.portfolio import Portfolio, RecordAuthor, add, judge, portfolio_records
 from ledger.records.record import SALT_BYTES, Basis, Record, make_record, parse_record
-from ledger.records.record_types import Statute, applied_kind, school_year
+from ledger.records.record_types import RecordSchema, applied_kind, school_year
 from ledger.records.rights import is_kept_by, is_near, is_own, may_read
 from ledger.records.vocabulary import PURPOSES, Scope
 from ledger.records.wishes import erased_on, open_objections
@@ -121,7 +121,7 @@ class Release:
 
     def portfolio(self, subject: bytes) -> Portfolio:
         """Return the portfolio of a pupil, including the records that wait for the next hourly entry."""
-        portfolio = self.admission().portfolio(subject, self.sequencer.statute)
+        portfolio = self.admission().portfolio(subject, self.sequencer.record_schema)
         waiting = [record for record in self.journal.pending() if record.subject == subject]
         stolen = portfolio.stolen | self.sequencer.stolen_among(waiting)
         return reduce(add, waiting, replace(portfolio, stolen=stolen))
@@ -161,7 +161,7 @@ class Release:
             for name, objection in open_objections(portfolio).items():
                 fields = objection.fields
                 is_asked = TARGET_ALIAS + fields["target"] in aliases
-                if is_asked and _may_hear(portfolio.statute, portfolio.live[name], scopes):
+                if is_asked and _may_hear(portfolio.record_schema, portfolio.live[name], scopes):
                     rows.append([name, fields.get("right", ""), fields["date"]])
         return sorted(rows)
 
@@ -176,7 +176,7 @@ class Release:
             hashes.update(
                 name
                 for name in erased_on(portfolio, today)
-                if _may_hear(portfolio.statute, known[name], scopes)
+                if _may_hear(portfolio.record_schema, known[name], scopes)
             )
         return sorted(hashes)
 
@@ -245,7 +245,7 @@ class Release:
         Return None if the record schema lacks a kind. ``more`` has additional fields. If ``basis_ref`` is not
         among them, it is the legal act of the first record.
         """
-        kinds = self.sequencer.statute.kinds
+        kinds = self.sequencer.record_schema.kinds
         if ACCESS not in kinds or any(record.kind not in kinds for record in records):
             return None
         if "basis_ref" not in more:
@@ -270,9 +270,9 @@ class Release:
         )
 
 
-def _may_hear(statute: Statute, record: Record, scopes: Iterable[Scope]) -> bool:
+def _may_hear(record_schema: RecordSchema, record: Record, scopes: Iterable[Scope]) -> bool:
     """Return whether a grant allows to read a record of its own school or office, for any purpose."""
-    kind = statute.kinds.get(record.kind)
+    kind = record_schema.kinds.get(record.kind)
     return kind is not None and any(
         is_own(scope, record) and may_read(scope, kind, record, purpose)
         for scope in scopes
@@ -282,7 +282,7 @@ def _may_hear(statute: Statute, record: Record, scopes: Iterable[Scope]) -> bool
 
 def _reader_of(portfolio: Portfolio, record: Record, scopes: Sequence[Scope]) -> Reader | None:
     """Return the scope and purpose by which a record may be shown, or None. Teaching is tried first."""
-    kind = portfolio.statute.kinds.get(record.kind)
+    kind = portfolio.record_schema.kinds.get(record.kind)
     purposes = sorted({purpose for _, purpose in kind.readers}, key=PURPOSES.index) if kind else []
     for scope in scopes:
         for purpose in purposes:

@@ -15,7 +15,7 @@ from dataclasses import dataclass
 from hashlib import sha256
 
 from ledger.days import day_number, day_of
-from ledger.records.record_types import Kind, Statute, applied_kind, kept_until
+from ledger.records.record_types import Kind, RecordSchema, applied_kind, kept_until
 from node.access.read import Release
 
 AT_ONCE_MAX = 10_000
@@ -32,7 +32,7 @@ class Retention:
         """Destroy the records whose last day is before ``day`` (days since 1970); return their number."""
         doomed = list[bytes]()
         progress = list[tuple[str, int, int]]()
-        for months, kinds in sorted(_by_months(self.release.sequencer.statute).items()):
+        for months, kinds in sorted(_by_months(self.release.sequencer.record_schema).items()):
             # the disk must not show which kinds are kept, so the name is a hash
             name = sha256(f"{months} {' '.join(kinds)}".encode()).hexdigest()
             place, done = self.release.bodies.retention(name) or (0, day)
@@ -68,17 +68,17 @@ class Retention:
     def _months(self, record_hash: bytes) -> int:
         """Return for how many months a record is kept; 0 for a destroyed record or an unknown kind."""
         record = self.release.held(record_hash)
-        kind = None if record is None else self.release.sequencer.statute.kinds.get(record.kind)
+        kind = None if record is None else self.release.sequencer.record_schema.kinds.get(record.kind)
         return 0 if record is None or kind is None else applied_kind(kind, record.fields).retention_months
 
 
-def _by_months(statute: Statute) -> dict[int, list[str]]:
+def _by_months(record_schema: RecordSchema) -> dict[int, list[str]]:
     """Return the kinds for each number of months.
 
     If a kind joins a group, the name of the group changes, and all records are checked again.
     """
     names: dict[int, list[str]] = {}
-    for kind in statute.kinds.values():
+    for kind in record_schema.kinds.values():
         for months in sorted({variant.retention_months for variant in _variants(kind)}):
             names.setdefault(months, []).append(kind.name)
     return names

@@ -75,7 +75,7 @@ class Awards:
         is_shown = record.hash in shown_to_anybody(self.release.portfolio(record.subject))
         if proof is None or not is_shown or sequencer.signed_by_thief([record]):
             return None
-        kind = applied_kind(sequencer.statute.kinds[record.kind], record.fields)
+        kind = applied_kind(sequencer.record_schema.kinds[record.kind], record.fields)
         name, description = _texts(record, language)
         place, today = self._place(record.hash), day_of(hour // _HOURS_A_DAY)
         award, subject, achievement = (

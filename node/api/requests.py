@@ -32,7 +32,7 @@ from ledger.sentence import Sentence, pack
 from node.access.families import Families
 from node.access.inventories import Inventories
 from node.access.links import Links
-from node.access.paper import PaperDesk
+from node.access.paper import PaperRequests
 from node.access.read import RefusedEntry, Release
 from node.access.shares import Shares
 from node.api.awards import Awards
@@ -91,7 +91,7 @@ them."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class RequestDoor:
+class RequestRouter:
     """Answers the signed requests to an agency's node."""
 
     ledger_id: bytes
@@ -142,13 +142,13 @@ class RequestDoor:
         post all possible marks in turn, and learn the recorded mark without a trace.
         """
         violations = outcome.violations if isinstance(outcome, Refused) else ()
-        standing = {breach.standing for breach in violations if breach.standing}
-        if not standing:
+        existing = {breach.existing for breach in violations if breach.existing}
+        if not existing:
             return outcome
         entry, _ = parse_entry(body)
         key, state = entry.header.author, self.release.sequencer.state
         author = judge_author(state.authority, key, day=hour // 24, index=state.size)
-        leaves = self._standing(standing)
+        leaves = self._leaves_of(existing)
         others = [name for name, leaf in leaves.items() if leaf is None or leaf.header.author != key]
         records = [record for record in map(self.release.held, others) if record is not None]
         try:
@@ -248,7 +248,7 @@ class RequestDoor:
                         return None if record is None else self.awards.sign(record, language, hour)
                 return None
             case OfStaff():
-                return PaperDesk(release=self.release).answer(asked, author, hour)
+                return PaperRequests(release=self.release).answer(asked, author, hour)
             case Scopes():
                 openings = (self.release.bodies.scope(grant.scope) for grant in author.grants)
                 return {"scopes": [opening for opening in openings if opening is not None]}
@@ -287,28 +287,28 @@ class RequestDoor:
     def _check(
         self, asked: SignedRequest, records: Sequence[Record], author: Author, hour: int
     ) -> list[list[Any]]:
-        """Return ``[number, word, rule, text, standing, since]`` for each record that is not new.
+        """Return ``[number, word, rule, text, existing, since]`` for each record that is not new.
 
         This is the verdict that the node would give if the records were posted now. If the asker learns of
         facts that somebody else has recorded, the families are told first.
         """
-        statute, day = self.release.sequencer.statute, hour // 24
+        record_schema, day = self.release.sequencer.record_schema, hour // 24
         roster = self.release.sequencer.state.authority.roster
         if roster is not None and roster.sunset is not None and day > roster.sunset:
             raise Refused(
                 (violation("entry.sunset", Sentence("the ledger ended on {sunset}", day_of(roster.sunset))),)
             )
         admission = self.release.admission()
-        judged = admission.judge_each(records, author, statute, day)
+        judged = admission.judge_each(records, author, record_schema, day)
         verdicts = {record.hash: _verdict(breaches) for record, breaches in judged if breaches}
         free = [record for record, breaches in judged if not breaches]
-        for name, ended in admission.taken_back(free, author, statute).items():
+        for name, ended in admission.taken_back(free, author, record_schema).items():
             verdicts[name] = ["withdrawn", None, _reason(ended), ended and ended.hash]
-        standing = self._standing({verdict[3] for verdict in verdicts.values() if verdict[3]})
+        existing = self._leaves_of({verdict[3] for verdict in verdicts.values() if verdict[3]})
         confirmed = list[Record]()
         for record, _ in judged:
             if verdict := verdicts.get(record.hash):
-                leaf = standing.get(verdict[3])
+                leaf = existing.get(verdict[3])
                 if verdict[0] != "refused" and (leaf is None or leaf.header.author != asked.key):
                     confirmed.append(record)
                 verdict[3] = verdict[3] if leaf else None  # None for a record of this question
@@ -320,7 +320,7 @@ class RequestDoor:
             if record.hash in verdicts
         ]
 
-    def _standing(self, hashes: set[bytes]) -> dict[bytes, Leaf | None]:
+    def _leaves_of(self, hashes: set[bytes]) -> dict[bytes, Leaf | None]:
         """Return the leaves of the records in ``hashes`` that are stored, by record hash.
 
         Each leaf is read only once.
@@ -347,11 +347,11 @@ class RequestDoor:
 
 
 def _verdict(breaches: Sequence[Violation]) -> list[Any]:
-    """Return ``[word, rule, text, standing]`` for a record with violations."""
+    """Return ``[word, rule, text, existing]`` for a record with violations."""
     refusals = [breach for breach in breaches if breach.is_equal is None]
     first = refusals[0] if refusals else breaches[0]
     word: Word = "refused" if refusals else "recorded" if first.is_equal else "conflict"
-    return [word, first.rule.name, pack(first.detail), first.standing]
+    return [word, first.rule.name, pack(first.detail), first.existing]
 
 
 def _reason(ended: Record | None) -> str:

@@ -31,8 +31,8 @@ STATUS_PAGE_HEADERS = {**security_headers("/family"), "Content-Security-Policy":
 
 def status_page(node: Node, log_line: Callable[[Node, Origin], dict[str, Any]]) -> bytes:
     """Return the page. ``log_line`` returns the status of a log, as in `routes.status_of`."""
-    if node.page[0] != node.frontier.digest:
-        node.page = node.frontier.digest, _format(node, [log_line(node, origin) for origin in node.logs()])
+    if node.page[0] != node.head_list.digest:
+        node.page = node.head_list.digest, _format(node, [log_line(node, origin) for origin in node.logs()])
     return node.page[1]
 
 

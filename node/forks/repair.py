@@ -6,7 +6,7 @@ there, and carry it back to the agency's directory, where `Node.open_put` opens 
 same for a fork, a lost or stolen log key, a restored or rebuilt node, a wrong hour and an invalid leaf. Only
 the kept state differs.
 
-Each branch of an agency's log has a status: part of the log, ended, open, closed or late (`BranchStanding`).
+Each branch of an agency's log has a status: part of the log, ended, open, closed or late (`BranchReport`).
 `ledger.forks.repair` has the rules. This module collects the facts from the stores.
 
 A late entry is on a late branch, and the log lacks the entry. The owner's node appends late entries itself
@@ -46,7 +46,7 @@ from node.workers import verify_many
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class BranchStanding:
+class BranchReport:
     """A branch and the branch's status, for plans and for the node's status page."""
 
     era: int
@@ -57,8 +57,8 @@ class BranchStanding:
     """First index at which the branch differs from the log. If the log has the whole branch, this is the
     branch's size."""
     certified_size: int
-    standing: str
-    """Status of the branch: part, ended, open, closed or late (`ledger.forks.repair.standing`)."""
+    status: str
+    """Status of the branch: part, ended, open, closed or late (`ledger.forks.repair.branch_status`)."""
 
     @property
     def value(self) -> dict[str, Any]:
@@ -70,11 +70,11 @@ class BranchStanding:
             "root": self.root.hex(),
             "parts_at": self.parts_at,
             "certified_size": self.certified_size,
-            "standing": self.standing,
+            "status": self.status,
         }
 
 
-def branches_of(promises: Promises, own: Origin) -> Iterator[BranchStanding]:
+def branches_of(promises: Promises, own: Origin) -> Iterator[BranchReport]:
     """Yield each stored branch of an agency's log, with the status of the branch."""
     logs, rosters = promises.logs, promises.rosters()
     branches = logs.branches(own.agency)
@@ -87,16 +87,16 @@ def branches_of(promises: Promises, own: Origin) -> Iterator[BranchStanding]:
     for branch in branches.all:
         assert isinstance(branch, StoredBranch)
         head = branch.head
-        word = repair.standing(branches, head, log, settled=settled, closed=closed, ends=ends)
+        word = repair.branch_status(branches, head, log, settled=settled, closed=closed, ends=ends)
         at = branches.parting(log, branches.history(head))
-        yield BranchStanding(
+        yield BranchReport(
             era=head.era,
             name=branch.name,
             size=head.size,
             root=head.root,
             parts_at=head.size if at is None or word == "part" else at.index if at.era == head.era else 0,
             certified_size=promises.store.certified_size(str(branch.origin), branch.name),
-            standing=word,
+            status=word,
         )
 
 
@@ -108,16 +108,16 @@ def late_entries(promises: Promises, own: Origin) -> dict[bytes, Entry]:
     stored = promises.logs
     if len(stored.branches(own.agency).all) < 2:
         return {}
-    late = [branch for branch in branches_of(promises, own) if branch.standing == "late"]
+    late = [branch for branch in branches_of(promises, own) if branch.status == "late"]
     if not late:
         return {}
     in_log = stored.seen(list(stored.history(own)))
     rejected = {entry.entry_id for lists in _all_lists(stored, own) for entry in lists.rejected}
     entries: dict[bytes, Entry] = {}
-    for standing in late:
-        branch = stored.branch(replace(own, era=standing.era), standing.name)
+    for report in late:
+        branch = stored.branch(replace(own, era=report.era), report.name)
         if branch is not None:
-            leaves = branch.leaves(standing.parts_at, standing.size)
+            leaves = branch.leaves(report.parts_at, report.size)
             entries |= repair.late_entries(
                 leaves, stored.state(own), in_log, rejected.__contains__, verify_many
             )
@@ -248,7 +248,7 @@ class PlannedEra:
     origin: Origin
     ledger_id: bytes
     plan: OpeningPlan
-    branches: tuple[BranchStanding, ...]
+    branches: tuple[BranchReport, ...]
     certified: Head | None
     """The newest certified state that is known. The new era keeps this state."""
 

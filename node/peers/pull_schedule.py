@@ -29,7 +29,7 @@ from ledger.errors import LedgerError
 from ledger.origin import Origin
 from node import jsonlog
 from node.peers.mirror import PULL_BUNDLES_MAX
-from node.protocol.frontier import HeadRow
+from node.protocol.heads import HeadRow
 from node.protocol.messages import OtherAnswer, ProblemAnswer, ProblemDocument, Unreachable
 
 Key = TypeVar("Key", bound=Hashable)

@@ -23,7 +23,7 @@ from ledger.tlog.merkle import LEVEL_BITS, prove_consistency
 from ledger.tlog.note import NoteVerifier, parse_note
 from ledger.tlog.proof import TlogProof, check_proof, parse_proof
 from ledger.tlog.tiles import TILE_WIDTH, Tile, decode_bundle, split_tile
-from node.protocol.frontier import FRONTIER_BYTES_MAX, FRONTIER_PATH, Frontier, decode_frontier
+from node.protocol.heads import HEAD_LIST_BYTES_MAX, HEADS_PATH, HeadList, decode_head_list
 from node.protocol.messages import (
     JSON,
     MSGPACK,
@@ -135,7 +135,7 @@ def fetch_json(path: str) -> Procedure[dict[str, Any]]:
     return value
 
 
-def fetch_frontier(since: bytes | None, wait_s: int) -> Procedure[Frontier | None]:
+def fetch_head_list(since: bytes | None, wait_s: int) -> Procedure[HeadList | None]:
     """Return the heads that a node shows, or None if they are the same as before.
 
     ``since`` is the digest of the heads that the caller knows; then the answer may have only the changed
@@ -143,12 +143,14 @@ def fetch_frontier(since: bytes | None, wait_s: int) -> Procedure[Frontier | Non
     wait for a change. Raise `Malformed` if the answer has another form.
     """
     query = f"?since={since.hex()}&wait={wait_s}" if since else ""
-    path = FRONTIER_PATH + query
-    response = yield Request(method="GET", path=path, answer_bytes_max=FRONTIER_BYTES_MAX, media_type=MSGPACK)
+    path = HEADS_PATH + query
+    response = yield Request(
+        method="GET", path=path, answer_bytes_max=HEAD_LIST_BYTES_MAX, media_type=MSGPACK
+    )
     if response.status == 304 and since is not None:
         return None
     check_answer(response)
-    return decode_frontier(response.body)
+    return decode_head_list(response.body)
 
 
 def fetch_file(path: str, offset: int = 0) -> Procedure[bytes | None]:

@@ -102,7 +102,7 @@ class Obstacle:
     code: str
     detail: str
     record: bytes | None = None
-    standing: bytes | None = None
+    existing: bytes | None = None
     is_equal: bool | None = None
 
 
@@ -167,7 +167,7 @@ def obstacles_of(violations: Sequence[Violation]) -> tuple[Obstacle, ...]:
             code=violation.rule.name,
             detail=violation.detail,
             record=violation.record,
-            standing=violation.standing,
+            existing=violation.existing,
             is_equal=violation.is_equal,
         )
         for violation in violations
@@ -191,7 +191,7 @@ def format_problem(problem: ProblemDocument) -> Response:
                 "code": obstacle.code,
                 "detail": obstacle.detail,
                 "record": _hex(obstacle.record),
-                "standing": _hex(obstacle.standing),
+                "existing": _hex(obstacle.existing),
                 "is_equal": obstacle.is_equal,
             }
             for obstacle in problem.obstacles
@@ -265,7 +265,7 @@ def parse_problem(response: Response) -> ProblemDocument:
                 code=_text(row["code"]),
                 detail=heard(_text(row["detail"]), sentences),
                 record=_unhex(row.get("record")),
-                standing=_unhex(row.get("standing")),
+                existing=_unhex(row.get("existing")),
                 is_equal=row.get("is_equal"),
             )
             for row in value.get("records", ())

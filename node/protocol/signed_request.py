@@ -457,7 +457,7 @@ class CheckVerdict:
     word: Word
     rule: str | None = None
     text: str | None = None
-    standing: bytes | None = None
+    existing: bytes | None = None
     signer: bytes | None = None
     """Key that signed the existing record."""
     hour: int | None = None
@@ -659,15 +659,15 @@ def _parse_verdicts(value: dict[str, Any], count: int) -> list[CheckVerdict]:
 
 def _parse_verdict(value: Sequence[object]) -> CheckVerdict:
     match value:
-        case [str(word), str() | None as rule, str() | None as text, bytes() | None as standing, since]:
+        case [str(word), str() | None as rule, str() | None as text, bytes() | None as existing, since]:
             signer, hour = _parse_since(since)
             for known_word in _WORDS:
                 if word == known_word:
                     reason = None if text is None else unpack(text)
                     return CheckVerdict(
-                        word=known_word, rule=rule, text=reason, standing=standing, signer=signer, hour=hour
+                        word=known_word, rule=rule, text=reason, existing=existing, signer=signer, hour=hour
                     )
-    raise Malformed("a verdict is [number, word, rule, text, standing, since]")
+    raise Malformed("a verdict is [number, word, rule, text, existing, since]")
 
 
 def _parse_since(value: object) -> tuple[bytes | None, int | None]:

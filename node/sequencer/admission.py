@@ -31,16 +31,16 @@ from ledger.records.portfolio import (
     Portfolio,
     RecordAuthor,
     add,
-    format_standing,
+    format_summary,
     is_plain,
     judge,
     judge_unread,
     order_in_entry,
-    parse_standing,
+    parse_summary,
     record_identity,
 )
 from ledger.records.record import SALT_BYTES, SUBJECT_BYTES, Record, parse_record
-from ledger.records.record_types import Statute, is_misfiled
+from ledger.records.record_types import RecordSchema, is_misfiled
 from ledger.records.requests import KEY_KIND
 from ledger.records.rights import MARK_BYTES, is_own
 from ledger.records.vocabulary import Scope
@@ -69,7 +69,7 @@ alias."""
 _OWNED = (KEY_ALIAS, SHARE_ALIAS, _FORM)
 """Sorts of aliases that belong to a single portfolio."""
 SUMMARY_FORM = b"\x04"
-"""First byte of each stored summary. It must change whenever `ledger.records.portfolio.format_standing`
+"""First byte of each stored summary. It must change whenever `ledger.records.portfolio.format_summary`
 changes. A summary with another first byte is ignored, and made again from the bodies."""
 
 
@@ -102,7 +102,7 @@ class Admission:
     def read(
         self,
         submissions: Sequence[Submission],
-        statute: Statute,
+        record_schema: RecordSchema,
         author_of: Callable[[bytes], Author | Violation],
     ) -> None:
         """Read the data that is needed to judge the entries of a commit, in a few queries.
@@ -118,14 +118,19 @@ class Admission:
             if submission.private is not None and isinstance(author, Author):
                 writer = RecordAuthor(office=author.office, scopes=self.scopes_of(author))
                 records += [record for record in submission.private.records if _may_touch(writer, record)]
-        self._pupils_under(statute).read(records)
+        self._pupils_under(record_schema).read(records)
 
     def forget(self) -> None:
         """Clear the cache, because data was written or another record schema was adopted."""
         self._pupils = None
 
     def admit(
-        self, submission: Submission, judged: Judged, author: Author, statute: Statute, place: Place
+        self,
+        submission: Submission,
+        judged: Judged,
+        author: Author,
+        record_schema: RecordSchema,
+        place: Place,
     ) -> StoredEntry | list[Violation] | None:
         """Return the parts of an entry to store beside the leaf, or the violations that refuse the entry.
 
@@ -136,7 +141,7 @@ class Admission:
         if submission.is_alone and self.stood(entry_id):
             return None
         if submission.private is None:
-            violations = check_scopes(submission.scopes, judged, statute)
+            violations = check_scopes(submission.scopes, judged, record_schema)
             scopes = {scope_commitment(opening): opening for opening in submission.scopes}
             return violations or StoredEntry(entry_id=entry_id, place=place, scopes=scopes)
         private = submission.private
@@ -144,20 +149,20 @@ class Admission:
             return violations
         assert judged.leaf is not None
         if self.stood(entry_id):  # on a branch that the log does not have: late, or rejected
-            return self._stored(private, entry_id, statute, place)
-        records, changed = self._judge_each(private.records, author, statute, judged.leaf.day)
+            return self._stored(private, entry_id, record_schema, place)
+        records, changed = self._judge_each(private.records, author, record_schema, judged.leaf.day)
         if violations := [breach for _, breaches in records for breach in breaches]:
             return violations
         self._owners.update(_owners(private.records))
-        self._pupils_under(statute).move_on(changed)
-        return self._stored(private, entry_id, statute, place, changed)
+        self._pupils_under(record_schema).move_on(changed)
+        return self._stored(private, entry_id, record_schema, place, changed)
 
     def stood(self, entry_id: bytes) -> bool:
         """Return whether an entry that the log lacks is on another branch."""
         return entry_id in self._held or (self._moved is not None and self._moved.stood(entry_id))
 
     def stored_again(
-        self, submission: Submission, leaf: Leaf, statute: Statute, place: Place
+        self, submission: Submission, leaf: Leaf, record_schema: RecordSchema, place: Place
     ) -> StoredEntry | None:
         """Return the parts that can be restored after an author has sent an entry of the log again, or None.
 
@@ -169,7 +174,7 @@ class Admission:
         private = self._with_absent(submission.private, entry_id)
         if check_root(private, submission):
             return None
-        return self._stored(private, entry_id, statute, place)
+        return self._stored(private, entry_id, record_schema, place)
 
     def _with_absent(self, private: PrivateBodies, entry_id: bytes) -> PrivateBodies:
         """Add the hashes of the entry's missing records.
@@ -187,13 +192,13 @@ class Admission:
         return StoredEntry(entry_id=leaf.header.entry_id, place=place, scopes=lost) if lost else None
 
     def judge_each(
-        self, records: Sequence[Record], author: Author, statute: Statute, day: int
+        self, records: Sequence[Record], author: Author, record_schema: RecordSchema, day: int
     ) -> list[tuple[Record, Sequence[Violation]]]:
         """Return each record of an entry with its violations, in the order of judging. Nothing is stored."""
-        return self._judge_each(records, author, statute, day)[0]
+        return self._judge_each(records, author, record_schema, day)[0]
 
     def taken_back(
-        self, records: Sequence[Record], author: Author, statute: Statute
+        self, records: Sequence[Record], author: Author, record_schema: RecordSchema
     ) -> dict[bytes, Record | None]:
         """Return, by record hash, the correction or withdrawal that ended the same fact about the same pupil.
 
@@ -201,7 +206,7 @@ class Admission:
         value is None if the fact was recorded for the wrong pupil: then only the blind tag of the fact is
         left.
         """
-        pupils = self._pupils_under(statute)
+        pupils = self._pupils_under(record_schema)
         misfiled = self._bodies.misfiled(map(pupils.tag, records))
         endings: dict[bytes, Record | None] = {}
         ended_of: dict[bytes, dict[bytes | None, Record]] = {}
@@ -209,7 +214,7 @@ class Admission:
             tag, pupil = pupils.tag(record), pupils[record.subject]
             is_known = tag in misfiled or pupils.is_held(tag)
             if is_known and record.supersedes is None:
-                ended, identity = None, record_identity(statute, record)
+                ended, identity = None, record_identity(record_schema, record)
                 if pupils.is_held(tag) and identity is not None:
                     if record.subject not in ended_of:  # once for each pupil
                         ended_of[record.subject] = pupil.whole.ended_identities()
@@ -219,11 +224,11 @@ class Admission:
         return endings
 
     def _judge_each(
-        self, records: Sequence[Record], author: Author, statute: Statute, day: int
+        self, records: Sequence[Record], author: Author, record_schema: RecordSchema, day: int
     ) -> tuple[list[tuple[Record, Sequence[Violation]]], dict[bytes, StoredPupil]]:
         """Return the result of `judge_each`, and the pupils with the accepted records."""
         writer = RecordAuthor(office=author.office, scopes=self.scopes_of(author))
-        pupils, changed = self._pupils_under(statute), dict[bytes, StoredPupil]()
+        pupils, changed = self._pupils_under(record_schema), dict[bytes, StoredPupil]()
         permitted, forbidden = list[Record](), list[Record]()
         for record in records:
             (permitted if _may_touch(writer, record) else forbidden).append(record)
@@ -231,7 +236,7 @@ class Admission:
         acts = self._acts if author.office == "staff" else {}
         owners = _owners(records) | self._owners
         judged: list[tuple[Record, Sequence[Violation]]] = [
-            (record, judge_unread(statute, record, writer, day=day)) for record in forbidden
+            (record, judge_unread(record_schema, record, writer, day=day)) for record in forbidden
         ]
         sound: set[tuple[object, ...]] = set()
         for record in order_in_entry(permitted):
@@ -242,9 +247,9 @@ class Admission:
             if is_plain(record) and pupil.is_free(tag) and record.subject not in acts:
                 like = (  # the right to write depends on the school, so the mark of the school is included
                     *(record.subject[:MARK_BYTES], record.office, record.basis.act),
-                    *(record.shown_part[:-SALT_BYTES], pupil.standing),
+                    *(record.shown_part[:-SALT_BYTES], pupil.summary),
                 )
-                if like in sound or not judge(_brief(statute, pupil), record, writer, day=day):
+                if like in sound or not judge(_brief(record_schema, pupil), record, writer, day=day):
                     sound.add(like)
                     pupil.note(tag, record)
                     judged.append((record, _NONE))
@@ -312,21 +317,21 @@ class Admission:
         tags = {self._keys.subject_tag(_pseudonym_of(alias)): alias for alias in aliases}
         return [tags[tag] for tag in self._bodies.subjects_among(tags)]
 
-    def portfolio(self, subject: bytes, statute: Statute) -> Portfolio:
+    def portfolio(self, subject: bytes, record_schema: RecordSchema) -> Portfolio:
         """Return the portfolio of a pupil, made from the stored bodies."""
-        return self._pupils_under(statute).portfolio(subject)
+        return self._pupils_under(record_schema).portfolio(subject)
 
-    def _pupils_under(self, statute: Statute) -> Pupils:
+    def _pupils_under(self, record_schema: RecordSchema) -> Pupils:
         if self._pupils is None:
-            self._pupils = Pupils(statute, self._bodies, self._keys, self._moved, self._stolen_among)
-        assert self._pupils.statute is statute, "forgotten when another was adopted"
+            self._pupils = Pupils(record_schema, self._bodies, self._keys, self._moved, self._stolen_among)
+        assert self._pupils.record_schema is record_schema, "forgotten when another was adopted"
         return self._pupils
 
     def _stored(
         self,
         private: PrivateBodies,
         entry_id: bytes,
-        statute: Statute,
+        record_schema: RecordSchema,
         place: Place,
         judged: Mapping[bytes, StoredPupil] | None = None,
     ) -> StoredEntry:
@@ -334,7 +339,7 @@ class Admission:
 
         If the records were judged, ``judged`` has the pupils with these records.
         """
-        pupils = self._pupils_under(statute)
+        pupils = self._pupils_under(record_schema)
         pupils.read(private.records)
         positions = {hash_: number for number, hash_ in enumerate(private.hashes)}
         key_tags = {
@@ -359,7 +364,7 @@ class Admission:
             place=place,
             padding_seed=private.padding_seed,
             records=records,
-            standings=None if judged is None else _standings(judged.values()),
+            summaries=None if judged is None else _summaries(judged.values()),
         )
 
 
@@ -402,18 +407,18 @@ def _pseudonym_of(alias: str) -> bytes:
     return hashlib.sha256(alias.encode()).digest()[:SUBJECT_BYTES]
 
 
-def _standings(pupils: Iterable[StoredPupil]) -> dict[bytes, bytes]:
+def _summaries(pupils: Iterable[StoredPupil]) -> dict[bytes, bytes]:
     """Return the summaries that have changed, by subject tag."""
     rows = ((pupil.tag, pupil.next_row()) for pupil in pupils)
     return {tag: row for tag, row in rows if row is not None}
 
 
-def _brief(statute: Statute, pupil: StoredPupil) -> Portfolio:
+def _brief(record_schema: RecordSchema, pupil: StoredPupil) -> Portfolio:
     """Return a portfolio that has only the summary.
 
     It gives the same verdict as the whole portfolio for a plain record whose identity no stored record has.
     """
-    return Portfolio(statute=statute, known=parse_standing(pupil.standing))
+    return Portfolio(record_schema=record_schema, known=parse_summary(pupil.summary))
 
 
 def _may_touch(writer: RecordAuthor, record: Record) -> bool:
@@ -468,7 +473,7 @@ def check_root(private: PrivateBodies, submission: Submission) -> list[Violation
     return [] if is_same else [violation("record.root", "these records are not those of the signed root")]
 
 
-def check_scopes(openings: Sequence[bytes], judged: Judged, statute: Statute) -> list[Violation]:
+def check_scopes(openings: Sequence[bytes], judged: Judged, record_schema: RecordSchema) -> list[Violation]:
     """Return the violations if the openings do not fit the grants of the entry."""
     wanted = sorted(record.scope for record in judged.governance if isinstance(record, Grant))
     if sorted(map(scope_commitment, openings)) != wanted:
@@ -480,8 +485,8 @@ def check_scopes(openings: Sequence[bytes], judged: Judged, statute: Statute) ->
         except Malformed as error:
             violations.append(violation("scope.opening", str(error)))
             continue
-        unknown = [kind for kind in scope.kinds if kind not in statute.kinds]
-        if unknown or scope.role not in statute.roles:
+        unknown = [kind for kind in scope.kinds if kind not in record_schema.kinds]
+        if unknown or scope.role not in record_schema.roles:
             names = ", ".join(unknown) or Sentence("role {role}", scope.role)
             violations.append(
                 violation("scope.opening", Sentence("not on the statutory list: {what}", names))
@@ -494,14 +499,14 @@ class Pupils:
 
     def __init__(
         self,
-        statute: Statute,
+        record_schema: RecordSchema,
         bodies: BodyStore,
         keys: KeyStore,
         moved: MovedRecords | None,
         stolen_among: Callable[[Sequence[Record]], frozenset[bytes]],
     ) -> None:
         """Begin without pupils. The parameters are the same as for `Admission`."""
-        self.statute = statute
+        self.record_schema = record_schema
         self._stolen_among = stolen_among
         self._bodies = bodies
         self._keys = keys
@@ -556,8 +561,8 @@ class Pupils:
         stolen = self._stolen_among(records)
         if self._moved is not None:
             written = [self._written(record) for record in records]
-            return replace(self._moved.portfolio(self.statute, written), stolen=stolen)
-        portfolio = Portfolio(statute=self.statute, stolen=stolen)
+            return replace(self._moved.portfolio(self.record_schema, written), stolen=stolen)
+        portfolio = Portfolio(record_schema=self.record_schema, stolen=stolen)
         for record in records:
             portfolio = add(portfolio, record)
         return portfolio
@@ -581,7 +586,7 @@ class Pupils:
         if identity is None:
             identity = b""
             with suppress(Malformed):  # not judged yet: a text may have letters that are not allowed
-                identity = record_identity(self.statute, record) or b""
+                identity = record_identity(self.record_schema, record) or b""
             self._identities[head] = identity
         return self._keys.identity_tag(record.subject, identity or record.hash)
 
@@ -589,14 +594,14 @@ class Pupils:
 class StoredPupil:
     """A pupil: the stored summary and records, and the records that were accepted since."""
 
-    __slots__ = ("_noted", "_portfolio", "_pupils", "_row", "_standing", "_subject", "_taken", "tag")
+    __slots__ = ("_noted", "_portfolio", "_pupils", "_row", "_subject", "_summary", "_taken", "tag")
 
     def __init__(self, pupils: Pupils, subject: bytes, tag: bytes, row: bytes) -> None:
         """``row`` is the pupil's stored row from `next_row`, or b"" if there is none."""
         self._pupils, self._subject, self.tag = pupils, subject, tag
         self._row = row
         head = SUMMARY_FORM + pupils.mark + subject
-        self._standing = row.removeprefix(head) if row.startswith(head) else b""
+        self._summary = row.removeprefix(head) if row.startswith(head) else b""
         self._portfolio: Portfolio | None = None
         self._noted: list[Record] = []
         """Accepted plain records that are not in the portfolio yet."""
@@ -607,7 +612,7 @@ class StoredPupil:
         """Return a copy, so that the caller can add records on trial."""
         copy = StoredPupil.__new__(StoredPupil)
         copy._pupils, copy._subject, copy.tag, copy._row = self._pupils, self._subject, self.tag, self._row
-        copy._standing, copy._portfolio = self._standing, self._portfolio
+        copy._summary, copy._portfolio = self._summary, self._portfolio
         copy._noted, copy._taken = self._noted.copy(), self._taken.copy()
         return copy
 
@@ -623,7 +628,7 @@ class StoredPupil:
     def add(self, tag: bytes, record: Record) -> None:
         """Add a record of any kind."""
         self._taken.add(tag)
-        self._portfolio, self._standing = add(self.whole, record), b""
+        self._portfolio, self._summary = add(self.whole, record), b""
 
     @property
     def whole(self) -> Portfolio:
@@ -636,18 +641,18 @@ class StoredPupil:
         return self._portfolio
 
     @property
-    def standing(self) -> bytes:
-        """The encoded summary of the portfolio (`Portfolio.standing`), from the store if possible."""
-        if not self._standing:
-            self._standing = format_standing(self.whole.standing)
-        return self._standing
+    def summary(self) -> bytes:
+        """The encoded summary of the portfolio (`Portfolio.summary`), from the store if possible."""
+        if not self._summary:
+            self._summary = format_summary(self.whole.summary)
+        return self._summary
 
     def next_row(self) -> bytes | None:
         """Return the row to store for the pupil, or None if this row is stored already.
 
         The row contains the pseudonym, because two pupils may have the same subject tag.
         """
-        row = SUMMARY_FORM + self._pupils.mark + self._subject + self.standing
+        row = SUMMARY_FORM + self._pupils.mark + self._subject + self.summary
         if row == self._row:
             return None
         self._row = row

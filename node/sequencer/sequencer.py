@@ -24,7 +24,7 @@ from ledger.log.state import ChainState, Judged, append, extend
 from ledger.origin import Origin, Place
 from ledger.records.entry import Entry, PrivateBodies
 from ledger.records.record import Record
-from ledger.records.record_types import Statute, is_misfiled
+from ledger.records.record_types import RecordSchema, is_misfiled
 from ledger.records.requests import KEY_KIND, envelope_of, second_of
 from ledger.records.rights import is_own
 from ledger.rules import Violation
@@ -198,9 +198,9 @@ class Sequencer:
         return self._commit([Submission(entry=entry) for entry in entries], max(hour, self.state.hour))
 
     @property
-    def statute(self) -> Statute:
+    def record_schema(self) -> RecordSchema:
         """The record schema in the roster version that this log has adopted."""
-        return _statute_of(self.state.authority)
+        return _schema_of(self.state.authority)
 
     def record(self) -> None:
         """Call ``on_commit`` with the newest state, unless that was done.
@@ -370,7 +370,7 @@ class Sequencer:
             def author_of(key: bytes) -> Author | Violation:
                 return judge_author(authority, key, day=hour // 24, index=index)
 
-            batch.admission.read(submissions, self.statute, author_of)
+            batch.admission.read(submissions, self.record_schema, author_of)
 
     def _take(self, submission: Submission | LedgerError, batch: _Batch, hour: int) -> Place | LedgerError:
         """Judge a submission inside the transaction; return its place, or the error that refuses it."""
@@ -415,9 +415,9 @@ class Sequencer:
     def _restore(self, submission: Submission, place: Place) -> None:
         """Restore the missing bodies of an entry that was sent again, if the author has signed them."""
         leaf = self._leaf_at(place)
-        statute = _statute_of(self.state.authority)
+        record_schema = _schema_of(self.state.authority)
         stored = Admission(self._bodies, self._keys, self.moved).stored_again(
-            submission, leaf, statute, self._bodies.free_place(place, leaf.header.entry_id)
+            submission, leaf, record_schema, self._bodies.free_place(place, leaf.header.entry_id)
         )
         if stored is not None:
             self._bodies.put([stored])
@@ -564,7 +564,7 @@ class _Batch:
     def _admit(
         self, submission: Submission, judged: Judged, author: Author, state: ChainState, place: Place
     ) -> StoredEntry | None:
-        admitted = self.admission.admit(submission, judged, author, _statute_of(state.authority), place)
+        admitted = self.admission.admit(submission, judged, author, _schema_of(state.authority), place)
         if isinstance(admitted, list):
             raise Refused(tuple(admitted))
         return admitted
@@ -587,7 +587,7 @@ def _raise_refused(outcomes: Sequence[Place | LedgerError]) -> None:
             raise outcome
 
 
-def _statute_of(authority: Authority) -> Statute:
+def _schema_of(authority: Authority) -> RecordSchema:
     """Return the record schema of the adopted roster version. Before the opening there is no such version."""
     assert authority.roster is not None, "a leaf that stands has an adopted roster before it"
-    return authority.roster.statute
+    return authority.roster.record_schema

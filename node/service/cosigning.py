@@ -167,9 +167,9 @@ class Collector:
         published = self._node.tree.published(self._node.origin)
         if published is None or not self._node.mirrors or self._node.waiting is not None:
             return None
-        standing = self._node.sequencer.state.authority.standing(published[1].size)
-        self.witnesses = self._find_witnesses(standing)
-        adopt = standing.adopts[-1].adopt
+        adopted = self._node.sequencer.state.authority.adopted_at(published[1].size)
+        self.witnesses = self._find_witnesses(adopted)
+        adopt = adopted.adopts[-1].adopt
         self.unpinned = (
             () if can_certify(adopt) else tuple(name for name, pin in adopt.cards.items() if not pin)
         )
@@ -227,17 +227,19 @@ class Collector:
             return False
         authority = self._node.sequencer.state.authority
         is_certified = self._node.store.certified_size(self._origin) >= size
-        is_repinned = len(authority.standing(size).adopts) != len(authority.standing(published.size).adopts)
+        is_repinned = len(authority.adopted_at(size).adopts) != len(
+            authority.adopted_at(published.size).adopts
+        )
         return is_certified or is_repinned or at - flight.since >= IN_FLIGHT_MAX_S
 
-    def _find_witnesses(self, standing: AdoptedRosters) -> tuple[str, ...]:
+    def _find_witnesses(self, adopted: AdoptedRosters) -> tuple[str, ...]:
         """Return the other agencies in the log's current roster version, and in later versions.
 
         If the log is not certified under the current version yet, the agencies in earlier versions are
         included, back to a version under which the log is certified.
         """
         lacking, since = self._node.certification.lacking_of(self._origin) or (), 1
-        for term in standing.terms():
+        for term in adopted.terms():
             since = term.roster.version
             if since not in lacking:
                 break

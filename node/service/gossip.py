@@ -28,9 +28,9 @@ from node.forks.fetching import ForkPulls
 from node.peers.clock_check import Clocks
 from node.peers.mirror import Mirror, fetch_opening, pull, pull_certified
 from node.peers.pull_schedule import PAUSE_MAX_S, Backoff, Pair, Pulls, jitter, retry_after_s
-from node.protocol.client import fetch_checkpoint, fetch_file, fetch_frontier
+from node.protocol.client import fetch_checkpoint, fetch_file, fetch_head_list
 from node.protocol.environment import Surroundings, drive
-from node.protocol.frontier import WAIT_MAX_S, Frontier, HeadRow, merge, parse_query
+from node.protocol.heads import WAIT_MAX_S, HeadList, HeadRow, merge, parse_query
 from node.protocol.messages import MSGPACK, OtherAnswer, Procedure, Request, Response, Unreachable
 from node.protocol.signed_request import authenticated
 from node.rate_limits import Rate, TokenBuckets
@@ -82,7 +82,7 @@ class Gossip:
         self.pulls = Pulls(self._take, node.is_ahead, self.peers, pairs)
         self.clocks = Clocks(surroundings.elapsed_s)
         self._watched: dict[str, None] = {}
-        self._known: dict[str, Frontier] = {}
+        self._known: dict[str, HeadList] = {}
         self._fork_pulls = ForkPulls(node, surroundings.on_store)
         self._forks_seen: dict[Pair, int] = {}
         """`HeadRow.fork_mark` of a log at an agency, from the last time that the forks were fetched."""
@@ -161,9 +161,9 @@ class Gossip:
 
     async def hear_clock(self, agency: str) -> None:
         """Ask an agency's node for its time, which is compared with the clock of this node."""
-        frontier = await self.drive(agency, lambda: fetch_frontier(None, 0))
-        assert frontier is not None, "only who names a digest hears that nothing is new"
-        self.clocks.hear(agency, frontier.now_s)
+        head_list = await self.drive(agency, lambda: fetch_head_list(None, 0))
+        assert head_list is not None, "only who names a digest hears that nothing is new"
+        self.clocks.hear(agency, head_list.now_s)
 
     def fail(self, agency: str, error: LedgerError) -> None:
         """Start a pause for an agency after an error."""
@@ -182,7 +182,7 @@ class Gossip:
 
     async def show(self) -> None:
         """Update the published heads. If they have changed, answer the waiting polls."""
-        if await self._around.on_store(self._node.show_frontier):
+        if await self._around.on_store(self._node.show_head_list):
             self._changed.set()
             self._changed = asyncio.Event()
 
@@ -194,11 +194,11 @@ class Gossip:
         since, wait_s = parse_query(query)
         await self.show()
         changed = self._changed
-        body = await self._around.on_store(self._node.frontier.answer, since, self._now_s())
+        body = await self._around.on_store(self._node.head_list.answer, since, self._now_s())
         is_free = asker is not None and self._polling.get(asker, 0) < POLLS_OF_PEER_MAX
         if body is None and wait_s and asker is not None and is_free and not self._is_ending:
             await self._wait_for(changed, asker, wait_s)
-            body = await self._around.on_store(self._node.frontier.answer, since, self._now_s())
+            body = await self._around.on_store(self._node.head_list.answer, since, self._now_s())
         if body is None:
             return Response(status=304, headers={"Cache-Control": "no-store"})
         headers = {"Cache-Control": "no-store"}
@@ -274,7 +274,7 @@ class Gossip:
         since = before.digest if before else None
         try:
             async with asyncio.timeout(wait_s + ANSWER_TIMEOUT_S):
-                answer = await self.drive(agency, lambda: fetch_frontier(since, wait_s))
+                answer = await self.drive(agency, lambda: fetch_head_list(since, wait_s))
         except TimeoutError:
             raise Unreachable(
                 "{agency} did not answer within {seconds} s", agency, f"{wait_s + ANSWER_TIMEOUT_S:.0f}"
@@ -324,10 +324,10 @@ class Gossip:
                 jsonlog.event("sequencing.ends", reason=self._node.refusal)
                 self._known.clear()  # now this log can be pulled from the agencies that have it
 
-    async def _follow_rosters(self, agency: str, frontier: Frontier) -> None:
+    async def _follow_rosters(self, agency: str, head_list: HeadList) -> None:
         """Fetch the roster versions that an agency has and this node lacks."""
         newest = self._node.rosters[-1].version
-        for version in range(newest + 1, min(frontier.roster[0], newest + ROSTERS_AT_ONCE) + 1):
+        for version in range(newest + 1, min(head_list.roster[0], newest + ROSTERS_AT_ONCE) + 1):
             paths = [format_tree_path(RosterPath(version, is_note)) for is_note in (False, True)]
             pair = [await self.drive(agency, lambda path=path: fetch_file(path)) for path in paths]  # type: ignore[misc]
             if None in pair:
@@ -495,21 +495,21 @@ class Gossip:
         if agency == origin.agency and origin in self._awaited:  # the agency has just asked for a cosignature
             return False
         shown = self._row_of(agency, origin) if agency in self._watched else None
-        own_row = self._node.frontier.row((origin.agency, origin.era))
+        own_row = self._node.head_list.row((origin.agency, origin.era))
         return shown is None or own_row is None or shown.certified_size > own_row.certified_size
 
     def shown(self) -> dict[str, int]:
         """Return the largest size that another node shows, for each log."""
         sizes: dict[str, int] = {}
-        for row in (row for frontier in self._known.values() for row in frontier.rows):
+        for row in (row for head_list in self._known.values() for row in head_list.rows):
             name = str(Origin(self._node.config.ledger, *row.log))
             sizes[name] = max(row.size, sizes.get(name, 0))
         return sizes
 
     def _row_of(self, agency: str, origin: Origin) -> HeadRow | None:
         """Return the last head of a log that an agency has shown; None if there is none."""
-        frontier = self._known.get(agency)
-        rows = frontier.rows if frontier else ()
+        head_list = self._known.get(agency)
+        rows = head_list.rows if head_list else ()
         return next((row for row in rows if row.log == (origin.agency, origin.era)), None)
 
     def _signed(self, agency: str, request: Request) -> Request:

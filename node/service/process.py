@@ -170,13 +170,13 @@ def serve(
             application = server.make_application(service.answer, service.find_author, config.proxies)
             runner = await server.start_server(application, listening.dup())
 
-            async def close_door() -> None:
+            async def stop_listening() -> None:
                 if stop.is_set():
                     listening.close()
                 await runner.cleanup()
 
             async with _watched(watched, service.answer_metrics):
-                await service.run(close_door)
+                await service.run(stop_listening)
             return node.token
         finally:
             await machine.on_store(node.close)

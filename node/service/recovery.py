@@ -24,9 +24,9 @@ from node.files import make_folder
 from node.forks import evidence_store
 from node.ops.health import of_files, open_files
 from node.ops.store_copy import copy_rows
-from node.protocol.client import fetch_frontier
+from node.protocol.client import fetch_head_list
 from node.protocol.environment import HOUR_MS
-from node.protocol.frontier import HeadRow
+from node.protocol.heads import HeadRow
 from node.protocol.http_client import HttpClient
 from node.sequencer import lease
 from node.sequencer.opening_file import ERA_FILE
@@ -126,9 +126,9 @@ def _ask_others(config: Config) -> list[HeadRow]:
     for agency, places in config.peers.items():
         for url in places:
             with suppress(LedgerError), HttpClient(url, ANSWER_S) as client:
-                frontier = client.run(fetch_frontier(None, 0))
-                assert frontier is not None, "only who names a digest hears that nothing is new"
-                rows += [row for row in frontier.rows if row.agency == config.agency and row.size]
+                head_list = client.run(fetch_head_list(None, 0))
+                assert head_list is not None, "only who names a digest hears that nothing is new"
+                rows += [row for row in head_list.rows if row.agency == config.agency and row.size]
                 heard += agency != config.agency
                 break
     if heard < _needed(config):
@@ -143,7 +143,7 @@ def _ask_others(config: Config) -> list[HeadRow]:
 
 def _is_held(node: Node, row: HeadRow) -> bool:
     """Return whether the node has all leaves and cosignatures of a head."""
-    own = node.frontier.row(row.log)
+    own = node.head_list.row(row.log)
     return own is not None and own.size >= row.size and own.certified_size >= row.certified_size
 
 

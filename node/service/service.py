@@ -33,7 +33,7 @@ from node.peers.mirror import fetch_opening
 from node.peers.pull_schedule import jitter
 from node.protocol.client import fetch_checkpoint, fetch_json
 from node.protocol.environment import HOUR_MS, Surroundings, drive
-from node.protocol.frontier import FRONTIER_PATH
+from node.protocol.heads import HEADS_PATH
 from node.protocol.http_exchange import certificate_end_s
 from node.protocol.messages import MSGPACK, Request, Response, parse_problem
 from node.protocol.signed_request import REQUESTS_PATH, Authenticator
@@ -56,7 +56,7 @@ for the next commit."""
 RESUME_MAX_S = 10.0
 """Seconds to wait for the first answers of other agencies. A server that accepts connections but never
 answers must not delay the start."""
-DESK_TICK_S = 30.0
+HOURLY_ENTRY_TICK_S = 30.0
 """Seconds between two checks whether the hourly entry is due. So an access record is in the log after 61
 minutes."""
 ERA_TICK_S = 1.0
@@ -108,10 +108,10 @@ class Service:
         self._cosigning = Cosigning(node, surroundings, self.gossip)
         self.stop = stop or asyncio.Event()
 
-    async def run(self, close_door: Callable[[], Awaitable[None]]) -> None:
+    async def run(self, stop_listening: Callable[[], Awaitable[None]]) -> None:
         """Run the node until `stop` is set, or until another process has become the node.
 
-        Then ``close_door`` refuses new requests and waits for the requests that are being answered. At last
+        Then ``stop_listening`` refuses new requests and waits for the requests that are being answered. At last
         the access journal is written into the log, if that is due.
         """
         tasks: list[asyncio.Task[None]] = []
@@ -132,7 +132,7 @@ class Service:
                 await self._until_stopped(tasks)
         finally:
             self.gossip.end_waiting()
-            await close_door()
+            await stop_listening()
             for task in tasks:
                 task.cancel()
             await asyncio.gather(*tasks, return_exceptions=True)
@@ -200,7 +200,7 @@ class Service:
                 if response.is_success and is_near(_sent_s(request), now_ms):
                     self.gossip.clocks.confirm(now_ms)
                 return response
-            if (request.method, path) == ("GET", FRONTIER_PATH):
+            if (request.method, path) == ("GET", HEADS_PATH):
                 return await self.gossip.answer(query, node)
             if (request.method, path) == ("POST", routes.ADD_CHECKPOINT_PATH):
                 return await self._answer_witness(request.body)
@@ -381,7 +381,7 @@ class Service:
     async def _enter_journal_forever(self) -> None:
         while True:
             await self._enter_journal()
-            await asyncio.sleep(DESK_TICK_S)
+            await asyncio.sleep(HOURLY_ENTRY_TICK_S)
 
     async def _enter_journal(self) -> None:
         """Write the hourly entry if it is due. Rows that cannot be written now stay in the journal."""

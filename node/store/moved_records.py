@@ -28,7 +28,7 @@ from ledger.log.leaf import parse_leaf
 from ledger.origin import Origin
 from ledger.records.portfolio import Portfolio, RecordAuthor, add, judge, order_in_entry
 from ledger.records.record import Record
-from ledger.records.record_types import Statute
+from ledger.records.record_types import RecordSchema
 from ledger.records.vocabulary import Scope
 from node.store.log_state import BranchPrefix, StoredLogs
 from node.store.logs import MAIN, LogStore
@@ -85,10 +85,10 @@ class MovedRecords:
         self._kept = lru_cache(ERAS_MAX)(logs.kept)
         self._closes = lru_cache(ERAS_MAX)(self._find_closes)
 
-    def portfolio(self, statute: Statute, written: Sequence[StoredRecord]) -> Portfolio:
+    def portfolio(self, record_schema: RecordSchema, written: Sequence[StoredRecord]) -> Portfolio:
         """Return the portfolio that follows from the stored records ``written`` of a pupil."""
         here = BranchPrefix(self._origin, MAIN, self._store.size(str(self._origin)))
-        return _PortfolioHistory(self, statute, written).after([here, *self._before])
+        return _PortfolioHistory(self, record_schema, written).after([here, *self._before])
 
     def mark(self) -> bytes:
         """Return a hash that changes whenever branches of earlier eras are added or grow."""
@@ -188,9 +188,11 @@ class MovedRecords:
 class _PortfolioHistory:
     """Computes the portfolio of a pupil after different histories, each only once."""
 
-    def __init__(self, logs: MovedRecords, statute: Statute, written: Sequence[StoredRecord]) -> None:
+    def __init__(
+        self, logs: MovedRecords, record_schema: RecordSchema, written: Sequence[StoredRecord]
+    ) -> None:
         self._logs = logs
-        self._statute = statute
+        self._record_schema = record_schema
         self._written = written
         self._after: dict[BranchPrefix, Portfolio] = {}
 
@@ -199,7 +201,7 @@ class _PortfolioHistory:
 
         If the history ends before a leaf, this leaf does not count.
         """
-        portfolio = Portfolio(statute=self._statute)
+        portfolio = Portfolio(record_schema=self._record_schema)
         turns = [(self._logs.turn(written, history), written) for written in self._written]
         turns.sort(key=lambda pair: (pair[0].order, pair[1].entry_id))
         for _, group in groupby(turns, key=lambda pair: (pair[0].order, pair[1].entry_id)):

@@ -20,7 +20,7 @@ STEP_BYTES = 32
 
 
 class Summaries:
-    """Reads and writes the table ``standing``."""
+    """Reads and writes the table ``summaries``."""
 
     def __init__(self, database: Database, key_store: KeyStore) -> None:
         """Use the database with the bodies, and the data keys that belong to it."""
@@ -35,7 +35,7 @@ class Summaries:
         tags_found, locked = list[bytes](), list[tuple[bytes, bytes]]()
         for marks, tags in batches(sorted(subject_tags)):
             for tag, number, sealed in self._database.rows(
-                f"SELECT subject, data_key, sealed FROM standing WHERE subject IN ({marks})", tags
+                f"SELECT subject, data_key, sealed FROM summaries WHERE subject IN ({marks})", tags
             ):
                 key = self._keys.key(number)
                 if sealed and isinstance(key, bytes):
@@ -49,7 +49,7 @@ class Summaries:
 
         Call this inside a transaction.
         """
-        self._database.write("UPDATE standing SET sealed = ?", (b"",))
+        self._database.write("UPDATE summaries SET sealed = ?", (b"",))
 
     def put(self, rows: Mapping[bytes, bytes], stale: Set[bytes], data_keys: Iterator[DataKey]) -> None:
         """Store summaries by subject tag, and delete the summaries of the subjects in ``stale``.
@@ -58,14 +58,14 @@ class Summaries:
         erased, no older summary can be decrypted either.
         """
         self._database.write_many(
-            "UPDATE standing SET sealed = ? WHERE subject = ?", [(b"", tag) for tag in stale]
+            "UPDATE summaries SET sealed = ? WHERE subject = ?", [(b"", tag) for tag in stale]
         )
         tags, rows_to_store = sorted(rows.keys() - stale), []
         key_numbers = {
             tag: number
             for marks, part in batches(tags)
             for tag, number in self._database.rows(
-                f"SELECT subject, data_key FROM standing WHERE subject IN ({marks})", part
+                f"SELECT subject, data_key FROM summaries WHERE subject IN ({marks})", part
             )
         }
         for tag in tags:
@@ -73,7 +73,7 @@ class Summaries:
             number, key = (key_numbers[tag], key) if isinstance(key, bytes) else next(data_keys)
             rows_to_store.append((tag, number, crypto.lock(key, _filled(rows[tag]), self._keys.nonce())))
         self._database.write_many(
-            "INSERT INTO standing (subject, data_key, sealed) VALUES (?, ?, ?) ON CONFLICT (subject) "
+            "INSERT INTO summaries (subject, data_key, sealed) VALUES (?, ?, ?) ON CONFLICT (subject) "
             "DO UPDATE SET data_key = excluded.data_key, sealed = excluded.sealed",
             rows_to_store,
         )

@@ -12,7 +12,7 @@ Tables:
   imports five times as expensive, because every record would write two more random pages.
 - ``record_by_hash``: first bytes of a record hash -> place.
 - ``body_entry``: place of an entry -> entry id, masked padding seed. ``scope``: openings of committed scopes.
-- ``standing``: subject tag -> encrypted summary (`node.store.pupil_summaries`). A summary is deleted together
+- ``summaries``: subject tag -> encrypted summary (`node.store.pupil_summaries`). A summary is deleted together
   with any body that it depends on.
 - ``key_row``: rows of the key database that have keys for this data (`node.store.lost_keys`).
 - ``retention``: place and day up to which the retention schedule was carried out (`node.access.retention`).
@@ -89,7 +89,7 @@ class StoredEntry:
     padding_seed: bytes | None = field(default=None, repr=False)
     records: Sequence[StoredBody] = ()
     scopes: Mapping[bytes, bytes] = field(default_factory=dict, repr=False)
-    standings: Mapping[bytes, bytes] | None = field(default=None, repr=False)
+    summaries: Mapping[bytes, bytes] | None = field(default=None, repr=False)
     """New summaries by subject tag, if they differ from the stored summaries. None if the records were not
     judged."""
 
@@ -112,7 +112,7 @@ class Rows:
         self.records: list[tuple[int, bytes]] = []
         self.bodies: list[tuple[int, StoredBody]] = []
         self.scopes: dict[bytes, bytes] = {}
-        self.standings: dict[bytes, bytes] = {}
+        self.summaries: dict[bytes, bytes] = {}
         self._bases = bases
         self._known = known
         self._settled = erased
@@ -122,7 +122,7 @@ class Rows:
     @property
     def keys_needed(self) -> int:
         """Number of data keys that the rows need: one for each encrypted value."""
-        return len(self.bodies) + len(self.scopes) + len(self.standings)
+        return len(self.bodies) + len(self.scopes) + len(self.summaries)
 
     def add(self, entry: StoredEntry) -> None:
         """Add the rows for the parts of an entry that are not stored yet."""
@@ -133,7 +133,7 @@ class Rows:
         for record in entry.records:
             self._add(base | record.position, record)
         self.scopes |= entry.scopes
-        self.standings |= entry.standings or {}
+        self.summaries |= entry.summaries or {}
 
     def _add(self, place: int, record: StoredBody) -> None:
         """Add the rows for a record, as far as they are not stored yet."""
@@ -191,7 +191,7 @@ SCHEMA = Schema(
             "PRIMARY KEY (subject, identity, place)) WITHOUT ROWID",
             "CREATE TABLE scope (commitment BLOB PRIMARY KEY, data_key INTEGER NOT NULL, "
             "sealed BLOB NOT NULL) WITHOUT ROWID",
-            "CREATE TABLE standing (subject BLOB PRIMARY KEY, data_key INTEGER NOT NULL, "
+            "CREATE TABLE summaries (subject BLOB PRIMARY KEY, data_key INTEGER NOT NULL, "
             "sealed BLOB NOT NULL) WITHOUT ROWID",
             "CREATE TABLE mark (record_hash BLOB PRIMARY KEY, state TEXT NOT NULL) WITHOUT ROWID",
             # Places of the records that are being erased; otherwise empty.
@@ -272,10 +272,10 @@ class BodyStore:
             first = min(posted_again)
             self._database.write("UPDATE retention SET place = ? WHERE place > ?", (first, first))
         unjudged = {
-            record.subject_tag for entry in entries if entry.standings is None for record in entry.records
+            record.subject_tag for entry in entries if entry.summaries is None for record in entry.records
         }
         stale = unjudged & {body.subject_tag for _, body in rows.bodies}
-        self.summaries.put(rows.standings, stale, data_keys)
+        self.summaries.put(rows.summaries, stale, data_keys)
         return tuple(record.record_hash for _, record in rows.bodies)
 
     def lacks(self, entry_id: bytes) -> bool:
@@ -700,14 +700,14 @@ _SUBJECTS = f"WHERE subject IN (SELECT subject FROM portfolio {_AT})"
 would need 16 more bytes in each record, and erasures are rare."""
 _KEYS_ERASED = (
     f"SELECT data_key FROM record {_AT} AND data_key IS NOT NULL "
-    f"UNION SELECT data_key FROM standing {_SUBJECTS}"
+    f"UNION SELECT data_key FROM summaries {_SUBJECTS}"
 )
 _KEEP_IDENTITIES = (
     f"INSERT INTO misfiled (identity) SELECT DISTINCT identity FROM portfolio {_AT} "
     "ON CONFLICT (identity) DO NOTHING"
 )
 _ERASE = (
-    f"DELETE FROM standing {_SUBJECTS}",
+    f"DELETE FROM summaries {_SUBJECTS}",
     f"DELETE FROM portfolio {_AT}",
     f"UPDATE record SET data_key = NULL, sealed = NULL {_AT}",
     "DELETE FROM erasing",

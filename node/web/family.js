@@ -469,19 +469,19 @@ async function once(what, asked, isDone) {
 async function act(action, details) {
   const what = JSON.stringify([action, details]);
   if (tab.asked && tab.asked !== what) await look(); // what came of another wish
-  const before = standing(details.record);
+  const before = recordStatus(details.record);
   await once(
     what,
     () => ask(tab.key, action, details),
     async () => {
       await look();
-      return standing(details.record) !== before;
+      return recordStatus(details.record) !== before;
     }
   );
 }
 
 // This slip's acts, and the one that is to be undone.
-function standing(record) {
+function recordStatus(record) {
   const acts = tab.seen.records.filter(
     (one) => one.asked_by === tab.seen.key.number || (record && hex(one.record) === hex(record))
   );

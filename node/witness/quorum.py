@@ -192,7 +192,7 @@ class Certification:
         """
         checkpoint, cards = parse_checkpoint(text), self.cards()
         state = state or self.states()[checkpoint.origin]
-        authority = state.authority.standing(checkpoint.size)
+        authority = state.authority.adopted_at(checkpoint.size)
         basis = len(authority.adopts), authority.card
         cached = self._verifiers.get(checkpoint.origin)
         if cached is None or cached[0] is not cards or cached[1] != basis:
@@ -218,7 +218,7 @@ class Certification:
         Otherwise return the roster versions with a missing transition, oldest first.
         """
         state, newest = self.states()[origin], self._store.newest_checkpoint(origin)
-        later = list(state.authority.standing(state.size).terms())[:-1]
+        later = list(state.authority.adopted_at(state.size).terms())[:-1]
         kept = self._transitions(origin, MAIN) if later else {}
         lacking = [term.roster.version for term in reversed(later) if term.roster.version not in kept]
         size = parse_checkpoint(parse_note(newest).text).size if newest else 0
@@ -309,7 +309,7 @@ def _lines_needed(state: ChainState, checkpoint: Checkpoint) -> int:
 
     With fewer lines the slower check of the quorum is skipped. With 89 agencies this saves 59 checks.
     """
-    adopts = state.authority.standing(checkpoint.size).adopts
+    adopts = state.authority.adopted_at(checkpoint.size).adopts
     return adopts[-1].roster.quorum if adopts else 1
 
 

@@ -361,12 +361,12 @@ class HeldLogs:
         if not cards or next(iter(cards.values())).witness_key == self._witness_key:
             return
         is_bound = self._knows_promises(checkpoint.origin, own.authority)
-        standing = state.authority.standing(checkpoint.size)
+        adopted = state.authority.adopted_at(checkpoint.size)
         if checkpoint.origin == self._own:
-            card = standing.card.card if standing.card else None
+            card = adopted.card.card if adopted.card else None
         else:
             agency = own.origin.agency
-            naming = (term.adopt.cards for term in standing.terms() if agency in term.adopt.cards)
+            naming = (term.adopt.cards for term in adopted.terms() if agency in term.adopt.cards)
             pin = next(naming, {}).get(agency)
             card = cards.get(pin[1]) if pin else None
         if card is None or card.witness_key != self._witness_key:
@@ -374,7 +374,7 @@ class HeldLogs:
                 "{origin} does not pin this witness's new key at that size yet", checkpoint.origin
             )
         is_free = is_bound or checkpoint.origin == self._own
-        missing = 0 if is_free else self._missing_before(state, standing, note)
+        missing = 0 if is_free else self._missing_before(state, adopted, note)
         if missing > 0:
             raise Undecided("{missing} more agencies must cosign before this witness's new key does", missing)
 
@@ -396,9 +396,9 @@ class HeldLogs:
                 is_known = is_kept and (is_known or origin in given)
         return is_known
 
-    def _missing_before(self, state: ChainState, standing: AdoptedRosters, note: Note) -> int:
+    def _missing_before(self, state: ChainState, adopted: AdoptedRosters, note: Note) -> int:
         """Return how many cosignatures of other agencies are missing before a new key may cosign."""
-        roster, owner = standing.adopts[-1].roster, state.origin.agency
+        roster, owner = adopted.adopts[-1].roster, state.origin.agency
         if len(roster.agencies) == 2:
             return 0
         whole = self._certification.whole(note)

@@ -63,13 +63,13 @@ def works(scratch: Path, size: Size) -> Iterator[Work]:
 
 
 @contextlib.contextmanager
-def serving(scratch: Path) -> Iterator[Desk]:
+def serving(scratch: Path) -> Iterator[Session]:
     """Run the agency's node; yield the desk whose clerks append to it."""
     nodes = Nodes()
     agency = filled.reopened(scratch, ("district",))["district"]
     try:
         nodes.start(agency)
-        desk = Desk(agency)
+        desk = Session(agency)
         desk.prepare()
         yield desk
     finally:
@@ -77,7 +77,7 @@ def serving(scratch: Path) -> Iterator[Desk]:
 
 
 @dataclass
-class Desk:
+class Session:
     """64 clerks of one school, each with pupils of their own."""
 
     agency: Agency

@@ -2,7 +2,7 @@
 
 The large network runs in a namespace of its own, so that its loopback carries nothing else: one node is a
 process as delivered, the others share a few (``crowd``). Rest is measured once each log is certified to its
-end at each node; the kernel counts processor time, and bytes with all headers. Desks make an entry each hour,
+end at each node; the kernel counts processor time, and bytes with all headers. Sessions make an entry each hour,
 which all others fetch and cosign: the window may hold such an hour or none, as it comes.
 """
 
@@ -19,8 +19,8 @@ from functools import cached_property
 from pathlib import Path
 
 from ledger.errors import LedgerError
-from node.protocol.client import fetch_frontier
-from node.protocol.frontier import Frontier, encode_frontier
+from node.protocol.client import fetch_head_list
+from node.protocol.heads import HeadList, encode_head_list
 from node.protocol.http_client import HttpClient
 from tests.bench.sitting import Size, Work
 from tests.support.agencies import Agency, Nodes, RunningNode, found_agencies, post, wait_for
@@ -54,7 +54,11 @@ def works(scratch: Path, size: Size) -> Iterator[Work]:
             rounds=1,
         )
     rest = _Rest(scratch / "many", AGENCIES[size], REST_S[size])
-    for name, unit, goal in (("core", "%", 1.0), ("traffic", "kB/min", 100.0), ("frontier", "bytes", 8000.0)):
+    for name, unit, goal in (
+        ("core", "%", 1.0),
+        ("traffic", "kB/min", 100.0),
+        ("head_list", "bytes", 8000.0),
+    ):
         yield Work(
             name=f"one of {AGENCIES[size]} nodes at rest: {name}",
             unit=unit,
@@ -161,7 +165,7 @@ def _watch(
         "others": 100 * others_s / took / (count - 1),
         "traffic": 2 * carried / count / 1000 / (took / 60),
         "memory": _memory_mb(alone.process),
-        "frontier": float(len(encode_frontier(_frontier(alone.agency)))),
+        "head_list": float(len(encode_head_list(_head_list(alone.agency)))),
     }
 
 
@@ -173,15 +177,15 @@ def _start_crowd(agencies: Sequence[Agency]) -> subprocess.Popen[bytes]:
 def is_settled(agency: Agency, count: int) -> bool:
     """Whether a node shows so many logs, each with its pins and certified to its end."""
     try:
-        rows = _frontier(agency).rows
+        rows = _head_list(agency).rows
     except LedgerError:  # not up yet
         return False
     return len(rows) == count and all(row.certified_size == row.size > 1 for row in rows)
 
 
-def _frontier(agency: Agency) -> Frontier:
+def _head_list(agency: Agency) -> HeadList:
     with HttpClient(agency.url) as client:
-        found = client.run(fetch_frontier(None, 0))
+        found = client.run(fetch_head_list(None, 0))
     assert found is not None, "nothing was named that it could be compared with"
     return found
 

@@ -74,7 +74,7 @@ WAYS = (
 )
 
 
-def pid(local_id: str) -> bytes:
+def pseudonym(local_id: str) -> bytes:
     """The pseudonym of a pupil."""
     return portfolio_of(local_id)
 
@@ -99,7 +99,7 @@ def mark(local_id: str, number: int) -> Record:
 
 def _record(local_id: str, kind: str, act: str, fields: dict[str, Any]) -> Record:
     return make_record(
-        subject=pid(local_id),
+        subject=pseudonym(local_id),
         kind=kind,
         period=YEAR,
         fields=fields,
@@ -138,7 +138,12 @@ class Town:
         signer = key(f"{self.owner.name} {CLERK}")
         enrolled = (Movement(record=seed("enrolled"), facts={"class": "7а", "since": "2026-09-01"}),)
         pupils = [
-            Pupil(local_id=one, pid=pid(one), name=f"Измерьева Мария Сергеевна {one}", movements=enrolled)
+            Pupil(
+                local_id=one,
+                pseudonym=pseudonym(one),
+                name=f"Измерьева Мария Сергеевна {one}",
+                movements=enrolled,
+            )
             for one in ids
         ]
         register = Register(pupils={}).knowing(pupils)
@@ -186,7 +191,7 @@ class Town:
         try:
             admission = Admission(node.bodies, node.requests.release.data_keys)
             start = time.monotonic()
-            found = admission.portfolio(pid(RICH), node.sequencer.statute)
+            found = admission.portfolio(pseudonym(RICH), node.sequencer.record_schema)
             took = time.monotonic() - start
         finally:
             node.close()
@@ -267,7 +272,7 @@ def staff(home: Path, path: Path, entry: int) -> None:
         yes=True,
         offline=False,
     )
-    with prompts.open_desk(home, None) as opened:
+    with prompts.open_session(home, None) as opened:
         start = time.monotonic()
         try:
             import_file(opened, options)

@@ -152,12 +152,12 @@ def _living_s() -> float:
             words = (folder / "stat").read_text().rpartition(")")[2].split()
         except OSError:
             continue
-        pid = int(folder.name)
-        parents[pid], spent[pid] = int(words[1]), sum(map(int, words[11:15]))
+        pseudonym = int(folder.name)
+        parents[pseudonym], spent[pseudonym] = int(words[1]), sum(map(int, words[11:15]))
     me, found = os.getpid(), 0
-    for pid, ticks in spent.items():
-        at = parents[pid]
+    for pseudonym, ticks in spent.items():
+        at = parents[pseudonym]
         while at in parents and at != me:
             at = parents[at]
-        found += ticks if at == me and pid != me else 0
+        found += ticks if at == me and pseudonym != me else 0
     return found / os.sysconf("SC_CLK_TCK")

@@ -12,7 +12,12 @@ from pathlib import Path
 
 from ledger.crypto import is_signature, sealing_public_key
 from ledger.records.entry import PrivateBodies, sign_private
-from ledger.records.record_types import Statute, check_shown_fields, default_statute_json, parse_statute
+from ledger.records.record_types import (
+    RecordSchema,
+    check_shown_fields,
+    default_schema_json,
+    parse_record_schema,
+)
 from ledger.verify.ledger import verify
 from node.protocol import archive
 from node.protocol.sources import DirectorySource, ZipSource
@@ -123,17 +128,17 @@ def _opened_on_all_cores(batches: list[bytes]) -> float:
 
 
 def _opener(batches: Sequence[bytes]) -> Callable[[], object]:
-    statute = parse_statute(default_statute_json())
-    return lambda: [_open_one(sealed, statute) for sealed in batches]
+    record_schema = parse_record_schema(default_schema_json())
+    return lambda: [_open_one(sealed, record_schema) for sealed in batches]
 
 
-def _open_one(sealed: bytes, statute: Statute) -> None:
+def _open_one(sealed: bytes, record_schema: RecordSchema) -> None:
     """What a node's door checks of one entry without its stores."""
     submission = open_submission(sealed, seed("node"))
     assert submission.private is not None and is_signature(*submission.entry.signed_message)
     assert not check_root(submission.private, submission)
     for one in submission.private.records:
-        assert not check_shown_fields(statute.kinds[one.kind], one.shown_part, one.fields)
+        assert not check_shown_fields(record_schema.kinds[one.kind], one.shown_part, one.fields)
 
 
 def _memory(scratch: Path, size: Size) -> float:

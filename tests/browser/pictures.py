@@ -15,7 +15,7 @@ from pathlib import Path
 from cli.commands.demo import SAMPLES
 from cli.i18n import LANGUAGES
 from tests.browser.chromium import Browser
-from tests.browser.test_office import Desk, every_page, start
+from tests.browser.test_office import Session, every_page, start
 from tests.support.agencies import REPOSITORY, Nodes, found_agencies
 from tests.support.clerks import clerk_of, grant
 from tests.support.staff_workspace import PASSPHRASE
@@ -27,7 +27,7 @@ MARKS = ("5", "4", "7", "5", "3", "4")
 
 
 @contextmanager
-def office(folder: Path, language: str, width: int) -> Iterator[Desk]:
+def office(folder: Path, language: str, width: int) -> Iterator[Session]:
     """A clerk's open office, with the sample class in it."""
     nodes, agency = Nodes(), found_agencies(folder / "agencies")["district"]
     nodes.serve(agency)
@@ -36,13 +36,13 @@ def office(folder: Path, language: str, width: int) -> Iterator[Desk]:
     clerk.enrol(roster=(SAMPLES / "roster.csv").read_text())
     process, address = start(clerk, folder)
     browser = Browser(language)
-    desk = Desk(clerk, process, browser, folder)
+    session = Session(clerk, process, browser, folder)
     try:
         browser.open(address)
         browser.resize(width)
         browser.type("passphrase", PASSPHRASE)
-        desk.go(lambda: browser.one("button.main").click())
-        yield desk
+        session.go(lambda: browser.one("button.main").click())
+        yield session
     finally:
         browser.quit()
         process.kill()
@@ -56,33 +56,33 @@ def marks_of(names: list[str]) -> str:
     return "\n".join(["Ученик;Предмет;Период;Итоговая оценка;Учебный год", *rows, ""])
 
 
-def draw(desk: Desk, path: Path, width: int) -> None:
+def draw(session: Session, path: Path, width: int) -> None:
     """Save the open page whole."""
-    driver = desk.browser.driver
-    height = min(int(desk.browser.run("return document.documentElement.scrollHeight")), HEIGHT_MAX)
+    driver = session.browser.driver
+    height = min(int(session.browser.run("return document.documentElement.scrollHeight")), HEIGHT_MAX)
     size = {"width": width, "height": height, "deviceScaleFactor": 1, "mobile": False}
     driver.execute_cdp_cmd("Emulation.setDeviceMetricsOverride", size)
     assert driver.save_screenshot(str(path))
-    desk.browser.resize(width)
+    session.browser.resize(width)
 
 
 def pictures(folder: Path, language: str, pixels: int, *, all_pages: bool) -> None:
     """Draw the check of a list with one wrong mark, and a pupil; all pages, to look at them."""
     folder.mkdir(exist_ok=True)
-    with tempfile.TemporaryDirectory() as scratch, office(Path(scratch), language, pixels) as desk:
-        browser = desk.browser
+    with tempfile.TemporaryDirectory() as scratch, office(Path(scratch), language, pixels) as session:
+        browser = session.browser
         names = [line.split(";")[1] for line in (SAMPLES / "roster.csv").read_text().splitlines()[1:]]
-        desk.choose("marks.csv", marks_of(names))
+        session.choose("marks.csv", marks_of(names))
         browser.one("option[value=ru5]").click()
-        desk.go(lambda: browser.one("button.main").click())
-        draw(desk, folder / f"import-{language}.png", pixels)
-        desk.go(lambda: browser.one("button.main").click())
+        session.go(lambda: browser.one("button.main").click())
+        draw(session, folder / f"import-{language}.png", pixels)
+        session.go(lambda: browser.one("button.main").click())
         browser.type("typed", names[0].split()[0])
-        desk.go(lambda: browser.one(".find button").click())
-        draw(desk, folder / f"pupil-{language}.png", pixels)
-        for path in every_page(desk) if all_pages else ():
+        session.go(lambda: browser.one(".find button").click())
+        draw(session, folder / f"pupil-{language}.png", pixels)
+        for path in every_page(session) if all_pages else ():
             name = re.sub(r"\W+", "-", path).strip("-")
-            draw(desk, folder / f"page-{name}-{language}.png", pixels)
+            draw(session, folder / f"page-{name}-{language}.png", pixels)
 
 
 def main(*words: str) -> None:

@@ -18,7 +18,7 @@ from ledger.sentence import Sentence
 from tests.browser.chromium import Browser
 from tests.browser.conftest import OF_2017
 from tests.browser.stub_node import FAMILY_PATH
-from tests.browser.test_office import Desk
+from tests.browser.test_office import Session
 from tests.browser.test_office import clerk as clerk
 from tests.browser.test_office import sit as sit
 from tests.support.agencies import nodes as nodes
@@ -80,16 +80,16 @@ def further_slip(clerk: Clerk, folder: Path) -> HeldSlip:
     """Make a slip for the other parent, which takes two of the staff."""
     grant(clerk.agency, "colleague")
     colleague = clerk_of(clerk.agency, folder / "colleague", "colleague")
-    with at_work(clerk) as desk:
-        pupil = desk.known_pupil("7a-01")
-        _, [made] = make_slips(desk, [pupil], holder="guardian", scope="full", with_further=True)
-    with at_work(colleague) as desk:
-        countersign(desk, find_waiting(desk, made.entered.number))
+    with at_work(clerk) as session:
+        pupil = session.known_pupil("7a-01")
+        _, [made] = make_slips(session, [pupil], holder="guardian", scope="full", with_further=True)
+    with at_work(colleague) as session:
+        countersign(session, find_waiting(session, made.entered.number))
     return HeldSlip(clerk.agency.url, made.seed)
 
 
 def test_what_a_mother_says_reaches_the_school_and_the_father(
-    mother: Parent, clerk: Clerk, sit: Callable[..., Desk], tmp_path: Path
+    mother: Parent, clerk: Clerk, sit: Callable[..., Session], tmp_path: Path
 ) -> None:
     """She disputes a mark, the clerk answers; she has marks erased, which the father can prevent."""
     browser, say = mother.browser, mother.say
@@ -102,22 +102,22 @@ def test_what_a_mother_says_reaches_the_school_and_the_father(
     mother.press("Say that it is wrong", "It is marked as disputed")
 
     father = replace(mother, slip=further_slip(clerk, tmp_path), digits="")
-    desk = sit(mother.language)
-    office = desk.browser
+    session = sit(mother.language)
+    office = session.browser
     office.type("passphrase", PASSPHRASE)
-    desk.go(lambda: office.one("[name=passphrase]").submit())
+    session.go(lambda: office.one("[name=passphrase]").submit())
     said = say("The family says: {right} is right, not {value}.", right="4", value="5")
 
     def is_told() -> bool:
-        desk.open("classes")
+        session.open("classes")
         return said in office.text
 
     office.wait(is_told, said)
     shown = say("Show")
-    desk.go(lambda: office.driver.find_element("link text", shown).click())
+    session.go(lambda: office.driver.find_element("link text", shown).click())
     right = say("It is right: {value}", value="5")
-    desk.go(lambda: office.driver.find_element("xpath", f"//button[.='{right}']").click())
-    desk.go(lambda: office.driver.find_element("xpath", f"//button[.='{say('Sign')}']").click())
+    session.go(lambda: office.driver.find_element("xpath", f"//button[.='{right}']").click())
+    session.go(lambda: office.driver.find_element("xpath", f"//button[.='{say('Sign')}']").click())
     assert said not in office.text or say("Recorded.") in office.text
 
     mother.open()

@@ -49,7 +49,7 @@ PROGRAMS = {"ru": "tests.support.windows", "en": "cli.main"}
 
 
 @dataclass
-class Desk:
+class Session:
     """A clerk's computer: the office as its own process, and a browser."""
 
     clerk: Clerk
@@ -112,23 +112,23 @@ def clerk(tmp_path: Path, nodes: Nodes) -> Clerk:
 
 
 @pytest.fixture
-def sit(clerk: Clerk, tmp_path: Path) -> Iterator[Callable[..., Desk]]:
+def sit(clerk: Clerk, tmp_path: Path) -> Iterator[Callable[..., Session]]:
     """Sit down at the clerk's computer."""
-    desks = list[Desk]()
+    desks = list[Session]()
 
-    def sat(language: str, **how: bool) -> Desk:
+    def sat(language: str, **how: bool) -> Session:
         (tmp_path / "temporary").mkdir()
         process, address = start(clerk, tmp_path / "temporary", PROGRAMS[language])
         browser = Browser(language, tmp_path / "profile", **how)
-        desks.append(Desk(clerk, process, browser, tmp_path, **how))
+        desks.append(Session(clerk, process, browser, tmp_path, **how))
         browser.open(address)
         return desks[-1]
 
     yield sat
-    for desk in desks:
-        desk.browser.quit()
-        desk.process.kill()
-        desk.process.communicate()
+    for session in desks:
+        session.browser.quit()
+        session.process.kill()
+        session.process.communicate()
 
 
 def reach(browser: Browser, found: Callable[[], bool]) -> None:
@@ -140,10 +140,10 @@ def reach(browser: Browser, found: Callable[[], bool]) -> None:
     raise AssertionError(f"no way by keyboard on this page: {browser.text}")
 
 
-def press_by_key(desk: Desk, text: str) -> None:
+def press_by_key(session: Session, text: str) -> None:
     """Reach a button or link with the keyboard, and press it."""
-    reach(desk.browser, lambda: desk.browser.focused() == text)
-    desk.go(lambda: desk.browser.keys("ENTER"))
+    reach(session.browser, lambda: session.browser.focused() == text)
+    session.go(lambda: session.browser.keys("ENTER"))
 
 
 def fill_by_key(browser: Browser, name: str, text: str) -> None:
@@ -153,56 +153,56 @@ def fill_by_key(browser: Browser, name: str, text: str) -> None:
 
 
 def test_by_keyboard_a_list_becomes_records_and_leaves_no_name(
-    clerk: Clerk, sit: Callable[..., Desk]
+    clerk: Clerk, sit: Callable[..., Session]
 ) -> None:
     """From passphrase to receipt without a mouse, in Russian; then nothing on the disk names a pupil."""
-    desk = sit("ru")
-    browser = desk.browser
+    session = sit("ru")
+    browser = session.browser
     fill_by_key(browser, "passphrase", PASSPHRASE)
-    desk.go(lambda: browser.keys("ENTER"))
-    desk.choose("marks.csv", MARKS.format("Алгебра", 7))
+    session.go(lambda: browser.keys("ENTER"))
+    session.choose("marks.csv", MARKS.format("Алгебра", 7))
     for place, word in enumerate(("первая четверть", "2024/2025", "отметки от 2 до 5")):
         fill_by_key(browser, f"answer-{place}", word)
-    press_by_key(desk, "Дальше")
+    press_by_key(session, "Дальше")
     assert "✗ 7" in browser.text
-    press_by_key(desk, "Подписать 1 отметку")
+    press_by_key(session, "Подписать 1 отметку")
     assert "В реестр внесена 1 запись." in browser.text
     assert clerk.states() == ["accepted", "accepted"]
     assert browser.complaints() == []
 
-    (desk.folder / "marks.csv").unlink()
+    (session.folder / "marks.csv").unlink()
     browser.quit()
-    desk.process.kill()
+    session.process.kill()
     canaries = {name: name for name in NAMES}
     roster = clerk.home.with_name("clerk-roster.csv")
     assert found_in(roster.read_bytes(), canaries) == set(NAMES)
-    files = [one for one in desk.folder.rglob("*") if one.is_file() and one != roster]
+    files = [one for one in session.folder.rglob("*") if one.is_file() and one != roster]
     assert {str(one): found for one in files if (found := found_in(one.read_bytes(), canaries))} == {}
     assert len(files) > 50, "the browser's profile is among them"
 
 
 def test_without_script_the_next_file_takes_four_clicks_and_the_same_again_adds_nothing(
-    clerk: Clerk, sit: Callable[..., Desk]
+    clerk: Clerk, sit: Callable[..., Session]
 ) -> None:
     """A school's old browser may run no script at all: every page works, and a known file is quick."""
-    desk = sit("en", with_script=False)
-    browser = desk.browser
+    session = sit("en", with_script=False)
+    browser = session.browser
     browser.type("passphrase", PASSPHRASE)
-    desk.go(lambda: browser.press("Open"))
-    desk.choose("marks.csv", MARKS.format("Алгебра", 4))
+    session.go(lambda: browser.press("Open"))
+    session.choose("marks.csv", MARKS.format("Алгебра", 4))
     answer(browser, "q1", "2024/2025", "ru5")
-    desk.go(lambda: browser.press("Next"))
-    desk.go(lambda: browser.press("Sign 2 marks"))
+    session.go(lambda: browser.press("Next"))
+    session.go(lambda: browser.press("Sign 2 marks"))
 
-    desk.choose("marks-2.csv", MARKS.format("История", 3))
+    session.choose("marks-2.csv", MARKS.format("История", 3))
     answer(browser, "q2", "2024/2025")
-    desk.go(lambda: browser.press("Next"))
-    desk.go(lambda: browser.press("Sign 2 marks"))
+    session.go(lambda: browser.press("Next"))
+    session.go(lambda: browser.press("Sign 2 marks"))
     assert "2 records stand in the ledger." in browser.text
 
-    desk.choose("marks-2.csv", MARKS.format("История", 3))
+    session.choose("marks-2.csv", MARKS.format("История", 3))
     answer(browser, "q2", "2024/2025")
-    desk.go(lambda: browser.press("Next"))
+    session.go(lambda: browser.press("Next"))
     assert "Everything in this file is recorded already." in browser.text
     assert len(clerk.entries()) == 3
 
@@ -246,14 +246,14 @@ def route_of(address: str) -> str:
     return min(found, key=lambda one: one.count("{"), default="")
 
 
-def every_page(desk: Desk) -> Iterator[str]:
+def every_page(session: Session) -> Iterator[str]:
     """Open a page of each sort, as links lead from one to the next; yield the path of its route."""
     paths = [one.path for one in ROUTES if one.method == "GET" and "{" not in one.path]
-    pages = {path: f"{desk.inside}/{path}" for path in sorted(paths)}
+    pages = {path: f"{session.inside}/{path}" for path in sorted(paths)}
     rest = list(pages)
     for path in rest:
-        desk.browser.open(pages[path])
-        for address in desk.browser.run("return [...document.links].map((one) => one.href)"):
+        session.browser.open(pages[path])
+        for address in session.browser.run("return [...document.links].map((one) => one.href)"):
             if (found := route_of(address)) not in pages:
                 pages[found] = address
                 rest.append(found)
@@ -261,7 +261,7 @@ def every_page(desk: Desk) -> Iterator[str]:
 
 
 def test_every_page_can_be_read_pressed_and_found_by_everybody(
-    clerk: Clerk, sit: Callable[..., Desk]
+    clerk: Clerk, sit: Callable[..., Session]
 ) -> None:
     """axe and our own measures find nothing, and on a telephone's width only tables are wider.
 
@@ -271,18 +271,18 @@ def test_every_page_can_be_read_pressed_and_found_by_everybody(
     terms = [first.replace("q1", term) for term in ("q1", "q2", "q3", "q4")]
     year = first.replace("q1", "year").replace(";term", ";year")
     clerk.type("import", clerk.file("marks.csv", "\n".join([columns, *terms, year])), "--yes")
-    desk = sit("ru")
-    browser = desk.browser
+    session = sit("ru")
+    browser = session.browser
     assert judged(browser) == {}
     browser.type("passphrase", PASSPHRASE)
-    desk.go(lambda: browser.press("Открыть"))
-    judgements = {path: judged(browser) for path in every_page(desk)}
+    session.go(lambda: browser.press("Открыть"))
+    judgements = {path: judged(browser) for path in every_page(session)}
     assert {path: faults for path, faults in judgements.items() if faults} == {}
     assert judgements.keys() >= LINKED
-    desk.choose("marks.csv", MARKS.format("Алгебра", 7))
+    session.choose("marks.csv", MARKS.format("Алгебра", 7))
     assert judged(browser) == {}
     answer(browser, "q1", "2024/2025", "ru5")
-    desk.go(lambda: browser.press("Дальше"))
+    session.go(lambda: browser.press("Дальше"))
     assert judged(browser) == {}
 
 
@@ -300,9 +300,9 @@ def judged(browser: Browser) -> Mapping[str, object]:
     return {name: one for name, one in {"axe": found, "faults": faults, "wider": wider}.items() if one}
 
 
-def test_no_server_on_another_port_gets_the_cookie(sit: Callable[..., Desk]) -> None:
+def test_no_server_on_another_port_gets_the_cookie(sit: Callable[..., Session]) -> None:
     """A browser sends cookies to all ports of a computer; ours has the folder's path."""
-    desk, got = sit("en"), list[str]()
+    session, got = sit("en"), list[str]()
 
     class Other(http.server.BaseHTTPRequestHandler):
         def do_GET(self) -> None:
@@ -314,6 +314,6 @@ def test_no_server_on_another_port_gets_the_cookie(sit: Callable[..., Desk]) -> 
 
     with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Other) as server:
         threading.Thread(target=server.serve_forever, daemon=True).start()
-        desk.browser.driver.get(f"http://127.0.0.1:{server.server_port}/classes")
+        session.browser.driver.get(f"http://127.0.0.1:{server.server_port}/classes")
         server.shutdown()
     assert got and not [one for one in got if "Cookie" in one]

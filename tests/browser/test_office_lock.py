@@ -11,7 +11,7 @@ import pytest
 from selenium.common.exceptions import WebDriverException
 
 from tests.browser.chromium import Browser
-from tests.browser.test_office import Desk, start
+from tests.browser.test_office import Session, start
 from tests.browser.test_office import clerk as clerk
 from tests.browser.test_office import sit as sit
 from tests.support.agencies import nodes as nodes
@@ -25,20 +25,20 @@ NAME = "Сказкина"
 
 
 @pytest.fixture
-def open_desk(sit: Callable[..., Desk]) -> Callable[..., Desk]:
+def open_session(sit: Callable[..., Session]) -> Callable[..., Session]:
     """Sit down, and type the passphrase."""
 
-    def opened(**how: bool) -> Desk:
-        desk = sit("en", **how)
-        unlock(desk)
-        return desk
+    def opened(**how: bool) -> Session:
+        session = sit("en", **how)
+        unlock(session)
+        return session
 
     return opened
 
 
-def unlock(desk: Desk) -> None:
-    desk.browser.type("passphrase", PASSPHRASE)
-    desk.go(lambda: desk.browser.press("Open"))
+def unlock(session: Session) -> None:
+    session.browser.type("passphrase", PASSPHRASE)
+    session.go(lambda: session.browser.press("Open"))
 
 
 def shown_by_back(browser: Browser, times: int) -> str:
@@ -54,58 +54,60 @@ def shown_by_back(browser: Browser, times: int) -> str:
 @pytest.mark.parametrize(
     ("button", "with_script"), [("Lock", False), pytest.param("Quit pledger", True, marks=pytest.mark.long)]
 )
-def test_back_shows_nothing_of_before(open_desk: Callable[..., Desk], button: str, with_script: bool) -> None:
+def test_back_shows_nothing_of_before(
+    open_session: Callable[..., Session], button: str, with_script: bool
+) -> None:
     """No name, no mark and no secret of a slip, however far somebody goes back."""
-    desk = open_desk(with_script=with_script)
-    browser = desk.browser
-    desk.open("classes")
-    desk.go(lambda: browser.driver.find_element("link text", "7а").click())
+    session = open_session(with_script=with_script)
+    browser = session.browser
+    session.open("classes")
+    session.go(lambda: browser.driver.find_element("link text", "7а").click())
     assert NAME in browser.text
-    desk.go(lambda: browser.press("Make and print 2 slips"))
+    session.go(lambda: browser.press("Make and print 2 slips"))
     secret = browser.one(".groups").text
-    desk.go(lambda: browser.driver.find_element("link text", "Settings").click())
-    desk.go(lambda: browser.press(button))
+    session.go(lambda: browser.driver.find_element("link text", "Settings").click())
+    session.go(lambda: browser.press(button))
     shown = shown_by_back(browser, 5)
     assert (NAME in shown, secret[:6] in shown) == (False, False)
 
 
 def test_a_page_behind_another_site_is_loaded_anew(
-    clerk: Clerk, open_desk: Callable[..., Desk], other_site: str
+    clerk: Clerk, open_session: Callable[..., Session], other_site: str
 ) -> None:
     """The office was locked while the tab was elsewhere, by a press on its icon."""
-    desk = open_desk()
-    desk.open("classes")
-    desk.go(lambda: desk.browser.driver.find_element("link text", "7а").click())
-    desk.browser.driver.get(other_site)
-    process, address = start(clerk, desk.folder)
+    session = open_session()
+    session.open("classes")
+    session.go(lambda: session.browser.driver.find_element("link text", "7а").click())
+    session.browser.driver.get(other_site)
+    process, address = start(clerk, session.folder)
     process.communicate()
     OfficeClient(address=address).close()
-    assert NAME not in shown_by_back(desk.browser, 1)
+    assert NAME not in shown_by_back(session.browser, 1)
 
 
-def test_a_page_that_the_browser_kept_is_loaded_anew(open_desk: Callable[..., Desk]) -> None:
+def test_a_page_that_the_browser_kept_is_loaded_anew(open_session: Callable[..., Session]) -> None:
     """Safari keeps pages for its Back button whatever they say: here its events come from the test."""
-    desk = open_desk()
+    session = open_session()
     event = "dispatchEvent(new PageTransitionEvent(arguments[0], {persisted: true}))"
-    desk.browser.run(event, "pagehide")
-    assert desk.browser.text == ""
-    desk.go(lambda: desk.browser.run(event, "pageshow"))
-    assert "Classes" in desk.browser.text
+    session.browser.run(event, "pagehide")
+    assert session.browser.text == ""
+    session.go(lambda: session.browser.run(event, "pageshow"))
+    assert "Classes" in session.browser.text
 
 
-def test_nobody_types_the_passphrase_once_the_office_has_ended(sit: Callable[..., Desk]) -> None:
+def test_nobody_types_the_passphrase_once_the_office_has_ended(sit: Callable[..., Session]) -> None:
     """The browser would keep it, and send it to whoever listens there when the page is loaded anew."""
-    desk = sit("en")
-    assert desk.browser.heading == "Passphrase"
-    desk.process.kill()
-    desk.browser.wait(lambda: not desk.browser.driver.find_elements("name", "passphrase"))
+    session = sit("en")
+    assert session.browser.heading == "Passphrase"
+    session.process.kill()
+    session.browser.wait(lambda: not session.browser.driver.find_elements("name", "passphrase"))
 
 
-def test_a_double_click_on_open_sends_nothing(open_desk: Callable[..., Desk]) -> None:
+def test_a_double_click_on_open_sends_nothing(open_session: Callable[..., Session]) -> None:
     """Its second half may meet the button of the page that comes next, which nobody has read yet."""
-    desk = open_desk()
-    browser = desk.browser
-    desk.open("colleagues")
+    session = open_session()
+    browser = session.browser
+    session.open("colleagues")
     for name in ("name", "key"):
         browser.type(name, "a visitor's key")
     press = "document.querySelector('main form').requestSubmit()"
@@ -113,25 +115,25 @@ def test_a_double_click_on_open_sends_nothing(open_desk: Callable[..., Desk]) ->
         "Page.addScriptToEvaluateOnNewDocument", {"source": f"addEventListener('load', () => {press})"}
     )
     keep = "const form = document.querySelector('main form'); form.action += '?keep'; form.submit()"
-    desk.go(lambda: browser.run(keep))
+    session.go(lambda: browser.run(keep))
     browser.type("name", "the clerk goes on")
     assert "nothing was done" in browser.text
 
 
 def test_a_visitor_sees_what_a_check_found_and_the_next_one_does_not(
-    clerk: Clerk, sit: Callable[..., Desk]
+    clerk: Clerk, sit: Callable[..., Session]
 ) -> None:
     """The script asks how far the check is before the browser loads what it found."""
     record = next(record for record in clerk.entries()[0].records if record.kind == "enrolment")
     proof = clerk.home.with_name("one.json")
     clerk.type("prove", record.hash.hex()[:16], "-o", proof)
-    desk = sit("en")
-    desk.open("check")
-    desk.browser.one("[name=file]").send_keys(str(proof))
-    desk.go(lambda: desk.browser.press("Check"))
-    assert "What the proof shows" in desk.browser.text
-    desk.open("classes")
-    assert "What the proof shows" not in shown_by_back(desk.browser, 3)
+    session = sit("en")
+    session.open("check")
+    session.browser.one("[name=file]").send_keys(str(proof))
+    session.go(lambda: session.browser.press("Check"))
+    assert "What the proof shows" in session.browser.text
+    session.open("classes")
+    assert "What the proof shows" not in shown_by_back(session.browser, 3)
 
 
 @pytest.fixture
@@ -143,29 +145,29 @@ def other_site() -> Iterator[str]:
         server.shutdown()
 
 
-def test_every_tab_is_locked_and_what_was_typed_comes_back(open_desk: Callable[..., Desk]) -> None:
+def test_every_tab_is_locked_and_what_was_typed_comes_back(open_session: Callable[..., Session]) -> None:
     """A page that was left open would show names to whoever passes by."""
-    desk = open_desk()
-    browser, driver = desk.browser, desk.browser.driver
-    desk.open("classes")
-    desk.go(lambda: driver.find_element("link text", "7а").click())
-    desk.go(lambda: driver.find_element("link text", "Сказкина Алёна").click())
+    session = open_session()
+    browser, driver = session.browser, session.browser.driver
+    session.open("classes")
+    session.go(lambda: driver.find_element("link text", "7а").click())
+    session.go(lambda: driver.find_element("link text", "Сказкина Алёна").click())
     browser.one("[name=kind] [value=contest_award]").click()
-    desk.go(lambda: browser.press("Next"))
+    session.go(lambda: browser.press("Next"))
     browser.type("field-event_code", "VSOSH")
     first = driver.current_window_handle
-    inside = desk.inside
+    inside = session.inside
     driver.switch_to.new_window("tab")
     browser.open(f"{inside}/classes")
-    desk.go(lambda: browser.press("Lock"))
+    session.go(lambda: browser.press("Lock"))
     driver.switch_to.window(first)
     browser.wait(lambda: browser.heading == "Passphrase")
     assert NAME not in browser.text
-    unlock(desk)
+    unlock(session)
     assert "nothing was done" in browser.text
     assert browser.one("[name=field-event_code]").get_attribute("value") == "VSOSH"
     driver.switch_to.window(driver.window_handles[-1])
     browser.open(f"{inside}/settings")
-    desk.go(lambda: browser.press("Quit pledger"))
+    session.go(lambda: browser.press("Quit pledger"))
     driver.switch_to.window(first)
     browser.wait(lambda: NAME not in browser.text)

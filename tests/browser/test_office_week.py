@@ -15,7 +15,7 @@ from cli.spoken import texts
 from cli.terminal.options import now
 from ledger.sentence import Sentence
 from tests.browser.chromium import Browser
-from tests.browser.test_office import Desk, start
+from tests.browser.test_office import Session, start
 from tests.support.agencies import Nodes, found_agencies
 from tests.support.agencies import nodes as nodes
 from tests.support.clerks import Clerk, clerk_of, grant
@@ -44,7 +44,7 @@ def marks(term: str, *rows: tuple[str, str, str]) -> str:
 class Hands:
     """Somebody who uses the keyboard alone."""
 
-    desk: Desk
+    session: Session
     language: Language
 
     def say(self, sentence: str, *values: object, **named: object) -> str:
@@ -55,23 +55,23 @@ class Hands:
         for _ in range(TABS_MAX):
             if is_there():
                 return
-            self.desk.browser.keys("TAB")
-        raise AssertionError(f"no way by keyboard to {what} on this page: {self.desk.browser.text}")
+            self.session.browser.keys("TAB")
+        raise AssertionError(f"no way by keyboard to {what} on this page: {self.session.browser.text}")
 
     def press(self, text: str) -> str:
         """Press a button or link that is called so, and return what the next page says."""
-        self.reach(lambda: self.desk.browser.focused() == text, text)
-        self.desk.go(lambda: self.desk.browser.keys("ENTER"))
-        return self.desk.browser.text
+        self.reach(lambda: self.session.browser.focused() == text, text)
+        self.session.go(lambda: self.session.browser.keys("ENTER"))
+        return self.session.browser.text
 
     def unfold(self, text: str) -> None:
         """Open what is folded away."""
-        self.reach(lambda: self.desk.browser.focused() == text, text)
-        self.desk.browser.keys("ENTER")
+        self.reach(lambda: self.session.browser.focused() == text, text)
+        self.session.browser.keys("ENTER")
 
     def fill(self, name: str, value: str) -> None:
         """Type into a field, or choose in a list."""
-        browser = self.desk.browser
+        browser = self.session.browser
         self.reach(lambda: browser.driver.switch_to.active_element.get_attribute("name") == name, name)
         field = browser.driver.switch_to.active_element
         if field.tag_name != "select":
@@ -86,7 +86,7 @@ class Hands:
 
     def choose(self, name: str, value: str) -> None:
         """Choose one of some answers, by the arrows."""
-        browser = self.desk.browser
+        browser = self.session.browser
 
         def active(attribute: str) -> str | None:
             return browser.driver.switch_to.active_element.get_attribute(attribute)
@@ -101,13 +101,13 @@ class Hands:
 
     def find(self, typed: str) -> str:
         self.fill("typed", typed)
-        self.desk.go(lambda: self.desk.browser.keys("ENTER"))
-        return self.desk.browser.text
+        self.session.go(lambda: self.session.browser.keys("ENTER"))
+        return self.session.browser.text
 
     def sheets(self) -> int:
         """Return how many sheets of paper the open page takes."""
         options = {"preferCSSPageSize": True, "printBackground": True}
-        made = self.desk.browser.driver.execute_cdp_cmd("Page.printToPDF", options)
+        made = self.session.browser.driver.execute_cdp_cmd("Page.printToPDF", options)
         return len(re.findall(rb"/Type\s*/Page\b", base64.b64decode(made["data"])))
 
 
@@ -137,14 +137,14 @@ def clerks(tmp_path: Path, nodes: Nodes) -> tuple[Clerk, Clerk]:
 @pytest.fixture
 def sit(tmp_path: Path) -> Iterator[Callable[..., Hands]]:
     """Sit down at a clerk's computer."""
-    desks = list[Desk]()
+    desks = list[Session]()
 
     def sat(clerk: Clerk, language: Language, *, with_script: bool) -> Hands:
         folder = tmp_path / f"temporary {clerk.name}"
         folder.mkdir()
         process, address = start(clerk, folder)
         browser = Browser(language, with_script=with_script)
-        desks.append(Desk(clerk, process, browser, folder, with_script))
+        desks.append(Session(clerk, process, browser, folder, with_script))
         browser.open(address)
         hands = Hands(desks[-1], language)
         hands.fill("passphrase", PASSPHRASE)
@@ -152,10 +152,10 @@ def sit(tmp_path: Path) -> Iterator[Callable[..., Hands]]:
         return hands
 
     yield sat
-    for desk in desks:
-        desk.browser.quit()
-        desk.process.kill()
-        desk.process.communicate()
+    for session in desks:
+        session.browser.quit()
+        session.process.kill()
+        session.process.communicate()
 
 
 @pytest.mark.parametrize(
@@ -169,7 +169,7 @@ def test_the_errands_of_a_week(
 ) -> None:
     """What is missing, a new pupil, wrong marks and lists, a freed pupil, a report card, a lost slip."""
     hands = sit(clerks[0], language, with_script=with_script)
-    say, press, browser = hands.say, hands.press, hands.desk.browser
+    say, press, browser = hands.say, hands.press, hands.session.browser
 
     # What is missing, and from whom
     press(say("Classes"))
@@ -247,7 +247,7 @@ def test_a_colleague_goes_on_and_gives_it_back_after_a_lost_key(
     first, second = (sit(clerk, language, with_script=True) for clerk in clerks)
     say, folder = first.say, tmp_path / "drive"
     folder.mkdir()
-    assert say("Has somebody of your school worked with pledger before?") in second.desk.browser.text
+    assert say("Has somebody of your school worked with pledger before?") in second.session.browser.text
     second.press(say("Take over from a colleague"))
     first.press(say("Add a colleague"))
     for hands, other in ((first, clerks[1]), (second, clerks[0])):
@@ -267,7 +267,7 @@ def test_a_colleague_goes_on_and_gives_it_back_after_a_lost_key(
 
     grant(clerks[0].agency, "new")
     new = clerk_of(clerks[0].agency, tmp_path / "new", "new")
-    second.desk.open("colleagues")
+    second.session.open("colleagues")
     second.unfold(say("Add a colleague"))
     second.fill("name", "new")
     second.fill("key", new.key)

@@ -14,11 +14,13 @@ from ledger.records.vocabulary import BASES, FORBIDDEN_PURPOSES, PURPOSES, ROLES
 from ledger.rules import RULES, Fault
 from node.api import routes
 from tests import texts as catalogue
-from tests.docs.kinds_page import STATUTE, parts, words_of
+from tests.docs.kinds_page import RECORD_SCHEMA, parts, words_of
 from tests.support.source_texts import ROOT
 
 KINDS = [
-    one for kind in STATUTE.kinds.values() for one in (kind, *([kind.variant.kind] if kind.variant else []))
+    one
+    for kind in RECORD_SCHEMA.kinds.values()
+    for one in (kind, *([kind.variant.kind] if kind.variant else []))
 ]
 VOCABULARIES = ("kinds", "purpose", "role")
 """Fields whose words are kinds, purposes and roles."""
@@ -41,8 +43,8 @@ def node_codes() -> set[str]:
 
 def needed() -> Iterator[tuple[str, ...]]:
     """Every text that there must be, by section and name."""
-    yield from (("title", name) for name in STATUTE.kinds)
-    yield from (("act", name) for name in STATUTE.acts)
+    yield from (("title", name) for name in RECORD_SCHEMA.kinds)
+    yield from (("act", name) for name in RECORD_SCHEMA.acts)
     yield from (("office", kind.office) for kind in KINDS)
     yield from (("basis", name) for name in BASES)
     yield from (("field", field) for field, _ in parts())
@@ -75,7 +77,7 @@ def known(value: Any = None, path: tuple[str, ...] = ()) -> Iterator[tuple[str, 
 
 def test_everything_that_has_a_name_has_its_text_and_nothing_else() -> None:
     """Fails on a new kind, field, word, rule or code without its text, and on a text of a removed one."""
-    in_kinds = {("in", kind.name, field) for kind in STATUTE.kinds.values() for field in kind.fields}
+    in_kinds = {("in", kind.name, field) for kind in RECORD_SCHEMA.kinds.values() for field in kind.fields}
     assert set(needed()) - set(known()) == set(), "cli/spoken.toml lacks these"
     assert set(known()) - set(needed()) - in_kinds == set(), "cli/spoken.toml has these for nothing"
 

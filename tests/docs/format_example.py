@@ -38,7 +38,7 @@ from ledger.tlog.cosignature import cosign
 from ledger.tlog.merkle import EMPTY_ROOT, leaf_hash, node_hash, prove_inclusion_in, root_of
 from ledger.tlog.proof import TlogProof, format_proof
 from ledger.tlog.tiles import encode_bundle
-from ledger.verify.presentation import make_presentation
+from ledger.verify.record_proof import make_record_proof
 
 DOCUMENT = Path(__file__).parents[2] / "docs" / "FORMAT.md"
 BEGIN, END = "<!-- example: begin -->", "<!-- example: end -->"
@@ -56,7 +56,7 @@ DATE = {
     "maxLength": 10,
     "description": "a date such as 2026-09-01",
 }
-STATUTE: dict[str, Any] = {
+RECORD_SCHEMA: dict[str, Any] = {
     "schema_dialect": "https://json-schema.org/draft/2020-12/schema",
     "acts": {"152-fz": {"title": "О персональных данных", "number": "152-ФЗ", "date": "2006-07-27"}},
     "roles": ["clerk", "guardian", "pupil"],
@@ -123,7 +123,7 @@ class Example:
         self.cosigned = self._cosign()
         self.card_entries = format_card_entries([self.opening])
         self.receipt = self._receipt()
-        self.presentation = make_presentation(self.receipt, self.record, self.bodies.hashes)
+        self.record_proof = make_record_proof(self.receipt, self.record, self.bodies.hashes)
 
     @property
     def files(self) -> dict[str, bytes]:
@@ -140,7 +140,10 @@ class Example:
     def _roster(self) -> Roster:
         agencies = {AGENCY: key("root").public_key}
         raw = format_roster(
-            ledger=LEDGER, agencies=agencies, statute=STATUTE, recovery_key=key("recovery").public_key
+            ledger=LEDGER,
+            agencies=agencies,
+            record_schema=RECORD_SCHEMA,
+            recovery_key=key("recovery").public_key,
         )
         return parse_roster(raw)
 
@@ -315,8 +318,8 @@ def render() -> str:
             *_hex("[[header, signature, bodies]] of index 0", one.card_entries),
             "### Receipt of entry 2\n",
             _verbatim(format_proof(one.receipt)),
-            "\n### Presentation of the record\n",
-            _verbatim(one.presentation),
+            "\n### RecordProof of the record\n",
+            _verbatim(one.record_proof),
             *_fork(one),
         ]
     )

@@ -7,14 +7,14 @@ from collections.abc import Iterator
 from cli import i18n
 from cli.i18n import Language, in_language
 from cli.spoken import texts
-from ledger.records.record_types import Kind, default_statute_json, parse_statute
+from ledger.records.record_types import Kind, default_schema_json, parse_record_schema
 from ledger.records.schema import Schema, expected
 from ledger.records.vocabulary import WITHDRAWAL_REASONS, Pairs
 from ledger.rules import RULES
 from tests.support.source_texts import ROOT
 
 PAGE = ROOT / "docs" / "KINDS.md"
-STATUTE = parse_statute(default_statute_json())
+RECORD_SCHEMA = parse_record_schema(default_schema_json())
 HEAD = """# Kinds of record, fields and rules / Виды записей, поля и правила
 
 [По-русски](#по-русски) · [In English](#in-english). `make texts` writes this page from the list of kinds, the
@@ -63,7 +63,7 @@ def _half(language: Language) -> Iterator[str]:
     said = SAID[language]
     never = ", ".join(in_language(text, language) for text in texts()["forbidden"].values())
     yield from (f"## {said['title']}", "", f"### {said['kinds']}", "", f"{said['never']}: {never}.", "")
-    for kind in STATUTE.kinds.values():
+    for kind in RECORD_SCHEMA.kinds.values():
         title = in_language(texts()["title"][kind.name], language)
         terms = "; ".join(_terms(kind, language))
         yield f"- **{title}** (`{kind.name}`). {kind.explanation[language]} {terms}."
@@ -98,7 +98,7 @@ def _roles(pairs: Pairs, language: Language) -> str:
 
 def parts() -> Iterator[tuple[str, Schema]]:
     """Yield the fields of all kinds with what they may hold: always, under a condition, in a withdrawal."""
-    for kind in STATUTE.kinds.values():
+    for kind in RECORD_SCHEMA.kinds.values():
         yield from kind.schema["properties"].items()
         for condition in kind.schema.get("allOf", ()):
             yield from condition["then"]["properties"].items()

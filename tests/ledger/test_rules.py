@@ -17,10 +17,10 @@ from tests.support.attacks import COVERED
 
 ATTACKED_ELSEWHERE = {
     "zip.layout": "a ZIP's members and layout: tests of node.protocol.archive and node.protocol.sources",
-    "record.form": "records as they are submitted or presented: the node's door, ledger.verify.presentation",
+    "record.form": "records as they are submitted or presented: the node's door, ledger.verify.record_proof",
     "record.root": "records against the signed root: the node's door",
     "scope.opening": "a scope against its commitment: the node's door",
-    "record.proof": "a record shown alone: ledger.verify.presentation",
+    "record.proof": "a record shown alone: ledger.verify.record_proof",
 }
 """Rules that are held where bodies come in, not in the modules that these tests attack."""
 

@@ -76,7 +76,7 @@ def test_pauses_grow_with_jitter_and_end() -> None:
     assert backoff.due_at("a") <= 90
 
 
-REQUEST = Request(method="GET", path="/v1/frontier?wait=30")
+REQUEST = Request(method="GET", path="/v1/heads?wait=30")
 
 
 def signed(request: Request = REQUEST, **changes: object) -> Request:
@@ -99,7 +99,7 @@ def test_a_header_names_its_sender_once() -> None:
 
 FALSE: dict[str, Callable[[], Request]] = {
     "no header": lambda: REQUEST,
-    "another path": lambda: replace(signed(), path="/v1/frontier"),
+    "another path": lambda: replace(signed(), path="/v1/heads"),
     "another method": lambda: replace(signed(), method="POST"),
     "another body": lambda: replace(signed(), body=b"x"),
     "another ledger": lambda: signed(ledger_id=bytes(32)),

@@ -27,7 +27,7 @@ from ledger.verify.report import Report
 from node.agency_node import Node
 from node.forks import repair
 from node.protocol.client import format_names
-from node.protocol.frontier import FRONTIER_PATH, HeadRow, decode_frontier, digest_of, encode_frontier
+from node.protocol.heads import HEADS_PATH, HeadRow, decode_head_list, digest_of, encode_head_list
 from node.protocol.messages import MSGPACK, Request, Response, Unreachable
 from node.service.cosigning import format_add_checkpoint
 from tests.simulator.clock import MS_IN_HOUR
@@ -62,7 +62,7 @@ class FalseEra:
     certified: set[bytes] = field(default_factory=set)
     """Roots of those of two openings that a node has certified."""
     whole: Callable[[], bytes | None] = lambda: None
-    """The machine's frontier now: a thief has news where the node itself has none."""
+    """The machine's head list now: a thief has news where the node itself has none."""
 
     def show(self, network: Network, others: list[str]) -> None:
         """Answer others with it, in place of what the agency's machine answers of that era."""
@@ -126,7 +126,7 @@ class FalseEra:
         path, _, _ = request.path.partition("?")
         if shown is None:
             return response
-        if path == FRONTIER_PATH:
+        if path == HEADS_PATH:
             row = shown.row
             if response.status == 304:
                 response = Response(status=200, body=self.whole() or b"", content_type=MSGPACK)
@@ -164,7 +164,7 @@ def make(host: Host, chance: Random, ledger: Ledger) -> FalseEra | None:
         if made is not None:
             if kind != "log key":
                 ledger.spoiled.add(str(made.origin))
-            made.whole = lambda: host.node and host.node.frontier.answer(None, host.clock.now_ms() // 1000)
+            made.whole = lambda: host.node and host.node.head_list.answer(None, host.clock.now_ms() // 1000)
             return made
     return None
 
@@ -243,12 +243,12 @@ def _cosigned(host: Host, agency: str) -> int:
 def with_rows(
     request: Request, response: Response, change: Callable[[tuple[HeadRow, ...]], list[HeadRow]]
 ) -> Response:
-    """Return a whole frontier with other rows, under their right digest; what was asked for since: 304.
+    """Return a whole head list with other rows, under their right digest; what was asked for since: 304.
 
     A node never knows the digest of a lie, so it answers with the whole once that was given.
     """
     try:
-        real = decode_frontier(response.body)
+        real = decode_head_list(response.body)
     except Malformed:
         return response
     rows = tuple(sorted(change(real.rows), key=lambda one: one.log))
@@ -256,6 +256,6 @@ def with_rows(
         return Response(status=304)
     return Response(
         status=response.status,
-        body=encode_frontier(replace(real, rows=rows, digest=digest_of(real.roster, rows), is_whole=True)),
+        body=encode_head_list(replace(real, rows=rows, digest=digest_of(real.roster, rows), is_whole=True)),
         content_type=response.content_type,
     )

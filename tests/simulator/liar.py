@@ -14,7 +14,7 @@ from ledger.errors import LedgerError
 from ledger.origin import Origin
 from ledger.tlog.checkpoint import Checkpoint, sign_checkpoint
 from node.protocol.client import parse_checkpoint, parse_note
-from node.protocol.frontier import FRONTIER_PATH, HeadRow, decode_frontier, digest_of, encode_frontier
+from node.protocol.heads import HEADS_PATH, HeadRow, decode_head_list, digest_of, encode_head_list
 from node.protocol.messages import ANSWER_BYTES_MAX, PROBLEM, Request, Response
 from tests.simulator.trace import Trace
 from tests.support.memory_ledger import key
@@ -47,7 +47,7 @@ class Liar:
         lies = [self._rolled_back, self._other, self._flipped, self._cut, self._noise, self._problem]
         lies += [self._huge] if self._random.random() < 0.05 else []
         lies += [self._invented] * (8 if request.path.endswith("/checkpoint") else 0)
-        lies += [self._forged_frontier] * (8 if request.path.startswith(FRONTIER_PATH) else 0)
+        lies += [self._forged_head_list] * (8 if request.path.startswith(HEADS_PATH) else 0)
         lie = self._random.choice(lies)
         self._trace.note("lie", self._name, lie.__name__, request.path)
         return lie(request, response)
@@ -90,17 +90,17 @@ class Liar:
         is_stolen = self.stolen is not None and real.origin == str(self.stolen)
         return _with_body(response, sign_checkpoint(forged, key(f"{agency} log" if is_stolen else "nobody")))
 
-    def _forged_frontier(self, request: Request, response: Response) -> Response:
+    def _forged_head_list(self, request: Request, response: Response) -> Response:
         """Rows that nobody has, under their right digest or under another; clocks that stand off."""
         try:
-            real = decode_frontier(response.body)
+            real = decode_head_list(response.body)
         except LedgerError:
             return response
         rows = tuple(self._forged(row) if self._random.random() < 0.5 else row for row in real.rows)
         digest = digest_of(real.roster, rows) if self._random.random() < 0.7 else self._random.randbytes(32)
         now_s = max(0, real.now_s + self._random.choice((0, 0, -90_000, 90_000)))
         forged = replace(real, rows=rows, digest=digest, now_s=now_s, is_whole=True)
-        return _with_body(response, encode_frontier(forged))
+        return _with_body(response, encode_head_list(forged))
 
     def _forged(self, row: HeadRow) -> HeadRow:
         size = max(1, row.size + self._random.choice((-2, 0, 1, 5, 10**6)))

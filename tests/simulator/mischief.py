@@ -16,7 +16,7 @@ from collections.abc import Callable
 from dataclasses import replace
 from random import Random
 
-from node.protocol.frontier import FRONTIER_PATH
+from node.protocol.heads import HEADS_PATH
 from node.protocol.messages import Request, Response
 from node.sequencer import lease
 from tests.simulator.dishonest import with_rows
@@ -122,7 +122,7 @@ class Mischief:
 
     def _withhold(self, request: Request, response: Response) -> Response:
         path, _, _ = request.path.partition("?")
-        if request.method == "GET" and path == FRONTIER_PATH:
+        if request.method == "GET" and path == HEADS_PATH:
             return with_rows(
                 request, response, lambda rows: [one for one in rows if one.agency != self.forker]
             )

@@ -186,7 +186,7 @@ def check_offline(host: Host, ledger: Ledger, agency: str) -> Report:
     if not held:  # a relay that hides may have met nobody else
         return report
     own = node.origin if agency == node.config.agency else held[-1]
-    online = {(one.era, one.name): one.standing for one in branches_of(node.promises, own)}
+    online = {(one.era, one.name): one.status for one in branches_of(node.promises, own)}
     offline = [one for one in report.problems if one.log.startswith(f"test/{agency}/")]
     names = [one.violation.rule.name for one in offline]
     is_open = "open" in online.values() or any(

@@ -47,7 +47,7 @@ def draft(node: Node, world: World, options: Options, *, joins: str = "", leaves
     """Return the next version and its signatures; where a log ends, ``node`` says."""
     before = node.rosters
     public = {joins: {"ledger": "test", "root_key": key(f"{joins} root").public_key.hex()}} if joins else {}
-    wish = DraftChanges(public=public, statute=None, recovery_key=None, sunset=None)
+    wish = DraftChanges(public=public, record_schema=None, recovery_key=None, sunset=None)
     place = LogEndQuery(url=f"{SCHEME}{node.config.agency}")
     with patch("cli.commands.roster_draft.HttpClient", lambda url: _Asked(node)):
         raw = next_roster(before, wish, [leaves] if leaves else [], place)

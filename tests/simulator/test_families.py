@@ -45,7 +45,7 @@ from ledger.records.family import OPEN_DOMAIN, is_act
 from ledger.records.paper import request_fault
 from ledger.records.portfolio import Portfolio, portfolio_records
 from ledger.records.record import Record
-from ledger.records.record_types import default_statute_json
+from ledger.records.record_types import default_schema_json
 from ledger.records.requests import KEY_KIND, envelope_of
 from ledger.records.rights import SLIP_DOMAIN
 from ledger.records.slip import draw_digits, share_of, slip_key
@@ -73,7 +73,7 @@ STAFF = {
 """Role and school of each member of the staff."""
 ERASABLE = ("subject_result", "certificate")
 SCOPES = [
-    Scope(role=role, unit=unit, kinds=tuple(default_statute_json()["kinds"]))
+    Scope(role=role, unit=unit, kinds=tuple(default_schema_json()["kinds"]))
     for role, unit in (*STAFF.values(), ("auditor", "school-1"))
 ]
 FINDER = SigningKey(seed("finder"))

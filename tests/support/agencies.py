@@ -94,7 +94,7 @@ class Agency:
         return format_submission(submission, sealing_public_key(seed(f"{self.name} sealing")))
 
     def scope_opening(self, clerk: str, **changes: Any) -> bytes:
-        kinds = tuple(sorted(self.world.roster.statute.kinds))
+        kinds = tuple(sorted(self.world.roster.record_schema.kinds))
         fields: dict[str, Any] = {"role": "clerk", "unit": "school-1", "kinds": kinds} | changes
         return make_scope(Scope(**fields), seed(f"{self.name} scope {clerk}")[:16])
 

@@ -185,16 +185,16 @@ def enrolled_clerk(folder: Path, nodes: Nodes, home: str = "clerk") -> Clerk:
 
 def give_names(giver: Clerk, taker: Clerk) -> None:
     """Hand over the names of all pupils, and no records."""
-    with at_work(giver) as desk:
-        classes = {(one.school, one.class_name) for one in desk.register.pupils.values()}
-        data = names_for(desk, bytes.fromhex(taker.key), classes)
-    with at_work(taker) as desk:
-        take_file(desk, data, bytes.fromhex(giver.key))
+    with at_work(giver) as session:
+        classes = {(one.school, one.class_name) for one in session.register.pupils.values()}
+        data = names_for(session, bytes.fromhex(taker.key), classes)
+    with at_work(taker) as session:
+        take_file(session, data, bytes.fromhex(giver.key))
 
 
 def exchange(giver: Clerk, taker: Clerk) -> None:
     """Hand over names and records in a file."""
-    with at_work(giver) as desk:
-        data = file_for(desk, bytes.fromhex(taker.key))
-    with at_work(taker) as desk:
-        take_file(desk, data, bytes.fromhex(giver.key))
+    with at_work(giver) as session:
+        data = file_for(session, bytes.fromhex(taker.key))
+    with at_work(taker) as session:
+        take_file(session, data, bytes.fromhex(giver.key))

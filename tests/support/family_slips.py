@@ -73,9 +73,9 @@ class HeldSlip:
 
 def slips_of(clerk: Clerk, *local_ids: str) -> list[HeldSlip]:
     """New slips for the families of some pupils."""
-    with at_work(clerk) as desk:
-        pupils = [desk.known_pupil(one) for one in local_ids]
-        answer, made = make_slips(desk, pupils, holder="guardian", scope="full", with_further=True)
+    with at_work(clerk) as session:
+        pupils = [session.known_pupil(one) for one in local_ids]
+        answer, made = make_slips(session, pupils, holder="guardian", scope="full", with_further=True)
     assert not answer.errors, answer.errors
     return [HeldSlip(clerk.agency.url, one.seed) for one in made]
 

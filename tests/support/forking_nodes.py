@@ -74,7 +74,7 @@ def join(net: Net, one: str, two: str) -> None:
 
 def certified(net: Net, origin: Origin) -> bool:
     """Whether every node shows the whole log certified."""
-    rows = [one.node.frontier.row((origin.agency, origin.era)) for one in net.peers.values()]
+    rows = [one.node.head_list.row((origin.agency, origin.era)) for one in net.peers.values()]
     return all(row is not None and 0 < row.size == row.certified_size for row in rows)
 
 

@@ -11,7 +11,7 @@ from typing import TypeAlias
 
 from ledger.log.state import ChainState, head_of, open_era
 from ledger.origin import Head, Place
-from ledger.records.record_types import default_statute_json
+from ledger.records.record_types import default_schema_json
 from ledger.tlog.merkle import leaf_hash, prove_inclusion_in
 from ledger.tlog.proof import TlogProof, format_proof
 from ledger.verify.ledger import verify
@@ -124,9 +124,9 @@ def registrars(count: int) -> Tree:
 
 def versions(count: int) -> Tree:
     """The log adopts one roster version after the other, with a certified checkpoint under each."""
-    statute = default_statute_json()
-    statute["kinds"] = {"notice": statute["kinds"]["notice"]}
-    world = World(("district", "school"), statute=statute)
+    record_schema = default_schema_json()
+    record_schema["kinds"] = {"notice": record_schema["kinds"]["notice"]}
+    world = World(("district", "school"), record_schema=record_schema)
     log = world.logs["school"]
     for number in range(count):
         world.next_roster(world.root_names, sunset=DAY + number)

@@ -17,10 +17,10 @@ from cli.imports.reader import FileRows
 from cli.imports.reading import Reading, read_file
 from cli.imports.rows import Draft, Writer, draft_rows
 from cli.imports.subjects import Subjects
-from ledger.records.record_types import default_statute_json, parse_statute, school_year
+from ledger.records.record_types import default_schema_json, parse_record_schema, school_year
 from tests.support.memory_ledger import portfolio_of
 
-STATUTE = parse_statute(default_statute_json())
+RECORD_SCHEMA = parse_record_schema(default_schema_json())
 PUPILS = {name: portfolio_of(name) for name in ("7a-01", "7a-02", "7a-03", "7a-04")}
 NAMES = {
     "7a-01": "Сказкина Алёна",
@@ -28,7 +28,9 @@ NAMES = {
     "7a-03": "Выдумкина Варвара",
     "7a-04": "Придумов Елисей",
 }
-WRITER = Writer(statute=STATUTE, unit="school-1", pids=PUPILS, today=datetime.date(2026, 9, 4))
+WRITER = Writer(
+    record_schema=RECORD_SCHEMA, unit="school-1", pseudonyms=PUPILS, today=datetime.date(2026, 9, 4)
+)
 
 _TEXTS, _RELATIONS = "xl/sharedStrings.xml", "xl/_rels/workbook.xml.rels"
 _OF_TEXTS = b'<Relationship Id="x" Type="x/sharedStrings" Target="sharedStrings.xml"/></Relationships>'
@@ -50,19 +52,20 @@ def judge(
 ) -> Judged:
     """Read a list as the office does, with these answers, and draft its records."""
     sources = [sources] if isinstance(sources, FileRows) else sources
-    classes = {name: ((school_year(writer.today), name.split("-")[0]),) for name in writer.pids}
+    classes = {name: ((school_year(writer.today), name.split("-")[0]),) for name in writer.pseudonyms}
     pupils = [
-        KnownPupil(name, writer.names.get(name, NAMES.get(name, name)), classes[name]) for name in writer.pids
+        KnownPupil(name, writer.names.get(name, NAMES.get(name, name)), classes[name])
+        for name in writer.pseudonyms
     ]
     school = SchoolData(
         pupils=PupilFinder(pupils),
         subjects=Subjects({}),
-        kinds=STATUTE.kinds,
+        kinds=RECORD_SCHEMA.kinds,
         unit=writer.unit,
         is_office=writer.is_office,
     )
     reading = read_file(sources, school, answers or {})
-    kind = STATUTE.kinds[reading.kind or "subject_result"]
+    kind = RECORD_SCHEMA.kinds[reading.kind or "subject_result"]
     records, problems = draft_rows(reading.rows, kind, writer, sources[0].digest)
     return Judged(records, problems, reading, [remark for source in sources for remark in source.remarks])
 

@@ -34,7 +34,7 @@ from ledger.origin import Head, Origin, root_key_name, witness_key_name
 from ledger.records.entry import Entry, PrivateBodies, sign_private, sign_public
 from ledger.records.family import OPEN_DOMAIN
 from ledger.records.record import Basis, Record, make_record
-from ledger.records.record_types import default_statute_json
+from ledger.records.record_types import default_schema_json
 from ledger.records.requests import (
     DOMAIN,
     KEY_KIND,
@@ -217,7 +217,7 @@ class Log:
         return Grant(**(fields | changes))
 
     def scope_opening(self, name: str = "clerk", **changes: Any) -> bytes:
-        kinds = tuple(sorted(self.world.roster.statute.kinds))
+        kinds = tuple(sorted(self.world.roster.record_schema.kinds))
         fields: dict[str, Any] = {"role": "clerk", "unit": "school-1", "kinds": kinds} | changes
         return make_scope(Scope(**fields), seed(f"scope {name}")[:16])
 
@@ -263,7 +263,7 @@ def _founding_roster(agencies: tuple[str, ...], **changes: Any) -> Roster:
     roots = {name: key(f"{name} root").public_key for name in agencies}
     if len(roots) < 3:
         changes.setdefault("recovery_key", key("recovery").public_key)
-    fields = {"ledger": "test", "agencies": roots, "statute": default_statute_json()} | changes
+    fields = {"ledger": "test", "agencies": roots, "statute": default_schema_json()} | changes
     return parse_roster(format_roster(**fields))
 
 
@@ -452,5 +452,5 @@ def _request(
 
 @cache
 def _kinds() -> list[dict[str, Any]]:
-    kinds = default_statute_json()["kinds"]
+    kinds = default_schema_json()["kinds"]
     return [{"name": name, **body} for name, body in kinds.items()] if isinstance(kinds, dict) else kinds

@@ -20,7 +20,7 @@ from cli.terminal import output
 from cli.terminal.options import now
 from cli.workspace.delivery import EntrySigner
 from cli.workspace.register import Register
-from cli.workspace.session import hold_desk
+from cli.workspace.session import hold_session
 from cli.workspace.settings import Settings, Target, Workspace, connect_workspace, make_workspace
 from ledger import crypto
 from ledger.crypto import SigningKey
@@ -37,7 +37,7 @@ from node.access.read import Release
 from node.access.shares import Shares
 from node.agency_node import SCHEMAS
 from node.api import routes
-from node.api.requests import RequestDoor
+from node.api.requests import RequestRouter
 from node.protocol.messages import (
     Obstacle,
     ProblemDocument,
@@ -121,8 +121,8 @@ def connected(home: Path, world: World, *, url: str = "http://127.0.0.1:1") -> W
 
 def register_of(workspace: Workspace, signer: SigningKey) -> Register:
     """The class register as a command sees it: after what waits."""
-    with hold_desk(workspace, signer, output, now) as desk:
-        return desk.register
+    with hold_session(workspace, signer, output, now) as session:
+        return session.register
 
 
 def receipt(log: Log, index: int) -> bytes:
@@ -172,7 +172,7 @@ class Foresight:
         scopes = {scope_commitment(opening): opening}
         self._take(StoredEntry(entry_id=seed("a grant"), place=Place(log.origin.era, 1), scopes=scopes))
 
-    def _door(self) -> RequestDoor:
+    def _door(self) -> RequestRouter:
         release = Release(
             database=self._database,
             sequencer=self.sequencer,
@@ -181,7 +181,7 @@ class Foresight:
             journal=AccessJournal(self._database, self._keys),
             random=os.urandom,
         )
-        return RequestDoor(
+        return RequestRouter(
             ledger_id=self.log.world.ledger_id,
             origin=self.log.origin,
             sealing_seeds=(seed(f"{self.log.agency} sealing"),),
@@ -204,7 +204,7 @@ class Foresight:
         self.sequencer.state = self.log.state
         place = Place(self.log.origin.era, index)
         admission, leaf = Admission(self._bodies, self._keys), parse_leaf(self.log.leaves[index])
-        stored = admission.stored_again(submission, leaf, self.log.world.roster.statute, place)
+        stored = admission.stored_again(submission, leaf, self.log.world.roster.record_schema, place)
         assert stored is not None
         self._take(stored)
 
@@ -314,7 +314,7 @@ def repetition(records: Iterable[bytes]) -> ProblemDocument:
             code="record.identity",
             detail="already recorded",
             record=one,
-            standing=seed(f"standing {one.hex()}"),
+            existing=seed(f"standing {one.hex()}"),
             is_equal=True,
         )
         for one in records
@@ -326,7 +326,7 @@ def conflict(record: bytes) -> ProblemDocument:
     """A node's answer that a fact stands with other content."""
     text = "recorded with other content: correct it instead"
     obstacle = Obstacle(
-        code="record.identity", detail=text, record=record, standing=seed("standing"), is_equal=False
+        code="record.identity", detail=text, record=record, existing=seed("standing"), is_equal=False
     )
     return ProblemDocument(status=409, code="record.identity", detail=text, obstacles=(obstacle,))
 

@@ -16,7 +16,7 @@ from typing import Any
 
 from ledger.errors import LedgerError
 from node.agency_node import Node
-from node.protocol.frontier import Frontier, decode_frontier
+from node.protocol.heads import HeadList, decode_head_list
 from node.protocol.messages import Request, Response, Unreachable
 from node.protocol.submission import Submission
 from node.service.service import Service
@@ -81,9 +81,9 @@ class Peer:
         """How many leaves of an agency's log this node holds."""
         return self.node.store.size(f"test/{agency}/1")
 
-    def frontier(self) -> Frontier:
-        return decode_frontier(
-            self.net.run(self.service.answer(Request(method="GET", path="/v1/frontier"))).body
+    def head_list(self) -> HeadList:
+        return decode_head_list(
+            self.net.run(self.service.answer(Request(method="GET", path="/v1/heads"))).body
         )
 
 

@@ -21,7 +21,7 @@ from ledger.log.state import extend, open_log
 from ledger.origin import Place
 from ledger.verify.ledger import verify
 from tests.independent_verifier.test_verifier import agreed
-from tests.ledger.governance.test_roster import small_statute
+from tests.ledger.governance.test_roster import small_schema
 from tests.support.memory_ledger import Log, MemorySource, World, record
 
 pytestmark = pytest.mark.slow
@@ -48,7 +48,7 @@ class Change:
 
 def founded() -> World:
     """Four agencies that have pinned each other's cards at index 2."""
-    world = World(FOUR, statute=small_statute())
+    world = World(FOUR, record_schema=small_schema())
     for log in list(world.logs.values()):
         put(log, log.adopt(cards=log.pins()), by="desk")
     return world

@@ -24,7 +24,7 @@ import node
 from ledger import crypto
 from ledger.crypto import SigningKey
 from ledger.errors import LedgerError
-from ledger.records.record_types import default_statute_json, parse_statute
+from ledger.records.record_types import default_schema_json, parse_record_schema
 from node.agency_node import Node
 from node.api import routes
 from node.protocol.submission import parse_batch
@@ -50,7 +50,7 @@ ARGUMENTS: dict[str, Any] = {
     "bytes": bytes(32),
     "int": 3,
     "SigningKey": SigningKey(seed("reader")),
-    "Statute": parse_statute(default_statute_json()),
+    "RecordSchema": parse_record_schema(default_schema_json()),
     "Sequence[bytes]": [seed("sealing")],
     "Path": Path("file"),
 }

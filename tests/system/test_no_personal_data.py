@@ -221,7 +221,7 @@ def _family_does_all_it_can(agency: Agency, records: list[Record]) -> None:
 def _strangers_look(agency: Agency) -> None:
     """Whatever can be asked without a key; the log itself is in the dossier."""
     with Wire(agency.url) as client:
-        for path in ("/v1/status", "/v1/cards", "/v1/frontier", "/v1/lacking", "/healthz", "/no"):
+        for path in ("/v1/status", "/v1/cards", "/v1/heads", "/v1/lacking", "/healthz", "/no"):
             client.run(_get(path))
 
 

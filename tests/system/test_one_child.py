@@ -20,15 +20,15 @@ import click
 import pytest
 
 from cli.main import pledger
-from cli.terminal.prompts import with_desk
+from cli.terminal.prompts import with_session
 from cli.web.run import ROUTES
-from cli.workspace.session import Desk
+from cli.workspace.session import Session
 from ledger import crypto
 from ledger.records.record import Record
 from ledger.records.requests import KEY_KIND
 from ledger.records.slip import share_mark, slip_key
 from node.api import routes, server
-from node.api.requests import RequestDoor
+from node.api.requests import RequestRouter
 from node.ops.metrics import METRICS_PATH
 from node.protocol import signed_request
 from node.protocol.messages import Request, Response
@@ -137,7 +137,7 @@ def questions(peer: Peer) -> dict[str, list[Request]]:
         METRICS_PATH: (METRICS_PATH,),
         "/v1/cards": ("/v1/cards",),
         "/v1/lacking": ("/v1/lacking",),
-        "/v1/frontier": ("/v1/frontier",),
+        "/v1/heads": ("/v1/heads",),
         "/v1/entries/([0-9a-f]{64})": (f"/v1/entries/{entry.entry.header.entry_id.hex()}",),
         "/witness/([0-9a-f]{64})/checkpoint": (f"/witness/{'ab' * 32}/checkpoint",),
         "/v1/branches/([^/]{1,60})/([1-9][0-9]{0,3})": (f"/v1/branches/{agency.name}/1",),
@@ -277,7 +277,7 @@ def test_no_request_shows_more_than_one_child(peer: Peer) -> None:
 def test_a_request_that_shows_a_class_is_caught(peer: Peer, monkeypatch: pytest.MonkeyPatch) -> None:
     """Somebody lets a reading answer with the whole class, and somebody adds an action for it."""
     held = [one[-1] for one in RECORDS.values()]
-    monkeypatch.setattr(RequestDoor, "_act", lambda *_: {"parts": [one.shown_part for one in held]})
+    monkeypatch.setattr(RequestRouter, "_act", lambda *_: {"parts": [one.shown_part for one in held]})
     clerk = Person(peer.agency, peer.node)
     assert children_in(told(clerk, "read", examples(peer)["read"])) == set(CLASS)
     monkeypatch.setitem(signed_request._ACTIONS, "class", lambda _: Newest())  # type: ignore[arg-type]
@@ -395,13 +395,13 @@ def test_a_command_that_reads_a_class_is_caught() -> None:
     """Though it is the workspace that asks for it."""
 
     @click.command()
-    @with_desk
-    def marks(desk: Desk) -> None:
-        [read_mark(desk, one.subject) for one in desk.register.pupils]
+    @with_session
+    def marks(session: Session) -> None:
+        [read_mark(session, one.subject) for one in session.register.pupils]
 
     assert reached(marks) == {"ask_read"}
 
 
-def read_mark(desk: Desk, name: bytes) -> Record:
+def read_mark(session: Session, name: bytes) -> Record:
     """What the made-up command calls for each pupil."""
-    return desk.ask(lambda asker: ask_read(name, asker))
+    return session.ask(lambda asker: ask_read(name, asker))

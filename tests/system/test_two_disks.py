@@ -26,7 +26,7 @@ from cli.imports.reader import parse_sheets
 from cli.imports.rows import Writer, make_records
 from ledger.records.entry import RECORDS_MAX, PrivateBodies, sign_private
 from ledger.records.record import Record, make_record
-from ledger.records.record_types import default_statute_json, parse_statute
+from ledger.records.record_types import default_schema_json, parse_record_schema
 from ledger.records.rights import new_portfolio
 from node.api import routes
 from node.protocol.submission import Submission
@@ -38,7 +38,7 @@ from tests.support.agencies import YEAR, Agency, found_agencies
 from tests.support.list_files import judge
 from tests.support.memory_ledger import DAY, HOUR, key, record
 
-STATUTE = parse_statute(default_statute_json())
+RECORD_SCHEMA = parse_record_schema(default_schema_json())
 OF_CLASS = 25
 MARKED = ("Алгебра", "Физика", "История")
 SIGMAS = 6
@@ -71,8 +71,10 @@ def marked(some: Sequence[bytes], salts: Random) -> list[Record]:
     """A term's marks as a clerk imports them: a subject after the other, each in the order of the list."""
     rows = [f"7-{row};{YEAR};q1;{code};ru5;{3 + row % 3};term" for code in MARKED for row in range(len(some))]
     text = "\n".join(("local_id;school_year;term;subject_code;scale;value;result_type", *rows))
-    pids = {f"7-{row}": pupil for row, pupil in enumerate(some)}
-    writer = Writer(statute=STATUTE, unit="school-1", pids=pids, today=date(2026, 9, 4))
+    pseudonyms = {f"7-{row}": pupil for row, pupil in enumerate(some)}
+    writer = Writer(
+        record_schema=RECORD_SCHEMA, unit="school-1", pseudonyms=pseudonyms, today=date(2026, 9, 4)
+    )
     found = judge(parse_sheets(text.encode(), "marks.csv")[0], writer=writer)
     assert found.problems == []
     return make_records(found.records, salts)
@@ -136,7 +138,7 @@ def stolen(agency: Agency) -> dict[bytes, Facts]:
     found: dict[bytes, Facts] = defaultdict(lambda: defaultdict(list))
     for rows in (
         "SELECT * FROM portfolio JOIN record USING (place) ORDER BY place, identity",
-        "SELECT subject, data_key AS summary_key, sealed AS summary FROM standing",
+        "SELECT subject, data_key AS summary_key, sealed AS summary FROM summaries",
     ):
         for row in disk.execute(rows):
             for column, value in dict(row).items():

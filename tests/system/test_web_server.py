@@ -27,7 +27,7 @@ BLOCK = re.compile(r"^    server \{\n.*?^    \}\n", re.MULTILINE | re.DOTALL)
 AROUND = """
 daemon off;
 user root;
-pid nginx.pid;
+pseudonym nginx.pseudonym;
 error_log start.log;
 events {{}}
 http {{

@@ -30,9 +30,11 @@ def classes(clerk: Clerk) -> dict[str, str]:
 
 def moved(clerk: Clerk, local_id: str) -> str:
     """The newest enrolment of a pupil, as one types its record."""
-    pid = clerk.register().pids()[local_id]
+    pseudonym = clerk.register().pseudonyms()[local_id]
     found = [one for stored in clerk.entries() for one in stored.records]
-    return next(one.hash.hex() for one in reversed(found) if (one.subject, one.kind) == (pid, "enrolment"))
+    return next(
+        one.hash.hex() for one in reversed(found) if (one.subject, one.kind) == (pseudonym, "enrolment")
+    )
 
 
 def test_what_the_node_refuses_moves_nobody(clerk: Clerk) -> None:
@@ -72,7 +74,7 @@ def test_a_withdrawn_transfer_brings_the_pupil_back(clerk: Clerk) -> None:
 def test_a_child_who_comes_back_is_enrolled_with_a_notice_of_that_day(clerk: Clerk) -> None:
     """The families are shown the same text each year: on another day that is another notice."""
     leave(clerk, "7a-02", "2025-06-01")
-    pid = clerk.register().pids()["7a-02"]
+    pseudonym = clerk.register().pseudonyms()["7a-02"]
     back = clerk.file(
         "back.csv",
         "local_id;name;stage;class_level;class;entry_type;date\n"
@@ -81,7 +83,7 @@ def test_a_child_who_comes_back_is_enrolled_with_a_notice_of_that_day(clerk: Cle
     notice = ("--notice-hash", "ab" * 32, "--shown-on", "2025-12-10")
     assert clerk.ask("import", "--yes", back, *notice)["recorded"] == 2
     pupil = clerk.settled().pupils["7a-02"]
-    assert pupil.pid != pid and (pupil.left, pupil.class_name) == ("", "8а")
+    assert pupil.pseudonym != pseudonym and (pupil.left, pupil.class_name) == ("", "8а")
 
 
 def test_killed_between_register_and_receipt_everything_is_done_once(
@@ -167,10 +169,10 @@ def asked(clerk: Clerk, *words: str | Path) -> list[str]:
 def test_the_same_name_otherwise_written_is_the_same_child(clerk: Clerk, name: str, is_same: bool) -> None:
     """Who came back is enrolled again; another name is refused."""
     leave(clerk, "7a-02", "2025-06-01")
-    pid = clerk.register().pids()["7a-02"]
+    pseudonym = clerk.register().pseudonyms()["7a-02"]
     clerk.type(*enrol(clerk, f"7a-02;{name};re_entry"), "--yes", code=0 if is_same else 4)
     pupil = clerk.settled().pupils["7a-02"]
-    assert (pupil.pid != pid, pupil.name, pupil.is_here) == (is_same, "Небывалов Тихон", is_same)
+    assert (pupil.pseudonym != pseudonym, pupil.name, pupil.is_here) == (is_same, "Небывалов Тихон", is_same)
 
 
 def test_a_known_name_under_another_number_is_asked_about(clerk: Clerk) -> None:
@@ -179,7 +181,7 @@ def test_a_known_name_under_another_number_is_asked_about(clerk: Clerk) -> None:
     names = asked(clerk, *words)
     assert names == ["enrol:8b-17", "enrol:8b-18"] and len(clerk.register().pupils) == 3
     assert clerk.ask(*words, "--yes", "--set", f"{names[0]}=yes", "--set", f"{names[1]}=-")["enrolled"] == 2
-    assert len(set(clerk.register().pids().values())) == 5
+    assert len(set(clerk.register().pseudonyms().values())) == 5
 
 
 @pytest.mark.parametrize(
@@ -195,9 +197,9 @@ def test_a_list_without_numbers_gives_nobody_the_pseudonym_of_who_left(clerk: Cl
     leave(clerk, "7a-02", "2025-06-01")
     path = clerk.file("class.csv", "ФИО;Класс\nНебывалов Тихон;7а\n")
     [name] = asked(clerk, "import", path, *NOTICE)
-    before = set(clerk.register().pids().values())
+    before = set(clerk.register().pseudonyms().values())
     assert clerk.ask("import", path, *NOTICE, "--yes", "--set", f"{name}=yes")["enrolled"] == 1
-    assert clerk.register().pids()["7a-02"] not in before
+    assert clerk.register().pseudonyms()["7a-02"] not in before
 
 
 def test_next_year_s_class_list_moves_nobody_and_says_what_does(clerk: Clerk) -> None:
@@ -297,9 +299,9 @@ def test_what_the_node_would_refuse_is_not_signed(clerk: Clerk) -> None:
 )
 def test_a_move_that_is_no_next_year_is_asked_about(clerk: Clerk, to: str, date: str, is_odd: bool) -> None:
     """Over two years, back, and on within the school year in which the pupils came into the class."""
-    with at_work(clerk) as desk:
-        pupils = [one for one in desk.register.pupils.values() if one.class_name == "7а"]
-        asked = doubts_about(desk, move_pupils(desk, pupils, to, date))
+    with at_work(clerk) as session:
+        pupils = [one for one in session.register.pupils.values() if one.class_name == "7а"]
+        asked = doubts_about(session, move_pupils(session, pupils, to, date))
     assert len(asked) == is_odd and all("7a-01, 7a-02" in one for one in asked)
 
 

@@ -17,7 +17,7 @@ import cli.terminal.prompts
 from cli.errors import ListRefused, Usage
 from cli.imports.rows import Draft, make_records
 from cli.main import pledger
-from cli.terminal.prompts import open_desk
+from cli.terminal.prompts import open_session
 from cli.workspace.outbox import Outbox
 from cli.workspace.paper import countersign, find_waiting
 from cli.workspace.precheck import foresee
@@ -28,7 +28,7 @@ from ledger.governance.events import Grant, format_governance, make_scope, scope
 from ledger.records.credential import proof_in
 from ledger.records.record import Record, make_record
 from ledger.records.vocabulary import Scope
-from ledger.verify.presentation import check_presentation, parse_presentation
+from ledger.verify.record_proof import check_record_proof, parse_record_proof
 from node.agency_node import Node
 from node.protocol.http_client import HttpClient
 from node.protocol.messages import ProblemAnswer, Unreachable
@@ -116,7 +116,7 @@ def employ(agency: Agency, folder: Path, name: str, **scope: Any) -> Clerk:
         sealing_key=crypto.sealing_public_key(seed(f"{agency.name} sealing")),
         log=agency.verifier,
     )
-    kinds = tuple(sorted(agency.world.roster.statute.kinds))
+    kinds = tuple(sorted(agency.world.roster.record_schema.kinds))
     fields: dict[str, Any] = {"role": "clerk", "unit": UNIT, "kinds": kinds} | scope
     opening = make_scope(Scope(**fields), seed(name)[:16])
     grant = Grant(
@@ -283,12 +283,12 @@ def test_a_misfiled_record_is_hidden_at_once_and_destroyed_by_two(
     assert not any(
         "Алгебра".encode() in part for row in seen["proofs"] for part in row if isinstance(part, bytes)
     )
-    with at_work(clerk) as desk, pytest.raises(ProblemAnswer, match="ask a colleague"):
-        countersign(desk, find_waiting(desk, back["record"][:8]))
-    with at_work(colleague) as desk:
-        waiting = find_waiting(desk, back["record"][:8])
+    with at_work(clerk) as session, pytest.raises(ProblemAnswer, match="ask a colleague"):
+        countersign(session, find_waiting(session, back["record"][:8]))
+    with at_work(colleague) as session:
+        waiting = find_waiting(session, back["record"][:8])
         assert waiting.wish.endswith("entered for the wrong child: Final mark or exam result")
-        countersign(desk, waiting)
+        countersign(session, waiting)
 
     def look(node: Node) -> None:
         assert node.bodies.state(wrong.hash) == "erased"
@@ -344,7 +344,7 @@ def test_a_proof_of_what_was_corrected_or_withdrawn_comes_with_a_warning(clerk: 
     ):
         path = clerk.folder / f"{name}.json"
         assert says in clerk.type("prove", name, "-o", path).stderr
-        assert parse_presentation(proof_in(path.read_bytes())).record_hash.hex() == name
+        assert parse_record_proof(proof_in(path.read_bytes())).record_hash.hex() == name
         again = json.loads(clerk.type("prove", name, "-o", f"{path}.2", "--json").stdout)
         assert again["became"]["record"] == after
     path = clerk.folder / "new.json"
@@ -427,8 +427,8 @@ def test_a_misfiled_record_leaves_the_clerk_s_own_outbox_too(clerk: Clerk) -> No
     assert not {first.hash, wrong.hash} & {one.hash for one in left}
     assert [one.subject for one in left if one.fields.get("subject_code") == "Алгебра"] == [neighbour.subject]
     clerk.type("prove", neighbour.hash.hex(), "-o", clerk.folder / "neighbour.json")
-    presentation = parse_presentation(proof_in((clerk.folder / "neighbour.json").read_bytes()))
-    check_presentation(presentation, clerk.agency.verifier)
+    record_proof = parse_record_proof(proof_in((clerk.folder / "neighbour.json").read_bytes()))
+    check_record_proof(record_proof, clerk.agency.verifier)
     assert refile(clerk, wrong.hash.hex(), "7a-02") == []
     assert "record.supersedes" in clerk.ask("correct", wrong.hash.hex(), "value=3", code=4)["text"]
 
@@ -516,16 +516,16 @@ def test_what_the_node_does_not_show_is_told_by_its_rule(clerk: Clerk, tmp_path:
 
 def test_the_dry_run_of_a_list_from_a_second_computer(clerk: Clerk, colleague: Clerk) -> None:
     """What an import asks before it signs: recorded, new, conflict; and nothing is left anywhere."""
-    standing = clerk.signed("Алгебра", "5")
+    existing = clerk.signed("Алгебра", "5")
     before = colleague.entries()
-    with open_desk(colleague.workspace.home, _passphrase_file(colleague)) as desk:
-        again = _copy(standing)
-        other = _copy(standing, value="2")
-        new = _copy(standing, subject_code="ART")
-        verdicts = desk.check([again, other, new])
-        assert [(one.word, one.standing) for one in verdicts] == [
-            ("recorded", standing.hash),
-            ("conflict", standing.hash),
+    with open_session(colleague.workspace.home, _passphrase_file(colleague)) as session:
+        again = _copy(existing)
+        other = _copy(existing, value="2")
+        new = _copy(existing, subject_code="ART")
+        verdicts = session.check([again, other, new])
+        assert [(one.word, one.existing) for one in verdicts] == [
+            ("recorded", existing.hash),
+            ("conflict", existing.hash),
             ("new", None),
         ]
     assert colleague.entries() == before
@@ -551,8 +551,8 @@ def _passphrase_file(clerk: Clerk) -> Path:
 def test_without_a_node_a_check_is_unreachable(clerk: Clerk, nodes: Nodes) -> None:
     """The caller decides what to do without one."""
     nodes.served[-1].stop()
-    with open_desk(clerk.workspace.home, _passphrase_file(clerk)) as desk, pytest.raises(Unreachable):
-        desk.check(clerk.records())
+    with open_session(clerk.workspace.home, _passphrase_file(clerk)) as session, pytest.raises(Unreachable):
+        session.check(clerk.records())
 
 
 @pytest.mark.parametrize("off_s", [-7200, 7200])
@@ -578,17 +578,17 @@ def test_a_list_without_a_place_takes_no_place_away(clerk: Clerk) -> None:
 
 def test_a_dry_run_names_what_stands_and_the_command_that_mends_it(clerk: Clerk, colleague: Clerk) -> None:
     """A second computer is told before it signs: recorded, in conflict with what to type, new."""
-    standing = clerk.signed("Алгебра", "5")
+    existing = clerk.signed("Алгебра", "5")
     changes: list[dict[str, str]] = [{}, {"value": "2"}, {"subject_code": "ART"}]
-    with open_desk(colleague.workspace.home, _passphrase_file(colleague)) as desk:
-        drafts = [_draft(_copy(standing, **change), row) for row, change in enumerate(changes, start=2)]
-        foreseen = foresee(desk, drafts, make_records(drafts, os.urandom))
+    with open_session(colleague.workspace.home, _passphrase_file(colleague)) as session:
+        drafts = [_draft(_copy(existing, **change), row) for row, change in enumerate(changes, start=2)]
+        foreseen = foresee(session, drafts, make_records(drafts, os.urandom))
     assert foreseen is not None
     value = foreseen.value()
     assert [value[word] for word in ("new", "recorded", "conflict", "refused")] == [1, 1, 1, 0]
     assert foreseen.problems()
     [command] = [one["command"] for one in value["rows"] if one["verdict"] == "conflict"]
-    assert command.startswith(f"pledger correct {standing.hash.hex()} ") and "value=2" in command
+    assert command.startswith(f"pledger correct {existing.hash.hex()} ") and "value=2" in command
     assert "subject_code" not in command
 
 

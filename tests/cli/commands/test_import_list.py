@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from tests.cli.commands.test_staff_commands import NOTICE, Desk
+from tests.cli.commands.test_staff_commands import NOTICE, Session
 from tests.support.list_files import book
 from tests.support.memory_ledger import World
 from tests.support.pupil_changes import move_up
@@ -31,26 +31,26 @@ FACTS = ("--set=subject_code=Алгебра", "--set=school_year=2026/2027", "--
 
 
 @pytest.fixture
-def desk(tmp_path: Path) -> Iterator[Desk]:
+def session(tmp_path: Path) -> Iterator[Session]:
     """A clerk with four pupils enrolled."""
     world = World()
-    made = Desk(world, tmp_path, connected(tmp_path / "home", world))
+    made = Session(world, tmp_path, connected(tmp_path / "home", world))
     made.type("import", "--yes", made.file("roster.csv", ROSTER), *NOTICE, "--offline")
     yield made
     made.foresight.close()
 
 
-def imported(desk: Desk, text: str, *words: str | Path, code: int = 0) -> dict[str, Any]:
+def imported(session: Session, text: str, *words: str | Path, code: int = 0) -> dict[str, Any]:
     """What the command answers to a list."""
-    return desk.ask("import", desk.file("list.csv", text), "--offline", "--yes", *words, code=code)
+    return session.ask("import", session.file("list.csv", text), "--offline", "--yes", *words, code=code)
 
 
-def signed(desk: Desk) -> list[tuple[str, ...]]:
+def signed(session: Session) -> list[tuple[str, ...]]:
     """Whose marks are signed, of which year and term, and which."""
-    names = {pupil.pid: pupil.local_id for pupil in desk.register().pupils.values()}
+    names = {pupil.pseudonym: pupil.local_id for pupil in session.register().pupils.values()}
     return sorted(
         (names[record.subject], *(record.fields[name] for name in ("school_year", "term", "value")))
-        for entry in desk.entries()
+        for entry in session.entries()
         for record in entry.records
         if record.kind == "subject_result"
     )
@@ -59,118 +59,118 @@ def signed(desk: Desk) -> list[tuple[str, ...]]:
 # What is left out
 
 
-def test_nothing_of_a_list_with_a_wrong_cell_is_signed(desk: Desk) -> None:
+def test_nothing_of_a_list_with_a_wrong_cell_is_signed(session: Session) -> None:
     """All or nothing, and all that is wrong with it, by its cell."""
-    value = imported(desk, HEAD + GOOD + BAD + MORE, code=4)
+    value = imported(session, HEAD + GOOD + BAD + MORE, code=4)
     problems = [(problem["row"], problem["column"], problem["cell"]) for problem in value["left_out"]]
     assert problems == [(3, "value", "F3"), (4, "value", "F4")]
-    assert signed(desk) == []
+    assert signed(session) == []
 
 
-def test_with_skip_bad_the_clear_rows_are_signed_and_the_others_told(desk: Desk) -> None:
+def test_with_skip_bad_the_clear_rows_are_signed_and_the_others_told(session: Session) -> None:
     """Exit code 3: something is left to do."""
-    value = imported(desk, HEAD + GOOD + BAD + MORE, "--skip-bad", code=3)
+    value = imported(session, HEAD + GOOD + BAD + MORE, "--skip-bad", code=3)
     assert (value["waiting"], [problem["row"] for problem in value["left_out"]]) == (3, [3, 4])
     assert "a formula" in value["left_out"][0]["text"]
 
 
-def test_a_list_in_which_every_row_is_wrong_is_refused(desk: Desk) -> None:
+def test_a_list_in_which_every_row_is_wrong_is_refused(session: Session) -> None:
     """With --skip-bad too: there is nothing to sign."""
-    imported(desk, HEAD + GOOD.replace(";5;", ";9;"), "--skip-bad", code=4)
-    assert signed(desk) == []
+    imported(session, HEAD + GOOD.replace(";5;", ";9;"), "--skip-bad", code=4)
+    assert signed(session) == []
 
 
-def test_a_dry_run_says_the_same_and_writes_nothing(desk: Desk) -> None:
+def test_a_dry_run_says_the_same_and_writes_nothing(session: Session) -> None:
     """Neither an entry nor a file."""
-    path = desk.file("list.csv", HEAD + GOOD + BAD + MORE)
-    before = sorted(desk.folder.iterdir())
-    value = desk.ask("import", path, "--offline", "--skip-bad", "--dry-run", code=3)
+    path = session.file("list.csv", HEAD + GOOD + BAD + MORE)
+    before = sorted(session.folder.iterdir())
+    value = session.ask("import", path, "--offline", "--skip-bad", "--dry-run", code=3)
     assert (value["entries"], [problem["row"] for problem in value["left_out"]]) == (1, [3, 4])
-    assert (sorted(desk.folder.iterdir()), signed(desk)) == (before, [])
+    assert (sorted(session.folder.iterdir()), signed(session)) == (before, [])
 
 
-def test_a_thousand_errors_do_not_fill_the_terminal(desk: Desk) -> None:
+def test_a_thousand_errors_do_not_fill_the_terminal(session: Session) -> None:
     """The table is cut and says so; JSON has all."""
     text = HEAD + "".join(GOOD.replace("7a-01", f"x-{number}") for number in range(1000))
-    result = desk.type("import", desk.file("list.csv", text), "--yes", "--offline", code=4)
+    result = session.type("import", session.file("list.csv", text), "--yes", "--offline", code=4)
     assert "… and 800 more" in result.stderr
-    assert len(imported(desk, text, code=4)["left_out"]) == 1000
+    assert len(imported(session, text, code=4)["left_out"]) == 1000
 
 
 @pytest.mark.parametrize("name", ["gibbon-markbook.xlsx", "google-classroom.csv", "vpr-protocol.xlsx"])
-def test_a_file_without_anything_for_the_ledger_says_so(desk: Desk, name: str) -> None:
+def test_a_file_without_anything_for_the_ledger_says_so(session: Session, name: str) -> None:
     """Single tasks, and codes in the place of pupils: nothing is signed."""
-    assert "Nothing in this file" in desk.type("import", LISTS / name, "--yes", "--offline").output
-    assert signed(desk) == []
+    assert "Nothing in this file" in session.type("import", LISTS / name, "--yes", "--offline").output
+    assert signed(session) == []
 
 
 # Questions
 
 
-def test_a_kind_that_a_file_does_not_hold_finds_nothing(desk: Desk) -> None:
+def test_a_kind_that_a_file_does_not_hold_finds_nothing(session: Session) -> None:
     """Somebody says that it has marks; it has no pupil."""
-    file = desk.file("marks.csv", "Ученик;Оценка\nНикто;9\nНекто;8\n")
+    file = session.file("marks.csv", "Ученик;Оценка\nНикто;9\nНекто;8\n")
     for words in ((), ("--set", "kind=subject_result")):
-        assert "Nothing in this file" in desk.type("import", file, *words).output
+        assert "Nothing in this file" in session.type("import", file, *words).output
 
 
-def test_what_the_file_does_not_say_is_asked_for_by_its_option(desk: Desk) -> None:
+def test_what_the_file_does_not_say_is_asked_for_by_its_option(session: Session) -> None:
     """Nothing is assumed about subject and year; the message has what to type."""
-    problems = imported(desk, JOURNAL, code=4)["left_out"]
+    problems = imported(session, JOURNAL, code=4)["left_out"]
     asked = {problem["column"]: problem["text"] for problem in problems}
     assert asked.keys() == {"subject_code", "school_year", "scale"}
     assert '--set "subject_code=..."' in asked["subject_code"]
-    assert imported(desk, JOURNAL, *FACTS)["waiting"] == 3
-    assert {mark[1:3] for mark in signed(desk)} == {("2026/2027", "q1")}
+    assert imported(session, JOURNAL, *FACTS)["waiting"] == 3
+    assert {mark[1:3] for mark in signed(session)} == {("2026/2027", "q1")}
 
 
-def test_a_saved_reading_reads_the_next_file_and_names_no_pupil(desk: Desk) -> None:
+def test_a_saved_reading_reads_the_next_file_and_names_no_pupil(session: Session) -> None:
     """For scripts; a file with other headers is refused."""
     text = JOURNAL.replace("Небывалов Тихон;4", "Чужой Прохор;4")
-    saved = desk.folder / "journal.json"
-    imported(desk, text, *FACTS, "--set=pupil:3=-", "--save-reading", saved)
+    saved = session.folder / "journal.json"
+    imported(session, text, *FACTS, "--set=pupil:3=-", "--save-reading", saved)
     assert "Чужой" not in saved.read_text() and len(json.loads(saved.read_text())["answers"]) == 3
-    assert imported(desk, JOURNAL, "--reading", saved)["waiting"] == 1
-    other = imported(desk, JOURNAL.replace("Ученик", "Кто"), "--reading", saved, code=2)
+    assert imported(session, JOURNAL, "--reading", saved)["waiting"] == 1
+    other = imported(session, JOURNAL.replace("Ученик", "Кто"), "--reading", saved, code=2)
     assert "other headers" in other["text"]
-    imported(desk, JOURNAL, "--reading", desk.file("none.json", "[]"), code=2)
+    imported(session, JOURNAL, "--reading", session.file("none.json", "[]"), code=2)
 
 
 # Whose a row is
 
 
-def test_a_pupil_who_is_not_sure_is_never_guessed(desk: Desk) -> None:
+def test_a_pupil_who_is_not_sure_is_never_guessed(session: Session) -> None:
     """Two rows of one name are two children, and the class register knows one of them."""
     text = JOURNAL.replace("Небывалов Тихон", "Сказкина Алёна")
-    problems = imported(desk, text, *FACTS, code=4)["left_out"]
+    problems = imported(session, text, *FACTS, code=4)["left_out"]
     assert {problem["row"] for problem in problems} == {2, 3}
-    imported(desk, text, *FACTS, "--set=pupil:2=7a-01", "--set=pupil:3=-")
-    assert signed(desk) == [("7a-01", "2026/2027", "q1", "5"), ("7a-03", "2026/2027", "q1", "4")]
+    imported(session, text, *FACTS, "--set=pupil:2=7a-01", "--set=pupil:3=-")
+    assert signed(session) == [("7a-01", "2026/2027", "q1", "5"), ("7a-03", "2026/2027", "q1", "4")]
 
 
-def test_a_class_is_that_of_its_school_year(desk: Desk) -> None:
+def test_a_class_is_that_of_its_school_year(session: Session) -> None:
     """The Майя of last year's 7а is in 8а now: the one of this year's 7а is another child."""
     head = "local_id;name;class;stage;class_level;entry_type;date\n"
-    listed = desk.file("r.csv", f"{head}x1;Лунина Майя;7а;basic;7;next_year;2025-08-28\n")
-    desk.type("import", "--yes", listed, *NOTICE, "--offline")
-    move_up(desk, "7а", "8а", "2026-08-28", local_id="x1", offline=True)
+    listed = session.file("r.csv", f"{head}x1;Лунина Майя;7а;basic;7;next_year;2025-08-28\n")
+    session.type("import", "--yes", listed, *NOTICE, "--offline")
+    move_up(session, "7а", "8а", "2026-08-28", local_id="x1", offline=True)
     rows = ("7а;2025/2026;Алгебра;1 четверть;5", "8а;2026/2027;Алгебра;1 четверть;4")
     wrong = ("7а;2026/2027;Алгебра;2 четверть;3", "8а;2025/2026;Алгебра;2 четверть;3")
     text = "ФИО;Класс;Учебный год;Предмет;Период;Итоговая оценка\n"
     text += "".join(f"Лунина Майя;{row}\n" for row in (*rows, *wrong))
-    value = imported(desk, text, "--set=scale=ru5", "--skip-bad", code=3)
+    value = imported(session, text, "--set=scale=ru5", "--skip-bad", code=3)
     assert {problem["row"] for problem in value["left_out"]} == {4}
-    assert signed(desk) == [("x1", "2025/2026", "q1", "5"), ("x1", "2026/2027", "q1", "4")]
+    assert signed(session) == [("x1", "2025/2026", "q1", "5"), ("x1", "2026/2027", "q1", "4")]
 
 
-def test_one_child_may_be_named_in_several_ways(desk: Desk) -> None:
+def test_one_child_may_be_named_in_several_ways(session: Session) -> None:
     """Nobody is asked whether Тихон is Тихон; but two patronymics are two children."""
     names = ("Небывалов Тихон", "Небывалов Тихон Тридевятович", "Небывалов Т. Т.", "Тихон Небывалов")
     head = "ФИО;Класс;Учебный год;Предмет;Период;Итоговая оценка\n"
     rows = (f"{name};7а;2026/2027;Алгебра;{term} четверть;5\n" for term, name in enumerate(names, 1))
-    assert imported(desk, head + "".join(rows), "--set=scale=ru5")["waiting"] == 4
+    assert imported(session, head + "".join(rows), "--set=scale=ru5")["waiting"] == 4
     rows = (f"Тридевятов Иван {name};5б;2026/2027;Алгебра;1 четверть;5\n" for name in ("Львович", "Петрович"))
-    problems = imported(desk, head + "".join(rows), "--set=scale=ru5", code=4)["left_out"]
+    problems = imported(session, head + "".join(rows), "--set=scale=ru5", code=4)["left_out"]
     assert {problem["row"] for problem in problems} == {2, 3}
 
 
@@ -185,29 +185,29 @@ def test_a_class_list_is_enrolled_once_and_only_with_a_notice(
 ) -> None:
     """Families are told first; the same list again enrols nobody."""
     world = World()
-    desk = Desk(world, tmp_path, connected(tmp_path / "home", world))
-    assert "--notice-file" in desk.ask("import", LISTS / name, "--offline", "--yes", code=2)["text"]
+    session = Session(world, tmp_path, connected(tmp_path / "home", world))
+    assert "--notice-file" in session.ask("import", LISTS / name, "--offline", "--yes", code=2)["text"]
     for enrolled in (len(classes), 0):
-        value = desk.ask("import", LISTS / name, *NOTICE, "--yes", "--offline")
+        value = session.ask("import", LISTS / name, *NOTICE, "--yes", "--offline")
         assert value["enrolled"] == enrolled
-    assert [pupil.class_name for pupil in desk.register().pupils.values()] == classes
-    desk.foresight.close()
+    assert [pupil.class_name for pupil in session.register().pupils.values()] == classes
+    session.foresight.close()
 
 
 # Files
 
 
-def test_a_guessed_encoding_is_said_aloud(desk: Desk) -> None:
+def test_a_guessed_encoding_is_said_aloud(session: Session) -> None:
     """On standard error, with a word to look at."""
-    path = desk.folder / "list.csv"
+    path = session.folder / "list.csv"
     path.write_bytes(JOURNAL.encode("cp1251"))
-    result = desk.type("import", path, "--yes", "--offline", *FACTS)
+    result = session.type("import", path, "--yes", "--offline", *FACTS)
     assert "read as windows-1251" in result.stderr and "Ученик" in result.stderr
-    named = desk.type("import", path, "--dry-run", *FACTS, "--encoding", "windows-1251")
+    named = session.type("import", path, "--dry-run", *FACTS, "--encoding", "windows-1251")
     assert "windows-1251" not in named.stderr
 
 
-def test_a_wrong_row_takes_no_row_of_another_sheet_along(desk: Desk) -> None:
+def test_a_wrong_row_takes_no_row_of_another_sheet_along(session: Session) -> None:
     """Each sheet has a row 2: only the wrong one is left out."""
     head = ["Ученик", "Предмет", "Период", "Учебный год", "Итоговая оценка"]
     same = ["Алгебра", "1 четверть", "2026/2027"]
@@ -217,17 +217,17 @@ def test_a_wrong_row_takes_no_row_of_another_sheet_along(desk: Desk) -> None:
         for row in (head, ["Сказкина Алёна", *same, 5], ["Небывалов Тихон", *same, 4]):
             other.append(row)
 
-    path = desk.folder / "classes.xlsx"
+    path = session.folder / "classes.xlsx"
     path.write_bytes(book([head, ["Выдумкина Варвара", *same, 7], ["Тридевятов Иван", *same, 5]], more))
     words = ("--yes", "--offline", "--skip-bad", "--set=scale=ru5")
-    assert len(desk.ask("import", path, *words, code=3)["left_out"]) == 1
-    assert [mark[0] for mark in signed(desk)] == ["5b-09", "7a-01", "7a-02"]
+    assert len(session.ask("import", path, *words, code=3)["left_out"]) == 1
+    assert [mark[0] for mark in signed(session)] == ["5b-09", "7a-01", "7a-02"]
 
 
-def test_200_megabytes_are_refused(desk: Desk) -> None:
+def test_200_megabytes_are_refused(session: Session) -> None:
     """A file that is no list is not read to its end."""
-    path = desk.folder / "big.csv"
+    path = session.folder / "big.csv"
     with path.open("wb") as stream:
         stream.write((HEAD + GOOD).encode())
         stream.truncate(200_000_000)
-    assert "larger than" in json.dumps(desk.ask("import", path, "--yes", "--offline", code=2))
+    assert "larger than" in json.dumps(session.ask("import", path, "--yes", "--offline", code=2))

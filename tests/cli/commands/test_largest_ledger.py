@@ -21,7 +21,7 @@ from node.api.routes import answer
 from node.config import load_config
 from node.peers.mirror import Pulled
 from node.protocol.client import fetch_cards, fetch_file, fetch_json
-from node.protocol.frontier import decode_frontier
+from node.protocol.heads import decode_head_list
 from node.protocol.messages import Request
 from node.service.cosigning import format_add_checkpoint
 from node.witness.witness import parse_add_checkpoint
@@ -65,14 +65,14 @@ def test_a_thousand_agencies_found_a_ledger_and_a_node_holds_all_logs(tmp_path: 
     """With the shortest ids: a map that names them all is long for its bytes."""
     agency = _found(tmp_path)
     node = agency.node()
-    assert len(decode_frontier(_heads(node)).rows) == AGENCIES_MAX, "all logs but one are empty"
+    assert len(decode_head_list(_heads(node)).rows) == AGENCIES_MAX, "all logs but one are empty"
     for name in SHORTEST[1:]:
         log = agency.world.logs[name]
         node.take(log.origin, _opened(log), verify_many)
     adopt = node.adopt_if_due(0, HOUR)
     assert adopt is not None and all(adopt.cards.values())
     _certify(node, agency.world)
-    assert all(row.size for row in decode_frontier(_heads(node)).rows)
+    assert all(row.size for row in decode_head_list(_heads(node)).rows)
 
     asked = LocalNode(node)
     logs = asked.run(fetch_json("/v1/status"))["logs"]
@@ -89,8 +89,8 @@ def test_a_thousand_agencies_found_a_ledger_and_a_node_holds_all_logs(tmp_path: 
 
 def _heads(node: Node) -> bytes:
     node.publish()
-    node.show_frontier()
-    heads = node.frontier.answer(None, 0)
+    node.show_head_list()
+    heads = node.head_list.answer(None, 0)
     assert heads is not None
     return heads
 

@@ -313,7 +313,7 @@ def second_roster(agency: Agency, dropped: str) -> None:
     raw = format_roster(
         ledger="test",
         agencies=kept,
-        statute=json.loads(first.raw)["statute"],
+        record_schema=json.loads(first.raw)["statute"],
         version=2,
         before=first.hash,
         ends=ends,

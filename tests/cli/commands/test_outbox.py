@@ -190,7 +190,7 @@ def test_a_class_that_a_colleague_enrols_after_a_refusal_has_one_pseudonym_a_chi
     clerk.type("outbox", "discard", name_of(clerk), "--yes")
     assert colleague.enrol()["recorded"] == 6
     give_names(colleague, clerk)
-    assert clerk.entries() == [] and clerk.register().pids() == colleague.register().pids()
+    assert clerk.entries() == [] and clerk.register().pseudonyms() == colleague.register().pseudonyms()
 
 
 # What is not wanted any more.

@@ -223,15 +223,15 @@ class School(RuleBasedStateMachine):
             clerk.type("outbox", "send", code=None)
             assert "waiting" not in clerk.states()
         for number, clerk in enumerate(self.clerks):
-            lines = {one.pid: one for one in clerk.settled().pupils.values()}
+            lines = {one.pseudonym: one for one in clerk.settled().pupils.values()}
             signed = {record.subject for stored in clerk.entries() for record in stored.records}
-            for pid in signed | lines.keys():
-                portfolio = self.portfolio(pid)
+            for pseudonym in signed | lines.keys():
+                portfolio = self.portfolio(pseudonym)
                 owners = {whose(record.kind, record.fields) for record in portfolio.live.values()} - {None}
                 assert len(owners) <= 1, f"records of {owners} under one pseudonym"
                 if not portfolio.enrolments or not owners or owners.pop() % 2 != number:
                     continue  # gone, or another clerk's to move
-                self.agree(lines.get(pid), portfolio)
+                self.agree(lines.get(pseudonym), portfolio)
 
     def agree(self, line: Any, portfolio: Portfolio) -> None:
         """The register says what the log says."""
@@ -243,9 +243,9 @@ class School(RuleBasedStateMachine):
         has_left = portfolio.moves[-1].kind == "transfer"
         assert said == (newest["stage"], str(newest["class_level"]), has_left)
 
-    def portfolio(self, pid: bytes) -> Portfolio:
+    def portfolio(self, pseudonym: bytes) -> Portfolio:
         node = self.node.node
-        return node.requests.release.admission().portfolio(pid, node.sequencer.statute)
+        return node.requests.release.admission().portfolio(pseudonym, node.sequencer.record_schema)
 
 
 def whose(kind: str, fields: dict[str, Any]) -> int | None:

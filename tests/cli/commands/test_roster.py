@@ -10,7 +10,7 @@ import pytest
 
 from ledger.errors import Unproven
 from ledger.governance.roster import parse_roster
-from ledger.records.record_types import default_statute_json
+from ledger.records.record_types import default_schema_json
 from ledger.verify.ledger import verify
 from node.config import load_config
 from node.protocol.http_client import HttpClient
@@ -156,16 +156,16 @@ def test_too_few_signatures_change_nothing(tmp_path: Path) -> None:
 
 
 def test_the_list_of_kinds_is_replaced(tmp_path: Path) -> None:
-    """A statute file; a version after it keeps it."""
+    """A record schema file; a version after it keeps it."""
     made = founded(tmp_path, NAMES)
-    statute = default_statute_json()
-    statute["kinds"]["subject_result"]["retention_months"] = 7
+    record_schema = default_schema_json()
+    record_schema["kinds"]["subject_result"]["retention_months"] = 7
     file = tmp_path / "kinds.json"
-    file.write_text(json.dumps(statute))
+    file.write_text(json.dumps(record_schema))
     roster = drafted(made["centre"], "--statute", file)
     finish(roster, signed(roster, made.values()), made["centre"])
     following = parse_roster(drafted(made["centre"], "--sunset", "2090-01-01").read_bytes())
-    assert following.version == 3 and following.statute.kinds["subject_result"].retention_months == 7
+    assert following.version == 3 and following.record_schema.kinds["subject_result"].retention_months == 7
 
 
 def test_a_ledger_of_two_changes_with_its_recovery_key(tmp_path: Path) -> None:

@@ -31,7 +31,7 @@ def copy(clerk: Clerk, tmp_path: Path) -> Clerk:
 def test_one_child_does_not_get_two_pseudonyms_from_two_copies(clerk: Clerk, copy: Clerk) -> None:
     """Enrolled at one computer, the child is enrolled at the other only after the registers are one."""
     clerk.enrol(roster=NEW)
-    pid = clerk.register().pids()["8a-01"]
+    pseudonym = clerk.register().pseudonyms()["8a-01"]
     award = ("event_code=VSOSH", "level=school", "status=winner", "date=2024-11-12")
     before = copy.entries()
     for words in (
@@ -45,7 +45,7 @@ def test_one_child_does_not_get_two_pseudonyms_from_two_copies(clerk: Clerk, cop
         assert all(one in refused for one in ("pledger office", "Colleagues", "staff key"))
         assert copy.entries() == before
     exchange(clerk, copy)
-    assert copy.enrol(roster=NEW)["left_alone"] == 1 and copy.register().pids()["8a-01"] == pid
+    assert copy.enrol(roster=NEW)["left_alone"] == 1 and copy.register().pseudonyms()["8a-01"] == pseudonym
     assert copy.ask("append", "contest_award", *award, "--pupil", "7a-01")["recorded"] == 1
     assert (
         "another workspace"

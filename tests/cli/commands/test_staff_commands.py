@@ -33,7 +33,7 @@ from cli.workspace.settings import (
 )
 from ledger.errors import Conflict, LedgerError, Malformed, Unproven
 from ledger.records.credential import proof_in
-from ledger.verify.presentation import check_presentation, parse_presentation
+from ledger.verify.record_proof import check_record_proof, parse_record_proof
 from node.protocol.http_client import HttpClient
 from node.protocol.messages import ProblemDocument
 from tests.support.advised_options import command_of, unknown_options
@@ -70,7 +70,7 @@ NOTICE = ["--notice-hash", "ab" * 32, "--shown-on", "2026-09-01"]
 
 
 @dataclass
-class Desk:
+class Session:
     """One staff member's computer."""
 
     world: World
@@ -116,22 +116,22 @@ class Desk:
 
 
 @pytest.fixture
-def desk(tmp_path: Path) -> Iterator[Desk]:
+def session(tmp_path: Path) -> Iterator[Session]:
     world = World()
-    made = Desk(world, tmp_path, connected(tmp_path / "home", world))
+    made = Session(world, tmp_path, connected(tmp_path / "home", world))
     yield made
     made.foresight.close()
 
 
 @pytest.fixture
-def enrolled(desk: Desk) -> Desk:
-    desk.type("import", "--yes", desk.file("roster.csv", ROSTER), *NOTICE, "--offline")
-    return desk
+def enrolled(session: Session) -> Session:
+    session.type("import", "--yes", session.file("roster.csv", ROSTER), *NOTICE, "--offline")
+    return session
 
 
-def script(monkeypatch: pytest.MonkeyPatch, desk: Desk, *answers: Answer) -> ScriptedNode:
+def script(monkeypatch: pytest.MonkeyPatch, session: Session, *answers: Answer) -> ScriptedNode:
     """Let a scripted node answer in the place of the network."""
-    node = ScriptedNode(desk.world.logs[AGENCY], list(answers), desk.foresight)
+    node = ScriptedNode(session.world.logs[AGENCY], list(answers), session.foresight)
     monkeypatch.setattr(HttpClient, "run", lambda self, procedure: node.run(procedure))
     return node
 
@@ -168,12 +168,12 @@ def test_a_key_is_a_school_s_or_an_office_s(tmp_path: Path, unit: list[str], cod
         assert open_workspace(home).settings.is_office == (unit[0] == "--office")
 
 
-def test_a_second_key_never_overwrites_the_first(desk: Desk) -> None:
+def test_a_second_key_never_overwrites_the_first(session: Session) -> None:
     """Keys are lost once only."""
-    before = desk.workspace.key_path.read_bytes()
+    before = session.workspace.key_path.read_bytes()
     words = ["staff", "key", "--agency", AGENCY, "--ledger", "ab" * 32, "--school", UNIT]
-    desk.type(*words, code=4)
-    assert desk.workspace.key_path.read_bytes() == before
+    session.type(*words, code=4)
+    assert session.workspace.key_path.read_bytes() == before
 
 
 def test_the_roster_of_another_ledger_is_refused_and_nothing_is_connected(tmp_path: Path) -> None:
@@ -186,18 +186,18 @@ def test_the_roster_of_another_ledger_is_refused_and_nothing_is_connected(tmp_pa
     assert open_workspace(tmp_path / "home").settings.url == ""
 
 
-def test_a_roster_changed_on_the_disk_is_noticed(desk: Desk) -> None:
+def test_a_roster_changed_on_the_disk_is_noticed(session: Session) -> None:
     """The kept roster is checked again on each use: nobody adds a kind with an editor."""
-    path = desk.workspace.home / "roster" / "1.json"
+    path = session.workspace.home / "roster" / "1.json"
     path.write_bytes(path.read_bytes().replace(b"attendance_summary", b"attendance_summery"))
-    assert "roster.ledger_id" in desk.type("outbox", "list", code=1).stderr
+    assert "roster.ledger_id" in session.type("outbox", "list", code=1).stderr
 
 
-def test_the_node_of_another_agency_is_not_connected_to(desk: Desk) -> None:
+def test_the_node_of_another_agency_is_not_connected_to(session: Session) -> None:
     """A school's lists do not go to the federation by a slip."""
-    world = desk.world
+    world = session.world
     with pytest.raises(Malformed, match="node of sport"):
-        connect_workspace(desk.workspace, MemorySource(world.tree()), target(world.logs["sport"]), 1)
+        connect_workspace(session.workspace, MemorySource(world.tree()), target(world.logs["sport"]), 1)
 
 
 @given(st.text(max_size=80))
@@ -219,23 +219,23 @@ def test_a_wrong_setting_is_told(line: str) -> None:
         parse_settings(data.encode())
 
 
-def test_two_commands_do_not_work_in_one_workspace_at_once(desk: Desk) -> None:
+def test_two_commands_do_not_work_in_one_workspace_at_once(session: Session) -> None:
     """The second is told to wait, and changes nothing."""
-    with desk.workspace.locked():
-        assert "wait" in desk.type("outbox", "list", code=4).stderr
-    desk.type("outbox", "list")
+    with session.workspace.locked():
+        assert "wait" in session.type("outbox", "list", code=4).stderr
+    session.type("outbox", "list")
 
 
-def test_a_wrong_passphrase_opens_nothing(desk: Desk) -> None:
+def test_a_wrong_passphrase_opens_nothing(session: Session) -> None:
     """Told as what it is."""
-    path = desk.file("wrong", "not it\n")
-    told = desk.type("outbox", "list", "--passphrase-file", path, code=1).stderr
+    path = session.file("wrong", "not it\n")
+    told = session.type("outbox", "list", "--passphrase-file", path, code=1).stderr
     assert "type it again" in told and "do:" not in told
 
 
-def test_without_a_terminal_no_passphrase_is_asked(desk: Desk) -> None:
+def test_without_a_terminal_no_passphrase_is_asked(session: Session) -> None:
     """A script stops with a word instead of waiting for ever."""
-    result = CliRunner().invoke(pledger, ["outbox", "list", "--home", str(desk.workspace.home)])
+    result = CliRunner().invoke(pledger, ["outbox", "list", "--home", str(session.workspace.home)])
     assert result.exit_code == 2
     assert "PLEDGER_PASSPHRASE" in result.stderr
 
@@ -243,19 +243,19 @@ def test_without_a_terminal_no_passphrase_is_asked(desk: Desk) -> None:
 # Classes.
 
 
-def test_a_class_is_enrolled_with_notice_before_each_enrolment(desk: Desk) -> None:
+def test_a_class_is_enrolled_with_notice_before_each_enrolment(session: Session) -> None:
     """Each child gets a pseudonym, a notice and an enrolment at the school of the clerk."""
-    value = desk.ask("import", "--yes", desk.file("roster.csv", ROSTER), *NOTICE, "--offline")
+    value = session.ask("import", "--yes", session.file("roster.csv", ROSTER), *NOTICE, "--offline")
     assert (value["enrolled"], value["waiting"]) == (2, 4)
-    [stored] = desk.entries()
+    [stored] = session.entries()
     assert sorted(one.kind for one in stored.records) == ["enrolment", "enrolment", "notice", "notice"]
     enrolment = next(one for one in stored.records if one.kind == "enrolment")
     assert enrolment.fields["org_id"] == UNIT
-    assert {one.subject for one in stored.records} == set(desk.register().pids().values())
-    assert desk.register().pupils["7a-02"].name == "Небывалов Тихон"
+    assert {one.subject for one in stored.records} == set(session.register().pids().values())
+    assert session.register().pupils["7a-02"].name == "Небывалов Тихон"
 
 
-def test_an_export_of_school_software_is_enrolled_as_it_comes(desk: Desk) -> None:
+def test_an_export_of_school_software_is_enrolled_as_it_comes(session: Session) -> None:
     """All its sheets, or one; what nobody needs is nowhere."""
     head = ["Личный номер", "Имя", "Фамилия", "Дата рождения"]
 
@@ -265,17 +265,17 @@ def test_an_export_of_school_software_is_enrolled_as_it_comes(desk: Desk) -> Non
         for row in (head, ["7b-01", "Дара", "Полянская", "06.06.2013"]):
             sheet.append(row)
 
-    path = desk.folder / "classes.xlsx"
+    path = session.folder / "classes.xlsx"
     path.write_bytes(book([head, ["7a-21", "Майя", "Радугина", "05.05.2013"]], second_sheet))
-    one = desk.type("import", path, "--sheet", "7б", *NOTICE, "--offline", "--yes")
-    both = desk.ask("import", path, *NOTICE, "--offline", "--yes")
+    one = session.type("import", path, "--sheet", "7б", *NOTICE, "--offline", "--yes")
+    both = session.ask("import", path, *NOTICE, "--offline", "--yes")
     assert (both["enrolled"], both["left_alone"]) == (1, 1)
-    found = {pupil.local_id: (pupil.name, pupil.class_name) for pupil in desk.register().pupils.values()}
+    found = {pupil.local_id: (pupil.name, pupil.class_name) for pupil in session.register().pupils.values()}
     assert found == {"7b-01": ("Полянская Дара", "7б"), "7a-21": ("Радугина Майя", "7а")}
     assert "2013" not in one.output + str(both)
 
 
-def test_a_pupil_who_is_enrolled_already_is_left_alone(enrolled: Desk) -> None:
+def test_a_pupil_who_is_enrolled_already_is_left_alone(enrolled: Session) -> None:
     """The list with a new child at its end enrols that child only."""
     before = enrolled.register().pids()
     roster = enrolled.file("roster.csv", ROSTER + "7a-03;Придумов Елисей;basic;7;new;2026-09-01;7а\n")
@@ -285,17 +285,17 @@ def test_a_pupil_who_is_enrolled_already_is_left_alone(enrolled: Desk) -> None:
     assert {name: after[name] for name in before} == before
 
 
-def test_a_bad_class_list_enrols_nobody(desk: Desk) -> None:
+def test_a_bad_class_list_enrols_nobody(session: Session) -> None:
     """Every error is told, and neither register nor outbox exists afterwards."""
     bad = ROSTER.replace("basic;7;next_year", "basic;17;new") + "7a-02;Придумов Елисей;;;;;7а\n"
-    result = desk.type("import", "--yes", desk.file("roster.csv", bad), *NOTICE, "--offline", code=4)
+    result = session.type("import", "--yes", session.file("roster.csv", bad), *NOTICE, "--offline", code=4)
     assert "class_level" in result.stderr
     assert "stands twice" in result.stderr
-    assert not desk.workspace.register_path.exists()
-    assert desk.entries() == []
+    assert not session.workspace.register_path.exists()
+    assert session.entries() == []
 
 
-def test_no_name_leaves_the_class_register_in_the_clear(enrolled: Desk) -> None:
+def test_no_name_leaves_the_class_register_in_the_clear(enrolled: Session) -> None:
     """Nothing that the tool wrote, beside the list that it was given, has a child's name or mark."""
     enrolled.type("import", enrolled.file("results.csv", RESULTS), "--yes", "--offline")
     canaries = [text.encode() for text in ("Сказкина", "Небывалов", "7a-01", "results.csv")]
@@ -308,7 +308,7 @@ def test_no_name_leaves_the_class_register_in_the_clear(enrolled: Desk) -> None:
 # Lists and single records.
 
 
-def test_a_list_is_signed_offline_with_one_signature(enrolled: Desk) -> None:
+def test_a_list_is_signed_offline_with_one_signature(enrolled: Session) -> None:
     """Up to signing everything works without a network."""
     path = enrolled.file("results.csv", RESULTS)
     assert enrolled.ask("import", path, "--dry-run")["records"] == 2
@@ -319,7 +319,7 @@ def test_a_list_is_signed_offline_with_one_signature(enrolled: Desk) -> None:
 
 
 def test_with_the_node_down_the_list_waits_and_the_message_says_what_to_type(
-    enrolled: Desk, monkeypatch: pytest.MonkeyPatch
+    enrolled: Session, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Exit code 5, nothing lost, and the next command is named."""
     script(monkeypatch, enrolled, down(), down())
@@ -334,7 +334,7 @@ def test_with_the_node_down_the_list_waits_and_the_message_says_what_to_type(
 
 
 def test_a_refused_entry_that_is_named_goes_again_alone(
-    enrolled: Desk, monkeypatch: pytest.MonkeyPatch
+    enrolled: Session, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """What was refused beside it may be a mistake that was typed anew since."""
     unknown = ProblemDocument(status=403, code="author.unknown", detail="no grant for the key")
@@ -356,7 +356,7 @@ def test_a_refused_entry_that_is_named_goes_again_alone(
     assert [one.state for one in enrolled.entries()] == ["accepted", "accepted"]
 
 
-def test_what_waited_goes_first(enrolled: Desk, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_what_waited_goes_first(enrolled: Session, monkeypatch: pytest.MonkeyPatch) -> None:
     """An enrolment signed offline reaches the node before the marks that need it."""
     node = script(monkeypatch, enrolled, "accept", "accept")
     value = enrolled.ask("import", enrolled.file("results.csv", RESULTS), "--yes")
@@ -367,7 +367,7 @@ def test_what_waited_goes_first(enrolled: Desk, monkeypatch: pytest.MonkeyPatch)
 
 
 def test_a_list_imported_twice_adds_nothing_and_says_so(
-    enrolled: Desk, monkeypatch: pytest.MonkeyPatch
+    enrolled: Session, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Exit code 0: nothing had to be done."""
     path = enrolled.file("results.csv", RESULTS)
@@ -380,7 +380,7 @@ def test_a_list_imported_twice_adds_nothing_and_says_so(
 
 
 def test_a_conflict_is_shown_with_its_row_and_nothing_is_written(
-    enrolled: Desk, monkeypatch: pytest.MonkeyPatch
+    enrolled: Session, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The row of the list, the value, and the record that stands."""
 
@@ -398,7 +398,7 @@ def test_a_conflict_is_shown_with_its_row_and_nothing_is_written(
 
 
 def test_one_record_is_typed_and_shown_with_its_checked_receipt(
-    enrolled: Desk, monkeypatch: pytest.MonkeyPatch
+    enrolled: Session, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """append, then show by the start of its hash."""
     script(monkeypatch, enrolled, "accept", "accept")
@@ -427,7 +427,7 @@ def test_one_record_is_typed_and_shown_with_its_checked_receipt(
     ],
 )
 def test_a_record_typed_wrongly_is_refused_before_it_is_signed(
-    enrolled: Desk, words: list[str], says: str
+    enrolled: Session, words: list[str], says: str
 ) -> None:
     """The statutory list speaks before anything leaves the computer."""
     typed = ["school_year=2026/2027", "term=q1", "subject_code=Алгебра", "scale=ru5", "result_type=term"]
@@ -435,7 +435,7 @@ def test_a_record_typed_wrongly_is_refused_before_it_is_signed(
     assert len(enrolled.entries()) == 1
 
 
-def test_what_is_no_assignment_is_a_usage_error(enrolled: Desk) -> None:
+def test_what_is_no_assignment_is_a_usage_error(enrolled: Session) -> None:
     """FIELD=VALUE, once each."""
     append = ("append", "subject_result", "--pupil", "7a-01", "--offline")
     for words, says in (
@@ -446,22 +446,22 @@ def test_what_is_no_assignment_is_a_usage_error(enrolled: Desk) -> None:
         assert says in enrolled.type(*append, *words, code=2).stderr
 
 
-def test_a_record_is_proven_to_an_outsider(enrolled: Desk, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_record_is_proven_to_an_outsider(enrolled: Session, monkeypatch: pytest.MonkeyPatch) -> None:
     """The file holds under the log's key, names no child, and is never overwritten."""
     script(monkeypatch, enrolled, "accept", "accept")
     value = enrolled.ask("import", enrolled.file("results.csv", RESULTS), "--yes")
     name, path = value["entries"][0]["records"][0], enrolled.folder / "anna.json"
     enrolled.type("prove", name, "-o", path)
-    presentation = parse_presentation(proof_in(path.read_bytes()))
-    check_presentation(presentation, target(enrolled.world.logs[AGENCY]).log)
-    assert presentation.record_hash.hex() == name
+    record_proof = parse_record_proof(proof_in(path.read_bytes()))
+    check_record_proof(record_proof, target(enrolled.world.logs[AGENCY]).log)
+    assert record_proof.record_hash.hex() == name
     assert not any(pid in path.read_bytes() for pid in enrolled.register().pids().values())
     before = path.read_bytes()
     enrolled.type("prove", name, "-o", path, code=4)
     assert path.read_bytes() == before
 
 
-def test_what_has_no_receipt_is_not_proven(enrolled: Desk) -> None:
+def test_what_has_no_receipt_is_not_proven(enrolled: Session) -> None:
     """A signed record that the node has not taken is no fact of the ledger."""
     name = enrolled.entries()[0].records[0].hash.hex()
     result = enrolled.type("prove", name, "-o", enrolled.folder / "x.json", code=2)
@@ -469,7 +469,7 @@ def test_what_has_no_receipt_is_not_proven(enrolled: Desk) -> None:
     assert not (enrolled.folder / "x.json").exists()
 
 
-def test_a_workspace_whose_files_are_gone_or_odd_gives_errors_and_no_traceback(enrolled: Desk) -> None:
+def test_a_workspace_whose_files_are_gone_or_odd_gives_errors_and_no_traceback(enrolled: Session) -> None:
     """Each file of the workspace damaged in turn."""
     home = enrolled.workspace.home
     with at_work(enrolled) as opened:
@@ -517,7 +517,7 @@ def killer() -> Iterator[tuple[str, list[int]]]:
 
 @pytest.mark.parametrize("name", ["{id} (conflicted copy).sealed", "{id}-PC-7.sealed", "{id} 2.sealed"])
 def test_copies_that_a_cloud_folder_adds_are_left_alone(
-    enrolled: Desk, monkeypatch: pytest.MonkeyPatch, name: str
+    enrolled: Session, monkeypatch: pytest.MonkeyPatch, name: str
 ) -> None:
     """Each is named once by a command, wherever it lies; nothing is sent, read or deleted of it."""
     script(monkeypatch, enrolled, "accept")
@@ -541,37 +541,41 @@ def test_kill_9_between_signing_and_sending_loses_nothing(
     """The process dies while it sends; the signed entry waits, and goes out later as it was signed."""
     url, pids = killer
     world = World()
-    desk = Desk(world, tmp_path, connected(tmp_path / "home", world, url=url))
+    session = Session(world, tmp_path, connected(tmp_path / "home", world, url=url))
     command = [
         sys.executable,
         "-m",
         "cli.main",
         "import",
         "--yes",
-        str(desk.file("roster.csv", ROSTER)),
+        str(session.file("roster.csv", ROSTER)),
         *NOTICE,
     ]
-    environment = {**os.environ, "PLEDGER_HOME": str(desk.workspace.home), "PLEDGER_PASSPHRASE": PASSPHRASE}
+    environment = {
+        **os.environ,
+        "PLEDGER_HOME": str(session.workspace.home),
+        "PLEDGER_PASSPHRASE": PASSPHRASE,
+    }
     process = subprocess.Popen(command, env=environment, cwd=REPOSITORY, stderr=subprocess.DEVNULL)
     pids.append(process.pid)
     assert process.wait(60) == -signal.SIGKILL
-    [stored] = desk.entries()
+    [stored] = session.entries()
     assert (stored.state, len(stored.records)) == ("waiting", 4)
-    assert len(desk.register().pupils) == 2
-    [listed] = desk.ask("outbox", "list")["entries"]
+    assert len(session.register().pupils) == 2
+    [listed] = session.ask("outbox", "list")["entries"]
     assert listed["entry_id"] == stored.entry_id.hex()
 
 
 def test_a_key_file_left_empty_by_a_crash_is_told(tmp_path: Path) -> None:
     """An empty staff.key is no key, and is not overwritten either."""
     world = World()
-    desk = Desk(world, tmp_path, connected(tmp_path / "home", world))
-    desk.workspace.key_path.write_bytes(b"")
+    session = Session(world, tmp_path, connected(tmp_path / "home", world))
+    session.workspace.key_path.write_bytes(b"")
     with pytest.raises(Conflict):
-        make_workspace(desk.workspace.home, desk.workspace.settings, PASSPHRASE, randomness())
+        make_workspace(session.workspace.home, session.workspace.settings, PASSPHRASE, randomness())
 
 
-def test_a_pupil_is_not_enrolled_again_under_a_number_that_looks_the_same(enrolled: Desk) -> None:
+def test_a_pupil_is_not_enrolled_again_under_a_number_that_looks_the_same(enrolled: Session) -> None:
     """Other letters, a space or another case would make a second child of the first, without a word."""
     line = ";Сказкина Алёна;basic;7;next_year;2026-09-01;7а\n"
     header = ROSTER.partition("\n")[0] + "\n"
@@ -582,22 +586,24 @@ def test_a_pupil_is_not_enrolled_again_under_a_number_that_looks_the_same(enroll
     assert len(enrolled.register().pupils) == 2
 
 
-def test_names_and_local_ids_in_each_other_s_columns_enrol_nobody(desk: Desk) -> None:
+def test_names_and_local_ids_in_each_other_s_columns_enrol_nobody(session: Session) -> None:
     """Both are plain text: the list would be taken, and no later one would find its pupils."""
     swapped = ROSTER.replace("7a-01;Сказкина Алёна", "Сказкина Алёна;7a-01")
-    desk.type("import", desk.file("roster.csv", swapped), *NOTICE, "--offline", "--yes", code=None)
-    assert desk.entries() == []
+    session.type("import", session.file("roster.csv", swapped), *NOTICE, "--offline", "--yes", code=None)
+    assert session.entries() == []
 
 
-def test_marks_are_marks_in_a_school_that_has_a_class_5(desk: Desk) -> None:
+def test_marks_are_marks_in_a_school_that_has_a_class_5(session: Session) -> None:
     """A small school has one class of a year, and its name is a number."""
-    desk.type("import", desk.file("roster.csv", ROSTER.replace("7а", "5")), *NOTICE, "--offline", "--yes")
-    marks = desk.file("results.csv", RESULTS.replace("ru5;4", "ru5;5"))
-    assert desk.ask("import", marks, "--dry-run")["records"] == 2
+    session.type(
+        "import", session.file("roster.csv", ROSTER.replace("7а", "5")), *NOTICE, "--offline", "--yes"
+    )
+    marks = session.file("results.csv", RESULTS.replace("ru5;4", "ru5;5"))
+    assert session.ask("import", marks, "--dry-run")["records"] == 2
 
 
 def test_an_id_that_a_spreadsheet_has_changed_is_refused_wherever_it_is_typed_or_listed(
-    enrolled: Desk,
+    enrolled: Session,
 ) -> None:
     """The list that enrols and a command typed by hand say the same; marks are nobody's."""
     zeros = "differs from 007 of the class register"

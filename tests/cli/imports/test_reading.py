@@ -24,12 +24,12 @@ from cli.imports.reading import Reading, read_file
 from cli.imports.rows import Row
 from cli.imports.subjects import NOTHING, Subjects
 from cli.imports.words import plain
-from ledger.records.record_types import default_statute_json, parse_statute
+from ledger.records.record_types import default_schema_json, parse_record_schema
 
 LISTS = Path(__file__).parents[2] / "vectors" / "lists"
 EXPECTED: Mapping[str, Any] = json.loads((LISTS / "expected.json").read_text())
 FILES: Mapping[str, Mapping[str, Any]] = EXPECTED["files"]
-STATUTE = parse_statute(default_statute_json())
+RECORD_SCHEMA = parse_record_schema(default_schema_json())
 YEAR = "2026/2027"
 
 
@@ -49,7 +49,9 @@ def school_of(expected: Mapping[str, Any]) -> SchoolData:
         "r-us",
     )
     scales = frozenset[str]() if is_abroad else frozenset(["ru5"])
-    return SchoolData(pupils=PupilFinder(pupils), subjects=Subjects({}), kinds=STATUTE.kinds, scales=scales)
+    return SchoolData(
+        pupils=PupilFinder(pupils), subjects=Subjects({}), kinds=RECORD_SCHEMA.kinds, scales=scales
+    )
 
 
 def marks_in(reading: Reading) -> set[tuple[str, ...]]:

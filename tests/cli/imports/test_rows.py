@@ -14,15 +14,17 @@ from hypothesis import strategies as st
 from cli.imports.reader import parse_sheets
 from cli.imports.rows import Draft, Row, Writer, draft_row, draft_rows, make_records
 from ledger.records.portfolio import Portfolio, RecordAuthor, judge
-from ledger.records.record_types import default_statute_json, parse_statute
+from ledger.records.record_types import default_schema_json, parse_record_schema
 from ledger.rules import RULES
 from tests.support import list_files
 from tests.support.memory_ledger import DAY, portfolio_of
 from tests.support.staff_workspace import randomness
 
-STATUTE = parse_statute(default_statute_json())
+RECORD_SCHEMA = parse_record_schema(default_schema_json())
 PUPILS = {name: portfolio_of(name) for name in ("7a-01", "7a-02")}
-WRITER = Writer(statute=STATUTE, unit="school-1", pids=PUPILS, today=datetime.date(2026, 9, 4))
+WRITER = Writer(
+    record_schema=RECORD_SCHEMA, unit="school-1", pseudonyms=PUPILS, today=datetime.date(2026, 9, 4)
+)
 MARK = {
     "local_id": "7a-01",
     "school_year": "2026/2027",
@@ -44,14 +46,14 @@ SAMPLES = Path(__file__).parents[3] / "cli" / "samples"
 
 def draft(cells: Mapping[str, str], kind: str = "subject_result", writer: Writer = WRITER) -> Draft:
     """The draft of a row that nothing is wrong with."""
-    made = draft_row(Row(number=2, cells=cells, file="list.csv"), STATUTE.kinds[kind], writer)
+    made = draft_row(Row(number=2, cells=cells, file="list.csv"), RECORD_SCHEMA.kinds[kind], writer)
     assert isinstance(made, Draft), made
     return made
 
 
 def problems(cells: Mapping[str, str], kind: str = "subject_result") -> list[tuple[str, str]]:
     """What is wrong with a row, by field."""
-    made = draft_row(Row(number=2, cells=cells, file="list.csv"), STATUTE.kinds[kind], WRITER)
+    made = draft_row(Row(number=2, cells=cells, file="list.csv"), RECORD_SCHEMA.kinds[kind], WRITER)
     assert not isinstance(made, Draft)
     assert {(problem.file, problem.row) for problem in made} == {("list.csv", 2)}
     return [(problem.column, problem.text) for problem in made]
@@ -62,7 +64,7 @@ def test_the_shipped_lists_become_records_that_the_rules_accept(path: Path) -> N
     """Every sample row gives a record whose fields, period and basis the record verdict takes."""
     source = parse_sheets(path.read_bytes(), path.name)[0]
     ids = [line.cells[0] for line in source.lines][1:]
-    writer = replace(WRITER, pids={local_id: portfolio_of(local_id) for local_id in ids})
+    writer = replace(WRITER, pseudonyms={local_id: portfolio_of(local_id) for local_id in ids})
     found = list_files.judge(source, writer=writer)
     if found.reading.kind == "enrolment":
         assert len(found.reading.rows) == len(ids)
@@ -71,7 +73,9 @@ def test_the_shipped_lists_become_records_that_the_rules_accept(path: Path) -> N
     assert len(found.records) == len(ids) > 1
     about_the_row = {"record.fields", "record.period", "record.basis", "record.kind"}
     for record in make_records(found.records, randomness()):
-        verdict = judge(Portfolio(statute=STATUTE), record, RecordAuthor(office="staff"), day=DAY + 120)
+        verdict = judge(
+            Portfolio(record_schema=RECORD_SCHEMA), record, RecordAuthor(office="staff"), day=DAY + 120
+        )
         assert {one.rule.name for one in verdict} & about_the_row == set()
 
 
@@ -112,7 +116,7 @@ def test_whole_numbers_become_integers_only_where_the_kind_says_so() -> None:
 
 def test_an_exam_rests_on_the_act_of_its_variant() -> None:
     """An exam result is what a law requires; its act is that of the variant."""
-    kind = STATUTE.kinds["subject_result"]
+    kind = RECORD_SCHEMA.kinds["subject_result"]
     assert kind.variant is not None
     exam = {**MARK, "term": "year", "scale": "pt100", "value": "87", "result_type": "exam_ege"}
     assert draft(exam).act == kind.variant.kind.act
@@ -154,13 +158,15 @@ def rows(*changes: Mapping[str, str]) -> list[Row]:
 def test_a_fact_that_stands_twice_is_one_record() -> None:
     """A doubled line neither stops a list nor doubles a fact; ``PE`` and a Russian ``РЕ`` are one code."""
     same = rows({}, {"local_id": "7a-02"}, {}, {"subject_code": "PE"}, {"subject_code": "РЕ"})
-    drafts, wrong = draft_rows(same, STATUTE.kinds["subject_result"], WRITER, bytes(32))
+    drafts, wrong = draft_rows(same, RECORD_SCHEMA.kinds["subject_result"], WRITER, bytes(32))
     assert ([made.row for made in drafts], wrong) == ([2, 3, 5], [])
 
 
 def test_rows_that_contradict_each_other_are_both_told() -> None:
     """Which mark is right is not for the program to choose."""
-    drafts, wrong = draft_rows(rows({}, {"value": "4"}), STATUTE.kinds["subject_result"], WRITER, bytes(32))
+    drafts, wrong = draft_rows(
+        rows({}, {"value": "4"}), RECORD_SCHEMA.kinds["subject_result"], WRITER, bytes(32)
+    )
     assert drafts == []
     assert [(problem.row, "another row" in problem.text) for problem in wrong] == [(2, True), (3, True)]
 
@@ -176,11 +182,11 @@ def test_a_kind_that_needs_a_consent_is_no_list() -> None:
     assert any("consent" in text for _, text in problems(cells, "reference"))
 
 
-@pytest.mark.parametrize("name", STATUTE.kinds)
+@pytest.mark.parametrize("name", RECORD_SCHEMA.kinds)
 @given(value=st.text(max_size=30), names=st.sets(st.integers(0, 12)))
 def test_no_cells_give_a_traceback(name: str, value: str, names: set[int]) -> None:
     """Any text in any fields of any kind is a draft or a problem."""
-    kind = STATUTE.kinds[name]
+    kind = RECORD_SCHEMA.kinds[name]
     cells = {field: value for number, field in enumerate(kind.fields) if number in names}
     found = draft_row(Row(number=2, cells={"local_id": "7a-01", **cells}), kind, WRITER)
     assert isinstance(found, Draft) or found

@@ -10,9 +10,15 @@ from typing import Any
 import pytest
 
 from cli.imports.values import value_of
-from ledger.records.record_types import Kind, check_fields, default_statute_json, identity_of, parse_statute
+from ledger.records.record_types import (
+    Kind,
+    check_fields,
+    default_schema_json,
+    identity_of,
+    parse_record_schema,
+)
 
-STATUTE = parse_statute(default_statute_json())
+RECORD_SCHEMA = parse_record_schema(default_schema_json())
 FIRST_DAY, LAST_DAY = "2026-09-01", "2026-11-20"
 
 # list: kind, roster of the same agency, rows, columns as KINDS has them
@@ -60,7 +66,7 @@ def test_every_row_of_a_sample_list_is_valid(name: str) -> None:
     header, rows = read(name)
     assert header == COLUMNS[kind] and len(rows) == count
     for row in rows:
-        assert check_fields(STATUTE.kinds[kind], fields_of(STATUTE.kinds[kind], row)) == [], row
+        assert check_fields(RECORD_SCHEMA.kinds[kind], fields_of(RECORD_SCHEMA.kinds[kind], row)) == [], row
 
 
 @pytest.mark.parametrize("name", ROSTERS)
@@ -70,7 +76,10 @@ def test_every_pupil_of_a_sample_roster_can_be_enrolled(name: str) -> None:
     assert header == COLUMNS["roster"] and len(rows) == ROSTERS[name]
     assert len({row["local_id"] for row in rows}) == len({row["name"] for row in rows}) == len(rows)
     for row in rows:
-        assert check_fields(STATUTE.kinds["enrolment"], fields_of(STATUTE.kinds["enrolment"], row)) == [], row
+        assert (
+            check_fields(RECORD_SCHEMA.kinds["enrolment"], fields_of(RECORD_SCHEMA.kinds["enrolment"], row))
+            == []
+        ), row
         assert row["date"] == FIRST_DAY
         assert re.fullmatch("[А-ЯЁ][а-яё]+(-[А-ЯЁ][а-яё]+)? [А-ЯЁ][а-яё]+", row["name"])
 
@@ -82,14 +91,14 @@ def test_a_sample_list_speaks_of_its_roster_between_enrolment_and_today(name: st
     pupils = {row["local_id"] for row in read(roster)[1]}
     for row in read(name)[1]:
         assert row["local_id"] in pupils
-        for field in STATUTE.kinds[kind].past_dates:
+        for field in RECORD_SCHEMA.kinds[kind].past_dates:
             assert FIRST_DAY <= row[field] <= LAST_DAY
 
 
 @pytest.mark.parametrize("name", LISTS)
 def test_no_sample_list_says_one_fact_twice(name: str) -> None:
     """No two rows of one pupil share an identity: a first import has no conflict."""
-    kind = STATUTE.kinds[LISTS[name][0]]
+    kind = RECORD_SCHEMA.kinds[LISTS[name][0]]
     facts = [(row["local_id"], identity_of(kind, fields_of(kind, row))) for row in read(name)[1]]
     assert len(set(facts)) == len(facts)
 

@@ -117,7 +117,7 @@ def test_a_row_with_a_changed_id_is_nobody_s_until_a_person_says_whose_it_is(cel
     rows += [[local_id, "2026/2027", "q1", "Алгебра", "ru5", "5", "term"] for local_id in ("7a-01", cell)]
     found = judge(
         parse_sheets(book(rows), "list.xlsx")[0],
-        writer=replace(WRITER, pids={"7a-01": bytes(16), "007": bytes(16)}),
+        writer=replace(WRITER, pseudonyms={"7a-01": bytes(16), "007": bytes(16)}),
     )
     assert [draft.local_id for draft in found.records] == ["7a-01"]
     assert [unsure.rows for unsure in found.reading.unsure] == [(3,)]

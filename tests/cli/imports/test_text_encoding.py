@@ -10,7 +10,7 @@ import pytest
 
 from cli.errors import ListMalformed
 from cli.imports.csv_text import ENCODINGS, decode
-from tests.cli.commands.test_staff_commands import NOTICE, ROSTER, Desk
+from tests.cli.commands.test_staff_commands import NOTICE, ROSTER, Session
 from tests.cli.test_i18n import COMMANDS
 from tests.support.memory_ledger import World
 from tests.support.staff_workspace import connected
@@ -97,9 +97,9 @@ def test_a_list_is_read_in_the_encoding_that_the_message_advises(tmp_path: Path)
     [option] = [one for one in COMMANDS["import"].params if one.name == "encoding"]
     assert option.type.choices == ENCODINGS
     world = World()
-    desk = Desk(world, tmp_path, connected(tmp_path / "home", world))
+    session = Session(world, tmp_path, connected(tmp_path / "home", world))
     path = tmp_path / "roster.csv"
     path.write_bytes(ROSTER.encode("koi8-r"))
-    assert "--encoding koi8-r" in desk.type("import", "--yes", path, *NOTICE, "--offline", code=2).stderr
-    assert desk.ask("import", "--yes", path, *NOTICE, "--offline", "--encoding", "koi8-r")["enrolled"] == 2
-    desk.foresight.close()
+    assert "--encoding koi8-r" in session.type("import", "--yes", path, *NOTICE, "--offline", code=2).stderr
+    assert session.ask("import", "--yes", path, *NOTICE, "--offline", "--encoding", "koi8-r")["enrolled"] == 2
+    session.foresight.close()

@@ -138,7 +138,7 @@ def test_no_option_asks_for_itself() -> None:
 @pytest.mark.slow
 def test_every_command_that_needs_a_passphrase_takes_it_from_a_file() -> None:
     """Whatever function asks for it, its command has the flag. The demo's keys have no passphrase."""
-    asking = {"take_passphrase", "open_desk", "_made", "_publish", "read_root_key"}
+    asking = {"take_passphrase", "open_session", "_made", "_publish", "read_root_key"}
     for path in sorted({*(ROOT / "cli").rglob("*.py")} - {ROOT / "cli/commands/demo.py"}):
         for function in ast.walk(ast.parse(path.read_text(encoding="utf-8"))):
             if not isinstance(function, ast.FunctionDef):

@@ -11,7 +11,7 @@ import pytest
 from cli.web import server
 from node.protocol.http_client import HttpClient
 from tests.cli.commands.test_import_list import ROSTER
-from tests.cli.commands.test_staff_commands import NOTICE, Desk
+from tests.cli.commands.test_staff_commands import NOTICE, Session
 from tests.support.memory_ledger import World
 from tests.support.office_client import OfficeClient
 from tests.support.staff_workspace import AGENCY, PASSPHRASE, ScriptedNode, connected
@@ -31,11 +31,11 @@ def node_thread() -> Iterator[ThreadPoolExecutor]:
 
 
 @pytest.fixture
-def desk(tmp_path: Path, node_thread: ThreadPoolExecutor) -> Iterator[Desk]:
+def session(tmp_path: Path, node_thread: ThreadPoolExecutor) -> Iterator[Session]:
     """A clerk with a class register of eight pupils, which waits in the outbox."""
     world = World()
     workspace = connected(tmp_path / "home", world)
-    made = node_thread.submit(Desk, world, tmp_path, workspace).result()
+    made = node_thread.submit(Session, world, tmp_path, workspace).result()
     roster = made.file("roster.csv", ROSTER)
     made.type("import", "--yes", roster, *NOTICE, "--offline")
     yield made
@@ -43,9 +43,9 @@ def desk(tmp_path: Path, node_thread: ThreadPoolExecutor) -> Iterator[Desk]:
 
 
 @pytest.fixture
-def node(desk: Desk, monkeypatch: pytest.MonkeyPatch, node_thread: ThreadPoolExecutor) -> ScriptedNode:
+def node(session: Session, monkeypatch: pytest.MonkeyPatch, node_thread: ThreadPoolExecutor) -> ScriptedNode:
     """The node of the clerk's agency; ``answers`` says what it does with the next entries."""
-    made = ScriptedNode(desk.world.logs[AGENCY], ["accept"] * 50, desk.foresight, shows_cards=True)
+    made = ScriptedNode(session.world.logs[AGENCY], ["accept"] * 50, session.foresight, shows_cards=True)
     monkeypatch.setattr(
         HttpClient, "run", lambda _, procedure: node_thread.submit(made.run, procedure).result()
     )
@@ -53,9 +53,9 @@ def node(desk: Desk, monkeypatch: pytest.MonkeyPatch, node_thread: ThreadPoolExe
 
 
 @pytest.fixture
-def office(desk: Desk, node: ScriptedNode) -> Iterator[OfficeClient]:
+def office(session: Session, node: ScriptedNode) -> Iterator[OfficeClient]:
     """The open office."""
-    client = OfficeClient(desk.workspace.home)
+    client = OfficeClient(session.workspace.home)
     client.press("Open", passphrase=PASSPHRASE)
     yield client
     client.close()

@@ -6,7 +6,7 @@ from datetime import date
 
 import pytest
 
-from tests.cli.commands.test_staff_commands import Desk
+from tests.cli.commands.test_staff_commands import Session
 from tests.cli.web.test_pupils import ALENA
 from tests.support.office_client import OfficeClient
 
@@ -14,13 +14,13 @@ ZLATA = "Лукоморьева Злата"
 CHILD = {"name": ZLATA, "class": "7а", "date": "2026-12-01", "entry_type": "transfer"}
 
 
-def names(desk: Desk) -> list[str]:
+def names(session: Session) -> list[str]:
     """The pupils in the class register."""
-    return [one.name for one in desk.register().pupils.values()]
+    return [one.name for one in session.register().pupils.values()]
 
 
 @pytest.mark.slow
-def test_a_new_pupil_is_enrolled_by_one_form(desk: Desk, office: OfficeClient) -> None:
+def test_a_new_pupil_is_enrolled_by_one_form(session: Session, office: OfficeClient) -> None:
     """The class is known from the page before, and the notice is that of the other families."""
     office.get("classes")
     office.follow("7а")
@@ -28,39 +28,41 @@ def test_a_new_pupil_is_enrolled_by_one_form(desk: Desk, office: OfficeClient) -
     assert ("class", "7а") in office.page.forms[-1].fields
     text = office.press("Check it", **CHILD)
     assert "Class 7а" in text and "First day in the class 1 Dec 2026" in text
-    assert ZLATA not in names(desk)
+    assert ZLATA not in names(session)
     text = office.press("Sign")
     assert "Recorded. Now make the family's slip" in text
-    [pupil] = [one for one in desk.register().pupils.values() if one.name == ZLATA]
+    [pupil] = [one for one in session.register().pupils.values() if one.name == ZLATA]
     assert (pupil.class_name, pupil.since) == ("7а", "2026-12-01")
-    kinds = {record.kind for record in desk.entries()[-1].records}
-    notices = [record for entry in desk.entries() for record in entry.records if record.kind == "notice"]
+    kinds = {record.kind for record in session.entries()[-1].records}
+    notices = [record for entry in session.entries() for record in entry.records if record.kind == "notice"]
     assert kinds <= {"enrolment", "notice"}
     assert {one.fields["text_hash"] for one in notices} == {"ab" * 32}
 
 
-def test_a_namesake_is_asked_about_and_enrolled_as_another_child(desk: Desk, office: OfficeClient) -> None:
+def test_a_namesake_is_asked_about_and_enrolled_as_another_child(
+    session: Session, office: OfficeClient
+) -> None:
     """A second portfolio of one child would stay for good."""
     office.get("add")
     text = office.press("Check it", **CHILD | {"name": "Сказкина Алёна", "class": "5б"})
     assert "Yes, this is another child" in text
-    assert "Сказкина Алёна" not in names(desk)
+    assert "Сказкина Алёна" not in names(session)
     office.press("Check it", is_another="1")
     assert "Recorded." in office.press("Sign")
-    assert {"Сказкина Алёна", ALENA} <= {*names(desk)}
+    assert {"Сказкина Алёна", ALENA} <= {*names(session)}
 
 
-def test_who_is_enrolled_already_is_not_enrolled_again(desk: Desk, office: OfficeClient) -> None:
+def test_who_is_enrolled_already_is_not_enrolled_again(session: Session, office: OfficeClient) -> None:
     """The name and the class are the same."""
-    before = names(desk)
+    before = names(session)
     office.get("add")
     text = office.press("Check it", **CHILD | {"name": ALENA, "date": "2026-09-01"})
     assert "enrolled already" in text
     assert "Sign" not in [button for form in office.page.forms for button, _, _ in form.buttons]
-    assert names(desk) == before
+    assert names(session) == before
 
 
-def test_nobody_is_enrolled_without_a_notice(desk: Desk, office: OfficeClient) -> None:
+def test_nobody_is_enrolled_without_a_notice(session: Session, office: OfficeClient) -> None:
     """The form keeps what was typed, and asks for the day."""
     office.get("add")
     text = office.press("Check it", **CHILD, shown_on="")

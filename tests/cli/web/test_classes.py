@@ -7,7 +7,7 @@ from datetime import date
 import pytest
 
 from cli.web.office import Office
-from tests.cli.commands.test_staff_commands import Desk
+from tests.cli.commands.test_staff_commands import Session
 from tests.cli.web.test_pupils import ALENA, TIHON, award
 from tests.support.office_client import OfficeClient
 from tests.support.office_pages import open_pupil, press_record
@@ -25,17 +25,17 @@ def _in_december(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.fixture
-def marks(desk: Desk) -> None:
+def marks(session: Session) -> None:
     """Two subjects in the first quarter; in the second a mark is missing, and a whole subject."""
     rows = [f"7a-0{number};q1;{subject}" for subject in ("Алгебра", "Физика") for number in (1, 2, 3)]
-    sign_marks(desk, *rows, "7a-01;q2;Алгебра", "7a-03;q2;Алгебра")
+    sign_marks(session, *rows, "7a-01;q2;Алгебра", "7a-03;q2;Алгебра")
 
 
-def sign_marks(desk: Desk, *rows: str, value: str = "4") -> None:
+def sign_marks(session: Session, *rows: str, value: str = "4") -> None:
     """Sign marks: ``7a-01;q1;Алгебра``."""
     cells = (row.split(";") for row in rows)
     lines = [f"{pupil};2026/2027;{term};{subject};ru5;{value};term" for pupil, term, subject in cells]
-    desk.type("import", "--yes", desk.file("marks.csv", "\n".join([COLUMNS, *lines])), "--offline")
+    session.type("import", "--yes", session.file("marks.csv", "\n".join([COLUMNS, *lines])), "--offline")
 
 
 def row(office: OfficeClient, name: str) -> str:
@@ -56,10 +56,10 @@ def test_the_first_page_says_which_marks_each_class_lacks(office: OfficeClient) 
 
 
 @pytest.mark.usefixtures("marks")
-def test_who_left_or_came_later_says_so_in_the_class(desk: Desk, office: OfficeClient) -> None:
+def test_who_left_or_came_later_says_so_in_the_class(session: Session, office: OfficeClient) -> None:
     """As the paper form has it; a child with two numbers stands there once."""
-    leave(desk, "7a-02", "2026-11-10", offline=True)
-    join(desk, "7a-01", "5b-09", offline=True)
+    leave(session, "7a-02", "2026-11-10", offline=True)
+    join(session, "7a-01", "5b-09", offline=True)
     office.get("classes")
     office.follow("7а")
     assert row(office, TIHON) == " left on 10 Nov 2026"
@@ -82,11 +82,11 @@ def test_a_missing_mark_is_typed_where_it_is_missing(office: OfficeClient) -> No
 
 
 @pytest.mark.usefixtures("marks")
-def test_nobody_looks_for_a_mark_that_will_not_come(desk: Desk, office: OfficeClient) -> None:
+def test_nobody_looks_for_a_mark_that_will_not_come(session: Session, office: OfficeClient) -> None:
     """A pupil is freed from a subject; that can be taken back, and stands in no record."""
     office.get("classes")
     office.follow("7а")
-    signed = len(desk.entries())
+    signed = len(session.entries())
     office.follow("?")
     office.press("Next", said="term")
     assert row(office, TIHON) == " –"
@@ -96,7 +96,7 @@ def test_nobody_looks_for_a_mark_that_will_not_come(desk: Desk, office: OfficeCl
     office.follow("–")
     office.press("Next", said="undo")
     assert row(office, TIHON) == " ?"
-    assert len(desk.entries()) == signed
+    assert len(session.entries()) == signed
 
 
 @pytest.mark.usefixtures("marks")
@@ -113,9 +113,9 @@ def test_a_subject_that_ended_is_missed_by_no_pupil(office: OfficeClient) -> Non
 
 
 @pytest.mark.usefixtures("marks")
-def test_the_same_is_said_of_all_who_have_no_mark(desk: Desk, office: OfficeClient) -> None:
+def test_the_same_is_said_of_all_who_have_no_mark(session: Session, office: OfficeClient) -> None:
     """Two of three have none."""
-    sign_marks(desk, "7a-03;q2;Физика")
+    sign_marks(session, "7a-03;q2;Физика")
     office.get("classes")
     office.follow("7а")
     office.follow("?")
@@ -128,7 +128,7 @@ def test_the_same_is_said_of_all_who_have_no_mark(desk: Desk, office: OfficeClie
 
 
 @pytest.mark.usefixtures("marks")
-def test_a_report_card_has_marks_gaps_days_missed_and_awards(desk: Desk, office: OfficeClient) -> None:
+def test_a_report_card_has_marks_gaps_days_missed_and_awards(session: Session, office: OfficeClient) -> None:
     """Each leads to its record; a dash stands for a mark that is due."""
     missed = [
         "school_year=2026/2027",
@@ -138,7 +138,7 @@ def test_a_report_card_has_marks_gaps_days_missed_and_awards(desk: Desk, office:
         "days_possible=40",
         "present=33",
     ]
-    desk.type("append", "attendance_summary", "--pupil", "7a-02", *missed, "--offline")
+    session.type("append", "attendance_summary", "--pupil", "7a-02", *missed, "--offline")
     award(office)
     open_pupil(office, TIHON)
     assert row(office, "Subject") == " quarter 1 quarter 2 quarter 3 quarter 4 year"
@@ -150,9 +150,11 @@ def test_a_report_card_has_marks_gaps_days_missed_and_awards(desk: Desk, office:
 
 
 @pytest.mark.usefixtures("marks")
-def test_the_report_cards_of_a_class_are_a_sheet_for_each_pupil(desk: Desk, office: OfficeClient) -> None:
+def test_the_report_cards_of_a_class_are_a_sheet_for_each_pupil(
+    session: Session, office: OfficeClient
+) -> None:
     """Without a pupil who has left."""
-    leave(desk, "7a-02", "2026-11-10", offline=True)
+    leave(session, "7a-02", "2026-11-10", offline=True)
     office.get("classes")
     office.follow("7а")
     text = office.follow("Report cards of all")

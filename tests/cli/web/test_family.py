@@ -82,8 +82,8 @@ def test_a_family_that_wants_nothing_recorded_is_left_out(tmp_path: Path, nodes:
         text = office.press("Check it", FORM, scope="recording", signed_on=TODAY)
         assert "Record nothing that no law requires." in text
         assert "In force since" in office.press("Sign")
-    with at_work(colleague) as desk:
-        desk.send()
+    with at_work(colleague) as session:
+        session.send()
     with at_the_office(colleague) as office:
         assert "the family wants nothing recorded" in open_alena(office)
         office.get("import")
@@ -196,6 +196,6 @@ def test_one_enters_it_and_another_confirms(tmp_path: Path, nodes: Nodes) -> Non
             "Confirm", {"form": ("x.pdf", b"x")}
         )
         assert "In force since" in office.press("Confirm", FORM)
-    with at_work(clerk) as desk:
-        acts = family_of(desk, desk.known_pupil("7a-01"))["acts"]
+    with at_work(clerk) as session:
+        acts = family_of(session, session.known_pupil("7a-01"))["acts"]
     assert sorted(one["kind"] for one in acts) == ["objection", "request", "restriction"]

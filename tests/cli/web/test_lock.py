@@ -16,7 +16,7 @@ from cli.web.office import Office
 from cli.web.route import Route
 from cli.workspace.settings import Workspace, open_workspace
 from ledger.crypto import SigningKey
-from tests.cli.commands.test_staff_commands import Desk
+from tests.cli.commands.test_staff_commands import Session
 from tests.cli.web.test_pupils import AWARD, TIHON
 from tests.support.memory_ledger import World, key
 from tests.support.office_client import OfficeClient
@@ -133,12 +133,12 @@ def test_a_number_is_good_for_its_own_form(office: OfficeClient) -> None:
     assert (office.status, office.saved) == (409, b"")
 
 
-def test_the_node_s_address_is_behind_the_passphrase(desk: Desk, office: OfficeClient) -> None:
+def test_the_node_s_address_is_behind_the_passphrase(session: Session, office: OfficeClient) -> None:
     """A visitor types the address of his relay, from a page that was left open."""
     office.get("connect")
     office.lock()
     office.press("Connect", url="https://relay.example")
-    assert open_workspace(desk.workspace.home).settings.url == desk.workspace.settings.url
+    assert open_workspace(session.workspace.home).settings.url == session.workspace.settings.url
     assert NOTHING_DONE in office.press("Open", passphrase=PASSPHRASE)
 
 

@@ -15,7 +15,7 @@ from cli.imports.reader import FILE_BYTES_MAX
 from ledger.records.record import Record
 from node.protocol.http_client import HttpClient
 from node.protocol.messages import ProblemDocument, Procedure
-from tests.cli.commands.test_staff_commands import Desk
+from tests.cli.commands.test_staff_commands import Session
 from tests.support.office_client import OfficeClient
 from tests.support.office_pages import (
     chosen,
@@ -50,9 +50,9 @@ def said(records: Sequence[Record]) -> list[dict[str, Any]]:
     ]
 
 
-def by_hand(desk: Desk) -> list[Record]:
+def by_hand(session: Session) -> list[Record]:
     """All that was signed after the class list."""
-    return [record for entry in desk.entries()[1:] for record in entry.records]
+    return [record for entry in session.entries()[1:] for record in entry.records]
 
 
 def test_a_pupil_is_found_by_a_part_of_the_name_which_no_address_has(office: OfficeClient) -> None:
@@ -64,18 +64,18 @@ def test_a_pupil_is_found_by_a_part_of_the_name_which_no_address_has(office: Off
     assert "Nobody is called so" in office.press("Find", typed="Кощеев")
 
 
-def test_a_record_by_hand_is_that_of_the_command(desk: Desk, office: OfficeClient) -> None:
+def test_a_record_by_hand_is_that_of_the_command(session: Session, office: OfficeClient) -> None:
     """Shown before it is signed; signed once, though its page is sent again."""
     new_record(office, TIHON, "contest_award")
     assert "missing" in fill_in(office, AWARD | {"level": ""})
-    assert by_hand(desk) == []
+    assert by_hand(session) == []
     assert "Result won" in fill_in(office, AWARD)
     shown = office.url
     assert "Recorded." in office.press("Sign")
     office._go("GET", shown)
     assert "This was signed before." in office.press("Sign")
-    desk.type("append", "contest_award", "--pupil", "7a-01", *TYPED)
-    page, command = by_hand(desk)
+    session.type("append", "contest_award", "--pupil", "7a-01", *TYPED)
+    page, command = by_hand(session)
     assert said([page]) == said([command])
 
 
@@ -133,19 +133,19 @@ def test_today_is_the_day_at_this_computer(office: OfficeClient, monkeypatch: py
     time.tzset()
 
 
-def test_what_stands_otherwise_is_corrected(desk: Desk, office: OfficeClient) -> None:
+def test_what_stands_otherwise_is_corrected(session: Session, office: OfficeClient) -> None:
     """Nobody has to know that it was recorded before, nor by whom."""
     award(office)
     new_record(office, TIHON, "contest_award")
     text = fill_in(office, AWARD | {"status": "prizewinner"})
     assert "Something else is recorded" in text and "Result won won a prize" in text
     office.press("Sign")
-    first, second = by_hand(desk)
+    first, second = by_hand(session)
     assert second.supersedes == first.hash
 
 
 @pytest.mark.slow
-def test_mistakes_are_mended_as_by_command(desk: Desk, office: OfficeClient) -> None:
+def test_mistakes_are_mended_as_by_command(session: Session, office: OfficeClient) -> None:
     """Corrected, moved to the right pupil, withdrawn there; old and new stand side by side before."""
     award(office)
     say_what_is_wrong(office, "VSOSH", "fields")
@@ -157,17 +157,17 @@ def test_mistakes_are_mended_as_by_command(desk: Desk, office: OfficeClient) -> 
     open_pupil(office, "Выдумкина Варвара")
     say_what_is_wrong(office, "VSOSH", "record", reason="court")
     assert "Recorded." in office.press("Sign")
-    page = by_hand(desk)
-    desk.type("append", "contest_award", "--pupil", "7a-01", *TYPED)
-    desk.type("correct", by_hand(desk)[-1].hash.hex(), "status=participant", "--yes")
-    refile(desk, by_hand(desk)[-1].hash.hex(), "7a-03")
-    right = next(one for one in by_hand(desk)[len(page) :] if one.subject == page[-1].subject)
-    desk.type("withdraw", right.hash.hex(), "--reason", "court", "--yes")
-    assert said(page) == said(by_hand(desk)[len(page) :])
+    page = by_hand(session)
+    session.type("append", "contest_award", "--pupil", "7a-01", *TYPED)
+    session.type("correct", by_hand(session)[-1].hash.hex(), "status=participant", "--yes")
+    refile(session, by_hand(session)[-1].hash.hex(), "7a-03")
+    right = next(one for one in by_hand(session)[len(page) :] if one.subject == page[-1].subject)
+    session.type("withdraw", right.hash.hex(), "--reason", "court", "--yes")
+    assert said(page) == said(by_hand(session)[len(page) :])
 
 
 @pytest.mark.slow
-def test_what_a_form_does_not_offer_stays_as_it_was(desk: Desk, office: OfficeClient) -> None:
+def test_what_a_form_does_not_offer_stays_as_it_was(session: Session, office: OfficeClient) -> None:
     """A mark of years ago keeps its school year, a project the fingerprint of its file."""
     mark = [
         "school_year=2021/2022",
@@ -177,9 +177,9 @@ def test_what_a_form_does_not_offer_stays_as_it_was(desk: Desk, office: OfficeCl
         "value=4",
         "result_type=term",
     ]
-    desk.type("append", "subject_result", "--pupil", "7a-02", *mark)
+    session.type("append", "subject_result", "--pupil", "7a-02", *mark)
     project = ["title_code=P1", "role_code=author", "date=2026-10-12", f"evidence_hash={'ab' * 32}"]
-    desk.type("append", "project", "--pupil", "7a-02", *project)
+    session.type("append", "project", "--pupil", "7a-02", *project)
     open_pupil(office, TIHON)
     say_what_is_wrong(office, "P1", "fields")
     fill_in(office, {"role_code": "leader"})
@@ -188,25 +188,25 @@ def test_what_a_form_does_not_offer_stays_as_it_was(desk: Desk, office: OfficeCl
     say_what_is_wrong(office, "4", "fields")
     fill_in(office, {"value": "5"})
     office.press("Sign")
-    project_now, mark_now = by_hand(desk)[2:]
-    assert project_now.fields == by_hand(desk)[1].fields | {"role_code": "leader"}
-    assert mark_now.fields == by_hand(desk)[0].fields | {"value": "5"}
-    desk.type("withdraw", mark_now.hash.hex(), "--reason", "court", "--yes")
+    project_now, mark_now = by_hand(session)[2:]
+    assert project_now.fields == by_hand(session)[1].fields | {"role_code": "leader"}
+    assert mark_now.fields == by_hand(session)[0].fields | {"value": "5"}
+    session.type("withdraw", mark_now.hash.hex(), "--reason", "court", "--yes")
     assert "marks from 2 to 5" in new_record(office, TIHON, "subject_result")
 
 
 @pytest.mark.slow
-def test_a_large_file_has_its_own_fingerprint(desk: Desk, office: OfficeClient) -> None:
+def test_a_large_file_has_its_own_fingerprint(session: Session, office: OfficeClient) -> None:
     """A project's film is larger than any list may be."""
     film = os.urandom(FILE_BYTES_MAX + 100_000)
     new_record(office, TIHON, "project")
     typed = {"field-title_code": "P1", "field-role_code": "author", "field-date": "2026-10-12"}
     office.press("Check it", {"field-evidence_hash": ("film.mp4", film)}, **typed)
     office.press("Sign")
-    assert by_hand(desk)[0].fields["evidence_hash"] == hashlib.sha256(film).hexdigest()
+    assert by_hand(session)[0].fields["evidence_hash"] == hashlib.sha256(film).hexdigest()
 
 
-def test_a_class_moves_up_without_who_repeats_the_year(desk: Desk, office: OfficeClient) -> None:
+def test_a_class_moves_up_without_who_repeats_the_year(session: Session, office: OfficeClient) -> None:
     """As by command, but for one tick."""
     office.get("classes")
     office.follow("7а")
@@ -215,7 +215,7 @@ def test_a_class_moves_up_without_who_repeats_the_year(desk: Desk, office: Offic
     text = office.press("Check it", date="2026-11-02", chosen=chosen[:2])
     assert "7а 8а" in text and "Is that meant?" in text
     assert "Recorded." in office.press("Sign")
-    moved = {one.local_id: one.class_name for one in desk.register().pupils.values()}
+    moved = {one.local_id: one.class_name for one in session.register().pupils.values()}
     assert sorted(moved[name] for name in ("7a-01", "7a-02", "7a-03")) == ["7а", "8а", "8а"]
 
 
@@ -231,7 +231,7 @@ def test_who_repeats_the_year_is_remembered(office: OfficeClient) -> None:
     assert [one for one in office.page.forms[-1].fields if one[0] == "chosen"] == ticked
 
 
-def test_who_left_since_does_not_move_up(desk: Desk, office: OfficeClient) -> None:
+def test_who_left_since_does_not_move_up(session: Session, office: OfficeClient) -> None:
     """The page with the whole class was there before, in another tab."""
     office.get("classes")
     office.follow("7а")
@@ -244,28 +244,28 @@ def test_who_left_since_does_not_move_up(desk: Desk, office: OfficeClient) -> No
     office.press("Sign")
     office.html, office.url = page
     assert "Nothing was done" in office.press("Sign")
-    assert desk.register().pupils["7a-02"].left
+    assert session.register().pupils["7a-02"].left
 
 
-def test_a_pupil_has_two_numbers_leaves_and_is_renamed(desk: Desk, office: OfficeClient) -> None:
+def test_a_pupil_has_two_numbers_leaves_and_is_renamed(session: Session, office: OfficeClient) -> None:
     """What moves one pupil; the register follows."""
     open_pupil(office, TIHON)
     office.follow("Enrolled twice")
     office.press("Check it", other=chosen(office, "Тридевятов Иван · 5b-09"))
     assert "Recorded." in office.press("Sign")
-    assert desk.register().pupils["5b-09"].alias_of == "7a-02"
+    assert session.register().pupils["5b-09"].alias_of == "7a-02"
     office.follow("Leaves the school")
     fill_in(office, {"exit_type": "transferred", "date": "2026-12-12"})
     assert "left 12 Dec 2026" in office.press("Sign")
     office.follow("Another class or name")
     assert "Небывалов-Сказкин Тихон" in office.press("Change", name="Небывалов-Сказкин Тихон")
-    pupil = desk.register().pupils["7a-02"]
+    pupil = session.register().pupils["7a-02"]
     assert (pupil.name, pupil.left) == ("Небывалов-Сказкин Тихон", "2026-12-12, transferred")
 
 
-def test_nothing_is_recorded_under_a_second_number(desk: Desk, office: OfficeClient) -> None:
+def test_nothing_is_recorded_under_a_second_number(session: Session, office: OfficeClient) -> None:
     """A fact could stand under both."""
-    join(desk, "7a-01", "7a-02", offline=True)
+    join(session, "7a-01", "7a-02", offline=True)
     new_record(office, TIHON, "contest_award")
     assert "enrolled twice: see 7a-01" in fill_in(office, AWARD)
 
@@ -274,7 +274,7 @@ Result = TypeVar("Result")
 
 
 def test_without_a_network_a_change_waits_and_is_not_called_done(
-    desk: Desk, office: OfficeClient, monkeypatch: pytest.MonkeyPatch
+    session: Session, office: OfficeClient, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The node has not judged it yet."""
 
@@ -292,7 +292,9 @@ def test_without_a_network_a_change_waits_and_is_not_called_done(
     assert "Recorded." not in text
 
 
-def test_no_page_shows_a_pseudonym_or_a_hash(desk: Desk, office: OfficeClient, node: ScriptedNode) -> None:
+def test_no_page_shows_a_pseudonym_or_a_hash(
+    session: Session, office: OfficeClient, node: ScriptedNode
+) -> None:
     """Neither in what it says, nor in its addresses."""
     award(office)
     pages = [office.html]
@@ -303,6 +305,6 @@ def test_no_page_shows_a_pseudonym_or_a_hash(desk: Desk, office: OfficeClient, n
         open_pupil(office, TIHON)
         office.follow(next(one for one in office.page.links if link in one))
         pages.append(office.html)
-    secrets = [one.pid for one in desk.register().pupils.values()]
-    secrets += [record.hash for entry in desk.entries() for record in entry.records]
+    secrets = [one.pseudonym for one in session.register().pupils.values()]
+    secrets += [record.hash for entry in session.entries() for record in entry.records]
     assert not [one for one in secrets if any(one.hex()[:8] in page for page in pages)]

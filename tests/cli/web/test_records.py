@@ -43,9 +43,9 @@ def office(clerk: Clerk) -> Iterator[OfficeClient]:
 
 def awards(clerk: Clerk) -> dict[str, str]:
     """The results that stand, by pupil."""
-    with at_work(clerk) as desk:
-        live = read_signed(desk.outbox.entries(), desk.statute).live()
-        names = {one.pid: one.name for one in desk.register.pupils.values()}
+    with at_work(clerk) as session:
+        live = read_signed(session.outbox.entries(), session.record_schema).live()
+        names = {one.pseudonym: one.name for one in session.register.pupils.values()}
         found = [one for one in live if one.kind == "contest_award" and not is_withdrawal(one.fields)]
     return {names[one.subject]: one.fields["status"] for one in found}
 

@@ -14,12 +14,12 @@ from cli.web.preferences import Preferences
 from cli.web.sheets import PrintedSheet, blank_form, slip_sheet, wish_sheet
 from cli.workspace.paper import EnteredRequest, find_waiting, told_of
 from cli.workspace.pupil import Pupil
-from cli.workspace.session import Desk
+from cli.workspace.session import Session
 from cli.workspace.slips import Slip
 from ledger.errors import Malformed
 from ledger.records.requests import PAPER, Envelope
 from node.protocol.signed_request import OfStaff, sign_request
-from tests.support.list_files import STATUTE
+from tests.support.list_files import RECORD_SCHEMA
 from tests.support.memory_ledger import HOUR, key
 
 TODAY = datetime.date(2026, 9, 1)
@@ -47,17 +47,17 @@ def erasure(kind: str) -> Envelope:
     return sign_request(action, **place, nonce=bytes(16), created_ms=HOUR * 3_600_000)  # type: ignore[arg-type]
 
 
-def desk_of(answer: object = None, unit: str = "school-1") -> Desk:
+def desk_of(answer: object = None, unit: str = "school-1") -> Session:
     """A workspace whose node gives one answer."""
     settings = SimpleNamespace(unit=unit)
-    workspace = SimpleNamespace(settings=settings, statute=lambda: STATUTE)
+    workspace = SimpleNamespace(settings=settings, record_schema=lambda: RECORD_SCHEMA)
     now = datetime.datetime(2026, 9, 1, tzinfo=datetime.UTC)
-    return cast(Desk, SimpleNamespace(ask=lambda _: answer, workspace=workspace, now=lambda: now))
+    return cast(Session, SimpleNamespace(ask=lambda _: answer, workspace=workspace, now=lambda: now))
 
 
 def sheets_with(text: str) -> list[PrintedSheet]:
     """One sheet of each sort, with this text wherever a value of somebody else stands."""
-    pupil = Pupil(local_id=text, pid=bytes(32), name=text)
+    pupil = Pupil(local_id=text, pseudonym=bytes(32), name=text)
     made = EnteredRequest(record=b"\1" * 32)
     wish = wish_sheet(desk_of(unit=text), pupil, [told_of(erasure(text))], made)
     slip = Slip(pupil=pupil, seed=bytes(16), link=f"https://node/{text}#00", entered=made)

@@ -194,8 +194,8 @@ def open_list(office: OfficeClient, title: str) -> str:
 
 def terms(clerk: Clerk) -> list[tuple[str, str]]:
     """Terms and marks that stand."""
-    with at_work(clerk) as desk:
-        live = read_signed(desk.outbox.entries(), desk.statute).live()
+    with at_work(clerk) as session:
+        live = read_signed(session.outbox.entries(), session.record_schema).live()
         fields = [
             one.fields for one in live if one.kind == "subject_result" and not is_withdrawal(one.fields)
         ]

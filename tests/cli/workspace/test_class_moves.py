@@ -46,14 +46,14 @@ def test_a_year_of_a_class_is_taken_by_a_real_node(clerk: Clerk, nodes: Nodes) -
     """Enrolled, moved on, transferred, enrolled twice: every record passes the rules, twice is once."""
     online(clerk, nodes)
     assert clerk.enrol()["recorded"] == 6
-    pids = clerk.register().pids()
+    pseudonyms = clerk.register().pseudonyms()
     assert move_up(clerk, "7", "8", "2025-09-01").value["recorded"] == 3
     assert classes(clerk) == {"7a-01": "8а", "7a-02": "8а", "7b-01": "8б"}
     assert leave(clerk, "7a-02", "2025-12-01").value["recorded"] == 1
     again = leave(clerk, "7a-02", "2025-12-01").value
     assert (again["recorded"], again["already_recorded"]) == (0, 1)
     assert join(clerk, "7a-01", "7b-01").value["recorded"] == 1
-    assert clerk.register().pids() == pids
+    assert clerk.register().pseudonyms() == pseudonyms
     assert set(clerk.states()) == {"accepted"}
 
 
@@ -117,12 +117,12 @@ def test_a_pupil_who_comes_back_gets_a_new_portfolio(clerk: Clerk, nodes: Nodes)
     [slip] = slips_of(clerk, "7a-02")
     slip = slip.open()
     leave(clerk, "7a-02", "2025-06-01")
-    former = clerk.register().pids()["7a-02"]
+    former = clerk.register().pseudonyms()["7a-02"]
     value = clerk.enrol(roster=BACK)
     assert (value["enrolled"], value["left_alone"], value["recorded"]) == (1, 2, 2)
     pupils = clerk.settled().pupils
-    assert pupils["7a-02"].pid != former and not pupils["7a-02"].left
-    assert pupils["7a-02 (2025-06-01)"].pid == former
+    assert pupils["7a-02"].pseudonym != former and not pupils["7a-02"].left
+    assert pupils["7a-02 (2025-06-01)"].pseudonym == former
     clerk.type("import", clerk.file("marks.csv", RESULTS), "--yes")
     seen = slip.ask("see")
     assert seen["pupil"]["left_on"] == "2025-06-01"
@@ -133,20 +133,20 @@ def test_marks_signed_before_a_refused_return_is_mended_fit_it(enrolled: Clerk) 
     """The return is typed again after a refusal, and has the portfolio for which marks wait."""
     leave(enrolled, "7a-02", "2025-06-01", offline=True)
     enrolled.enrol("--offline", roster=BACK)
-    pid = enrolled.register().pids()["7a-02"]
-    with at_work(enrolled) as desk:
-        desk.outbox.update(refused(desk.outbox.waiting()[-1], "author.unknown"))
-    assert enrolled.register().pids()["7a-02"] != pid
+    pseudonym = enrolled.register().pseudonyms()["7a-02"]
+    with at_work(enrolled) as session:
+        session.outbox.update(refused(session.outbox.waiting()[-1], "author.unknown"))
+    assert enrolled.register().pseudonyms()["7a-02"] != pseudonym
     enrolled.enrol("--offline", roster=BACK)
-    assert enrolled.register().pids()["7a-02"] == pid
+    assert enrolled.register().pseudonyms()["7a-02"] == pseudonym
 
 
 def test_a_file_with_names_means_the_portfolio_of_who_came_back(enrolled: Clerk) -> None:
     """Nobody is asked with each list which of two stays is meant."""
     leave(enrolled, "7a-02", "2025-06-01", offline=True)
     enrolled.enrol("--offline", roster=BACK)
-    with at_work(enrolled) as desk:
-        found = school_of(desk, ImportMemory()).pupils.called("Небывалов Тихон")
+    with at_work(enrolled) as session:
+        found = school_of(session, ImportMemory()).pupils.called("Небывалов Тихон")
     assert [pupil.local_id for pupil in found] == ["7a-02"]
 
 
@@ -162,7 +162,7 @@ def test_a_colleague_takes_the_names_after_a_pupil_came_back(
     exchange(enrolled, colleague)
     enrolled.enrol("--offline", roster=BACK)
     exchange(enrolled, colleague)
-    assert colleague.register().pids() == enrolled.register().pids()
+    assert colleague.register().pseudonyms() == enrolled.register().pseudonyms()
 
 
 @pytest.mark.parametrize("wrong", [{"exit_type": "expelled"}, {"date": "2025-06-31"}, {"date": ""}])
@@ -186,12 +186,15 @@ def test_what_the_node_refuses_leaves_the_register_as_it_was(clerk: Clerk, nodes
 
 def test_a_child_enrolled_twice_keeps_both_pseudonyms(enrolled: Clerk) -> None:
     """The record names the other pseudonym; the register says where to look, and no list moves the other."""
-    pids = enrolled.register().pids()
+    pseudonyms = enrolled.register().pseudonyms()
     join(enrolled, "7a-01", "7a-02", offline=True)
     [record] = enrolled.entries()[-1].records
-    assert (record.subject, record.fields["other_subject"]) == (pids["7a-01"], pids["7a-02"].hex())
+    assert (record.subject, record.fields["other_subject"]) == (
+        pseudonyms["7a-01"],
+        pseudonyms["7a-02"].hex(),
+    )
     assert enrolled.register().pupils["7a-02"].alias_of == "7a-01"
-    assert enrolled.register().pids() == pids
+    assert enrolled.register().pseudonyms() == pseudonyms
     for one, other, says in (
         ("7a-01", "7a-01", "named twice"),
         ("7a-01", "7a-99", "not in the class register"),
@@ -201,7 +204,10 @@ def test_a_child_enrolled_twice_keeps_both_pseudonyms(enrolled: Clerk) -> None:
             join(enrolled, one, other, offline=True)
     marks = enrolled.file("marks.csv", RESULTS.replace("7a-01", "7b-01"))
     enrolled.type("import", marks, "--offline", "--yes")
-    assert {one.subject for one in enrolled.entries()[-1].records} == {pids["7a-01"], pids["7b-01"]}
+    assert {one.subject for one in enrolled.entries()[-1].records} == {
+        pseudonyms["7a-01"],
+        pseudonyms["7b-01"],
+    }
 
 
 @pytest.mark.slow
@@ -246,19 +252,19 @@ def test_a_pupil_is_found_by_name_number_and_class(enrolled: Clerk) -> None:
 def test_a_lost_outbox_is_made_good_by_enrolling_again(clerk: Clerk, nodes: Nodes) -> None:
     """The register came back, the signed entries did not: --again records them, and twice is once."""
     clerk.enrol("--offline")
-    pids = clerk.register().pids()
-    with at_work(clerk) as desk:
-        data = file_for(desk, desk.signer.public_key)
+    pseudonyms = clerk.register().pseudonyms()
+    with at_work(clerk) as session:
+        data = file_for(session, session.signer.public_key)
     for path in clerk.workspace.outbox_path.glob("*.sealed"):
         path.unlink()
-    assert clerk.register().pids() == {}
-    with at_work(clerk) as desk:
-        take_file(desk, data)
+    assert clerk.register().pseudonyms() == {}
+    with at_work(clerk) as session:
+        take_file(session, data)
     online(clerk, nodes)
     assert clerk.enrol()["recorded"] == 0
     assert clerk.enrol("--again")["recorded"] == 6
     assert clerk.enrol("--again")["already_recorded"] == 6
-    assert clerk.register().pids() == pids
+    assert clerk.register().pseudonyms() == pseudonyms
 
 
 @pytest.mark.slow
@@ -267,14 +273,14 @@ def test_an_enrolment_that_was_refused_is_made_anew_by_the_same_command(clerk: C
     clerk.enrol("--offline")
     marks = ("import", clerk.file("marks.csv", RESULTS), "--yes")
     clerk.type(*marks, "--offline")
-    pids = clerk.register().pids()
+    pseudonyms = clerk.register().pseudonyms()
     nodes.serve(clerk.agency)
     clerk.type("outbox", "send", code=4)
-    assert clerk.register().pids() == {} and clerk.states() == ["refused", "refused"]
+    assert clerk.register().pseudonyms() == {} and clerk.states() == ["refused", "refused"]
     clerk.type("import", clerk.file("roster.csv", ROSTER), *NOTICE, "--yes", code=4)
     grant(clerk.agency, clerk.name)
     value = clerk.enrol()
     assert (value["enrolled"], value["left_alone"], value["recorded"]) == (3, 0, 6)
-    assert clerk.settled().pids() == pids and clerk.enrol()["left_alone"] == 3
+    assert clerk.settled().pseudonyms() == pseudonyms and clerk.enrol()["left_alone"] == 3
     assert clerk.ask("outbox", "send", "--again")["recorded"] == 2
     assert set(clerk.states()) == {"accepted"}

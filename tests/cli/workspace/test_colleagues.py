@@ -58,30 +58,30 @@ def folder(clerk: Clerk, colleague: Clerk, tmp_path: Path) -> Path:
     path = tmp_path / "drive"
     path.mkdir()
     for own, other in ((clerk, colleague), (colleague, clerk)):
-        with at_work(own) as desk:
-            known = add_colleague(desk, bytes.fromhex(other.key), other.name)
-            write_colleagues(own.home, replace(known, folder=str(path)), desk.signer)
+        with at_work(own) as session:
+            known = add_colleague(session, bytes.fromhex(other.key), other.name)
+            write_colleagues(own.home, replace(known, folder=str(path)), session.signer)
     return path
 
 
 def look(clerk: Clerk) -> int:
     """Let the office look into the folder, as it does in the background."""
-    with at_work(clerk) as desk:
-        desk.check_alone()
-        return exchange(desk)
+    with at_work(clerk) as session:
+        session.check_alone()
+        return exchange(session)
 
 
 def marks(clerk: Clerk) -> list[Record]:
     """The marks that stand, on this computer."""
-    with at_work(clerk) as desk:
-        entries = [*desk.outbox.entries(), *desk.shared.entries()]
-        live = list(read_signed(entries, desk.statute).live())
+    with at_work(clerk) as session:
+        entries = [*session.outbox.entries(), *session.shared.entries()]
+        live = list(read_signed(entries, session.record_schema).live())
     return [one for one in live if one.kind == "subject_result" and "value" in one.fields]
 
 
 def everything_on(clerk: Clerk) -> list[Stored]:
-    with at_work(clerk) as desk:
-        return [*desk.outbox.entries(), *desk.shared.entries()]
+    with at_work(clerk) as session:
+        return [*session.outbox.entries(), *session.shared.entries()]
 
 
 def snapshot(home: Path) -> dict[Path, bytes]:
@@ -92,13 +92,13 @@ def test_a_colleague_goes_on_and_the_first_sees_it(clerk: Clerk, colleague: Cler
     """Names, marks and corrections, without a file that anybody has to carry."""
     look(clerk)
     assert look(colleague) == 2, "the class list, and the marks"
-    assert colleague.register().pids() == clerk.register().pids()
+    assert colleague.register().pseudonyms() == clerk.register().pseudonyms()
     assert sorted(one.fields["value"] for one in marks(colleague)) == ["4", "5"]
-    with at_work(colleague) as desk:
-        old = next(one for one in marks_in(desk.shared.entries()) if one.fields["value"] == "4")
-        mender, find = open_tools(desk, [old.hash.hex()], offline=True)
+    with at_work(colleague) as session:
+        old = next(one for one in marks_in(session.shared.entries()) if one.fields["value"] == "4")
+        mender, find = open_tools(session, [old.hash.hex()], offline=True)
         mend = mender.correct(find(old.hash.hex()), {"value": "3"}, DEFAULT_REASON, "by hand")
-        assert record_mends(desk, [mend], offline=False).value["recorded"] == 1
+        assert record_mends(session, [mend], offline=False).value["recorded"] == 1
     look(colleague)
     look(clerk)
     assert sorted(one.fields["value"] for one in marks(clerk)) == ["3", "5"]
@@ -131,11 +131,11 @@ def test_what_a_family_has_erased_leaves_all_computers_and_the_folder(
     look(clerk)
     look(colleague)
     marks_before = {one.subject: one.hash for one in marks(colleague)}
-    erased = marks_before[clerk.register().pupils["7a-01"].pid]
+    erased = marks_before[clerk.register().pupils["7a-01"].pseudonym]
     late = clerk_of(clerk.agency, colleague.home.with_name("late"), "late")
     grant(clerk.agency, "late")
-    with at_work(clerk) as desk:
-        add_colleague(desk, bytes.fromhex(late.key), "late")
+    with at_work(clerk) as session:
+        add_colleague(session, bytes.fromhex(late.key), "late")
     look(clerk)
     assert holds(folder, late, erased)
     opened(clerk.agency, nodes, lambda node: node.bodies.erase([erased]))
@@ -165,8 +165,8 @@ def test_a_forged_foreign_or_repeated_file_changes_nothing(
     look(colleague)
     before = everything_on(colleague), colleague.register()
     stranger, reader = key("stranger"), bytes.fromhex(colleague.key)
-    with at_work(clerk) as desk:
-        entry = next(one for one in desk.outbox.entries() if marks_in([one]))
+    with at_work(clerk) as session:
+        entry = next(one for one in session.outbox.entries() if marks_in([one]))
     mark = entry.records[0]
     other = mark._replace(hash=b"x" * 32, fields={**mark.fields, "value": "2"})
     assert entry.submission.private is not None
@@ -205,14 +205,14 @@ def sealed(file: ColleagueFile, writer: str, reader: bytes) -> bytes:
 
 def test_only_staff_of_the_school_is_named(clerk: Clerk, colleague: Clerk) -> None:
     """A key without rights gets no record, whoever asks for it; nor once the rights have ended."""
-    with at_work(clerk) as desk:
+    with at_work(clerk) as session:
         with pytest.raises(LedgerError, match="granted this key nothing"):
-            add_colleague(desk, key("stranger").public_key, "a stranger")
+            add_colleague(session, key("stranger").public_key, "a stranger")
         with pytest.raises(LedgerError, match="your own key"):
-            add_colleague(desk, desk.signer.public_key, "myself")
+            add_colleague(session, session.signer.public_key, "myself")
         grant(clerk.agency, "elsewhere", unit="school-2")
         with pytest.raises(LedgerError, match="granted this key nothing"):
-            add_colleague(desk, key("district elsewhere").public_key, "another school")
+            add_colleague(session, key("district elsewhere").public_key, "another school")
 
 
 @pytest.mark.slow
@@ -222,25 +222,25 @@ def test_who_lost_the_key_gets_names_and_records_back(clerk: Clerk, colleague: C
     look(colleague)
     grant(clerk.agency, "new")
     new = clerk_of(clerk.agency, clerk.home.with_name("new"), "new")
-    with at_work(colleague) as desk:
-        add_colleague(desk, bytes.fromhex(new.key), "the same with a new key")
-        data = file_for(desk, bytes.fromhex(new.key))
-    with at_work(new) as desk:
+    with at_work(colleague) as session:
+        add_colleague(session, bytes.fromhex(new.key), "the same with a new key")
+        data = file_for(session, bytes.fromhex(new.key))
+    with at_work(new) as session:
         with pytest.raises(Unproven, match="not named"):
-            take_file(desk, data)
-        taken = take_file(desk, data, bytes.fromhex(colleague.key))
+            take_file(session, data)
+        taken = take_file(session, data, bytes.fromhex(colleague.key))
     assert (taken.entries, len(taken.pupils)) == (2, 3)
     assert {one.hash for one in marks(new)} == {one.hash for one in marks(clerk)}
 
 
 def test_names_alone_have_no_record(clerk: Clerk, colleague: Clerk) -> None:
     """An examination office gets the classes that were chosen, and portfolio numbers."""
-    with at_work(clerk) as desk:
-        data = names_for(desk, bytes.fromhex(colleague.key), [(UNIT, "7б")])
-    with at_work(colleague) as desk:
-        assert take_file(desk, data, bytes.fromhex(clerk.key)).entries == 0
+    with at_work(clerk) as session:
+        data = names_for(session, bytes.fromhex(colleague.key), [(UNIT, "7б")])
+    with at_work(colleague) as session:
+        assert take_file(session, data, bytes.fromhex(clerk.key)).entries == 0
     assert list(colleague.register().pupils) == ["7b-01"]
-    assert colleague.register().pids()["7b-01"] == clerk.register().pids()["7b-01"]
+    assert colleague.register().pseudonyms()["7b-01"] == clerk.register().pseudonyms()["7b-01"]
     assert everything_on(colleague) == []
 
 
@@ -253,9 +253,9 @@ def test_files_that_nobody_takes_are_deleted_after_a_month(
     own = folder / colleague.key[:16]
     assert len(list(own.glob("*.pledger"))) == 3
     later = datetime.now(UTC) + timedelta(days=KEPT_DAYS + 1)
-    with at_work(clerk) as desk:
-        desk.now = lambda: later
-        exchange(desk)
+    with at_work(clerk) as session:
+        session.now = lambda: later
+        exchange(session)
     assert not [path for path in own.glob("*.pledger") if not path.name.startswith("names")]
     look(colleague)
     look(clerk)
@@ -273,7 +273,7 @@ def test_a_newcomer_whom_two_have_enrolled_is_noticed(clerk: Clerk, colleague: C
     look(clerk)
     look(colleague)
     [(first, second)] = enrolled_by_two(colleague.register().pupils)
-    assert first.name == second.name == "Лужайкин Савва Ильич" and first.pid != second.pid
+    assert first.name == second.name == "Лужайкин Савва Ильич" and first.pseudonym != second.pseudonym
     assert second.local_id == f"{first.local_id}-2"
 
 
@@ -290,8 +290,8 @@ def test_what_is_no_file_of_a_colleague_does_not_stop_the_others(
     with (own / "0-huge.pledger").open("wb") as stream:
         stream.truncate(FILE_BYTES_MAX + 1)
     reader = bytes.fromhex(colleague.key)
-    with at_work(clerk) as desk:
-        entry = next(one for one in desk.outbox.entries() if marks_in([one]))
+    with at_work(clerk) as session:
+        entry = next(one for one in session.outbox.entries() if marks_in([one]))
     odd = [replace(entry, labels=(1, 2)), replace(entry, created_ms=2**62), replace(entry, gone=("",))]  # type: ignore[arg-type]
     for number, one in enumerate(odd):
         data = sealed(ColleagueFile(writer=b"", entries=(one,)), "district clerk", reader)
@@ -303,8 +303,8 @@ def test_what_is_no_file_of_a_colleague_does_not_stop_the_others(
 def test_only_staff_of_this_very_school_gets_its_records(clerk: Clerk, colleague: Clerk) -> None:
     """A clerk of two schools does not name at one of them who works at the other."""
     grant(clerk.agency, "elsewhere", "clerk", unit="school-2")
-    with at_work(clerk) as desk, pytest.raises(LedgerError, match="granted this key nothing"):
-        add_colleague(desk, key("district elsewhere").public_key, "of the other school")
+    with at_work(clerk) as session, pytest.raises(LedgerError, match="granted this key nothing"):
+        add_colleague(session, key("district elsewhere").public_key, "of the other school")
 
 
 @pytest.mark.slow
@@ -315,8 +315,8 @@ def test_records_of_another_school_are_not_taken(clerk: Clerk, colleague: Clerk,
     elsewhere.enrol()
     file = ColleagueFile(writer=b"", entries=tuple(elsewhere.entries()))
     data = sealed(file, "district clerk", bytes.fromhex(colleague.key))
-    with at_work(colleague) as desk, pytest.raises(Unproven, match="another school"):
-        take_file(desk, data)
+    with at_work(colleague) as session, pytest.raises(Unproven, match="another school"):
+        take_file(session, data)
     assert everything_on(colleague) == []
 
 
@@ -331,24 +331,24 @@ def test_who_is_no_colleague_any_more_gets_and_gives_nothing(
     look(clerk)
     own = folder / colleague.key[:16]
     assert len(list(own.glob("*.pledger"))) == 1
-    with at_work(clerk) as desk:
-        known = read_colleagues(clerk.home, desk.signer)
+    with at_work(clerk) as session:
+        known = read_colleagues(clerk.home, session.signer)
         ended = replace(known.all[0], until="2024-01-01")
-        write_colleagues(clerk.home, known.with_colleague(ended), desk.signer)
+        write_colleagues(clerk.home, known.with_colleague(ended), session.signer)
     look(clerk)
     assert list(own.glob("*.pledger")) == []
     rename(colleague, "7a-01", "Другая Алёна")
     look(colleague)
     look(clerk)
     assert clerk.register().pupils["7a-01"].name == "Сказкина Алёна"
-    with at_work(clerk) as desk:
+    with at_work(clerk) as session:
         with pytest.raises(LedgerError, match="is over"):
-            file_for(desk, bytes.fromhex(colleague.key))
+            file_for(session, bytes.fromhex(colleague.key))
         with pytest.raises(LedgerError, match="names alone"):
-            file_for(desk, key("stranger").public_key)
-        known = read_colleagues(clerk.home, desk.signer)
+            file_for(session, key("stranger").public_key)
+        known = read_colleagues(clerk.home, session.signer)
         again = replace(known.all[0], until="")
-        write_colleagues(clerk.home, known.with_colleague(again), desk.signer)
+        write_colleagues(clerk.home, known.with_colleague(again), session.signer)
     look(clerk)
     assert len(list(own.glob("*.pledger"))) == 3, "who is a colleague again gets all"
 
@@ -363,15 +363,15 @@ def test_a_child_enrolled_twice_is_the_same_child_on_all_computers(
     colleague.enrol(roster=rows.format("Присказкин Фрол"))
     for one in (clerk, colleague, clerk, colleague):
         look(one)
-    aglaya, tikhon = (clerk.register().pupils[one].pid for one in ("7a-09", "7a-02"))
+    aglaya, tikhon = (clerk.register().pupils[one].pseudonym for one in ("7a-09", "7a-02"))
     join(clerk, "7a-09", "7a-02")
     for one in (clerk, colleague):
         look(one)
     for one in (clerk, colleague):
-        with at_work(one) as desk:
-            second = desk.register.with_pupil(tikhon)
+        with at_work(one) as session:
+            second = session.register.with_pupil(tikhon)
             assert second is not None and second.alias_of
-            assert desk.child(second.local_id).pid == aglaya
+            assert session.child(second.local_id).pseudonym == aglaya
 
 
 @pytest.mark.slow
@@ -410,14 +410,16 @@ def test_the_answer_to_an_earlier_name_does_not_undo_a_later_one(
 
 def test_a_file_that_cannot_be_kept_changes_nothing(clerk: Clerk, colleague: Clerk) -> None:
     """A portfolio that is named twice would make a class register that no command opens again."""
-    with at_work(clerk) as desk:
-        whole = open_colleague_file(file_for(desk, bytes.fromhex(colleague.key)), key("district colleague"))
+    with at_work(clerk) as session:
+        whole = open_colleague_file(
+            file_for(session, bytes.fromhex(colleague.key)), key("district colleague")
+        )
     first = replace(whole.pupils[0], local_id="7a-77")
     data = sealed(
         replace(whole, pupils=(*whole.pupils, first)), "district clerk", bytes.fromhex(colleague.key)
     )
-    with at_work(colleague) as desk, pytest.raises(LedgerError):
-        take_file(desk, data, bytes.fromhex(clerk.key))
+    with at_work(colleague) as session, pytest.raises(LedgerError):
+        take_file(session, data, bytes.fromhex(clerk.key))
     assert everything_on(colleague) == []
     assert not colleague.register().pupils
 
@@ -430,11 +432,11 @@ def test_an_enrolment_that_was_taken_back_stays_so(clerk: Clerk, colleague: Cler
     look(clerk)
     pupil = clerk.register().pupils["7b-01"]
     assert pupil.enrolment is not None
-    with at_work(clerk) as desk:
+    with at_work(clerk) as session:
         name = pupil.enrolment.record.hex()
-        mender, find = open_tools(desk, [name], offline=True)
+        mender, find = open_tools(session, [name], offline=True)
         mend = mender.withdraw(find(name), DEFAULT_REASON, "by hand")
-        assert record_mends(desk, [mend], offline=False).value["recorded"] == 1
+        assert record_mends(session, [mend], offline=False).value["recorded"] == 1
     assert "7b-01" not in clerk.register().pupils
     rename(colleague, "7b-01", "Придумов Елисей Первый")
     for one in (colleague, clerk, colleague, clerk):
@@ -445,17 +447,17 @@ def test_an_enrolment_that_was_taken_back_stays_so(clerk: Clerk, colleague: Cler
 
 def test_the_last_day_is_a_day(clerk: Clerk, colleague: Clerk) -> None:
     """Text that is no ISO date would sort behind all days."""
-    with at_work(clerk) as desk, pytest.raises(LedgerError):
-        add_colleague(desk, bytes.fromhex(colleague.key), "colleague", "31.12.2024")
+    with at_work(clerk) as session, pytest.raises(LedgerError):
+        add_colleague(session, bytes.fromhex(colleague.key), "colleague", "31.12.2024")
 
 
 def test_a_wrong_clock_keeps_nobody_from_expecting_a_mark(clerk: Clerk) -> None:
     """A colleague's computer was years ahead when it said that no mark will come."""
     mark, now_ms = NoMark(b"p" * 32, "algebra", "2024/2025", "q1"), 1_700_000_000_000
-    with at_work(clerk) as desk:
-        note_no_marks(clerk.home, desk.signer, {mark: (3 * now_ms, True)})
-        say_no_marks(clerk.home, desk.signer, [mark], now_ms, is_noted=False)
-        assert not without_mark(read_no_marks(clerk.home, desk.signer))
+    with at_work(clerk) as session:
+        note_no_marks(clerk.home, session.signer, {mark: (3 * now_ms, True)})
+        say_no_marks(clerk.home, session.signer, [mark], now_ms, is_noted=False)
+        assert not without_mark(read_no_marks(clerk.home, session.signer))
 
 
 @pytest.mark.slow

@@ -25,7 +25,7 @@ def pupil(name: str, *facts: dict[str, str], is_declined: bool = False) -> Pupil
     movements = [Movement(record=bytes(32), facts=one) for one in ((first, *facts) if facts else (first,))]
     return Pupil(
         local_id=name,
-        pid=portfolio_of(name),
+        pseudonym=portfolio_of(name),
         name=name,
         movements=tuple(movements),
         is_declined=is_declined,
@@ -37,7 +37,7 @@ def in_class(name: str, class_name: str, since: str = "2026-09-01") -> Pupil:
     facts = {"school": "school-1", "class": class_name, "since": since}
     return Pupil(
         local_id=name,
-        pid=portfolio_of(name),
+        pseudonym=portfolio_of(name),
         name=name,
         movements=(Movement(record=bytes(32), facts=facts),),
     )

@@ -12,11 +12,11 @@ from cli.workspace import outbox
 from cli.workspace.delivery import sign_records
 from cli.workspace.outbox import INDEX_FILE, TAKEN_BACK_FILE, Outbox, Stored, accepted, refused
 from ledger.records.record import Record
-from ledger.records.record_types import default_statute_json, parse_statute
+from ledger.records.record_types import default_schema_json, parse_record_schema
 from tests.support.memory_ledger import World, key, record
 from tests.support.staff_workspace import author, randomness, staff_key
 
-STATUTE = parse_statute(default_statute_json())
+RECORD_SCHEMA = parse_record_schema(default_schema_json())
 ENTRIES = 12
 
 
@@ -37,7 +37,7 @@ class Clerk:
     def outbox(self, signer: str = "") -> Outbox:
         """The outbox as the next command opens it."""
         self.opened.clear()
-        return Outbox(self.folder, key(signer) if signer else staff_key(), self.random, STATUTE)
+        return Outbox(self.folder, key(signer) if signer else staff_key(), self.random, RECORD_SCHEMA)
 
     def accept(self, *records: Record, taken_back: Collection[bytes] = ()) -> Stored:
         """Keep an entry of these records as one that the node has taken."""

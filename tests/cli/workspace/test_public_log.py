@@ -11,7 +11,7 @@ from cli.errors import Usage
 from cli.workspace.public_log import PublicLog, read_log, target_of
 from ledger.errors import LedgerError, Malformed, Undecided, Unproven
 from ledger.origin import Place
-from ledger.records.record_types import default_statute_json, parse_statute
+from ledger.records.record_types import default_schema_json, parse_record_schema
 from ledger.records.vocabulary import Scope
 from ledger.verify.rosters import read_checked_rosters
 from tests.support.memory_ledger import MemorySource, World, key
@@ -19,7 +19,7 @@ from tests.support.staff_workspace import AGENCY, target
 
 WORLD = World()
 BASE = f"log/{AGENCY}/1"
-STATUTE = parse_statute(default_statute_json())
+RECORD_SCHEMA = parse_record_schema(default_schema_json())
 
 
 def read(files: dict[str, bytes], agency: str = AGENCY) -> PublicLog:
@@ -99,7 +99,7 @@ def test_a_log_opened_by_another_root_key_is_refused() -> None:
 
 
 def scope(role: str, kinds: str) -> Scope:
-    return scope_for(STATUTE, role, kinds, unit="school-1", is_office=False)
+    return scope_for(RECORD_SCHEMA, role, kinds, unit="school-1", is_office=False)
 
 
 def test_all_means_every_kind_that_the_role_may_write_and_no_other() -> None:

@@ -111,7 +111,7 @@ def renewing(outbox: Outbox, at: Target, world: World, random: RandomBytes) -> P
 
 
 @dataclass
-class Desk:
+class Session:
     """An outbox whose entries a node has accepted."""
 
     folder: Path
@@ -162,112 +162,112 @@ class Desk:
 
 
 @pytest.fixture
-def desk(tmp_path: Path) -> Desk:
-    return Desk(tmp_path / "outbox")
+def session(tmp_path: Path) -> Session:
+    return Session(tmp_path / "outbox")
 
 
-def test_a_quorum_s_receipt_takes_the_place_of_the_plain_one(desk: Desk) -> None:
+def test_a_quorum_s_receipt_takes_the_place_of_the_plain_one(session: Session) -> None:
     """Two of three are no quorum of three; once it is certified, nobody is asked any more."""
-    plain = desk.accept(record())
-    desk.node.cosigners = QUORUM[:2]
-    assert desk.found() == [] and desk.only() == plain
-    desk.node.cosigners = QUORUM
-    assert desk.found() == ["certified"]
-    kept = desk.only()
-    assert kept.receipt == proof(desk.log, plain.entry_id, *QUORUM)
+    plain = session.accept(record())
+    session.node.cosigners = QUORUM[:2]
+    assert session.found() == [] and session.only() == plain
+    session.node.cosigners = QUORUM
+    assert session.found() == ["certified"]
+    kept = session.only()
+    assert kept.receipt == proof(session.log, plain.entry_id, *QUORUM)
     assert set(kept.cosigned) == set(QUORUM) and (kept.word, kept.earlier) == ("certified", ())
-    desk.node.asked.clear()
-    assert desk.found() == [] and desk.node.asked == ["GET /v1/cards"]
+    session.node.asked.clear()
+    assert session.found() == [] and session.node.asked == ["GET /v1/cards"]
 
 
-def test_a_certified_receipt_under_a_longer_log_must_continue_the_plain_one(desk: Desk) -> None:
+def test_a_certified_receipt_under_a_longer_log_must_continue_the_plain_one(session: Session) -> None:
     """The proof is computed from the tiles that the node serves, once for all entries of two checkpoints."""
     for number in range(3):
-        desk.accept(record(number=number, term=f"q{number + 1}"))
-    desk.node.cosigners = QUORUM
-    assert desk.found() == ["certified"] * 3
-    assert not any(one.earlier for one in desk.outbox.entries())
-    assert sum("/tile/0/" in one for one in desk.node.asked) == 2
+        session.accept(record(number=number, term=f"q{number + 1}"))
+    session.node.cosigners = QUORUM
+    assert session.found() == ["certified"] * 3
+    assert not any(one.earlier for one in session.outbox.entries())
+    assert sum("/tile/0/" in one for one in session.node.asked) == 2
 
 
-def test_another_history_below_the_same_leaf_is_told_and_both_receipts_stay(desk: Desk) -> None:
+def test_another_history_below_the_same_leaf_is_told_and_both_receipts_stay(session: Session) -> None:
     """A forging owner changes what lies below, keeps the entry's leaf and place, and finds a quorum."""
-    plain = desk.accept(record())
-    leaves = desk.log.leaves
-    leaves[1] = desk.log.leaf(desk.log.entry([desk.log.grant("stranger")], by="registrar"))
-    desk.log.append(desk.log.leaf(desk.log.entry([desk.log.grant("another")], by="registrar")))
-    desk.node.cosigners = QUORUM
-    assert desk.found() == ["contradicts"]
-    kept = desk.only()
+    plain = session.accept(record())
+    leaves = session.log.leaves
+    leaves[1] = session.log.leaf(session.log.entry([session.log.grant("stranger")], by="registrar"))
+    session.log.append(session.log.leaf(session.log.entry([session.log.grant("another")], by="registrar")))
+    session.node.cosigners = QUORUM
+    assert session.found() == ["contradicts"]
+    kept = session.only()
     assert kept.earlier == (plain.receipt,)
-    assert kept.receipt == proof(desk.log, plain.entry_id, *QUORUM)
+    assert kept.receipt == proof(session.log, plain.entry_id, *QUORUM)
 
 
-def test_the_same_entry_at_another_place_is_told_and_both_receipts_stay(desk: Desk) -> None:
+def test_the_same_entry_at_another_place_is_told_and_both_receipts_stay(session: Session) -> None:
     """Told once: the next command has nothing new to say. The content stays as it was."""
-    plain = desk.accept(record())
-    desk.lose()
-    desk.log.take(desk.log.leaf(desk.log.entry([desk.log.grant("another")], by="registrar")))
-    desk.log.take(desk.log.leaf(plain.submission.entry))
-    assert desk.found() == ["contradicts"]
-    kept = desk.only()
+    plain = session.accept(record())
+    session.lose()
+    session.log.take(session.log.leaf(session.log.entry([session.log.grant("another")], by="registrar")))
+    session.log.take(session.log.leaf(plain.submission.entry))
+    assert session.found() == ["contradicts"]
+    kept = session.only()
     assert (kept.earlier, kept.records, kept.word) == ((plain.receipt,), plain.records, "accepted")
-    assert desk.found() == []
-    desk.node.cosigners = QUORUM
-    assert desk.found() == ["certified"] and desk.only().earlier == (plain.receipt,)
+    assert session.found() == []
+    session.node.cosigners = QUORUM
+    assert session.found() == ["certified"] and session.only().earlier == (plain.receipt,)
 
 
-def test_tiles_that_are_not_there_decide_nothing(desk: Desk) -> None:
+def test_tiles_that_are_not_there_decide_nothing(session: Session) -> None:
     """No history is believed unproven, and no owner accused for what it has not published yet."""
-    plain = desk.accept(record())
-    desk.log.take(desk.log.leaf(desk.log.entry([desk.log.grant("another")], by="registrar")))
-    desk.node.cosigners = QUORUM
-    desk.node.changed["GET /log/"] = format_problem(
+    plain = session.accept(record())
+    session.log.take(session.log.leaf(session.log.entry([session.log.grant("another")], by="registrar")))
+    session.node.cosigners = QUORUM
+    session.node.changed["GET /log/"] = format_problem(
         ProblemDocument(status=404, code="node.path", detail="no")
     )
-    assert desk.found() == [] and desk.only() == plain
+    assert session.found() == [] and session.only() == plain
 
 
 @pytest.mark.slow
-def test_a_receipt_that_proves_nothing_is_told_and_not_kept(desk: Desk) -> None:
+def test_a_receipt_that_proves_nothing_is_told_and_not_kept(session: Session) -> None:
     """Each byte of it changed, or of another entry."""
-    plain = desk.accept(record())
-    other = desk.accept(record(term="q2"))
+    plain = session.accept(record())
+    other = session.accept(record(term="q2"))
     path = f"GET /v1/entries/{plain.entry_id.hex()}"
-    good = proof(desk.log, plain.entry_id, *QUORUM)
-    spoiled = [*list(flipped(good))[::97], proof(desk.log, other.entry_id, *QUORUM), b"<html>"]
+    good = proof(session.log, plain.entry_id, *QUORUM)
+    spoiled = [*list(flipped(good))[::97], proof(session.log, other.entry_id, *QUORUM), b"<html>"]
     for one in spoiled:
-        desk.node.changed[path] = Response(status=200, body=one)
-        renewal = desk.look()
-        kept = next(one for one in desk.outbox.entries() if one.entry_id == plain.entry_id)
+        session.node.changed[path] = Response(status=200, body=one)
+        renewal = session.look()
+        kept = next(one for one in session.outbox.entries() if one.entry_id == plain.entry_id)
         assert kept.receipt == plain.receipt
         assert [one.word for one in renewal.findings] in (["false"], [])  # a line of one cosigner spoiled
     assert [one.word for one in renewal.findings] == ["false"]
 
 
-def test_what_the_node_lost_is_sent_again_as_it_was_signed(desk: Desk) -> None:
+def test_what_the_node_lost_is_sent_again_as_it_was_signed(session: Session) -> None:
     """The same bytes; where they stand at another place now, the receipt of the old place stays too."""
-    plain = desk.accept(record())
-    desk.lose()
-    assert desk.found() == ["sent_again"]
-    assert desk.only() == plain  # the same leaf at the same place: nothing contradicts anything
-    desk.lose()
-    desk.log.take(desk.log.leaf(desk.log.entry([desk.log.grant("another")], by="registrar")))
-    assert desk.found() == ["sent_again"]
-    assert parse_leaf(desk.log.leaves[-1]).entry == plain.submission.entry
-    assert desk.only().earlier == (plain.receipt,)
+    plain = session.accept(record())
+    session.lose()
+    assert session.found() == ["sent_again"]
+    assert session.only() == plain  # the same leaf at the same place: nothing contradicts anything
+    session.lose()
+    session.log.take(session.log.leaf(session.log.entry([session.log.grant("another")], by="registrar")))
+    assert session.found() == ["sent_again"]
+    assert parse_leaf(session.log.leaves[-1]).entry == plain.submission.entry
+    assert session.only().earlier == (plain.receipt,)
 
 
-def test_what_was_lost_and_is_refused_now_is_kept_with_its_receipt(desk: Desk) -> None:
+def test_what_was_lost_and_is_refused_now_is_kept_with_its_receipt(session: Session) -> None:
     """It lies among the refused with the reason, and ``--again`` sends it."""
-    plain = desk.accept(record())
-    desk.lose()
-    desk.node.changed["POST"] = format_problem(conflict(plain.records[0].hash))
-    assert desk.found() == ["refused"]
-    kept = desk.only()
+    plain = session.accept(record())
+    session.lose()
+    session.node.changed["POST"] = format_problem(conflict(plain.records[0].hash))
+    assert session.found() == ["refused"]
+    kept = session.only()
     assert (kept.state, kept.receipt, kept.records) == ("refused", plain.receipt, plain.records)
     assert "record.identity" in kept.reason
-    assert desk.outbox.waiting(with_refused=True) == [kept]
+    assert session.outbox.waiting(with_refused=True) == [kept]
 
 
 BUSY = format_problem(
@@ -275,14 +275,14 @@ BUSY = format_problem(
 )
 
 
-def test_a_node_that_lost_it_and_takes_nothing_now_is_asked_again(desk: Desk) -> None:
+def test_a_node_that_lost_it_and_takes_nothing_now_is_asked_again(session: Session) -> None:
     """It may be fetching its log back."""
-    plain = desk.accept(record())
-    desk.lose()
-    desk.node.changed["POST"] = BUSY
-    assert desk.found() == ["lost"] and desk.only() == plain
-    desk.node.changed.clear()
-    assert desk.found() == ["sent_again"]
+    plain = session.accept(record())
+    session.lose()
+    session.node.changed["POST"] = BUSY
+    assert session.found() == ["lost"] and session.only() == plain
+    session.node.changed.clear()
+    assert session.found() == ["sent_again"]
 
 
 @pytest.mark.parametrize(
@@ -296,64 +296,66 @@ def test_a_node_that_lost_it_and_takes_nothing_now_is_asked_again(desk: Desk) ->
         {"GET": down()},
     ],
 )
-def test_a_node_that_cannot_say_leaves_everything_as_it_is(desk: Desk, changed: dict[str, Answer]) -> None:
+def test_a_node_that_cannot_say_leaves_everything_as_it_is(
+    session: Session, changed: dict[str, Answer]
+) -> None:
     """An older node, a proxy's page, a busy one, none at all: nothing is asked twice, nothing sent."""
-    plain = [desk.accept(record(term=term)) for term in ("q1", "q2")]
-    desk.node.cosigners, desk.node.changed = QUORUM, changed
-    assert desk.look().findings == ()
-    assert sorted(desk.outbox.entries(), key=lambda one: plain.index(one)) == plain
-    assert len(desk.node.asked) <= 2 and not any("POST" in one for one in desk.node.asked)
+    plain = [session.accept(record(term=term)) for term in ("q1", "q2")]
+    session.node.cosigners, session.node.changed = QUORUM, changed
+    assert session.look().findings == ()
+    assert sorted(session.outbox.entries(), key=lambda one: plain.index(one)) == plain
+    assert len(session.node.asked) <= 2 and not any("POST" in one for one in session.node.asked)
 
 
-def test_a_log_under_another_key_than_the_workspace_knows_is_left_alone(desk: Desk) -> None:
+def test_a_log_under_another_key_than_the_workspace_knows_is_left_alone(session: Session) -> None:
     """By the old key the new receipts would seem false."""
-    plain = desk.accept(record())
-    old = replace(target(desk.log), log=verifier_of(str(desk.log.origin), key("other").public_key))
-    drive(renewing(desk.outbox, old, desk.world, desk.random), desk.node.answer)
-    assert desk.node.asked == ["GET /v1/cards"] and desk.only() == plain
+    plain = session.accept(record())
+    old = replace(target(session.log), log=verifier_of(str(session.log.origin), key("other").public_key))
+    drive(renewing(session.outbox, old, session.world, session.random), session.node.answer)
+    assert session.node.asked == ["GET /v1/cards"] and session.only() == plain
 
 
 def test_in_a_ledger_of_one_nobody_is_asked(tmp_path: Path) -> None:
     """Nobody certifies there: everything stays accepted."""
-    desk = Desk(tmp_path / "outbox", World([AGENCY]))
-    desk.accept(record())
-    assert desk.look() == Renewal() and desk.node.asked == ["GET /v1/cards"]
+    session = Session(tmp_path / "outbox", World([AGENCY]))
+    session.accept(record())
+    assert session.look() == Renewal() and session.node.asked == ["GET /v1/cards"]
 
 
-def test_what_is_certified_is_not_opened(desk: Desk) -> None:
+def test_what_is_certified_is_not_opened(session: Session) -> None:
     """Thousands of entries cost a listing: a file that cannot even be opened does not matter here."""
-    desk.accept(record())
-    desk.node.cosigners = QUORUM
-    assert desk.found() == ["certified"]
-    [path] = (desk.folder / "certified").iterdir()
+    session.accept(record())
+    session.node.cosigners = QUORUM
+    assert session.found() == ["certified"]
+    [path] = (session.folder / "certified").iterdir()
     path.write_bytes(b"damaged")
-    desk.node.cosigners = ()
-    desk.accept(record(term="q2"))
-    assert desk.found() == []
+    session.node.cosigners = ()
+    session.accept(record(term="q2"))
+    assert session.found() == []
 
 
-def test_a_stop_between_any_two_steps_leaves_one_entry(desk: Desk) -> None:
+def test_a_stop_between_any_two_steps_leaves_one_entry(session: Session) -> None:
     """In two folders it lies where less is left to do; sent or asked about again, it does no harm."""
-    plain = desk.accept(record())
-    [file] = (desk.folder / "accepted").iterdir()
+    plain = session.accept(record())
+    [file] = (session.folder / "accepted").iterdir()
     data = file.read_bytes()
-    desk.node.cosigners = QUORUM
-    desk.look()
-    for folder in (desk.folder / "accepted", desk.folder):
+    session.node.cosigners = QUORUM
+    session.look()
+    for folder in (session.folder / "accepted", session.folder):
         (folder / file.name).write_bytes(data)
-        assert desk.only().is_certified and desk.outbox.waiting(with_refused=True) == []
-        assert desk.found() == []
-    (desk.folder / "certified" / file.name).unlink()
-    (desk.folder / file.name).unlink()
-    desk.outbox.update(refused(plain, "record.date: no"))
-    (desk.folder / "accepted" / file.name).write_bytes(data)
-    assert desk.only() == plain
+        assert session.only().is_certified and session.outbox.waiting(with_refused=True) == []
+        assert session.found() == []
+    (session.folder / "certified" / file.name).unlink()
+    (session.folder / file.name).unlink()
+    session.outbox.update(refused(plain, "record.date: no"))
+    (session.folder / "accepted" / file.name).write_bytes(data)
+    assert session.only() == plain
 
 
-def test_a_disk_that_takes_nothing_is_told(desk: Desk, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_disk_that_takes_nothing_is_told(session: Session, monkeypatch: pytest.MonkeyPatch) -> None:
     """A node is forgiven everything, one's own disk nothing; the plain receipt is still there."""
-    plain = desk.accept(record())
-    desk.node.cosigners = QUORUM
+    plain = session.accept(record())
+    session.node.cosigners = QUORUM
 
     def full(files: Mapping[Path, bytes]) -> None:
         raise StoreError(f"{min(files)}: no space left")
@@ -361,21 +363,21 @@ def test_a_disk_that_takes_nothing_is_told(desk: Desk, monkeypatch: pytest.Monke
     with monkeypatch.context() as patch:
         patch.setattr("cli.workspace.outbox.replace_files", full)
         with pytest.raises(StoreError):
-            desk.look()
-    assert desk.only() == plain
+            session.look()
+    assert session.only() == plain
 
 
-def test_a_node_that_goes_away_ends_the_round(desk: Desk) -> None:
+def test_a_node_that_goes_away_ends_the_round(session: Session) -> None:
     """What was certified before it stays so; nothing more is asked."""
     for term in ("q1", "q2", "q3"):
-        desk.accept(record(term=term))
-    desk.node.cosigners = QUORUM
+        session.accept(record(term=term))
+    session.node.cosigners = QUORUM
     entries: list[str] = []
 
     def leaving(request: Request) -> Answer:
         entries.extend([request.path] if "/v1/entries/" in request.path else [])
-        return down() if len(entries) > 1 else desk.node.answer(request)
+        return down() if len(entries) > 1 else session.node.answer(request)
 
-    renewal = drive(desk.renewing(desk.outbox), leaving)
+    renewal = drive(session.renewing(session.outbox), leaving)
     assert [one.word for one in renewal.findings] == ["certified"]
     assert isinstance(renewal.stopped, Unreachable) and len(entries) == 2

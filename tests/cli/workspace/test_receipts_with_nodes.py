@@ -60,7 +60,7 @@ class Town:
     def wait_certified(self, at: Iterable[str] = ("district",)) -> None:
         """Until all that stands in the district's log is certified.
 
-        Its desk may add to it meanwhile: it pins an agency whose card came late.
+        Its session may add to it meanwhile: it pins an agency whose card came late.
         """
 
         def is_certified() -> bool:

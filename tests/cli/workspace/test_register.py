@@ -30,7 +30,7 @@ def enrolment(number: int = 0, class_name: str = "7а", **facts: str) -> Movemen
 def pupil(number: int = 0, class_name: str = "7а", **changes: object) -> Pupil:
     fields = {
         "local_id": f"7a-{number:02}",
-        "pid": portfolio_of(f"pupil {number}"),
+        "pseudonym": portfolio_of(f"pupil {number}"),
         "name": NAMES[number % 2],
         "movements": (enrolment(number, class_name),),
     }
@@ -59,7 +59,7 @@ def test_nobody_is_named_on_the_disk(tmp_path: Path) -> None:
     canaries = [
         *(one.name.encode() for one in register().pupils.values()),
         b"7a-00",
-        *register().pids().values(),
+        *register().pseudonyms().values(),
     ]
     assert [canary for canary in canaries if canary in data] == []
     assert path.stat().st_mode & 0o077 == 0
@@ -99,7 +99,7 @@ def test_a_withdrawn_enrolment_gives_the_pupil_what_stood_before() -> None:
     assert without_second.pupils["7a-00"].class_name == "9а"
     assert without_second.after([change(pupil(), before=third)]) == register(1)
     gone = register(1).after([change(pupil(), before=first)])
-    assert gone.pupils == {} and gone.with_pupil(pupil().pid) is not None
+    assert gone.pupils == {} and gone.with_pupil(pupil().pseudonym) is not None
 
 
 def test_a_change_made_twice_is_made_once_and_can_be_undone() -> None:
@@ -113,9 +113,12 @@ def test_a_change_made_twice_is_made_once_and_can_be_undone() -> None:
 
 def test_no_child_ever_takes_the_line_of_another() -> None:
     """A number given twice, by whatever way: both pupils stay, each with the own pseudonym."""
-    other = pupil(0, pid=portfolio_of("other"), name="Иная")
+    other = pupil(0, pseudonym=portfolio_of("other"), name="Иная")
     both = register(1).after([change(other, after=other.movements[0])])
-    assert {one.pid: one.name for one in both.pupils.values()} == {pupil().pid: NAMES[0], other.pid: "Иная"}
+    assert {one.pseudonym: one.name for one in both.pupils.values()} == {
+        pupil().pseudonym: NAMES[0],
+        other.pseudonym: "Иная",
+    }
     assert both.pupils["7a-00"] == pupil()
 
 
@@ -123,13 +126,13 @@ def test_who_comes_back_twice_loses_no_records() -> None:
     """Each stay keeps its line, also if two ended on one day."""
     known = Register(pupils={})
     for number in range(3):
-        stay = pupil(0, pid=portfolio_of(f"stay {number}"))
+        stay = pupil(0, pseudonym=portfolio_of(f"stay {number}"))
         known = known.after([change(stay, after=enrolment(number))])
         left = Movement(record=seed(f"leaving {number}"), facts={"left": "2026-06-01, transferred"})
         if number < 2:
             known = known.after([change(stay, after=left)])
     assert len(known.pupils) == 3
-    assert known.pupils["7a-00"].pid == portfolio_of("stay 2")
+    assert known.pupils["7a-00"].pseudonym == portfolio_of("stay 2")
 
 
 def test_a_write_over_a_version_not_seen_is_refused_and_changes_nothing(tmp_path: Path) -> None:
@@ -164,7 +167,8 @@ def test_an_absent_register_is_an_empty_one_of_ones_own(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(
-    "changes", [{"name": ""}, {"name": "a\nb"}, {"name": "x" * 121}, {"local_id": "\x1b"}, {"pid": b"short"}]
+    "changes",
+    [{"name": ""}, {"name": "a\nb"}, {"name": "x" * 121}, {"local_id": "\x1b"}, {"pseudonym": b"short"}],
 )
 def test_a_line_that_could_confuse_is_refused(changes: dict[str, object]) -> None:
     """Line ends, escapes and endless names do not get into the register."""
@@ -175,7 +179,7 @@ def test_a_line_that_could_confuse_is_refused(changes: dict[str, object]) -> Non
 def test_one_pseudonym_for_two_children_is_refused(tmp_path: Path) -> None:
     """Two local ids with one pseudonym would mix two children's records."""
     path = tmp_path / "register.sealed"
-    write_register(path, register(1).knowing([pupil(1, pid=pupil(0).pid)]), CLERK)
+    write_register(path, register(1).knowing([pupil(1, pseudonym=pupil(0).pseudonym)]), CLERK)
     with pytest.raises(Malformed, match="once"):
         read_register(path, CLERK)
 

@@ -16,7 +16,7 @@ import pytest
 from cli.workspace.paper import REASONS
 from cli.workspace.slips import make_slips
 from ledger.records.record import hash_of_parts
-from ledger.records.record_types import default_statute_json
+from ledger.records.record_types import default_schema_json
 from node.protocol.messages import Unreachable
 from tests.cli.commands.test_correct import opened
 from tests.support.agencies import Nodes
@@ -75,7 +75,7 @@ def test_a_family_keeps_proofs_that_others_can_check(clerk: Clerk, tmp_path: Pat
 
 def test_objections_have_the_reasons_of_the_statutory_list() -> None:
     """The office and the family's page name them too, so as not to read the whole list for that."""
-    schema: Any = default_statute_json()["kinds"]
+    schema: Any = default_schema_json()["kinds"]
     reasons = schema["objection"]["schema"]["properties"]["reason_code"]["enum"]
     page = resources.files("node.web").joinpath("family.js").read_text(encoding="utf-8")
     assert list(REASONS) == reasons and f"const REASONS = {json.dumps(reasons)};" in page
@@ -114,9 +114,9 @@ def test_a_slip_leads_to_the_address_that_the_agency_has_signed(clerk: Clerk) ->
     with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Relay) as server:
         threading.Thread(target=server.serve_forever, daemon=True).start()
         clerk.type("staff", "connect", "--node", f"http://127.0.0.1:{server.server_port}")
-        with at_work(clerk) as desk:
-            pupil = desk.known_pupil("7a-01")
-            _, [slip] = make_slips(desk, [pupil], holder="guardian", scope="full", with_further=False)
+        with at_work(clerk) as session:
+            pupil = session.known_pupil("7a-01")
+            _, [slip] = make_slips(session, [pupil], holder="guardian", scope="full", with_further=False)
         server.shutdown()
     assert slip.link.startswith(f"{clerk.agency.url}/family#")
 

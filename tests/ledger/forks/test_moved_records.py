@@ -59,7 +59,7 @@ def test_the_same_fact_in_two_branches_is_displaced() -> None:
     one, place = record(number=2, value="5"), first(closed)
     found = judge_moved(kept.portfolio, one, CLERK, day=DAY + 1, first=place)
     assert is_displaced(found)
-    assert [(each.standing, each.is_equal) for each in found] == [(stands.hash, False)]
+    assert [(each.existing, each.is_equal) for each in found] == [(stands.hash, False)]
     assert "record.identity" in found[0].detail
     assert add_moved(kept.portfolio, one, found) == kept.portfolio
 

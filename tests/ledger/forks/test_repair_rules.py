@@ -16,12 +16,12 @@ from ledger.forks.branches import START, Branches
 from ledger.forks.repair import (
     Facts,
     Lists,
+    branch_status,
     check_lists,
     choose_closes,
     choose_kept,
     choose_lists,
     late_entries,
-    standing,
 )
 from ledger.governance.events import HEADS_MAX, Reconcile, Revoke
 from ledger.governance.roster import Ends
@@ -301,7 +301,7 @@ def test_a_branch_is_open_then_closed_or_late_then_its_entries_are_late_until_ap
     named = branches.cut(opening_of(new).closes)
 
     def word(log: Log, settled: list[int]) -> str:
-        return standing(branches, Branch(log).head, history, settled=settled, closed=named)
+        return branch_status(branches, Branch(log).head, history, settled=settled, closed=named)
 
     assert [word(log, []) for log in (kept, closed, hidden, new)] == ["part", "open", "open", "part"]
     assert [word(log, [2]) for log in (kept, closed, hidden, new)] == ["part", "closed", "late", "part"]
@@ -327,9 +327,11 @@ def test_leaves_beyond_an_end_are_ended_and_no_opening_of_a_thief_counts() -> No
     branches = branches_of([kept, closed, stolen])
     log = branches.history(end.head)
     none = Branches([])
-    words = [standing(branches, one, log, settled=[], closed=none, ends=[end]) for one in heads(kept, stolen)]
+    words = [
+        branch_status(branches, one, log, settled=[], closed=none, ends=[end]) for one in heads(kept, stolen)
+    ]
     assert words == ["ended", "ended"]
-    assert standing(branches, end.head, log, settled=[], closed=none, ends=[end]) == "part"
+    assert branch_status(branches, end.head, log, settled=[], closed=none, ends=[end]) == "part"
     facts = Facts(ends=end, last_cosigned=dict.fromkeys("abc", Branch(stolen).head))
     assert choose_kept(branches, facts) == end.head
     assert choose_kept(branches, Facts(cut_off=[Ends(head=end.head, next_era=3)])) in heads(closed)

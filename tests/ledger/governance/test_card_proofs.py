@@ -13,14 +13,14 @@ from ledger.governance.quorum import format_card_entries, is_certified_by_cards,
 from ledger.log.leaf import parse_leaf
 from ledger.records.entry import Entry
 from ledger.tlog.note import parse_note
-from tests.ledger.governance.test_roster import small_statute
+from tests.ledger.governance.test_roster import small_schema
 from tests.support.damaged_bytes import accepted, spoiled
 from tests.support.memory_ledger import AGENCIES, Log, World, key, record
 
 
 @pytest.fixture(scope="module")
 def world() -> World:
-    return World(statute=small_statute())
+    return World(record_schema=small_schema())
 
 
 def openings(world: World) -> list[Entry]:
@@ -124,11 +124,11 @@ def test_a_receipt_is_certified_by_a_quorum_of_these_cards(world: World) -> None
 
 def test_alone_or_outside_of_the_roster_no_receipt_is_certified() -> None:
     """At n = 1 nobody else holds it; a log that the newest version does not name is not judged by it."""
-    alone = World(("sport",), statute=small_statute())
+    alone = World(("sport",), record_schema=small_schema())
     log = alone.logs["sport"]
     cards = {"sport": log.state.authority.cards[0].card}
     assert not is_certified_by_cards(parse_note(log.cosigned(["sport"])), alone.roster, cards)
-    three = World(statute=small_statute())
+    three = World(record_schema=small_schema())
     left = three.logs["sport"]
     known = {name: one.state.authority.cards[0].card for name, one in three.logs.items()}
     note = parse_note(left.cosigned(AGENCIES))

@@ -1,6 +1,6 @@
 """ledger.governance.quorum: whose cosignatures count at a checkpoint's size, and through roster changes.
 
-The worlds have the small statute; `Log.cosigned` makes the notes, `certified` asks our judge what they say.
+The worlds have the small record schema; `Log.cosigned` makes the notes, `certified` asks our judge what they say.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ from ledger.verify.report import Level, Report
 from node.protocol import archive
 from node.protocol.sources import open_path
 from tests.independent_verifier.test_verifier import agreed
-from tests.ledger.governance.test_roster import small_statute
+from tests.ledger.governance.test_roster import small_schema
 from tests.support.memory_ledger import AGENCIES, Log, MemorySource, World, record
 
 FOUR = ("centre", "district", "port", "sport")
@@ -35,7 +35,7 @@ FOUR = ("centre", "district", "port", "sport")
 
 def world_of(agencies: Iterable[str] = FOUR) -> World:
     """A world whose logs have adopted again, with each other's first cards pinned at index 2."""
-    world = World(agencies, statute=small_statute())
+    world = World(agencies, record_schema=small_schema())
     pin_all(world)
     return world
 
@@ -122,7 +122,7 @@ def test_the_owner_counts_once() -> None:
 
 def test_a_key_that_two_agencies_name_counts_once() -> None:
     """The thief of a witness key founds a card of it elsewhere: one key is still one witness."""
-    world = World(FOUR, statute=small_statute(), opened=False)
+    world = World(FOUR, record_schema=small_schema(), opened=False)
     for name, log in world.logs.items():
         shared = world.logs["centre"].key("witness").public_key
         changes = {"witness_key": shared} if name in ("centre", "district") else {}
@@ -142,7 +142,7 @@ def test_an_outside_witness_does_not_count() -> None:
 
 def test_an_agency_without_a_pin_does_not_count() -> None:
     """Until a later adopt pins its card."""
-    world = World(FOUR, statute=small_statute())
+    world = World(FOUR, record_schema=small_schema())
     log = world.logs["sport"]
     adopt(log, cards=log.pins() | {"centre": None})
     before = log.state.size
@@ -224,19 +224,19 @@ def test_a_note_certified_under_pins_that_a_later_adopt_lowers_stays_certified()
 
 
 def test_the_state_at_any_size_is_had_from_any_later_one() -> None:
-    """`standing` is what folding the leaves below gives: nothing is kept as current."""
+    """`adopted_at` is what folding the leaves below gives: nothing is kept as current."""
     world = joined()
     log = world.logs["sport"]
     log.take(log.leaf(log.entry([log.next_card(urls=())])))
     adopt(log)
     for size in range(log.state.size + 1):
         folded = fold(log, size)
-        standing = log.state.authority.standing(size)
-        assert list(standing.adopts) == list(folded.adopts)
-        assert standing.card == (folded.cards[-1] if folded.cards else None)
-        assert list(standing.terms()) == list(folded.standing(size).terms())
-    assert [one.roster.version for one in standing.terms()] == [2, 1]
-    assert [one.place for one in standing.terms()] == [Place(1, 5), Place(1, 2)]
+        adopted = log.state.authority.adopted_at(size)
+        assert list(adopted.adopts) == list(folded.adopts)
+        assert adopted.card == (folded.cards[-1] if folded.cards else None)
+        assert list(adopted.terms()) == list(folded.adopted_at(size).terms())
+    assert [one.roster.version for one in adopted.terms()] == [2, 1]
+    assert [one.place for one in adopted.terms()] == [Place(1, 5), Place(1, 2)]
 
 
 def fold(log: Log, size: int) -> Authority:
@@ -553,8 +553,8 @@ def test_thousands_of_adopts_are_folded_in_linear_time_and_found_at_once() -> No
     log.rebuild()
     authority = log.state.authority
     assert len(authority.adopts) == 3002
-    assert authority.standing(1000).adopts[-1].place == Place(1, 999)
-    assert [one.place for one in authority.standing(2000).terms()] == [Place(1, 1999)]
+    assert authority.adopted_at(1000).adopts[-1].place == Place(1, 999)
+    assert [one.place for one in authority.adopted_at(2000).terms()] == [Place(1, 1999)]
 
 
 def test_notes_are_found_by_their_text_alone() -> None:

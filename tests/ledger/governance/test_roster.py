@@ -30,7 +30,7 @@ from ledger.governance.roster import (
     signing_text,
 )
 from ledger.origin import Head
-from ledger.records.record_types import default_statute_json
+from ledger.records.record_types import default_schema_json
 from ledger.tlog import note
 from tests.support.damaged_bytes import extended, truncated
 from tests.support.memory_ledger import World, key, seed
@@ -38,11 +38,11 @@ from tests.support.memory_ledger import World, key, seed
 END = Ends(head=Head(1, 7, seed("root")), next_era=2)
 
 
-def small_statute() -> dict[str, Any]:
+def small_schema() -> dict[str, Any]:
     """One kind of the default list: a roster of 3 kB."""
-    statute = default_statute_json()
-    statute["kinds"] = {"notice": statute["kinds"]["notice"]}
-    return statute
+    record_schema = default_schema_json()
+    record_schema["kinds"] = {"notice": record_schema["kinds"]["notice"]}
+    return record_schema
 
 
 def names(count: int) -> list[str]:
@@ -55,7 +55,7 @@ def roster(ids: list[str], *, follows: Roster | None = None, **changes: Any) -> 
     fields: dict[str, Any] = {
         "ledger": "test",
         "agencies": {name: key(f"{name} root").public_key for name in ids},
-        "statute": small_statute(),
+        "statute": small_schema(),
         "recovery_key": key("recovery").public_key if len(ids) < 3 else None,
     }
     if follows is not None:
@@ -277,7 +277,7 @@ def test_an_agency_id_is_never_given_out_again() -> None:
 
 def test_no_version_drops_a_kind() -> None:
     """Of the badges that are held no rule would say who sees them, and when they are destroyed."""
-    first = roster(names(3), statute=default_statute_json())
+    first = roster(names(3), record_schema=default_schema_json())
     with pytest.raises(Unproven, match="gto_badge"):
         check_successor([first], roster(names(3), follows=first))
 
@@ -347,7 +347,7 @@ def changed(**members: Any) -> bytes:
         changed(version=2, before="ab" * 32, ends={"a1": {"era": 1, "size": 1, "root": "ab" * 32}}),
         changed(version=2, before="ab" * 32, ends={"../x": {}}),
         changed(version=2, before="ab" * 32, ends=[]),
-        changed(statute=None),
+        changed(record_schema=None),
     ],
 )
 def test_a_roster_that_is_not_one(raw: bytes) -> None:
@@ -409,7 +409,7 @@ def test_a_roster_comes_back_as_it_was_written() -> None:
     assert second.recovery_key == key("recovery").public_key
     assert second.sunset == 30_000
     assert second.ends == {"a3": Ends(head=Head(3, 9, seed("r")), next_era=5)}
-    assert second.statute == first.statute
+    assert second.record_schema == first.record_schema
 
 
 def test_the_signed_text_is_this() -> None:
@@ -421,6 +421,6 @@ def test_the_signed_text_is_this() -> None:
 
 def test_a_version_without_a_list_of_kinds_is_signed_by_nobody() -> None:
     """No leaf verdict rests on the list, so auditors take the version: those who sign it do not."""
-    assert parse_roster(changed(statute={})).agencies == FIRST.agencies
+    assert parse_roster(changed(record_schema={})).agencies == FIRST.agencies
     with pytest.raises(Malformed, match="schema_dialect"):
-        check_usable(parse_roster(changed(statute={})))
+        check_usable(parse_roster(changed(record_schema={})))

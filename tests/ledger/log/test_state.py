@@ -25,7 +25,7 @@ from ledger.log.leaf import HOUR_MAX, make_leaf
 from ledger.log.state import ChainState, extend
 from ledger.origin import Head, Place
 from ledger.records.entry import Entry
-from ledger.records.record_types import default_statute_json
+from ledger.records.record_types import default_schema_json
 from tests.support import edwards_curve
 from tests.support.attacks import Attack, collector, covers
 from tests.support.memory_ledger import DAY, HOUR, Log, World, key, record, seed
@@ -40,7 +40,7 @@ def later_roster(world: World, *, known: bool = True, **changes: Any) -> Roster:
     fields: dict[str, Any] = {
         "ledger": first.ledger,
         "agencies": first.agencies,
-        "statute": default_statute_json(),
+        "statute": default_schema_json(),
         "version": 2,
         "before": first.hash,
     }
@@ -277,7 +277,7 @@ def the_key_of_the_log_itself(log: Log) -> bytes:
 
 @attack("author.unknown")
 def the_second_desk_key(log: Log) -> bytes:
-    """Desk keys after the first only let moved entries stand."""
+    """Session keys after the first only let moved entries stand."""
     old = log.key("desk").public_key
     desks = (old, log.key("desk 2").public_key)
     log.take(log.leaf(log.entry([card_after(log, desk_keys=desks)])))

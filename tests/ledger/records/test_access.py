@@ -11,17 +11,17 @@ from hypothesis import strategies as st
 from ledger.records.access import is_shown
 from ledger.records.portfolio import Portfolio, add
 from ledger.records.record import Basis, Record
-from ledger.records.record_types import default_statute_json, parse_statute
+from ledger.records.record_types import default_schema_json, parse_record_schema
 from ledger.records.vocabulary import FAMILY_ROLES, PURPOSES, ROLES, Scope
 from tests.support.memory_ledger import record
 
-STATUTE = parse_statute(default_statute_json())
-KINDS = sorted(set(STATUTE.kinds) - {"enrolment", "transfer", "request", "restriction"})
+RECORD_SCHEMA = parse_record_schema(default_schema_json())
+KINDS = sorted(set(RECORD_SCHEMA.kinds) - {"enrolment", "transfer", "request", "restriction"})
 
 
 def portfolio_with(kinds: list[str], **owner: str) -> Portfolio:
     """School-1's portfolio of a pupil, with one record of each kind; access looks into no fields."""
-    portfolio = add(Portfolio(statute=STATUTE), record("enrolment"))
+    portfolio = add(Portfolio(record_schema=RECORD_SCHEMA), record("enrolment"))
     for number, kind in enumerate(kinds):
         one = record(kind, number=number, basis=Basis(act="273-fz"), value=str(number), **owner)
         portfolio = add(portfolio, one)
@@ -35,7 +35,7 @@ def seen(portfolio: Portfolio, scope: Scope, purpose: str) -> set[str]:
 
 def grant(role: str, unit: str = "school-1", *, is_office: bool = False) -> Scope:
     """A grant for all kinds."""
-    return Scope(role=role, unit=unit, kinds=tuple(STATUTE.kinds), is_office=is_office)
+    return Scope(role=role, unit=unit, kinds=tuple(RECORD_SCHEMA.kinds), is_office=is_office)
 
 
 @pytest.mark.parametrize("role", ROLES)
@@ -43,7 +43,7 @@ def grant(role: str, unit: str = "school-1", *, is_office: bool = False) -> Scop
 def test_staff_see_what_the_record_schema_lets_their_role_read(role: str, purpose: str) -> None:
     """Every role and purpose: exactly the kinds whose readers name the pair, and none in a family's name."""
     portfolio = portfolio_with(KINDS)
-    expected = {name for name, kind in STATUTE.kinds.items() if (role, purpose) in kind.readers}
+    expected = {name for name, kind in RECORD_SCHEMA.kinds.items() if (role, purpose) in kind.readers}
     expected &= {one.kind for one in portfolio.live.values()}
     assert seen(portfolio, grant(role), purpose) == (set() if role in FAMILY_ROLES else expected)
 
@@ -77,10 +77,10 @@ def test_a_grant_for_some_kinds_shows_no_others() -> None:
 def test_a_kind_that_the_record_schema_lacks_is_shown_to_no_staff() -> None:
     """Nothing says who may read it."""
     portfolio = portfolio_with(["subject_result"])
-    fewer = {name: kind for name, kind in STATUTE.kinds.items() if name != "subject_result"}
+    fewer = {name: kind for name, kind in RECORD_SCHEMA.kinds.items() if name != "subject_result"}
     [mark] = [one for one in portfolio.live.values() if one.kind == "subject_result"]
     assert _is_seen(portfolio, mark)
-    assert not _is_seen(replace(portfolio, statute=replace(STATUTE, kinds=fewer)), mark)
+    assert not _is_seen(replace(portfolio, record_schema=replace(RECORD_SCHEMA, kinds=fewer)), mark)
 
 
 def _is_seen(portfolio: Portfolio, mark: Record) -> bool:

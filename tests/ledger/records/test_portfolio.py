@@ -14,7 +14,7 @@ import pytest
 from ledger.log.leaf import HOUR_MAX
 from ledger.records.portfolio import Portfolio, RecordAuthor, add, judge, order_in_entry
 from ledger.records.record import Basis, Record
-from ledger.records.record_types import Statute, default_statute_json, parse_statute
+from ledger.records.record_types import RecordSchema, default_schema_json, parse_record_schema
 from ledger.records.vocabulary import Scope
 from ledger.rules import Violation
 from tests.support.attacks import Attack, collector
@@ -23,8 +23,8 @@ from tests.support.memory_ledger import DAY, family, key, record
 ATTACKS: list[Attack] = []
 attack = collector(ATTACKS)
 
-STATUTE: Statute = parse_statute(default_statute_json())
-ALL_KINDS = tuple(sorted(STATUTE.kinds))
+RECORD_SCHEMA: RecordSchema = parse_record_schema(default_schema_json())
+ALL_KINDS = tuple(sorted(RECORD_SCHEMA.kinds))
 TODAY, TOMORROW, IN_TWO_DAYS = "2026-09-04", "2026-09-05", "2026-09-06"
 FIRST_DAY = "2026-09-01"
 
@@ -60,14 +60,14 @@ class Pupil:
 
     def judge(self, one: Record, author: RecordAuthor | None = None, day: int = DAY) -> list[Violation]:
         """What a record breaks; it is the clerk's, or the desk's where clerks write no such kind."""
-        kind = STATUTE.kinds.get(one.kind)
+        kind = RECORD_SCHEMA.kinds.get(one.kind)
         author = author or (DESK if kind and kind.writers == (("desk", "portfolio"),) else CLERK)
         return judge(self.portfolio, one, author, day=day)
 
 
 def newcomer() -> Pupil:
     """A pupil of whom nothing is known."""
-    return Pupil(Portfolio(statute=STATUTE))
+    return Pupil(Portfolio(record_schema=RECORD_SCHEMA))
 
 
 def pupil(**enrolment: Any) -> Pupil:
@@ -579,8 +579,8 @@ def test_a_conflict_names_what_stands_and_whether_it_says_the_same() -> None:
     stands = anna.take(record())
     [equal] = anna.judge(record(number=2))
     [other] = anna.judge(record(number=2, value="4"))
-    assert (equal.standing, equal.is_equal) == (stands.hash, True)
-    assert (other.standing, other.is_equal) == (stands.hash, False)
+    assert (equal.existing, equal.is_equal) == (stands.hash, True)
+    assert (other.existing, other.is_equal) == (stands.hash, False)
 
 
 def test_the_same_mark_under_a_code_that_looks_the_same_is_recorded_already() -> None:

@@ -20,14 +20,14 @@ from ledger.records.record_types import (
     applied_kind,
     check_fields,
     check_withdrawal_fields,
-    default_statute_json,
+    default_schema_json,
     identity_of,
     is_withdrawal,
-    parse_statute,
+    parse_record_schema,
     school_year,
 )
 
-STATUTE = parse_statute(default_statute_json())
+RECORD_SCHEMA = parse_record_schema(default_schema_json())
 
 # The table of KINDS, written down again by hand: fields (? = optional), then identity fields.
 TABLE = {
@@ -132,7 +132,7 @@ def good(kind: str, /, **changes: Any) -> dict[str, Any]:
 
 def paths(kind: str, fields: object) -> list[str]:
     """The paths of the problems that a kind finds."""
-    return [path for path, _ in check_fields(STATUTE.kinds[kind], fields)]
+    return [path for path, _ in check_fields(RECORD_SCHEMA.kinds[kind], fields)]
 
 
 # What is on the list.
@@ -140,12 +140,12 @@ def paths(kind: str, fields: object) -> list[str]:
 
 def test_the_default_list_holds_the_kinds_of_the_table_and_no_other() -> None:
     """Unlisted data has no place to go."""
-    assert list(STATUTE.kinds) == list(TABLE)
+    assert list(RECORD_SCHEMA.kinds) == list(TABLE)
 
 
 def test_a_familys_no_outlasts_all_that_it_is_about() -> None:
     """Also what is recorded at the end of school, of a child whose family said no at its beginning."""
-    kept = {name: kind.retention_months for name, kind in STATUTE.kinds.items()}
+    kept = {name: kind.retention_months for name, kind in RECORD_SCHEMA.kinds.items()}
     no = [kept.pop(name) for name in ("restriction", "objection", "request")]
     assert min(no) >= max(kept.values()) + 15 * 12
 
@@ -154,7 +154,7 @@ def test_a_familys_no_outlasts_all_that_it_is_about() -> None:
 def test_each_kind_has_the_fields_and_the_identity_of_the_table(name: str) -> None:
     """Nothing more may be recorded than the table names, and nothing required is optional."""
     fields, identity = (part.split() for part in TABLE[name])
-    kind = STATUTE.kinds[name]
+    kind = RECORD_SCHEMA.kinds[name]
     assert kind.fields == tuple(field.rstrip("?") for field in fields)
     assert kind.required == tuple(field for field in fields if not field.endswith("?"))
     assert kind.identity == tuple(identity)
@@ -164,13 +164,13 @@ def test_each_kind_has_the_fields_and_the_identity_of_the_table(name: str) -> No
 def test_each_kind_rests_on_what_the_table_says(name: str) -> None:
     """Only what a law requires is kept of a pupil whose family declined."""
     expected = "law" if name in LAW.split() else "consent" if name == "reference" else "notice"
-    assert STATUTE.kinds[name].basis == expected
+    assert RECORD_SCHEMA.kinds[name].basis == expected
 
 
 @pytest.mark.parametrize("name", TABLE)
 def test_each_kind_explains_itself_in_both_languages(name: str) -> None:
     """A parent reads what it is and what it is never used for, in one or two sentences."""
-    texts = STATUTE.kinds[name].explanation
+    texts = RECORD_SCHEMA.kinds[name].explanation
     assert "никогда не используется" in texts["ru"] and "never used" in texts["en"]
     assert all(1 <= len(re.findall(r"\.( |$)", text)) <= 2 for text in texts.values())
 
@@ -178,15 +178,15 @@ def test_each_kind_explains_itself_in_both_languages(name: str) -> None:
 @pytest.mark.parametrize("name", TABLE)
 def test_each_kind_names_act_article_office_and_retention(name: str) -> None:
     """Persons with access and their responsibilities: law and office stand beside the data."""
-    kind = STATUTE.kinds[name]
-    assert kind.act in STATUTE.acts and kind.article and kind.office
+    kind = RECORD_SCHEMA.kinds[name]
+    assert kind.act in RECORD_SCHEMA.acts and kind.article and kind.office
     assert 12 <= kind.retention_months <= 1200
 
 
 @pytest.mark.parametrize("name", TABLE)
 def test_the_family_reads_every_kind_and_never_writes_one(name: str) -> None:
     """The parent view holds every other role's view."""
-    kind = STATUTE.kinds[name]
+    kind = RECORD_SCHEMA.kinds[name]
     assert {"guardian", "pupil"} <= {role for role, _ in kind.readers}
     assert not {"guardian", "pupil", "auditor", "root", "registrar"} & {role for role, _ in kind.writers}
 
@@ -197,7 +197,7 @@ def test_who_writes_is_as_the_default_list_says() -> None:
     def writers(kind: Kind) -> set[str]:
         return {role for role, _ in kind.writers}
 
-    kinds = STATUTE.kinds
+    kinds = RECORD_SCHEMA.kinds
     assert writers(kinds["subject_result"]) == {"class_teacher", "subject_teacher", "clerk"}
     assert writers(kinds["attendance_summary"]) == {"class_teacher", "subject_teacher", "clerk"}
     assert all(writers(kinds[name]) == {"clerk"} for name in ("enrolment", "transfer", "alias"))
@@ -210,7 +210,7 @@ def test_who_writes_is_as_the_default_list_says() -> None:
 
 def test_exams_rest_on_law_and_are_written_by_examiners_only() -> None:
     """Withdrawal of consent leaves the lawful exam record; a teacher cannot write one."""
-    kind = STATUTE.kinds["subject_result"]
+    kind = RECORD_SCHEMA.kinds["subject_result"]
     exam = good("subject_result", result_type="exam_ege", term="year", scale="pt100", value="87.5")
     assert check_fields(kind, exam) == []
     assert (applied_kind(kind, exam).basis, applied_kind(kind, GOOD["subject_result"]).basis) == (
@@ -223,16 +223,16 @@ def test_exams_rest_on_law_and_are_written_by_examiners_only() -> None:
 
 def test_the_list_is_data_that_any_json_schema_reader_takes() -> None:
     """The list in the roster is standard JSON Schema: an auditor needs no code of ours to read it."""
-    for kind in STATUTE.kinds.values():
+    for kind in RECORD_SCHEMA.kinds.values():
         jsonschema.Draft202012Validator.check_schema(dict(kind.schema))
 
 
 def test_the_list_survives_json() -> None:
     """What a founding roster carries parses to an equal list."""
-    assert parse_statute(json.loads(json.dumps(default_statute_json()))) == STATUTE
-    changed = default_statute_json()
+    assert parse_record_schema(json.loads(json.dumps(default_schema_json()))) == RECORD_SCHEMA
+    changed = default_schema_json()
     changed["kinds"]["project"]["retention_months"] = 13
-    assert parse_statute(changed) != STATUTE
+    assert parse_record_schema(changed) != RECORD_SCHEMA
 
 
 # Good records.
@@ -241,7 +241,7 @@ def test_the_list_survives_json() -> None:
 @pytest.mark.parametrize("name", TABLE)
 def test_a_good_record_is_accepted(name: str) -> None:
     """Each kind takes its example, with and without the optional fields."""
-    kind = STATUTE.kinds[name]
+    kind = RECORD_SCHEMA.kinds[name]
     assert check_fields(kind, GOOD[name]) == []
     assert check_fields(kind, {key: GOOD[name][key] for key in kind.required}) == []
 
@@ -249,7 +249,7 @@ def test_a_good_record_is_accepted(name: str) -> None:
 @pytest.mark.parametrize("name", TABLE)
 def test_each_required_field_is_missed_by_name(name: str) -> None:
     """A gap is told as the field that is missing."""
-    kind = STATUTE.kinds[name]
+    kind = RECORD_SCHEMA.kinds[name]
     for field in kind.required:
         ((path, text),) = check_fields(kind, good(name, **{field: None}))
         assert path == field and "missing" in text
@@ -279,16 +279,16 @@ def test_a_mark_off_its_scale_is_refused(scale: str, value: object) -> None:
 
 def test_a_refusal_says_field_value_and_what_would_be_right() -> None:
     """A clerk can mend the row from the message alone."""
-    kind = STATUTE.kinds["subject_result"]
+    kind = RECORD_SCHEMA.kinds["subject_result"]
     assert check_fields(kind, good("subject_result", value="6")) == [
         ("value", "'6' given; it must be one of 2, 3, 4, 5 where scale is ru5")
     ]
     assert check_fields(kind, good("subject_result", school_year="2026-27")) == [
         ("school_year", "'2026-27' given; it must be a school year such as 2026/2027")
     ]
-    ((_, text),) = check_fields(STATUTE.kinds["sport_award"], good("sport_award", place="first"))
+    ((_, text),) = check_fields(RECORD_SCHEMA.kinds["sport_award"], good("sport_award", place="first"))
     assert text == "'first' given; it must be a whole number from 1 to 9999, or left out"
-    assert check_fields(STATUTE.kinds["family_key"], good("family_key", holder="uncle")) == [
+    assert check_fields(RECORD_SCHEMA.kinds["family_key"], good("family_key", holder="uncle")) == [
         ("holder", "'uncle' given; it must be one of guardian, pupil")
     ]
 
@@ -358,7 +358,7 @@ def test_a_refusal_says_field_value_and_what_would_be_right() -> None:
 )
 def test_what_was_feared_does_not_fit(name: str, changes: dict[str, Any], path: str) -> None:
     """Unknown stages, expulsions, ratings, diagnoses, contacts, lessons, hidden second uses."""
-    found = check_fields(STATUTE.kinds[name], good(name, **changes))
+    found = check_fields(RECORD_SCHEMA.kinds[name], good(name, **changes))
     assert [where for where, _ in found] == [path]
 
 
@@ -372,7 +372,7 @@ COLUMNS = (
 def test_no_kind_takes_a_column_beside_its_own(name: str) -> None:
     """Parent-data, contact, rating and free-text columns are named and refused in every kind."""
     for field in COLUMNS:
-        ((path, text),) = check_fields(STATUTE.kinds[name], good(name, **{field: "x"}))
+        ((path, text),) = check_fields(RECORD_SCHEMA.kinds[name], good(name, **{field: "x"}))
         assert path == field and "not a field of" in text
 
 
@@ -380,7 +380,7 @@ def test_no_kind_takes_a_column_beside_its_own(name: str) -> None:
 def test_free_text_fits_into_no_field(name: str) -> None:
     """Whichever field one tries, a sentence, a formula or a telephone number is refused there."""
     texts = ["Хороший, но ленится", "a b", "line\nline", "x" * 65, "", "=1+1", "+7916"]
-    for field, text in product(STATUTE.kinds[name].fields, texts):
+    for field, text in product(RECORD_SCHEMA.kinds[name].fields, texts):
         assert field in paths(name, good(name, **{field: text})), (field, text)
 
 
@@ -390,12 +390,12 @@ def test_free_text_fits_into_no_field(name: str) -> None:
 )
 def test_an_unlisted_kind_is_unknown_on_every_peer(name: str) -> None:
     """Messages, clickstream, meals, judgements: outside the list, so nowhere."""
-    assert name not in STATUTE.kinds
+    assert name not in RECORD_SCHEMA.kinds
 
 
 def test_a_report_of_junk_stays_short() -> None:
     """A map of ten thousand unknown names gives no report of ten thousand lines."""
-    found = check_fields(STATUTE.kinds["handover"], {f"junk_{index}": index for index in range(10_000)})
+    found = check_fields(RECORD_SCHEMA.kinds["handover"], {f"junk_{index}": index for index in range(10_000)})
     assert len(found) == 50
 
 
@@ -420,7 +420,7 @@ def test_a_withdrawal_is_one_reason_and_nothing_else() -> None:
 
 def test_identity_names_the_fact_and_not_its_value() -> None:
     """Another mark for the same subject and term is a conflict; another term is another fact."""
-    kind = STATUTE.kinds["subject_result"]
+    kind = RECORD_SCHEMA.kinds["subject_result"]
     first = identity_of(kind, good("subject_result"))
     assert first == codec.encode(["subject_result", "SCHOOL-7", "2026/2027", "Q1", "ALG", "TERM"])
     assert identity_of(kind, good("subject_result", value="5")) == first
@@ -450,7 +450,7 @@ values = st.recursive(
 @given(name=st.sampled_from(list(TABLE)), value=values)
 def test_any_value_gives_a_list_of_problems(name: str, value: object) -> None:
     """A hostile record body ends in refusal, never in a traceback."""
-    problems = check_fields(STATUTE.kinds[name], value)
+    problems = check_fields(RECORD_SCHEMA.kinds[name], value)
     assert problems and all(isinstance(path, str) and text for path, text in problems)
     assert isinstance(check_withdrawal_fields(value), list)
 
@@ -458,12 +458,12 @@ def test_any_value_gives_a_list_of_problems(name: str, value: object) -> None:
 @given(name=st.sampled_from(list(TABLE)), value=values, data=st.data())
 def test_any_value_in_any_field_gives_problems(name: str, value: object, data: st.DataObject) -> None:
     """A good record with one hostile field is judged, and what passes can be encoded and identified."""
-    field = data.draw(st.sampled_from(STATUTE.kinds[name].fields))
+    field = data.draw(st.sampled_from(RECORD_SCHEMA.kinds[name].fields))
     fields = {**GOOD[name], field: value}
-    if not check_fields(STATUTE.kinds[name], fields):
+    if not check_fields(RECORD_SCHEMA.kinds[name], fields):
         codec.encode(fields)
-        assert isinstance(identity_of(STATUTE.kinds[name], fields), bytes)
-        assert applied_kind(STATUTE.kinds[name], fields).basis in ("law", "notice", "consent")
+        assert isinstance(identity_of(RECORD_SCHEMA.kinds[name], fields), bytes)
+        assert applied_kind(RECORD_SCHEMA.kinds[name], fields).basis in ("law", "notice", "consent")
 
 
 def test_a_value_past_what_python_can_print_or_walk_is_refused() -> None:
@@ -490,7 +490,7 @@ plain = st.one_of(
 @given(name=st.sampled_from(list(TABLE)), data=st.data())
 def test_the_parts_judge_as_the_whole_schema_does(name: str, data: st.DataObject) -> None:
     """Taking schemas apart for speed changes no verdict: stock jsonschema over the whole one agrees."""
-    kind = STATUTE.kinds[name]
+    kind = RECORD_SCHEMA.kinds[name]
     changes = data.draw(st.dictionaries(st.sampled_from([*kind.fields, "extra"]), plain, max_size=3))
     fields = {**GOOD[name], **changes}
     for field in data.draw(st.sets(st.sampled_from(kind.fields), max_size=1)):

@@ -13,11 +13,11 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from ledger.errors import Malformed
-from ledger.records.record_types import check_fields, default_statute_json, parse_statute
+from ledger.records.record_types import check_fields, default_schema_json, parse_record_schema
 from ledger.records.schema import is_closed_pattern
 from tests.ledger.records.test_record_types import GOOD, values
 
-STATUTE = parse_statute(default_statute_json())
+RECORD_SCHEMA = parse_record_schema(default_schema_json())
 
 Json: TypeAlias = Any
 Edit: TypeAlias = Callable[[Json], object]
@@ -215,36 +215,36 @@ ATTACKS: dict[str, tuple[Edit, str]] = {
 def test_a_list_is_refused_with(attack: str) -> None:
     """However many sign it, such a list is no list, and the refusal names the place."""
     edit, expected = ATTACKS[attack]
-    value = default_statute_json()
+    value = default_schema_json()
     edit(value)
     with pytest.raises(Malformed) as caught:
-        parse_statute(value)
+        parse_record_schema(value)
     assert expected in str(caught.value)
-    assert parse_statute(default_statute_json()) == STATUTE
+    assert parse_record_schema(default_schema_json()) == RECORD_SCHEMA
 
 
 def test_a_later_edit_of_the_json_does_not_reach_a_parsed_list() -> None:
     """What was judged is what stays in force."""
-    value = default_statute_json()
-    kind = parse_statute(value).kinds["handover"]
+    value = default_schema_json()
+    kind = parse_record_schema(value).kinds["handover"]
     at(value, "kinds/handover/schema/properties/date")["pattern"] = "^[a-z]{1,9}$"
-    assert check_fields(kind, GOOD["handover"]) == [] and kind == STATUTE.kinds["handover"]
+    assert check_fields(kind, GOOD["handover"]) == [] and kind == RECORD_SCHEMA.kinds["handover"]
 
 
 def test_a_list_of_lists_is_refused() -> None:
     """Nesting stops at a list of flat objects."""
-    value = default_statute_json()
+    value = default_schema_json()
     kinds = at(value, f"{CONSENT_FIELDS}/kinds")
     kinds["items"] = copy.deepcopy(kinds)
     with pytest.raises(Malformed, match="only a field is a list"):
-        parse_statute(value)
+        parse_record_schema(value)
 
 
 def test_a_quorum_may_add_a_kind_within_the_forms() -> None:
     """The closed list grows by act and quorum: a well-formed new kind is judged by its schema at once."""
-    value = default_statute_json()
+    value = default_schema_json()
     value["kinds"]["library_card"] = {**copy.deepcopy(value["kinds"]["handover"]), "act": "273-fz"}
-    kind = parse_statute(value).kinds["library_card"]
+    kind = parse_record_schema(value).kinds["library_card"]
     assert check_fields(kind, {"date": "2026-11-02"}) == []
     assert check_fields(kind, {"date": "2026-11-02", "books": 3})[0][0] == "books"
 
@@ -264,7 +264,7 @@ def test_an_open_or_ambiguous_pattern_is_refused(pattern: str) -> None:
 
 def test_every_pattern_of_the_default_list_refuses_sentences() -> None:
     """No pattern of the list lets a space or a line end through."""
-    found = re.findall(r'"pattern": ("(?:[^"\\]|\\.)*")', json.dumps(default_statute_json()))
+    found = re.findall(r'"pattern": ("(?:[^"\\]|\\.)*")', json.dumps(default_schema_json()))
     assert found
     for pattern in map(json.loads, found):
         assert is_closed_pattern(pattern)
@@ -275,7 +275,7 @@ def test_every_pattern_of_the_default_list_refuses_sentences() -> None:
 def test_any_value_is_no_list(value: object) -> None:
     """A hostile roster ends in `Malformed`, never in a traceback."""
     with pytest.raises(Malformed):
-        parse_statute(value)
+        parse_record_schema(value)
 
 
 @settings(deadline=None)  # a list is parsed for each example, on a machine that may be busy
@@ -284,7 +284,7 @@ def test_any_value_at_any_place_of_the_list_gives_malformed_or_a_list(
     data: st.DataObject, value: object
 ) -> None:
     """One hostile value at any place of a good list is refused, or is within its bounds."""
-    top = default_statute_json()
+    top = default_schema_json()
     node: Json = top
     key = data.draw(st.sampled_from(list(node)))
     while isinstance(node[key], dict | list) and node[key] and data.draw(st.integers(0, 5)):
@@ -292,10 +292,10 @@ def test_any_value_at_any_place_of_the_list_gives_malformed_or_a_list(
         key = data.draw(st.sampled_from(list(node) if isinstance(node, dict) else range(len(node))))
     node[key] = value
     try:
-        statute = parse_statute(top)
+        record_schema = parse_record_schema(top)
     except Malformed:
         return
-    for name, kind in statute.kinds.items():
+    for name, kind in record_schema.kinds.items():
         check_fields(kind, GOOD[name])
 
 
@@ -303,9 +303,9 @@ def test_any_value_at_any_place_of_the_list_gives_malformed_or_a_list(
 @given(name=st.text(max_size=20), value=values)
 def test_an_unknown_key_in_a_kind_is_refused(name: str, value: object) -> None:
     """Nothing rides along in a kind unread."""
-    top = default_statute_json()
+    top = default_schema_json()
     known = {*top["kinds"]["project"], "variant"}
     top["kinds"]["project"].update({name: value})
     if name not in known:
         with pytest.raises(Malformed):
-            parse_statute(top)
+            parse_record_schema(top)

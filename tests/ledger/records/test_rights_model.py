@@ -17,7 +17,7 @@ from ledger.records.paper import paper_act
 from ledger.records.portfolio import Portfolio as Held
 from ledger.records.portfolio import RecordAuthor, add, judge, portfolio_records
 from ledger.records.record import Basis, Record, make_record
-from ledger.records.record_types import default_statute_json, parse_statute
+from ledger.records.record_types import default_schema_json, parse_record_schema
 from ledger.records.requests import KEY_KIND, request_value
 from ledger.records.rights import (
     SLIP_DOMAIN,
@@ -52,8 +52,8 @@ from tests.ledger.records.rights_model import (
 )
 from tests.support.memory_ledger import DAY, asked_by, key, portfolio_of, record, seed
 
-STATUTE = parse_statute(default_statute_json())
-KINDS = tuple(STATUTE.kinds)
+RECORD_SCHEMA = parse_record_schema(default_schema_json())
+KINDS = tuple(RECORD_SCHEMA.kinds)
 SHARED = {"kinds": ["subject_result"], "purpose": "admission", "text": "ab" * 32, "lang": "ru"}
 NOTICED_IN = {
     "portfolio": "a child is moved for safety",
@@ -174,7 +174,7 @@ class Product:
                 before = self.held.get(portfolio)
                 if before is None:
                     notice = self._record(portfolio, "notice")
-                    self.held[portfolio] = add(Held(statute=STATUTE), notice)
+                    self.held[portfolio] = add(Held(record_schema=RECORD_SCHEMA), notice)
                 is_taken = self._write(
                     world, who, portfolio, self._record(portfolio, "enrolment", org_id=school)
                 )
@@ -232,7 +232,7 @@ class Product:
         for mark, made in self.records.items():
             if isinstance(mark, Mark) and mark in world.marks and mark.unit != "exams":
                 for who in ("anna7", "clara8", "vera9"):
-                    kind = STATUTE.kinds[made.kind]
+                    kind = RECORD_SCHEMA.kinds[made.kind]
                     is_read = any(may_read(one, kind, made, "teaching") for one in _scopes(world, who))
                     if is_read != keeps(rules, world, who, mark.portfolio):
                         found.append(f"{who} reads {mark}")
@@ -334,7 +334,7 @@ class Product:
         of: object = None,
     ) -> bool:
         """Let staff enter something for a family, as ``node.access.paper`` does."""
-        subject, kind = self._name(portfolio), STATUTE.kinds[KEY_KIND]
+        subject, kind = self._name(portfolio), RECORD_SCHEMA.kinds[KEY_KIND]
         if who != COLLEAGUES and not any(may_speak_for(one, kind, subject) for one in _scopes(world, who)):
             return False
         first = asked_by(key(who), name, {"subject": subject, **arguments}, TODAY.isoformat(), self.number)
@@ -352,7 +352,7 @@ class Product:
             kind=act.kind,
             period="2026/2027",
             fields=act.fields,
-            basis=Basis(act=STATUTE.kinds[act.kind].act),
+            basis=Basis(act=RECORD_SCHEMA.kinds[act.kind].act),
             salts=(seed(f"a {self.number}")[:16], seed(f"b {self.number}")[:16]),
             supersedes=act.supersedes,
             request=request,

@@ -10,11 +10,16 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from ledger import codec
-from ledger.records.record_types import check_fields, check_shown_fields, default_statute_json, parse_statute
+from ledger.records.record_types import (
+    check_fields,
+    check_shown_fields,
+    default_schema_json,
+    parse_record_schema,
+)
 from ledger.records.schema import Schema, problems_of
 from tests.ledger.records.test_record_types import GOOD, TABLE, known
 
-STATUTE = parse_statute(default_statute_json())
+RECORD_SCHEMA = parse_record_schema(default_schema_json())
 
 odd = st.one_of(
     st.none(), st.booleans(), st.integers(-2, 3000), st.sampled_from([1.0, 5.0, 10**400]),
@@ -47,7 +52,7 @@ def strict(schema: Schema) -> Any:
 @given(name=st.sampled_from(list(TABLE)), data=st.data())
 def test_fields_are_judged_as_jsonschema_does(name: str, data: st.DataObject) -> None:
     """Changed, dropped, added, nested: the same verdict, but for conditions, which are judged apart."""
-    kind, fields = STATUTE.kinds[name], dict(GOOD[name])
+    kind, fields = RECORD_SCHEMA.kinds[name], dict(GOOD[name])
     for field in data.draw(st.sets(st.sampled_from([*kind.fields, "extra"]), max_size=2)):
         value = fields.get(field)
         items = st.lists(odd | st.just(value[0] if type(value) is list and value else "x"), max_size=3)
@@ -66,7 +71,7 @@ def test_fields_are_judged_as_jsonschema_does(name: str, data: st.DataObject) ->
 
 def test_good_fields_are_good_under_every_salt_and_bad_ones_are_never_remembered() -> None:
     """The memory of shown parts holds what was judged, by exact bytes, of that kind only."""
-    marks, absences = STATUTE.kinds["subject_result"], STATUTE.kinds["attendance_summary"]
+    marks, absences = RECORD_SCHEMA.kinds["subject_result"], RECORD_SCHEMA.kinds["attendance_summary"]
     good, bad = dict(GOOD["subject_result"]), GOOD["subject_result"] | {"value": "99"}
     for number in range(3):
         salt = bytes([number] * 16)

@@ -8,17 +8,17 @@ import pytest
 
 from ledger.records.portfolio import Portfolio, add
 from ledger.records.record import Record
-from ledger.records.record_types import default_statute_json, parse_statute
+from ledger.records.record_types import default_schema_json, parse_record_schema
 from ledger.records.wishes import answered_on, open_objections
 from tests.support.memory_ledger import record
 
-STATUTE = parse_statute(default_statute_json())
+RECORD_SCHEMA = parse_record_schema(default_schema_json())
 MARK = record(value="3")
 
 
 def portfolio(*records: Record) -> Portfolio:
     """A portfolio with a mark, an objection to it, and what came later."""
-    found = Portfolio(statute=STATUTE)
+    found = Portfolio(record_schema=RECORD_SCHEMA)
     for one in (record("notice"), record("enrolment"), MARK, *records):
         found = add(found, one)
     return found

@@ -1,6 +1,6 @@
 """ledger.verify.ledger: whatever was done to a dossier, it is never accepted as the same facts.
 
-The world here has a statute of one kind (a roster of a few kB), so that every byte can be changed in turn.
+The world here has a record schema of one kind (a roster of a few kB), so that every byte can be changed in turn.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ from ledger.tlog.merkle import leaf_hash
 from ledger.tlog.tiles import decode_bundle, encode_bundle
 from ledger.verify.ledger import verify
 from ledger.verify.report import PROBLEMS_MAX, Report
-from tests.ledger.governance.test_roster import END, drop, names, roster, sign, small_statute, sunset
+from tests.ledger.governance.test_roster import END, drop, names, roster, sign, small_schema, sunset
 from tests.support import plain_formats
 from tests.support.attacks import covers
 from tests.support.memory_ledger import AGENCIES, HOUR, Log, MemorySource, World, judged, key, record, seed
@@ -43,7 +43,7 @@ MEMORY_MB_MAX = 150
 
 def small(agencies: tuple[str, ...] = AGENCIES, **options: Any) -> World:
     """A small world whose logs have a few entries more."""
-    world = World(agencies, statute=small_statute(), **options)
+    world = World(agencies, record_schema=small_schema(), **options)
     for number, log in enumerate(world.logs.values()):
         for entry in range(number + 1):
             log.take(log.leaf(log.private([record(number=entry)], number=entry)))
@@ -194,7 +194,7 @@ def test_a_log_in_the_place_of_another(left: str, right: str) -> None:
 
 def test_an_older_prefix_of_a_log_is_verified_and_smaller() -> None:
     """No attack that one file can show: the size is stated, and nobody can say that none is newer."""
-    younger = World(statute=small_statute()).tree()
+    younger = World(record_schema=small_schema()).tree()
     report = judge({name: younger.get(name, TREE[name]) for name in TREE if "sport" not in name} | younger)
     assert report.verdict == "verified"
     assert {log.agency: log.size for log in report.logs}["sport"] == 2
@@ -392,7 +392,7 @@ def test_a_bundle_that_is_none_names_its_first_entry() -> None:
 
 def long_log() -> World:
     """A log of two full bundles and a third."""
-    world = World(("sport",), statute=small_statute())
+    world = World(("sport",), record_schema=small_schema())
     log = world.logs["sport"]
     for number in range(520):
         log.append(log.leaf(log.private([record(number=number)], number=number), hour=HOUR + number))
@@ -419,7 +419,7 @@ def test_every_entry_of_a_long_log_is_named_when_it_is_changed() -> None:
 
 def test_a_thousand_missing_files_do_not_hide_a_false_one() -> None:
     """Problems are bounded, but never so that a failure becomes incomplete."""
-    world = World(("sport",), statute=small_statute())
+    world = World(("sport",), record_schema=small_schema())
     log = world.logs["sport"]
     good = log.leaves[1]
     for _ in range(PROBLEMS_MAX + 100):
@@ -526,7 +526,7 @@ def test_a_roster_version_left_out_is_missed() -> None:
 def test_a_log_that_adopted_a_roster_not_in_hand_is_undecided() -> None:
     """Not false, and not verified either; with the version in hand it is."""
     world = small()
-    fields = {"ledger": "test", "agencies": world.roster.agencies, "statute": small_statute()}
+    fields = {"ledger": "test", "agencies": world.roster.agencies, "statute": small_schema()}
     raw = format_roster(**fields, version=2, before=world.roster.hash, sunset=30_000)
     second = parse_roster(raw)
     world.rosters[second.hash] = second
@@ -657,7 +657,7 @@ def test_a_pin_with_another_number_than_its_card_does_not_count() -> None:
 
 def test_one_witness_key_on_two_cards_counts_once() -> None:
     """A cosignature does not name who made it: a copied line under another name is no second witness."""
-    world = World(statute=small_statute(), opened=False)
+    world = World(record_schema=small_schema(), opened=False)
     shared = key("centre witness").public_key
     for log in world.logs.values():
         log.take(log.leaf(log.entry([log.card(witness_key=shared), log.adopt()])))
@@ -797,7 +797,7 @@ def test_a_log_that_goes_on_beyond_its_end_is_named() -> None:
             format_roster(
                 ledger="test",
                 agencies=agencies,
-                statute=json.loads(first.raw)["statute"],
+                record_schema=json.loads(first.raw)["statute"],
                 version=2,
                 before=first.hash,
                 recovery_key=key("recovery").public_key,

@@ -20,8 +20,8 @@ from ledger.records.entry import PrivateBodies
 from ledger.tlog.merkle import leaf_hash, prove_inclusion_in
 from ledger.tlog.note import format_vkey, verifier_of
 from ledger.tlog.proof import TlogProof, format_proof, parse_proof
-from ledger.verify.presentation import make_presentation
 from ledger.verify.proof import is_proof, verify_proof, verify_with_key
+from ledger.verify.record_proof import make_record_proof
 from ledger.verify.report import Level, Report
 from node.protocol import archive
 from tests.support import forked_logs
@@ -55,7 +55,7 @@ def shown(log: Log, index: int = 2) -> bytes:
     bodies = PrivateBodies(
         padding_seed=seed("padding 0"), records=(record("notice"), record("enrolment"), record())
     )
-    return make_presentation(receipt(log, index), record(), bodies.hashes)
+    return make_record_proof(receipt(log, index), record(), bodies.hashes)
 
 
 def judge(world: World, proof: bytes, ledger_id: bytes | None = None) -> Report:
@@ -106,7 +106,7 @@ def test_whatever_an_author_put_into_the_fields_can_be_printed() -> None:
     log = world.logs["district"]
     log.take(log.leaf(log.private([odd])))
     hashes = PrivateBodies(padding_seed=seed("padding 0"), records=(odd,)).hashes
-    value = judge(world, make_presentation(receipt(log, 2), odd, hashes)).value()
+    value = judge(world, make_record_proof(receipt(log, 2), odd, hashes)).value()
     fields = json.loads(json.dumps(value))["shown"]["fields"]
     assert (fields["value"], fields["scale"]) == ("01", [{"of": "02"}])
 
@@ -417,7 +417,7 @@ def test_the_command_shows_what_is_proven(tmp_path: Path) -> None:
     archive.write(tmp_path / "keys.zip", sorted(world.tree().items()))
     hashes = PrivateBodies(padding_seed=seed("padding 0"), records=(mark,)).hashes
     path = tmp_path / "mark.tlog-proof"
-    path.write_bytes(make_presentation(receipt(log, 2), mark, hashes))
+    path.write_bytes(make_record_proof(receipt(log, 2), mark, hashes))
     typed = ["verify", str(path), "--keys", str(tmp_path / "keys.zip"), "--ledger"]
     screen = CliRunner().invoke(pledger, [*typed, world.ledger_id.hex()])
     assert screen.exit_code == 0

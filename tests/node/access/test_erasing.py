@@ -67,7 +67,7 @@ def opened_by(data: Path, keys: Path) -> Iterator[bytes]:
                 slots = range(KEYS_PER_ROW)
                 data_keys |= {row << SLOT_BITS | one: opened[8 + 32 * one : 40 + 32 * one] for one in slots}
     with contextlib.closing(sqlite3.connect(data / "log.db")) as database:
-        for table in ("record", "scope", "standing", "access_journal"):
+        for table in ("record", "scope", "summaries", "access_journal"):
             for number, sealed in database.execute(f"SELECT data_key, sealed FROM {table} WHERE data_key"):
                 key = data_keys.get(number, bytes(32))
                 for opened in (*tried([key], bytes(24) + sealed), *tried([key], sealed)):

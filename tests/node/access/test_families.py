@@ -118,7 +118,7 @@ class School:
             Recipient(agency="north", role=role, consent=consent.hash, day=DAY)
             for consent in portfolio.live.values()
             if consent.kind == "consent"
-            for role in portfolio.statute.roles
+            for role in portfolio.record_schema.roles
         ]
         return any(shared_with(portfolio, asker) for asker in askers)
 
@@ -298,7 +298,7 @@ def test_the_desk_writes_what_the_family_signed_and_nothing_else(school: School,
             kind=act.kind,
             period=ANNA[0].period,
             fields={**act.fields, **fields},
-            basis=Basis(act=held.statute.kinds[act.kind].act),
+            basis=Basis(act=held.record_schema.kinds[act.kind].act),
             salts=(b"1" * 16, b"2" * 16),
             request=request_value(replace(asked, signature=signature)),
         )
@@ -562,9 +562,11 @@ def test_no_odd_record_stops_the_door(school: School, parent: Parent) -> None:
 def test_a_kind_that_left_the_list_stops_no_erasure(school: School, parent: Parent) -> None:
     """Its records are still held."""
     assert isinstance(parent.ask("erase", kinds=["subject_result"], period=""), dict)
-    statute = school.node.sequencer.statute
-    fewer = replace(statute, kinds={name: one for name, one in statute.kinds.items() if name != ANNA[2].kind})
-    portfolio = replace(school.node.requests.release.portfolio(ANNA[2].subject), statute=fewer)
+    record_schema = school.node.sequencer.record_schema
+    fewer = replace(
+        record_schema, kinds={name: one for name, one in record_schema.kinds.items() if name != ANNA[2].kind}
+    )
+    portfolio = replace(school.node.requests.release.portfolio(ANNA[2].subject), record_schema=fewer)
     act = next(one for one in portfolio.live.values() if one.kind == "request")
     assert [one.hash for one in portfolio_records(portfolio).to_erase(act)] == [ANNA[2].hash]
 

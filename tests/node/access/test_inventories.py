@@ -20,7 +20,7 @@ from ledger.errors import LedgerError, Malformed, Unproven
 from ledger.records.record import Record, make_record, parse_record
 from ledger.tlog.proof import parse_proof
 from ledger.verify.inventory import Conviction, LogNotes, Saved, kept_back, parse_saved
-from ledger.verify.presentation import make_presentation
+from ledger.verify.record_proof import make_record_proof
 from node.access.retention import Retention
 from node.protocol.signed_request import Asker, ask_staff
 from node.store.records import BodyStore
@@ -74,7 +74,7 @@ def shown(school: School, one: Record) -> Saved:
     entry = school.agency.enrol("anna")
     assert entry.private is not None
     receipt = school.node.sequencer.receipt(entry.entry.header.entry_id)
-    return parse_saved(make_presentation(parse_proof(receipt), one, entry.private.hashes, for_family=True))
+    return parse_saved(make_record_proof(parse_proof(receipt), one, entry.private.hashes, for_family=True))
 
 
 def hide(monkeypatch: pytest.MonkeyPatch, hidden: Record) -> Callable[[], None]:
@@ -181,7 +181,7 @@ def test_no_honest_node_is_framed(school: School, parent: Parent) -> None:
         with pytest.raises(Malformed):
             judge(school, json.dumps(changed).encode())
     receipt = parse_proof(school.node.sequencer.receipt(school.agency.enrol("anna").entry.header.entry_id))
-    outside = make_presentation(receipt, ANNA[2], school.agency.enrol("anna").private.hashes)  # type: ignore[union-attr]
+    outside = make_record_proof(receipt, ANNA[2], school.agency.enrol("anna").private.hashes)  # type: ignore[union-attr]
     with pytest.raises(Malformed, match="--for-family"):
         parse_saved(outside)
 
@@ -290,7 +290,7 @@ class Honest:
         """Every record that anybody ever signed of the child, with its proof."""
         for entry, one in self.signed:
             receipt = parse_proof(self.school.node.sequencer.receipt(entry.entry.header.entry_id))
-            yield parse_saved(make_presentation(receipt, one, entry.private.hashes, for_family=True))
+            yield parse_saved(make_record_proof(receipt, one, entry.private.hashes, for_family=True))
 
 
 @pytest.mark.slow

@@ -459,7 +459,7 @@ def test_what_a_misfiled_record_had_corrected_goes_with_it(office: Office) -> No
 
 def _portfolio(office: Office) -> Portfolio:
     bodies, keys = office.node.bodies, office.node.requests.release.data_keys
-    portfolio = Portfolio(statute=office.node.sequencer.statute)
+    portfolio = Portfolio(record_schema=office.node.sequencer.record_schema)
     for one in bodies.bodies_of(keys.subject_tag(portfolio_of("anna"))):
         portfolio = add(portfolio, parse_record(one.owner, one.shown))
     return portfolio

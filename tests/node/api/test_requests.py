@@ -116,11 +116,11 @@ def test_a_check_says_of_each_record_what_the_door_would_say(door: Door) -> None
     ]
     verdicts = door.person().check(*asked)
     assert isinstance(verdicts, list)
-    standing = ANNA[2].hash
-    assert [(one.word, one.rule, one.standing) for one in verdicts] == [
+    existing = ANNA[2].hash
+    assert [(one.word, one.rule, one.existing) for one in verdicts] == [
         ("new", None, None),
-        ("recorded", "record.identity", standing),
-        ("conflict", "record.identity", standing),
+        ("recorded", "record.identity", existing),
+        ("conflict", "record.identity", existing),
         ("refused", "record.notice", None),
         ("refused", "record.fields", None),
     ]
@@ -169,7 +169,7 @@ def test_a_check_judges_a_whole_list_as_one_entry(door: Door) -> None:
     assert isinstance(verdicts, list)
     assert sorted(one.word for one in verdicts) == ["conflict", "new", "new", "new"]
     [conflict] = [one for one in verdicts if one.word == "conflict"]
-    assert conflict.standing is None, "a record of the question stands nowhere: no command can correct it"
+    assert conflict.existing is None, "a record of the question stands nowhere: no command can correct it"
 
 
 def test_a_check_writes_nothing(door: Door) -> None:
@@ -456,7 +456,7 @@ def test_over_http_check_read_and_refusals_are_the_same(tmp_path: Path, nodes: N
         for submission in (agency.grant(), agency.enrol("anna")):
             assert isinstance(post(client, agency, submission), bytes)
         [one] = client.run(ask_check([mark("anna", number=1)], asker))
-        assert (one.word, one.standing) == ("recorded", ANNA[2].hash)
+        assert (one.word, one.existing) == ("recorded", ANNA[2].hash)
         assert client.run(ask_read(ANNA[2].hash, asker)) == ANNA[2]
         assert _answer(client, "GET", b"").status == 405
         for size, status in ((1, 422), (SUBMISSION_BYTES_MAX + 1, 413)):

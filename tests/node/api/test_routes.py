@@ -20,7 +20,7 @@ import pytest
 
 from node.api.server import OF_NETWORK_MAX, RETRY_AFTER_S
 from node.protocol.client import check_receipt, fetch_receipt
-from node.protocol.frontier import decode_frontier
+from node.protocol.heads import decode_head_list
 from node.protocol.http_client import HttpClient
 from node.protocol.messages import ProblemDocument, Unreachable
 from node.protocol.upload import STRANGER_BYTES_MAX
@@ -87,7 +87,7 @@ def test_every_route_answers_over_a_real_socket(served: RunningNode) -> None:
         ("/", "text/html; charset=utf-8", "no-cache"),
         ("/family", "text/html; charset=utf-8", "no-cache"),
         ("/v1/status", "application/json", "no-store"),
-        ("/v1/frontier", "application/msgpack", "no-store"),
+        ("/v1/heads", "application/msgpack", "no-store"),
         (f"/v1/entries/{entry_id}", "text/plain; charset=utf-8", None),
         ("/roster/1.json", "text/plain; charset=utf-8", "no-cache"),
         ("/roster/1.note", "text/plain; charset=utf-8", "no-cache"),
@@ -105,9 +105,9 @@ def test_every_route_answers_over_a_real_socket(served: RunningNode) -> None:
         lengths = {one.headers["Content-Length"] for one in (answer, head)}
         assert lengths == {str(len(answer.data))}, path  # type: ignore[attr-defined]
     assert security_headers("/family").items() <= dict(ask(served.agency, "/family").headers).items()
-    frontier = decode_frontier(ask(served.agency, "/v1/frontier").data)  # type: ignore[attr-defined]
+    head_list = decode_head_list(ask(served.agency, "/v1/heads").data)  # type: ignore[attr-defined]
     status = json.loads(ask(served.agency, "/v1/status").data)  # type: ignore[attr-defined]
-    assert [row.size for row in frontier.rows] == [3]
+    assert [row.size for row in head_list.rows] == [3]
     assert (status["agency"], status["size"], status["is_sequencing"]) == ("district", 3, True)
 
 
@@ -454,11 +454,11 @@ def test_a_misspelt_agency_among_the_peers_is_told(tmp_path: Path, nodes: Nodes)
 
 @pytest.mark.slow
 def test_nobody_watches_a_teacher_at_work(tmp_path: Path, nodes: Nodes) -> None:
-    """Where checkpoints are published hourly, status and frontier do not move with each entry."""
+    """Where checkpoints are published hourly, status and head list do not move with each entry."""
     agency = found_agencies(tmp_path, publish_interval_s=3600)["district"]
     node = nodes.start(agency)
     with HttpClient(agency.url) as client:
         assert isinstance(post(client, agency, agency.grant()), bytes)
     assert node.status()["size"] == 1
-    frontier = decode_frontier(ask(agency, "/v1/frontier").data)  # type: ignore[attr-defined]
-    assert [row.size for row in frontier.rows] == [1]
+    head_list = decode_head_list(ask(agency, "/v1/heads").data)  # type: ignore[attr-defined]
+    assert [row.size for row in head_list.rows] == [1]

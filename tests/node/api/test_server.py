@@ -82,8 +82,8 @@ def ask(port: int, head: str, body: bytes = b"") -> bytes:
 
 def test_a_request_that_is_whole_is_answered(port: int) -> None:
     """With its query, for which its signature stands."""
-    answer = ask(port, "GET /v1/frontier?wait=3 HTTP/1.1\nHost: x\nConnection: close\n\n")
-    assert answer.startswith(b"HTTP/1.1 200") and answer.endswith(b"/v1/frontier?wait=3")
+    answer = ask(port, "GET /v1/heads?wait=3 HTTP/1.1\nHost: x\nConnection: close\n\n")
+    assert answer.startswith(b"HTTP/1.1 200") and answer.endswith(b"/v1/heads?wait=3")
 
 
 @pytest.mark.parametrize("coding", ["gzip", "deflate", "br", "identity", "x"])

@@ -17,7 +17,7 @@ from ledger.tlog.checkpoint import Checkpoint, sign_checkpoint
 from ledger.verify.ledger import quiet
 from node.peers.mirror import Pulled
 from node.protocol.client import format_names
-from node.protocol.frontier import decode_frontier, digest_of, encode_frontier
+from node.protocol.heads import decode_head_list, digest_of, encode_head_list
 from node.protocol.messages import Request, Response
 from node.protocol.publishing import publish
 from node.protocol.submission import Submission
@@ -205,12 +205,12 @@ def _showing(piece: bytes) -> Lie:
             return Response(status=200, body=piece)
         if any(f"since={digest.hex()}" in request.path for digest in digests):
             return Response(status=304)
-        if request.path.startswith("/v1/frontier") and honest.status == 200:
-            frontier = decode_frontier(honest.body)
-            rows = tuple(replace(one, forks=one.forks + (one.agency == OWNER)) for one in frontier.rows)
-            whole = replace(frontier, is_whole=True, rows=rows, digest=digest_of(frontier.roster, rows))
+        if request.path.startswith("/v1/heads") and honest.status == 200:
+            head_list = decode_head_list(honest.body)
+            rows = tuple(replace(one, forks=one.forks + (one.agency == OWNER)) for one in head_list.rows)
+            whole = replace(head_list, is_whole=True, rows=rows, digest=digest_of(head_list.roster, rows))
             digests.add(whole.digest)
-            return replace(honest, body=encode_frontier(whole)) if frontier.is_whole else honest
+            return replace(honest, body=encode_head_list(whole)) if head_list.is_whole else honest
         return honest
 
     return lie
@@ -498,15 +498,15 @@ def test_as_many_other_notes_are_another_mark(tmp_path: Path) -> None:
         net.wait(2)
         net.wait_for(lambda: all(certified(net, Origin("test", one)) for one in net.agencies), 120)
         peer, name = net.peers["sport"], str(FIRST)
-        forks, marks = peer.node.forks, [peer.node.frontier.row((OWNER, 1)).forks]
+        forks, marks = peer.node.forks, [peer.node.head_list.row((OWNER, 1)).forks]
         for word in ("a", "b"):
             with peer.node._database.transaction():
                 forks.evidence.explain(name, 9, seed("a"))
             checkpoint = Checkpoint(origin=name, size=9, root=seed(word))
             assert net.run(peer.on_store(forks.leave_unproven, sign_checkpoint(checkpoint, LOG_KEY)))
             assert forks.count(FIRST) == 1
-            net.run(peer.on_store(peer.node.show_frontier))
-            marks.append(peer.node.frontier.row((OWNER, 1)).forks)
+            net.run(peer.on_store(peer.node.show_head_list))
+            marks.append(peer.node.head_list.row((OWNER, 1)).forks)
         assert marks[0] == 0 and len(set(marks)) == 3
 
 

@@ -15,7 +15,7 @@ from ledger.forks.repair import OpeningTerms, opening_leaves, plan_opening
 from ledger.governance.roster import Ends, format_roster, parse_roster
 from ledger.log.state import extend
 from ledger.origin import Head, Origin
-from ledger.records.record_types import default_statute_json
+from ledger.records.record_types import default_schema_json
 from ledger.tlog.checkpoint import Checkpoint, sign_checkpoint
 from ledger.tlog.tiles import encode_bundle
 from node.agency_node import Node
@@ -48,7 +48,7 @@ def _renew_root(net: Net) -> None:
     raw = format_roster(
         ledger="test",
         agencies=roots,
-        statute=default_statute_json(),
+        record_schema=default_schema_json(),
         version=2,
         before=world.roster.hash,
         ends={OWNER: Ends(head=Head(1, state.size, state.tree.root()), next_era=2)},

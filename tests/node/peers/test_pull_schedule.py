@@ -10,7 +10,7 @@ import pytest
 
 from ledger.origin import Origin
 from node.peers.pull_schedule import Backoff, Pair, Pulls
-from node.protocol.frontier import HeadRow
+from node.protocol.heads import HeadRow
 from tests.support.virtual_loop import VirtualLoop
 
 LOG = Origin("test", "district", 1)

@@ -406,11 +406,11 @@ def test_a_list_imported_by_a_colleague_is_refused_record_by_record(door: Door) 
     problem = parse_problem(response)
     assert (problem.status, problem.code) == (409, "record.identity")
     own = {one.hash: one.kind for one in again.private.records}  # type: ignore[union-attr]
-    standing = {one.kind: one.hash for one in first}
-    found = {(own[one.record], one.standing, one.is_equal) for one in problem.obstacles if one.record}
-    assert found == {(kind, standing[kind], True) for kind in own.values()}
+    existing = {one.kind: one.hash for one in first}
+    found = {(own[one.record], one.existing, one.is_equal) for one in problem.obstacles if one.record}
+    assert found == {(kind, existing[kind], True) for kind in own.values()}
     [look] = door.node.requests.release.journal.pending()
-    assert (look.fields["outcome"], look.fields["kinds"]) == ("confirmed", sorted(standing))
+    assert (look.fields["outcome"], look.fields["kinds"]) == ("confirmed", sorted(existing))
 
 
 def test_other_content_for_a_fact_that_stands_is_told_apart(door: Door) -> None:
@@ -429,7 +429,7 @@ def test_of_two_clerks_at_once_one_wins(door: Door) -> None:
     won, lost = door.post(agency.seal(mine), agency.seal(theirs))
     assert (won.status, lost.status) == (200, 409)
     [obstacle] = parse_problem(lost).obstacles
-    assert obstacle.standing == mine.private.records[0].hash  # type: ignore[union-attr]
+    assert obstacle.existing == mine.private.records[0].hash  # type: ignore[union-attr]
 
 
 @pytest.mark.slow
@@ -699,7 +699,7 @@ def _taken_back(door: Door, one: Record) -> Record:
         kind=one.kind,
         period=YEAR,
         fields={"reason_code": "entered_in_error"},
-        basis=Basis(act=door.node.sequencer.statute.kinds[one.kind].act),
+        basis=Basis(act=door.node.sequencer.record_schema.kinds[one.kind].act),
         salts=(seed(f"a{one.hash.hex()}")[:16], seed(f"b{one.hash.hex()}")[:16]),
         supersedes=one.hash,
     )

@@ -82,7 +82,7 @@ def test_nodes_that_never_meet_certify_each_other_s_logs(apart: Net) -> None:
     sizes = [held(peer) for peer in apart.peers.values()]
     assert sizes[0] == sizes[1] == sizes[2] and sizes[0]["district"] >= 4
     for peer in apart.peers.values():
-        assert all(row.certified_size >= 4 for row in peer.frontier().rows if row.agency == "district")
+        assert all(row.certified_size >= 4 for row in peer.head_list().rows if row.agency == "district")
     report = verify(DirectorySource(folder_of(apart, "sport")), apart.peers["sport"].node.ledger_id)
     assert report.verdict == "verified" and all(log.certified_size for log in report.logs)
 
@@ -124,7 +124,7 @@ def test_planted_files_keep_no_log_in_a_folder_from_being_certified(apart: Net) 
             (folder / name).write_bytes(data)
         apart.wait(3)
         shutil.rmtree(folder)
-    [row] = [row for row in district.frontier().rows if row.agency == "district"]
+    [row] = [row for row in district.head_list().rows if row.agency == "district"]
     assert row.certified_size == district.held("district") > 0
 
 

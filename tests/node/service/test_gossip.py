@@ -16,14 +16,14 @@ import pytest
 from ledger import codec
 from ledger.governance.roster import RECOVERY_BELOW, Ends, Head, format_roster, parse_roster
 from ledger.origin import Origin
-from ledger.records.record_types import default_statute_json
+from ledger.records.record_types import default_schema_json
 from ledger.tlog.merkle import prove_consistency, root_at
 from node.agency_node import Node
 from node.api.routes import ADD_CHECKPOINT_PATH, answer
 from node.ops.health import of_status
 from node.peers import pull_schedule
 from node.peers.mirror import pull
-from node.protocol.frontier import Frontier, HeadRow, decode_frontier, digest_of, encode_frontier
+from node.protocol.heads import HeadList, HeadRow, decode_head_list, digest_of, encode_head_list
 from node.protocol.messages import Request, Response
 from node.service.cosigning import format_add_checkpoint
 from node.service.folders import run_on_files
@@ -73,7 +73,7 @@ def three(tmp_path: Path) -> Iterator[Net]:
 
 @pytest.mark.slow
 def test_three_nodes_hold_an_append_within_two_seconds(three: Net) -> None:
-    """With the configuration as it is delivered: a tick of one second, and the frontier's long-poll."""
+    """With the configuration as it is delivered: a tick of one second, and the head list's long-poll."""
     for number in range(4):
         three.wait(0.3 * number)
         district = three.peers["district"]
@@ -85,7 +85,7 @@ def test_three_nodes_hold_an_append_within_two_seconds(three: Net) -> None:
 
 
 def test_all_is_certified_and_everybody_shows_it(three: Net) -> None:
-    """The frontier says up to where; a copy takes what certifies from whoever has it."""
+    """The head list says up to where; a copy takes what certifies from whoever has it."""
     three.wait_for(lambda: all(_certified(three, name) >= 2 for name in THREE), 60)
 
 
@@ -98,7 +98,7 @@ def test_an_append_is_certified_by_one_question_to_each_witness(three: Net) -> N
     size = district.held("district")
 
     def is_everywhere() -> bool:
-        rows = [row for peer in three.peers.values() for row in peer.node.frontier.rows]
+        rows = [row for peer in three.peers.values() for row in peer.node.head_list.rows]
         return all(row.certified_size >= size for row in rows if row.agency == "district")
 
     three.wait_for(is_everywhere, 2)
@@ -133,7 +133,7 @@ def test_everybody_is_watched_whatever_chance_says(tmp_path: Path) -> None:
 
 
 def _certified(net: Net, name: str) -> int:
-    return min(row.certified_size for row in net.peers[name].frontier().rows)
+    return min(row.certified_size for row in net.peers[name].head_list().rows)
 
 
 @pytest.mark.slow
@@ -146,19 +146,19 @@ def test_at_rest_little_is_said(three: Net) -> None:
     assert len(district.asked) < 100, district.asked
 
 
-def _frontier(change: Callable[[list[HeadRow]], list[HeadRow]], *, digest: bytes | None = None) -> Lie:
+def _head_list(change: Callable[[list[HeadRow]], list[HeadRow]], *, digest: bytes | None = None) -> Lie:
     """What a peer answers if it changes its rows, with a digest that fits them unless another is given."""
 
     def lie(request: Request, honest: Response) -> Response:
-        if not request.path.startswith("/v1/frontier"):
+        if not request.path.startswith("/v1/heads"):
             return honest
         if honest.status != 200:
             return honest
-        frontier = decode_frontier(honest.body)
-        rows = tuple(change(list(frontier.rows)))
-        sealed = digest or digest_of(frontier.roster, rows)
+        head_list = decode_head_list(honest.body)
+        rows = tuple(change(list(head_list.rows)))
+        sealed = digest or digest_of(head_list.roster, rows)
         return replace(
-            honest, body=encode_frontier(replace(frontier, is_whole=True, rows=rows, digest=sealed))
+            honest, body=encode_head_list(replace(head_list, is_whole=True, rows=rows, digest=sealed))
         )
 
     return lie
@@ -175,7 +175,7 @@ async def _stall(request: Request, honest: Response) -> Response:
 
 async def _tar_pit(request: Request, honest: Response) -> Response:
     """All is ahead, and nothing of it ever comes."""
-    if request.path.startswith("/v1/frontier"):
+    if request.path.startswith("/v1/heads"):
         return _beyond(request, honest)
     return await _stall(request, honest)
 
@@ -196,14 +196,14 @@ def _of_bundles(change: Callable[[bytes], bytes]) -> Lie:
     return lie
 
 
-_beyond = _frontier(_ahead)
+_beyond = _head_list(_ahead)
 LIES: dict[str, Lie] = {
-    "rolls back": _frontier(lambda rows: [replace(row, size=1, certified_size=0) for row in rows]),
-    "shows nothing": _frontier(lambda rows: []),
-    "forges a digest": _frontier(lambda rows: rows, digest=b"x" * 32),
+    "rolls back": _head_list(lambda rows: [replace(row, size=1, certified_size=0) for row in rows]),
+    "shows nothing": _head_list(lambda rows: []),
+    "forges a digest": _head_list(lambda rows: rows, digest=b"x" * 32),
     "names heads that nobody has": _beyond,
-    "names other roots": _frontier(lambda rows: [replace(row, root=b"x" * 32) for row in rows]),
-    "names logs that nobody knows": _frontier(
+    "names other roots": _head_list(lambda rows: [replace(row, root=b"x" * 32) for row in rows]),
+    "names logs that nobody knows": _head_list(
         lambda rows: [replace(rows[0], agency=f"a{number:04}") for number in range(2000)]
     ),
     "is never done": _tar_pit,
@@ -253,8 +253,8 @@ def test_a_frontier_of_another_ledger_is_not_listened_to(tmp_path: Path) -> None
     """Each one costs its sender a longer pause, however true all else in it is."""
 
     def lie(request: Request, honest: Response) -> Response:
-        is_frontier = request.path.startswith("/v1/frontier")
-        return replace(honest, body=_of_another_ledger(honest)) if is_frontier else honest
+        is_head_list = request.path.startswith("/v1/heads")
+        return replace(honest, body=_of_another_ledger(honest)) if is_head_list else honest
 
     with net_of(tmp_path, *FOUR) as net:
         net.lies["youth"] = lie
@@ -282,14 +282,14 @@ def test_an_eclipse_heals(tmp_path: Path) -> None:
 
         def hide(name: str) -> Lie:
             def lie(request: Request, honest: Response) -> Response:
-                if request.path.startswith("/v1/frontier"):
+                if request.path.startswith("/v1/heads"):
                     return Response(status=304) if "since" in request.path else stale[name]
                 return honest
 
             return lie
 
         for name in ("district", "sport", "youth"):
-            request = Request(method="GET", path="/v1/frontier")
+            request = Request(method="GET", path="/v1/heads")
             stale[name] = net.run(net.peers[name].service.answer(request))
             net.lies[name] = hide(name)
         net.blocked.add(("district", "centre"))  # nor does it hear by being asked for a cosignature
@@ -486,7 +486,7 @@ def second_roster(
     raw = format_roster(
         ledger="test",
         agencies=roots,
-        statute=default_statute_json(),
+        record_schema=default_schema_json(),
         version=2,
         before=first.hash,
         ends=ends or {},
@@ -674,12 +674,12 @@ def test_a_false_roster_version_is_not_taken(three: Net, what: str) -> None:
             return Response(status=200, body=raw)
         if request.path == "/roster/2.note":
             return Response(status=200, body=note)
-        if request.path.startswith("/v1/frontier") and honest.status == 200:
-            frontier = decode_frontier(honest.body)
+        if request.path.startswith("/v1/heads") and honest.status == 200:
+            head_list = decode_head_list(honest.body)
             roster = (2, parse_roster(raw).hash if what != "noise" else bytes(32))
-            digest = digest_of(roster, frontier.rows)
-            forged = replace(frontier, roster=roster, is_whole=True, digest=digest)
-            return replace(honest, body=encode_frontier(forged))
+            digest = digest_of(roster, head_list.rows)
+            forged = replace(head_list, roster=roster, is_whole=True, digest=digest)
+            return replace(honest, body=encode_head_list(forged))
         return honest
 
     three.lies["sport"] = lie
@@ -764,12 +764,12 @@ def test_forks_of_logs_that_nobody_knows_cost_no_work(three: Net, monkeypatch: p
     monkeypatch.setattr(pull_schedule.Pulls, "send", lambda _, __, origin: sent.append(origin))
 
     def lie(request: Request, honest: Response) -> Response:
-        if told or not request.path.startswith("/v1/frontier"):
+        if told or not request.path.startswith("/v1/heads"):
             return honest
         told.append(1)
         node = three.peers["district"].node
         roster = 1, node.rosters[0].hash
-        false = Frontier(
+        false = HeadList(
             ledger_id=node.ledger_id,
             now_s=three.peers["district"].now_ms() // 1000,
             digest=digest_of(roster, rows),
@@ -777,7 +777,7 @@ def test_forks_of_logs_that_nobody_knows_cost_no_work(three: Net, monkeypatch: p
             is_whole=True,
             rows=rows,
         )
-        return Response(status=200, body=encode_frontier(false), content_type="application/msgpack")
+        return Response(status=200, body=encode_head_list(false), content_type="application/msgpack")
 
     three.lies["district"] = lie
     three.wait(60)

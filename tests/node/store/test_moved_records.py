@@ -30,7 +30,7 @@ def one_entry(net: Net, one: Record, number: int, by: str = "clerk") -> Submissi
 def portfolio(net: Net, pupil: str = ANNA) -> Portfolio:
     """What the owner's node says that a pupil has."""
     release = net.peers[OWNER].node.requests.release
-    return release.admission().portfolio(mark(pupil).subject, release.sequencer.statute)
+    return release.admission().portfolio(mark(pupil).subject, release.sequencer.record_schema)
 
 
 @pytest.mark.slow

@@ -19,7 +19,7 @@ from ledger.crypto import SigningKey
 from ledger.errors import StoreError
 from ledger.governance.events import parse_scope
 from ledger.origin import Place
-from ledger.records.portfolio import Portfolio, RecordAuthor, add, format_standing, judge, order_in_entry
+from ledger.records.portfolio import Portfolio, RecordAuthor, add, format_summary, judge, order_in_entry
 from ledger.records.record import Basis, Record
 from ledger.tlog.merkle import leaf_hash
 from node.agency_node import Node
@@ -129,7 +129,7 @@ class School:
 
     def fold(self, subject: bytes) -> Portfolio:
         """What a pupil has by all bodies that open."""
-        return self.admission.portfolio(subject, self.door.node.sequencer.statute)
+        return self.admission.portfolio(subject, self.door.node.sequencer.record_schema)
 
     def verdicts(self, entries: Sequence[tuple[str, Submission]]) -> list[list[str]]:
         """What `post` must say, by folding every body."""
@@ -157,8 +157,8 @@ class School:
             tag = self.keys.subject_tag(subject)
             row, moved = self.bodies.summaries.read([tag]).get(tag, b""), self.door.node.sequencer.moved
             head = (moved.mark() if moved else b"") + subject
-            standing = format_standing(self.fold(subject).standing)
-            assert not row.startswith(head) or row == head + standing, pupil
+            summary = format_summary(self.fold(subject).summary)
+            assert not row.startswith(head) or row == head + summary, pupil
 
 
 def _record(word: str, pupil: str, number: int, older: list[Record], which: int) -> Record:
@@ -315,7 +315,7 @@ def _forget(school: School, entry: Submission) -> None:
     with database.transaction():
         for table in ("portfolio", "record", "record_by_hash", "entry_by_id", "body_entry"):
             database.write(f"DELETE FROM {table} WHERE place {places}", (found.entry_id, found.entry_id))
-        database.write("DELETE FROM standing")
+        database.write("DELETE FROM summaries")
     school.restart()
 
 
@@ -334,9 +334,11 @@ def test_what_a_batch_took_before_an_entry_of_another_branch_still_counts(school
     enrol(school, "anna")
     owed = school.entry([("project", "anna", 0)])
     assert owed.private is not None
-    statute, entry_id = school.door.node.sequencer.statute, owed.entry.header.entry_id
+    record_schema, entry_id = school.door.node.sequencer.record_schema, owed.entry.header.entry_id
     with school.door.node._database.transaction():
-        school.bodies.put([school.admission._stored(owed.private, entry_id, statute, Place(1, 1 << 36))])
+        school.bodies.put(
+            [school.admission._stored(owed.private, entry_id, record_schema, Place(1, 1 << 36))]
+        )
     batch = [school.entry([("physics", "anna", 0)]), owed, school.entry([("physics", "anna", 1)])]
     assert school.post(*batch) == [[], [], ["record.identity"]]
     school.check_rows()
@@ -403,7 +405,7 @@ def test_a_summary_goes_with_the_record_that_it_followed_from(school: School) ->
     assert school.post(school.agency.entry([early], number=77)) == [[]]
     tag = school.keys.subject_tag(early.subject)
     database = school.door.node._database
-    before = database.row("SELECT data_key, sealed FROM standing WHERE subject = ?", (tag,))
+    before = database.row("SELECT data_key, sealed FROM summaries WHERE subject = ?", (tag,))
     assert before is not None and b"2024-08-31" in school.bodies.summaries.read([tag]).get(tag, b"")
     school.bodies.erase([early.hash])
     school.check_rows()
@@ -420,7 +422,7 @@ def test_no_summary_is_left_under_a_key_that_outlives_the_record(school: School)
     assert school.post(entry) == [[]]
     record_hash = entry.private.records[0].hash  # type: ignore[union-attr]
     database = school.door.node._database
-    rows = database.rows("SELECT data_key FROM standing")
+    rows = database.rows("SELECT data_key FROM summaries")
     with database.transaction():
         database.write(
             "UPDATE record SET data_key = NULL, sealed = NULL WHERE record_hash = ?", (record_hash,)
@@ -436,9 +438,7 @@ def test_a_summary_made_under_other_eras_is_not_believed(school: School) -> None
     give_key(school, "anna")
     assert school.post(school.entry([("declined", "anna", 0)])) == [[]]
     subject = portfolio_of("anna")
-    false = (
-        SUMMARY_FORM + subject + format_standing(replace(school.fold(subject).standing, is_declined=False))
-    )
+    false = SUMMARY_FORM + subject + format_summary(replace(school.fold(subject).summary, is_declined=False))
     with school.door.node._database.transaction():
         rows = {school.keys.subject_tag(subject): false}
         school.bodies.summaries.put(rows, frozenset(), iter(school.keys.new_keys(1)))
@@ -471,9 +471,11 @@ def test_an_entry_of_another_branch_changes_by_what_the_next_is_judged(school: S
     school.begin_era()
     owed = school.entry([("declined", "anna", 0)])
     assert owed.private is not None
-    statute, entry_id = school.door.node.sequencer.statute, owed.entry.header.entry_id
+    record_schema, entry_id = school.door.node.sequencer.record_schema, owed.entry.header.entry_id
     with school.door.node._database.transaction():
-        school.bodies.put([school.admission._stored(owed.private, entry_id, statute, Place(1, 1 << 36))])
+        school.bodies.put(
+            [school.admission._stored(owed.private, entry_id, record_schema, Place(1, 1 << 36))]
+        )
     assert school.post(school.entry([("math", "anna", 0)])) == [[]]
     assert school.post(owed) == [[]]
     assert school.post(school.entry([("physics", "anna", 0)])) == [["record.declined"]]

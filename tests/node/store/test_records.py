@@ -166,7 +166,7 @@ def node(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Node]:
     made.close()
 
 
-def pid(number: int) -> bytes:
+def pseudonym(number: int) -> bytes:
     return b"pid-%028d" % number
 
 
@@ -177,7 +177,7 @@ def body_of(record: StoredBody) -> Body:
 @on_both
 def test_bodies_come_back_byte_for_byte_after_a_restart(node: Node) -> None:
     """What was put is got, from sealed rows and keys on disk."""
-    entry = node.entry(0, [pid(number) for number in range(300)])
+    entry = node.entry(0, [pseudonym(number) for number in range(300)])
     assert set(node.put(entry)) == {record.record_hash for record in entry.records}
     node.close()
     node.open()
@@ -190,8 +190,8 @@ def test_bodies_come_back_byte_for_byte_after_a_restart(node: Node) -> None:
 @on_both
 def test_a_record_is_found_by_its_hash(node: Node) -> None:
     """Its entry, the entry's leaf and its index among the entry's hashes are what a path is made from."""
-    entries = [node.entry(index, [pid(1), pid(2), pid(3)]) for index in (0, 1, 5)]
-    late = replace(node.entry(7, [pid(1)]), place=Place(3, 7))
+    entries = [node.entry(index, [pseudonym(1), pseudonym(2), pseudonym(3)]) for index in (0, 1, 5)]
+    late = replace(node.entry(7, [pseudonym(1)]), place=Place(3, 7))
     for entry in (*entries, late):
         node.put(entry)
         for record in entry.records:
@@ -207,22 +207,22 @@ def test_a_record_is_found_by_its_hash(node: Node) -> None:
 @on_both
 def test_one_subject_is_listed_in_the_order_of_the_log(node: Node) -> None:
     """All of a child's records and no other child's, whatever order bodies arrived in, eras end to end."""
-    entries = [node.entry(index, [pid(number) for number in range(20)]) for index in range(6)]
-    entries.append(replace(node.entry(0, [pid(4)]), place=Place(2, 0)))
+    entries = [node.entry(index, [pseudonym(number) for number in range(20)]) for index in range(6)]
+    entries.append(replace(node.entry(0, [pseudonym(4)]), place=Place(2, 0)))
     for place in (3, 6, 0, 5, 1, 4, 2):
         node.put(entries[place])
-    tag = node.keys.subject_tag(pid(4))
+    tag = node.keys.subject_tag(pseudonym(4))
     expected = [
         record.record_hash for entry in entries for record in entry.records if record.subject_tag == tag
     ]
     assert len(expected) == 7 and node.listed(tag) == expected
-    assert node.listed(node.keys.subject_tag(pid(99))) == []
+    assert node.listed(node.keys.subject_tag(pseudonym(99))) == []
 
 
 @on_both
 def test_reads_see_the_open_transaction_and_nothing_of_an_undone_one(node: Node) -> None:
     """Records and scopes of the batch being judged are visible to it; after a failure they are not there."""
-    entry = replace(node.entry(0, [pid(1), pid(2)]), scopes={b"c" * 32: b"opening"})
+    entry = replace(node.entry(0, [pseudonym(1), pseudonym(2)]), scopes={b"c" * 32: b"opening"})
     record = entry.records[0]
 
     def fail() -> None:
@@ -245,7 +245,7 @@ def test_reads_see_the_open_transaction_and_nothing_of_an_undone_one(node: Node)
 @on_both
 def test_another_entry_at_the_same_place_is_a_conflict(node: Node) -> None:
     """Two entries cannot stand at one index; the second changes nothing."""
-    first, second = node.entry(0, [pid(1)]), node.entry(0, [pid(2)])
+    first, second = node.entry(0, [pseudonym(1)]), node.entry(0, [pseudonym(2)])
     node.put(first)
     with pytest.raises(Conflict, match="index 0 of era 1"):
         node.put(second)
@@ -256,7 +256,7 @@ def test_another_entry_at_the_same_place_is_a_conflict(node: Node) -> None:
 @on_both
 def test_posting_again_stores_nothing_twice(node: Node) -> None:
     """A held body stays as it is, under its own key."""
-    entry = node.entry(0, [pid(1), pid(2)])
+    entry = node.entry(0, [pseudonym(1), pseudonym(2)])
     node.put(entry)
     before = [node.sealed(record) for record in entry.records]
     assert node.put(entry) == ()
@@ -267,7 +267,7 @@ def test_posting_again_stores_nothing_twice(node: Node) -> None:
 @on_both
 def test_a_record_that_stands_in_two_entries_has_one_body(node: Node) -> None:
     """A list signed again by a colleague names the same records: they are not kept or listed twice."""
-    entry = node.entry(0, [pid(1)])
+    entry = node.entry(0, [pseudonym(1)])
     (record,) = entry.records
     again = replace(entry, entry_id=b"2" * 32, place=Place(1, 1), records=[record._replace(position=3)])
     node.put(entry)
@@ -283,7 +283,7 @@ def test_a_record_that_stands_in_two_entries_has_one_body(node: Node) -> None:
 @on_both
 def test_a_hash_on_two_branches_is_found_and_erased_as_one(node: Node) -> None:
     """One body, both entries name it, and its erasure leaves none."""
-    entry = node.entry(0, [pid(number) for number in range(8)])
+    entry = node.entry(0, [pseudonym(number) for number in range(8)])
     other = replace(entry, entry_id=b"2" * 32)
     node.put(entry)
     other = replace(other, place=node.bodies.free_place(entry.place, other.entry_id))
@@ -300,9 +300,9 @@ def test_a_hash_on_two_branches_is_found_and_erased_as_one(node: Node) -> None:
 
 def test_a_process_that_was_overtaken_erases_what_its_successor_stored(node: Node, tmp_path: Path) -> None:
     """It would else mark the record, call the erasure done, and leave body and key for ever."""
-    node.put(node.entry(0, [pid(1)]))
+    node.put(node.entry(0, [pseudonym(1)]))
     successor = Node(tmp_path, seed=2)
-    entry = successor.entry(1, [pid(2)])
+    entry = successor.entry(1, [pseudonym(2)])
     successor.put(entry)
     (record,) = entry.records
     number = successor.database.rows("SELECT data_key FROM record")[-1][0]
@@ -315,13 +315,13 @@ def test_a_process_that_was_overtaken_erases_what_its_successor_stored(node: Nod
 @on_both
 def test_hashes_with_equal_beginnings_are_told_apart(node: Node) -> None:
     """Eight equal bytes, which an author can grind out, do not make one record pass for another."""
-    entry = node.entry(0, [pid(1), pid(2)])
+    entry = node.entry(0, [pseudonym(1), pseudonym(2)])
     one, two = (
         record._replace(record_hash=b"same 8b!" + bytes([number]) * 24)
         for number, record in enumerate(entry.records)
     )
     node.put(replace(entry, records=[one, two]))
-    twin = replace(node.entry(1, [pid(3)]), entry_id=entry.entry_id[:8] + b"t" * 24)
+    twin = replace(node.entry(1, [pseudonym(3)]), entry_id=entry.entry_id[:8] + b"t" * 24)
     node.put(twin)
     assert node.bodies.get(one.record_hash) == body_of(one)
     assert node.bodies.get(two.record_hash) == body_of(two)
@@ -335,7 +335,7 @@ def test_hashes_with_equal_beginnings_are_told_apart(node: Node) -> None:
 @on_both
 def test_scope_openings_and_seeds_are_not_readable(node: Node) -> None:
     """What opens a committed scope, and what tells padding from records, stands nowhere as it is."""
-    entry = node.entry(0, [pid(1)])
+    entry = node.entry(0, [pseudonym(1)])
     opening = codec.encode({"salt": b"s" * 16, "role": "teacher", "unit": SCHOOL, "kinds": [KIND]})
     node.put(replace(entry, records=(), scopes={b"c" * 32: opening, b"d" * 32: b"other"}))
     assert node.bodies.scope(b"c" * 32) == opening and node.bodies.scope(b"d" * 32) == b"other"
@@ -350,10 +350,10 @@ def test_scope_openings_and_seeds_are_not_readable(node: Node) -> None:
 
 def test_nothing_of_a_record_is_readable_in_any_file(node: Node) -> None:
     """Pseudonym, kind, school, fields and data keys are in neither database nor WAL, before and after."""
-    entry = node.entry(0, [pid(number) for number in range(200)])
+    entry = node.entry(0, [pseudonym(number) for number in range(200)])
     node.sequence(entry)
     canaries = [
-        pid(3),
+        pseudonym(3),
         b"pid-0000",
         KIND.encode(),
         SCHOOL.encode(),
@@ -371,7 +371,7 @@ def test_nothing_of_a_record_is_readable_in_any_file(node: Node) -> None:
 
 def test_the_length_of_a_sealed_body_says_little(node: Node) -> None:
     """Bodies that differ by a few bytes are sealed to one length."""
-    subjects = [pid(1), pid(2)]
+    subjects = [pseudonym(1), pseudonym(2)]
     short, long = node.entry(0, subjects, identity="art"), node.entry(1, subjects, identity="geography")
     node.put(short)
     node.put(long)
@@ -384,7 +384,7 @@ def test_erased_bodies_are_in_no_byte_of_any_file(node: Node) -> None:
     """Sealed body, data key, the row that held it, and tags: gone from both databases and their WALs."""
     draw = random.Random(5)
     entries = [
-        node.entry(index, [pid(draw.randrange(60)) for _ in range(draw.choice([1, 3, 80]))])
+        node.entry(index, [pseudonym(draw.randrange(60)) for _ in range(draw.choice([1, 3, 80]))])
         for index in range(40)
     ]
     for entry in entries:
@@ -418,7 +418,7 @@ def test_erased_bodies_are_in_no_byte_of_any_file(node: Node) -> None:
 @on_both
 def test_an_erasure_keeps_what_the_neighbours_paths_need(node: Node) -> None:
     """The erased record's hash and position stay, it leaves the child's list, the log is untouched."""
-    entry = node.entry(0, [pid(1), pid(2), pid(3)])
+    entry = node.entry(0, [pseudonym(1), pseudonym(2), pseudonym(3)])
     node.sequence(entry)
     gone, *others = entry.records
     places = node.bodies.records_of(entry.entry_id)
@@ -436,7 +436,7 @@ def test_an_erasure_keeps_what_the_neighbours_paths_need(node: Node) -> None:
 @on_both
 def test_an_erased_body_does_not_come_back_by_posting_again(node: Node) -> None:
     """Neither under its own entry nor a new one, and not for a hash erased before it ever came."""
-    entry, never = node.entry(0, [pid(1), pid(2)]), node.entry(1, [pid(3)])
+    entry, never = node.entry(0, [pseudonym(1), pseudonym(2)]), node.entry(1, [pseudonym(3)])
     node.put(entry)
     gone = entry.records[0]
     node.bodies.erase([gone.record_hash, never.records[0].record_hash])
@@ -452,7 +452,7 @@ def test_an_erased_body_does_not_come_back_by_posting_again(node: Node) -> None:
 
 def test_a_restored_copy_of_the_log_alone_does_not_open_an_erased_body(node: Node) -> None:
     """Its key is gone from the key database, so an old ``log.db`` holds only noise and says erased."""
-    entry = node.entry(0, [pid(1), pid(2)])
+    entry = node.entry(0, [pseudonym(1), pseudonym(2)])
     node.put(entry)
     node.database.checkpoint()
     shutil.copy(node.folder / "log.db", node.folder.parent / "old.db")
@@ -470,11 +470,11 @@ def test_a_restored_copy_of_the_log_alone_does_not_open_an_erased_body(node: Nod
 
 def test_bodies_whose_keys_were_lost_are_missing_and_restored_by_posting(node: Node) -> None:
     """With an older key database later bodies are missing; posting the entry again makes them held."""
-    first = node.entry(0, [pid(1)])
+    first = node.entry(0, [pseudonym(1)])
     node.put(first)
     node.keys_database.checkpoint()
     shutil.copy(node.folder / "keys.db", node.folder.parent / "old-keys.db")
-    lost = node.entry(1, [pid(number) for number in range(300)])
+    lost = node.entry(1, [pseudonym(number) for number in range(300)])
     node.put(lost)
     node.close()
     shutil.copy(node.folder.parent / "old-keys.db", node.folder / "keys.db")
@@ -492,7 +492,7 @@ def test_bodies_whose_keys_were_lost_are_missing_and_restored_by_posting(node: N
 
 def test_a_key_database_of_another_node_is_refused(node: Node) -> None:
     """A new or foreign ``keys.db`` would find no child by tag; that is said at the start."""
-    node.put(node.entry(0, [pid(1)]))
+    node.put(node.entry(0, [pseudonym(1)]))
     node.close()
     (node.folder / "keys.db").unlink()
     with pytest.raises(StoreError, match=r"log\.db: the key database is new or another node's"):
@@ -501,7 +501,7 @@ def test_a_key_database_of_another_node_is_refused(node: Node) -> None:
 
 def test_keys_are_durable_before_the_log_that_uses_them(node: Node, tmp_path: Path) -> None:
     """In a copy of all files taken inside the transaction the keys are there and the bodies are not yet."""
-    entry = node.entry(0, [pid(1)])
+    entry = node.entry(0, [pseudonym(1)])
     copy = tmp_path / "copy"
     with node.database.transaction():
         node.bodies.put([entry])
@@ -521,7 +521,7 @@ def test_keys_are_durable_before_the_log_that_uses_them(node: Node, tmp_path: Pa
 
 def test_an_older_copy_has_destroyed_what_was_erased_as_soon_as_it_is_open(node: Node) -> None:
     """Of both databases: before anybody reads a body or a tag."""
-    entry = node.entry(0, [pid(1), pid(2)])
+    entry = node.entry(0, [pseudonym(1), pseudonym(2)])
     node.put(entry)
     gone, kept = entry.records
     node.close()
@@ -539,7 +539,7 @@ def test_an_older_copy_has_destroyed_what_was_erased_as_soon_as_it_is_open(node:
 @on_both
 def test_a_crash_after_the_keys_leaves_bodies_erased(node: Node, monkeypatch: pytest.MonkeyPatch) -> None:
     """Keys go first: if the log's database then fails, the body no longer opens, and a repeat ends it."""
-    entry = node.entry(0, [pid(1), pid(2)])
+    entry = node.entry(0, [pseudonym(1), pseudonym(2)])
     node.put(entry)
     gone, kept = entry.records
 
@@ -562,7 +562,7 @@ def test_a_crash_after_the_keys_leaves_bodies_erased(node: Node, monkeypatch: py
 @pytest.mark.parametrize("name", ["log.db", "keys.db"])
 def test_a_reader_that_keeps_erased_bytes_in_the_files_is_reported(node: Node, name: str) -> None:
     """While a backup reads either database the erasure ends in an error; repeated after it, all is gone."""
-    entry = node.entry(0, [pid(1), pid(2)])
+    entry = node.entry(0, [pseudonym(1), pseudonym(2)])
     node.put(entry)
     gone = entry.records[0]
     sealed, (key, row) = node.sealed(gone), node.key_of(gone)
@@ -579,7 +579,7 @@ def test_a_reader_that_keeps_erased_bytes_in_the_files_is_reported(node: Node, n
 
 def test_a_changed_body_is_an_error_and_never_other_facts(node: Node) -> None:
     """A flipped bit, or another record's sealed bytes put in place, does not open."""
-    entry = node.entry(0, [pid(1), pid(2)])
+    entry = node.entry(0, [pseudonym(1), pseudonym(2)])
     node.put(entry)
     record, other = entry.records
     sealed = bytearray(node.sealed(record))
@@ -596,7 +596,7 @@ def test_a_changed_body_is_an_error_and_never_other_facts(node: Node) -> None:
 
 def test_a_full_disk_refuses_the_whole_entry(node: Node) -> None:
     """When ``log.db`` cannot grow, neither leaf nor bodies are kept; freed, the same entry goes in."""
-    first, second = node.entry(0, [pid(1)]), node.entry(1, [pid(number) for number in range(500)])
+    first, second = node.entry(0, [pseudonym(1)]), node.entry(1, [pseudonym(number) for number in range(500)])
     node.sequence(first)
     ((pages,),) = node.database.rows("PRAGMA page_count")
     node.database.rows(f"PRAGMA max_page_count = {pages}")
@@ -610,8 +610,8 @@ def test_a_full_disk_refuses_the_whole_entry(node: Node) -> None:
 
 def test_a_full_key_database_refuses_the_whole_entry(node: Node) -> None:
     """When no key can be made durable, no body is stored under one that is not."""
-    node.sequence(node.entry(0, [pid(1)]))
-    second = node.entry(1, [pid(number) for number in range(500)])
+    node.sequence(node.entry(0, [pseudonym(1)]))
+    second = node.entry(1, [pseudonym(number) for number in range(500)])
     ((pages,),) = node.keys_database.rows("PRAGMA page_count")
     node.keys_database.rows(f"PRAGMA max_page_count = {pages}")
     with pytest.raises(StoreError, match=r"keys\.db: .*full"):
@@ -624,7 +624,7 @@ def test_a_full_key_database_refuses_the_whole_entry(node: Node) -> None:
 
 def test_bodies_do_not_show_in_tracebacks(node: Node) -> None:
     """The repr of what passes through the store shows no part of a record and no seed."""
-    entry = node.entry(0, [pid(1)])
+    entry = node.entry(0, [pseudonym(1)])
     node.put(entry)
     text = repr(entry) + repr(node.bodies.get(entry.records[0].record_hash))
     assert "pid-" not in text and repr(entry.padding_seed) not in text and "math" not in text

@@ -14,7 +14,7 @@ from ledger.governance.roster import Ends, format_roster, parse_roster
 from ledger.log.state import open_log
 from ledger.origin import Head, Origin
 from ledger.records.entry import sign_public
-from ledger.records.record_types import default_statute_json
+from ledger.records.record_types import default_schema_json
 from node.protocol.submission import Submission
 from node.store.rosters import with_rosters
 from node.witness.pinning import BURST, EACH_S, GATHER_MAX_S, GATHER_S, REFILL_S, wanted_adopt
@@ -175,7 +175,7 @@ def roster_after(world: World, agencies: dict[str, bytes], **more: object) -> by
     return format_roster(
         ledger="test",
         agencies=agencies,
-        statute=default_statute_json(),
+        record_schema=default_schema_json(),
         version=2,
         before=world.roster.hash,
         **more,  # type: ignore[arg-type]

@@ -13,7 +13,7 @@ from ledger.errors import LedgerError, Unproven
 from ledger.governance.quorum import is_certified, is_certified_by_cards, parse_card_entries
 from ledger.governance.roster import format_roster, parse_roster, quorum_of
 from ledger.origin import Origin
-from ledger.records.record_types import default_statute_json
+from ledger.records.record_types import default_schema_json
 from ledger.tlog.checkpoint import Checkpoint, format_checkpoint, parse_checkpoint, sign_checkpoint
 from ledger.tlog.cosignature import cosign
 from ledger.tlog.note import NOTE_BYTES_MAX, Note, NoteVerifier, SignatureLine, parse_note
@@ -282,7 +282,7 @@ def adopt_second_roster(made: Ledger) -> None:
     raw = format_roster(
         ledger="test",
         agencies=world.roster.agencies,
-        statute=default_statute_json(),
+        record_schema=default_schema_json(),
         version=2,
         before=world.roster.hash,
         sunset=40_000,

@@ -1,6 +1,6 @@
 """A record shown to an outsider: the shown part, and the proof that the record stands in an agency's log.
 
-A presentation is a C2SP ``.tlog-proof`` (``ledger.tlog.proof``) whose ``extra`` is the canonical map::
+A record proof is a C2SP ``.tlog-proof`` (``ledger.tlog.proof``) whose ``extra`` is the canonical map::
 
     {leaf: <leaf bytes>, owner_hash: <SHA-256 of the owner part>, path: [<hash>...], position: <int>,
      shown: <shown part bytes>}
@@ -10,7 +10,7 @@ From bottom to top: ``shown`` and ``owner_hash`` give the record hash. ``path`` 
 the leaf to a checkpoint that the log's key signed. The owner part with the pseudonym is not shown. Only
 records of private entries are shown in this way: public records stand in the log itself.
 
-A presentation for the child's own family has the whole owner part, ``owner``, in the place of ``owner_hash``.
+A record proof for the child's own family has the whole owner part, ``owner``, in the place of ``owner_hash``.
 The family compares the record with the records that the node says it has of the child
 (``ledger.verify.inventory``).
 """
@@ -41,8 +41,8 @@ PATH_HASHES_MAX = 12
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Presentation:
-    """A presentation as read. The form is checked, but nothing is proven before `check_presentation`."""
+class RecordProof:
+    """A record proof as read. The form is checked, but nothing is proven before `check_record_proof`."""
 
     proof: TlogProof
     leaf: Leaf
@@ -52,7 +52,7 @@ class Presentation:
     position: int
     path: tuple[bytes, ...]
     owner_part: bytes | None = None
-    """Says whose record it is; only in a presentation for the child's family."""
+    """Says whose record it is; only in a record proof for the child's family."""
 
     @property
     def record_hash(self) -> bytes:
@@ -69,10 +69,10 @@ class Presentation:
         return {"kind": shown.kind, "period": shown.period, "fields": _json_of(shown.fields)}
 
 
-def make_presentation(
+def make_record_proof(
     receipt: TlogProof, record: Record, hashes: Sequence[bytes], *, for_family: bool = False
 ) -> bytes:
-    """Return a presentation of ``record`` for an outsider, or for the child's family.
+    """Return a record proof of ``record`` for an outsider, or for the child's family.
 
     ``receipt`` is the receipt of the entry, with the leaf as ``extra``. ``hashes`` are the hashes of all
     records in the entry, in ascending order, with padding. Raise `Malformed` if the record is not in the
@@ -95,12 +95,12 @@ def make_presentation(
         extra=codec.encode(extra), index=receipt.index, hashes=receipt.hashes, checkpoint=receipt.checkpoint
     )
     data = format_proof(proof)
-    parse_presentation(data)
+    parse_record_proof(data)
     return data
 
 
-def parse_presentation(data: bytes) -> Presentation:
-    """Return the presentation in ``data``; raise `Malformed` for any other form."""
+def parse_record_proof(data: bytes) -> RecordProof:
+    """Return the record proof in ``data``; raise `Malformed` for any other form."""
     proof = parse_proof(data)
     if proof.extra is None:
         raise Malformed("the proof shows no record: it has no extra data")
@@ -122,7 +122,7 @@ def parse_presentation(data: bytes) -> Presentation:
         case _:
             raise Malformed("a presentation is {leaf, owner_hash, path, position, shown}")
     _check_hashes([owner_hash, *path])
-    return Presentation(
+    return RecordProof(
         proof=proof,
         leaf=parse_leaf(leaf),
         shown_part=shown_part,
@@ -134,21 +134,21 @@ def parse_presentation(data: bytes) -> Presentation:
     )
 
 
-def check_presentation(presentation: Presentation, verifier: NoteVerifier) -> Checkpoint:
-    """Check a presentation with the log's key, and return the checkpoint under which the record stands.
+def check_record_proof(record_proof: RecordProof, verifier: NoteVerifier) -> Checkpoint:
+    """Check a record proof with the log's key, and return the checkpoint under which the record stands.
 
     Raise `Unproven` with the name of the broken rule. Two things are not checked, because they need the log:
     whether the author was allowed to write the record, and whether the record was corrected or withdrawn
     later.
     """
-    header = presentation.leaf.header
-    check_among(presentation)
+    header = record_proof.leaf.header
+    check_among(record_proof)
     try:
-        check_signature(*presentation.leaf.entry.signed_message)
+        check_signature(*record_proof.leaf.entry.signed_message)
     except Unproven as error:
         raise Unproven(str(violation("entry.signature", str(error)))) from None
     try:
-        checkpoint = check_proof(presentation.proof, presentation.leaf.hash, verifier)
+        checkpoint = check_proof(record_proof.proof, record_proof.leaf.hash, verifier)
     except Unproven as error:
         raise _unproven(f"the entry is not in the log that the key belongs to: {error}") from None
     if parse_origin(checkpoint.origin).agency != header.agency:
@@ -156,17 +156,17 @@ def check_presentation(presentation: Presentation, verifier: NoteVerifier) -> Ch
     return checkpoint
 
 
-def check_among(presentation: Presentation) -> None:
+def check_among(record_proof: RecordProof) -> None:
     """Raise `Unproven` unless the shown record is in the private entry of its leaf."""
-    header = presentation.leaf.header
+    header = record_proof.leaf.header
     if header.is_public:
         raise _unproven("its entry is public: what it says stands in the log itself")
     try:
         check_inclusion(
-            presentation.record_hash,
-            presentation.position,
+            record_proof.record_hash,
+            record_proof.position,
             header.records_count,
-            presentation.path,
+            record_proof.path,
             header.records_root,
         )
     except Unproven as error:

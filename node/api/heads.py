@@ -10,7 +10,7 @@ from node.api.static_files import StaticTree
 from node.config import Config
 from node.forks.detection import Forks
 from node.peers.mirror import Copies, Mirror
-from node.protocol.frontier import FrontierHistory, HeadRow
+from node.protocol.heads import HeadListHistory, HeadRow
 from node.store.database import Database
 from node.store.log_state import StoredLogs
 from node.store.logs import LogStore
@@ -23,7 +23,7 @@ class Outlook:
     config: Config
     rosters: list[Roster]
     origin: Origin
-    frontier: FrontierHistory
+    head_list: HeadListHistory
     tree: StaticTree
     store: LogStore
     stored: StoredLogs
@@ -51,14 +51,14 @@ class Outlook:
             return False
         return self.copies.of(origin) is None and self.copies.is_within_reach(origin)
 
-    def show_frontier(self) -> bool:
+    def show_head_list(self) -> bool:
         """Update the published heads; return whether they have changed."""
         newest = self.rosters[-1]
         changes = (self._database.changes, self.tree.changes, newest.version)
         if changes == self._seen_changes:
             return False
         self._seen_changes = changes
-        return self.frontier.show(
+        return self.head_list.show(
             (newest.version, newest.hash), sorted(self._rows(), key=lambda row: row.log)
         )
 
@@ -88,7 +88,7 @@ class Outlook:
         Reads only the memory, because the function is called each time that pulls are scheduled.
         """
         origin = Origin(self.config.ledger, *row.log)
-        mirror, own_row = self.copy_of(origin), self.frontier.row(row.log)
+        mirror, own_row = self.copy_of(origin), self.head_list.row(row.log)
         if mirror is None:
             return self.lacks(origin)
         if self.forks.is_head(origin, row.size, row.root):
@@ -99,7 +99,7 @@ class Outlook:
         """Return whether a head shows leaves, a history or a certified size that this node does not have."""
         if origin != self.origin and self.copy_of(origin) is None:
             return self.lacks(origin)
-        own_row = self.frontier.row(row.log)
+        own_row = self.head_list.row(row.log)
         is_shown = own_row is not None and (own_row.size, own_row.root) == (row.size, row.root)
         if not is_shown and self.stored.holding(origin, row.size, row.root) is None:
             return True

@@ -1,4 +1,4 @@
-"""The frontier: one form, small, changes that lead where they say, and nothing false taken for true."""
+"""The head list: one form, small, changes that lead where they say, and nothing false taken for true."""
 
 from __future__ import annotations
 
@@ -9,14 +9,14 @@ import pytest
 from ledger import codec
 from ledger.errors import LedgerError, Malformed, Unproven
 from ledger.governance.events import CARDS_MAX
-from node.protocol.frontier import (
+from node.protocol.heads import (
     DIGESTS_REMEMBERED,
-    Frontier,
-    FrontierHistory,
+    HeadList,
+    HeadListHistory,
     HeadRow,
-    decode_frontier,
+    decode_head_list,
     digest_of,
-    encode_frontier,
+    encode_head_list,
     merge,
 )
 from tests.support import damaged_bytes
@@ -28,8 +28,8 @@ def row(agency: str, size: int = 3, era: int = 1) -> HeadRow:
     return HeadRow(agency=agency, era=era, size=size, root=bytes([size % 256]) * 32 if size else b"")
 
 
-def whole(*rows: HeadRow) -> Frontier:
-    return Frontier(
+def whole(*rows: HeadRow) -> HeadList:
+    return HeadList(
         ledger_id=ID, now_s=7, digest=digest_of(ROSTER, rows), roster=ROSTER, is_whole=True, rows=rows
     )
 
@@ -42,34 +42,34 @@ def test_the_frontier_of_a_country_fits_8_kb() -> None:
         for number in range(89)
     ]
     rows = sorted((replace(one, cosigned_size=1_000_000) for one in rows), key=lambda one: one.log)
-    assert len(encode_frontier(whole(*rows))) < 8_000
+    assert len(encode_head_list(whole(*rows))) < 8_000
 
 
 def test_agencies_with_a_thousand_eras_leave_room_for_all_others() -> None:
     """Each opens as many as it has cards; whoever has few is shown whole, and all can read the answer."""
     hostile = [row(f"hostile{number}", era=era) for number in range(5) for era in range(1, CARDS_MAX + 1)]
     honest = [row("honest", era=era) for era in (1, 2, 3)]
-    history = FrontierHistory(ID)
+    history = HeadListHistory(ID)
     assert history.show(ROSTER, sorted([*hostile, *honest], key=lambda one: one.log))
-    shown = decode_frontier(history.answer(None, 7) or b"").rows
+    shown = decode_head_list(history.answer(None, 7) or b"").rows
     assert {*honest, row("hostile0", era=CARDS_MAX)} <= set(shown)
 
 
 def test_what_is_encoded_is_decoded() -> None:
     """And the empty log has no root."""
-    frontier = whole(row("a"), row("b", 0), row("b", 5, era=2))
-    assert decode_frontier(encode_frontier(frontier)) == frontier
+    head_list = whole(row("a"), row("b", 0), row("b", 5, era=2))
+    assert decode_head_list(encode_head_list(head_list)) == head_list
 
 
 def test_every_flipped_byte_of_a_whole_is_refused() -> None:
     """The digest binds rows and roster; the clock alone may read otherwise."""
-    frontier = whole(row("a"), row("b"))
-    for data in damaged_bytes.flipped(encode_frontier(frontier)):
+    head_list = whole(row("a"), row("b"))
+    for data in damaged_bytes.flipped(encode_head_list(head_list)):
         try:
-            found = decode_frontier(data)
+            found = decode_head_list(data)
         except LedgerError:
             continue
-        assert (found.rows, found.roster) == (frontier.rows, frontier.roster) or not found.is_whole
+        assert (found.rows, found.roster) == (head_list.rows, head_list.roster) or not found.is_whole
 
 
 @pytest.mark.parametrize(
@@ -89,24 +89,24 @@ def test_rows_of_another_form_are_refused(rows: list[object]) -> None:
     """Sorted, each log once, names as names are, a root exactly where there are leaves."""
     value = [1, ID, 7, bytes(32), [1, b"r" * 32], 0, rows]
     with pytest.raises(Malformed):
-        decode_frontier(codec.encode(value))
+        decode_head_list(codec.encode(value))
 
 
 def test_changes_lead_to_the_new_digest() -> None:
     """From every state still remembered; the whole from any other."""
-    history, states = FrontierHistory(ID), []
+    history, states = HeadListHistory(ID), []
     for size in range(1, DIGESTS_REMEMBERED + 10):
         assert history.show(ROSTER, [row("a", size), row("b")])
         answer = history.answer(None, 7)
         assert answer is not None
-        states.append(decode_frontier(answer))
+        states.append(decode_head_list(answer))
     for age, before in enumerate(reversed(states)):
         answer = history.answer(before.digest, 8)
         if age == 0:
             assert answer is None
             continue
         assert answer is not None
-        changed = decode_frontier(answer)
+        changed = decode_head_list(answer)
         assert changed.is_whole == (age >= DIGESTS_REMEMBERED)
         assert changed.is_whole or [one.agency for one in changed.rows] == ["a"]
         assert merge(before, changed).rows == states[-1].rows
@@ -114,7 +114,7 @@ def test_changes_lead_to_the_new_digest() -> None:
 
 def test_the_same_rows_are_no_news() -> None:
     """Nobody who waits is woken for nothing."""
-    history = FrontierHistory(ID)
+    history = HeadListHistory(ID)
     assert history.show(ROSTER, [row("a")])
     assert not history.show(ROSTER, [row("a")])
     assert history.show((2, b"s" * 32), [row("a")])
@@ -140,7 +140,7 @@ def test_changes_that_lead_elsewhere_are_refused() -> None:
 
 def test_a_new_node_among_the_most_agencies_can_be_read() -> None:
     """It holds nothing yet of any of them, and has a row for each."""
-    history = FrontierHistory(bytes(32))
+    history = HeadListHistory(bytes(32))
     history.show((1, bytes(32)), [HeadRow(agency=f"a-{n:03}", era=1, size=0, root=b"") for n in range(1000)])
     answer = history.answer(None, 0)
-    assert answer is not None and len(decode_frontier(answer).rows) == 1000
+    assert answer is not None and len(decode_head_list(answer).rows) == 1000

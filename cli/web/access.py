@@ -62,7 +62,7 @@ class ShownForm:
     """Values that were sent after the office was locked. The form is shown again with these values."""
 
 
-class Door:
+class AccessGuard:
     """Keys, cookie and forms for one run of the office."""
 
     def __init__(self, home: Path) -> None:

@@ -17,7 +17,7 @@ from urllib.parse import urlsplit
 import pytest
 
 from cli.terminal.options import now
-from cli.web.door import FILE, address_in, held_alone
+from cli.web.access import FILE, address_in, held_alone
 from cli.web.run import run_office
 from tests.support.agencies import DEADLINE_S, wait_for
 from tests.support.memory_ledger import World

@@ -1,6 +1,6 @@
 """Heads: a small answer in which a node states size and root of each log that the node has.
 
-Nodes ask each other for their heads again and again. In the protocol the answer is called the frontier::
+Nodes ask each other for their heads again and again. In the protocol the answer is called the head list::
 
     answer = canonical [1, ledger id, now_s, digest, [roster version, roster hash], is_whole, rows]
     row    = [agency, era, size, root, certified_size, cosigned_size, forks], by (agency, era)
@@ -27,12 +27,12 @@ from ledger import codec
 from ledger.errors import Malformed, Unproven
 from ledger.origin import ERA_MAX, check_name
 
-FRONTIER_PATH = "/v1/frontier"
+HEADS_PATH = "/v1/heads"
 FORMAT = 1
-FRONTIER_BYTES_MAX = 512 * 1024
+HEAD_LIST_BYTES_MAX = 512 * 1024
 """Largest answer. A thousand agencies with three eras each take some 350 kB."""
 ROWS_MAX = 3_800
-"""Most rows in an answer: they fit into `FRONTIER_BYTES_MAX` with the longest names and largest sizes."""
+"""Most rows in an answer: they fit into `HEAD_LIST_BYTES_MAX` with the longest names and largest sizes."""
 WAIT_MAX_S = 30
 """Longest time in seconds for which a client may ask a node to wait for a change. Proxies of offices drop a
 silent connection after a minute."""
@@ -80,7 +80,7 @@ RosterName = tuple[int, bytes]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Frontier:
+class HeadList:
     """An answer with the heads of a node: all rows, or only the rows that changed (``is_whole`` is false)."""
 
     ledger_id: bytes
@@ -96,30 +96,30 @@ def digest_of(roster: RosterName, rows: Sequence[HeadRow]) -> bytes:
     return hashlib.sha256(codec.encode([list(roster), [row.value for row in rows]])).digest()
 
 
-def encode_frontier(frontier: Frontier) -> bytes:
+def encode_head_list(head_list: HeadList) -> bytes:
     """Return the bytes of an answer."""
-    rows = [row.value for row in frontier.rows]
+    rows = [row.value for row in head_list.rows]
     return codec.encode(
         [
             FORMAT,
-            frontier.ledger_id,
-            frontier.now_s,
-            frontier.digest,
-            list(frontier.roster),
-            int(frontier.is_whole),
+            head_list.ledger_id,
+            head_list.now_s,
+            head_list.digest,
+            list(head_list.roster),
+            int(head_list.is_whole),
             rows,
         ]
     )
 
 
-def decode_frontier(data: bytes) -> Frontier:
+def decode_head_list(data: bytes) -> HeadList:
     """Return the answer that ``data`` encodes.
 
     Raise `Malformed` if ``data`` has another form, or if the answer has all rows and the digest does not fit
     them.
     """
     # the row of an empty log may have only ten bytes, and counts as eleven values
-    match codec.decode(data, bytes_max=FRONTIER_BYTES_MAX, item_bytes=8, values_free=12 * ROWS_MAX):
+    match codec.decode(data, bytes_max=HEAD_LIST_BYTES_MAX, item_bytes=8, values_free=12 * ROWS_MAX):
         case [
             1,
             bytes(ledger_id),
@@ -131,10 +131,12 @@ def decode_frontier(data: bytes) -> Frontier:
         ]:
             pass
         case _:
-            raise Malformed("not a frontier of format 1")
+            raise Malformed("not a head list of format 1")
     if {len(ledger_id), len(digest), len(hash_)} != {HASH_BYTES} or not 1 <= version <= VERSION_MAX:
-        raise Malformed("a frontier's ledger id, digest and roster hash have 32 bytes, versions count from 1")
-    frontier = Frontier(
+        raise Malformed(
+            "a head list's ledger id, digest and roster hash have 32 bytes, versions count from 1"
+        )
+    head_list = HeadList(
         ledger_id=ledger_id,
         now_s=now_s,
         digest=digest,
@@ -142,15 +144,15 @@ def decode_frontier(data: bytes) -> Frontier:
         is_whole=bool(whole),
         rows=tuple(map(_parse_row, rows)),
     )
-    logs = [row.log for row in frontier.rows]
+    logs = [row.log for row in head_list.rows]
     if any(after <= before for before, after in pairwise(logs)):
-        raise Malformed("the rows of a frontier are sorted by agency and era, each once")
-    if frontier.is_whole and digest_of(frontier.roster, frontier.rows) != digest:
-        raise Malformed("the digest of a frontier is not that of its rows")
-    return frontier
+        raise Malformed("the rows of a head list are sorted by agency and era, each once")
+    if head_list.is_whole and digest_of(head_list.roster, head_list.rows) != digest:
+        raise Malformed("the digest of a head list is not that of its rows")
+    return head_list
 
 
-def merge(before: Frontier | None, answer: Frontier) -> Frontier:
+def merge(before: HeadList | None, answer: HeadList) -> HeadList:
     """Merge an answer into the heads that are known of a node, and return all heads.
 
     ``before`` are the heads known before ``answer``, or None. Raise `Unproven` if the merged rows do not have
@@ -161,7 +163,7 @@ def merge(before: Frontier | None, answer: Frontier) -> Frontier:
     rows = {row.log: row for row in (*(before.rows if before else ()), *answer.rows)}
     merged = tuple(rows[log] for log in sorted(rows))
     if digest_of(answer.roster, merged) != answer.digest:
-        raise Unproven("the changes of a frontier do not lead to its digest")
+        raise Unproven("the changes of a head list do not lead to its digest")
     return replace(answer, is_whole=True, rows=merged)
 
 
@@ -181,7 +183,7 @@ def fitting(rows: Sequence[HeadRow]) -> tuple[HeadRow, ...]:
     return tuple(row for _, _, row in sorted(sorted(ranked)[:ROWS_MAX], key=lambda rank: rank[1]))
 
 
-class FrontierHistory:
+class HeadListHistory:
     """Keeps the present and the last heads of a node, to answer clients with changes only."""
 
     def __init__(self, ledger_id: bytes) -> None:
@@ -226,8 +228,8 @@ class FrontierHistory:
         before = self._before.get(since) if since else None
         old_rows = set(before or ())
         is_whole = before is None or not {row.log for row in before} <= {row.log for row in self._rows}
-        return encode_frontier(
-            Frontier(
+        return encode_head_list(
+            HeadList(
                 ledger_id=self._ledger_id,
                 now_s=now_s,
                 digest=self.digest,
@@ -248,7 +250,7 @@ def parse_query(query: str) -> tuple[bytes | None, int]:
     is_wait = wait.isascii() and wait.isdigit() and len(wait) <= 2 and int(wait) <= WAIT_MAX_S
     if fields or not is_wait or (since is not None and len(since) != 64):
         raise Malformed(
-            "a frontier is asked for with since=<64 hex> and wait=<0 to {most}>, or neither", WAIT_MAX_S
+            "a head list is asked for with since=<64 hex> and wait=<0 to {most}>, or neither", WAIT_MAX_S
         )
     try:
         return (None if since is None else bytes.fromhex(since)), int(wait)

@@ -1,4 +1,4 @@
-"""`ledger.verify.presentation`: what an outsider is given of one record, and all that must not pass for
+"""`ledger.verify.record_proof`: what an outsider is given of one record, and all that must not pass for
 it."""
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from ledger.records.entry import PrivateBodies
 from ledger.tlog import merkle
 from ledger.tlog.note import NoteVerifier, verifier_of
 from ledger.tlog.proof import TlogProof, format_proof, parse_proof
-from ledger.verify.presentation import Presentation, check_presentation, make_presentation, parse_presentation
+from ledger.verify.record_proof import RecordProof, check_record_proof, make_record_proof, parse_record_proof
 from tests.support.damaged_bytes import spoiled
 from tests.support.memory_ledger import HOUR, Log, World, record, seed
 from tests.support.staff_workspace import AGENCY, receipt
@@ -26,10 +26,10 @@ BODIES = PrivateBodies(padding_seed=seed("padding 0"), records=RECORDS)
 
 
 def made() -> tuple[Log, bytes]:
-    """A log with an entry of three records, and the presentation of the second."""
+    """A log with an entry of three records, and the record proof of the second."""
     log = World().logs[AGENCY]
     log.take(log.leaf(log.private(RECORDS)))
-    return log, make_presentation(parse_proof(receipt(log, 2)), RECORDS[1], BODIES.hashes)
+    return log, make_record_proof(parse_proof(receipt(log, 2)), RECORDS[1], BODIES.hashes)
 
 
 LOG, DATA = made()
@@ -40,35 +40,35 @@ def verifier(log: Log = LOG) -> NoteVerifier:
 
 
 def rewritten(data: bytes = DATA, **changes: object) -> bytes:
-    """A presentation with other parts in its extra."""
+    """A record proof with other parts in its extra."""
     proof = parse_proof(data)
     assert proof.extra is not None
     extra = codec.encode(codec.decode(proof.extra) | changes)
     return format_proof(replace(proof, extra=extra))
 
 
-def check(data: bytes, key: NoteVerifier | None = None) -> Presentation:
-    presentation = parse_presentation(data)
-    check_presentation(presentation, key or verifier())
-    return presentation
+def check(data: bytes, key: NoteVerifier | None = None) -> RecordProof:
+    record_proof = parse_record_proof(data)
+    check_record_proof(record_proof, key or verifier())
+    return record_proof
 
 
 def test_a_record_is_shown_with_its_place_and_without_its_pseudonym() -> None:
     """The outsider gets the fields and the proof; subject, basis and the owner's salt are not in it."""
-    presentation = check(DATA)
-    assert presentation.shown.fields == RECORDS[1].fields
-    assert presentation.record_hash == RECORDS[1].hash
-    assert check_presentation(presentation, verifier()).size == 3
+    record_proof = check(DATA)
+    assert record_proof.shown.fields == RECORDS[1].fields
+    assert record_proof.record_hash == RECORDS[1].hash
+    assert check_record_proof(record_proof, verifier()).size == 3
     for hidden in (RECORDS[1].subject, codec.decode(RECORDS[1].owner_part)["salt"]):
         assert hidden not in DATA
-        assert hidden not in (presentation.proof.extra or b"")
+        assert hidden not in (record_proof.proof.extra or b"")
 
 
 def test_two_outsiders_cannot_join_a_child() -> None:
     """Two records of one child share nothing but what every entry of that day shares."""
-    other = parse_presentation(make_presentation(parse_proof(receipt(LOG, 2)), RECORDS[2], BODIES.hashes))
-    assert other.owner_hash != parse_presentation(DATA).owner_hash
-    assert other.shown.salt != parse_presentation(DATA).shown.salt
+    other = parse_record_proof(make_record_proof(parse_proof(receipt(LOG, 2)), RECORDS[2], BODIES.hashes))
+    assert other.owner_hash != parse_record_proof(DATA).owner_hash
+    assert other.shown.salt != parse_record_proof(DATA).shown.salt
 
 
 @pytest.mark.parametrize("count", [1, 3, 4, 5, 33])
@@ -80,7 +80,7 @@ def test_every_record_of_an_entry_can_be_shown_alone(count: int) -> None:
     hashes = PrivateBodies(padding_seed=seed("padding 0"), records=records).hashes
     proof = parse_proof(receipt(log, 2))
     for one in records:
-        assert check(make_presentation(proof, one, hashes), verifier(log)).record_hash == one.hash
+        assert check(make_record_proof(proof, one, hashes), verifier(log)).record_hash == one.hash
 
 
 @pytest.mark.slow
@@ -88,17 +88,17 @@ def test_no_changed_byte_is_taken_for_the_same_fact() -> None:
     """Each byte flipped, cut or added: refused, or provably the very same record in the same place."""
     for data in list(spoiled(DATA))[::5]:
         try:
-            presentation = check(data)
+            record_proof = check(data)
         except (Malformed, Unproven):
             continue
-        assert (presentation.shown_part, presentation.leaf) == (
-            parse_presentation(DATA).shown_part,
-            parse_presentation(DATA).leaf,
+        assert (record_proof.shown_part, record_proof.leaf) == (
+            parse_record_proof(DATA).shown_part,
+            parse_record_proof(DATA).leaf,
         )
 
 
 def changed_shown(**fields: object) -> bytes:
-    shown = codec.decode(parse_presentation(DATA).shown_part)
+    shown = codec.decode(parse_record_proof(DATA).shown_part)
     return codec.encode(shown | {"fields": shown["fields"] | fields})
 
 
@@ -110,14 +110,14 @@ def other_entry() -> bytes:
 FORGERIES = {
     "a better mark": {"shown": changed_shown(value="2")},
     "another kind": {
-        "shown": codec.encode(codec.decode(parse_presentation(DATA).shown_part) | {"kind": "contest_award"})
+        "shown": codec.encode(codec.decode(parse_record_proof(DATA).shown_part) | {"kind": "contest_award"})
     },
     "another owner part": {"owner_hash": bytes(32)},
-    "the place of a neighbour": {"position": (parse_presentation(DATA).position + 1) % 4},
+    "the place of a neighbour": {"position": (parse_record_proof(DATA).position + 1) % 4},
     "a place beyond the entry": {"position": 4},
     "a huge place": {"position": 2**62},
-    "a path cut short": {"path": list(parse_presentation(DATA).path)[:-1]},
-    "a path too long": {"path": [*parse_presentation(DATA).path, bytes(32)]},
+    "a path cut short": {"path": list(parse_record_proof(DATA).path)[:-1]},
+    "a path too long": {"path": [*parse_record_proof(DATA).path, bytes(32)]},
     "no path": {"path": []},
     "a leaf that is in no log": {"leaf": other_entry()},
     "the record of another entry": {"shown": record(number=9).shown_part},
@@ -150,7 +150,7 @@ def test_an_entry_meant_for_another_agency_is_refused_in_this_log() -> None:
     log = World().logs[AGENCY]
     foreign = World().logs["sport"].private(RECORDS)
     log.append(log.leaf(foreign))
-    data = make_presentation(parse_proof(receipt(log, 2)), RECORDS[0], BODIES.hashes)
+    data = make_record_proof(parse_proof(receipt(log, 2)), RECORDS[0], BODIES.hashes)
     with pytest.raises(Unproven, match=r"record\.proof.*an entry of sport"):
         check(data, verifier(log))
 
@@ -161,7 +161,7 @@ def test_an_entry_that_its_author_did_not_sign_is_refused() -> None:
     entry = log.private(RECORDS)
     forged = replace(entry, signature=bytes(64))
     log.append(make_leaf(forged, prev=log.state.head, received_hour=HOUR).raw)
-    data = make_presentation(parse_proof(receipt(log, 2)), RECORDS[0], BODIES.hashes)
+    data = make_record_proof(parse_proof(receipt(log, 2)), RECORDS[0], BODIES.hashes)
     with pytest.raises(Unproven, match=r"entry\.signature"):
         check(data, verifier(log))
 
@@ -191,20 +191,20 @@ def test_a_public_entry_is_not_shown_so() -> None:
 def test_a_proof_of_something_else_is_no_presentation(extra: bytes | None) -> None:
     """A receipt or any other proof is refused by its form."""
     with pytest.raises(Malformed):
-        parse_presentation(format_proof(replace(parse_proof(DATA), extra=extra)))
+        parse_record_proof(format_proof(replace(parse_proof(DATA), extra=extra)))
 
 
 def test_a_record_of_another_entry_is_not_made_into_a_proof() -> None:
     """Making fails early instead of writing a proof that nobody accepts."""
     with pytest.raises(Malformed, match="not of this entry"):
-        make_presentation(parse_proof(receipt(LOG, 2)), record(number=55), BODIES.hashes)
+        make_record_proof(parse_proof(receipt(LOG, 2)), record(number=55), BODIES.hashes)
 
 
 def test_a_receipt_without_its_leaf_is_not_made_into_a_proof() -> None:
     """The leaf is what binds the record to the author."""
     bare = replace(parse_proof(receipt(LOG, 2)), extra=None)
     with pytest.raises(Malformed, match="leaf"):
-        make_presentation(bare, RECORDS[0], BODIES.hashes)
+        make_record_proof(bare, RECORDS[0], BODIES.hashes)
 
 
 @given(st.binary(max_size=300))
@@ -213,4 +213,4 @@ def test_no_bytes_give_a_traceback(data: bytes) -> None:
     proof: TlogProof = parse_proof(DATA)
     for whole in (data, format_proof(replace(proof, extra=data)) if data else data):
         with pytest.raises(LedgerError):
-            parse_presentation(whole)
+            parse_record_proof(whole)
