@@ -1,1 +1,1 @@
-"""The command line that staff, operators and auditors use."""
+"""The program that staff, operators and auditors use, in Russian and English."""

@@ -1,1 +1,1 @@
-"""The rules of the record: synchronous, and without network, database, file, clock or randomness."""
+"""The rules of the ledger. They use no network, database, file, clock or randomness."""

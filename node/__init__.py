@@ -1,1 +1,1 @@
-"""One agency's node: stores, key files, protocol; asynchronous only at its HTTP edges."""
+"""An agency's node, with its configuration and key files."""

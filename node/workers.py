@@ -1,8 +1,13 @@
-"""Checks signatures on all cores: in threads for a batch, in processes for the bundles of a log.
+"""Checks signatures in parallel: in threads for a batch, in processes or on Dask for the bundles of a log.
 
 libsodium releases the GIL, so threads are enough for signatures (1.8 times faster on two cores). A verifier
 also parses and hashes bundles, which is a tenth of the work. Therefore it forks processes that judge whole
 bundles. The results come back in order, so no verdict depends on the number of cores.
+
+A Dask cluster must belong to the auditor, and be reached over TLS or a trusted network. It would not help to
+check the results again: Dask unpickles everything that scheduler and workers send, so they can run code on
+this machine anyway. If a worker fails, the scheduler gives its work to another worker. Workers need pledger
+installed.
 """
 
 from __future__ import annotations
@@ -12,10 +17,14 @@ from collections.abc import Iterator, Sequence
 from concurrent.futures import Executor, Future, ProcessPoolExecutor, ThreadPoolExecutor
 from contextlib import contextmanager, suppress
 from functools import cache
+from importlib.metadata import version
+from typing import TYPE_CHECKING
 
 from ledger import crypto
+from ledger.errors import Undecided
 from ledger.verify.fast_path import Judge, JudgeAhead, PlainLeaves, judge_later, stretch_of, stretch_of_leaves
 from node.system import CORES
+from node.version import PACKAGE, VERSION
 
 CHUNK = 32
 """Signatures that a thread checks at a time. They take 2 ms, far more than passing them to the thread."""
@@ -84,3 +93,44 @@ def judging_by(executor: Executor) -> JudgeAhead:
         return judge
 
     return judge_ahead
+
+
+if TYPE_CHECKING:
+    from distributed import Client
+
+CONNECT_TIMEOUT_S = 10
+RETRIES = 10
+"""How often a bundle is given to another worker after a failure."""
+
+
+@contextmanager
+def judging_on(address: str) -> Iterator[JudgeAhead]:
+    """Yield a `JudgeAhead` that uses the cluster with the scheduler at ``address`` (``tcp://host:8786``).
+
+    Raises `Undecided` if Dask is not installed, if no scheduler or worker answers, or if a worker
+    lacks this version of the program.
+    """
+    try:
+        from distributed import Client  # takes half a second, and few auditors have Dask
+    except ImportError:
+        raise Undecided("--dask needs Dask: pip install 'portfolio-ledger[dask]'") from None
+    try:
+        client = Client(address, timeout=CONNECT_TIMEOUT_S, set_as_default=False)
+    except (OSError, ValueError, TimeoutError) as error:
+        raise Undecided("no Dask scheduler answers at {address}: {reason}", address, error) from None
+    with client:
+        _check_workers(client, address)
+        yield judging_by(client.get_executor(pure=False, retries=RETRIES))
+
+
+def _check_workers(client: Client, address: str) -> None:
+    """Raise `Undecided` if a worker does not have this version of pledger.
+
+    Otherwise the worker would end at its first bundle, without any message.
+    """
+    versions = client.run(version, PACKAGE, on_error="return")
+    if not versions:
+        raise Undecided("the Dask scheduler at {address} has no workers", address)
+    for worker, answer in versions.items():
+        if answer != VERSION:
+            raise Undecided("the worker {worker} has no pledger {version}: install it there", worker, VERSION)

@@ -19,7 +19,7 @@ ORDER = {
     "ledger": "sentence errors rules crypto codec json_reader persistent origin days "
     "tlog records governance log forks verify",
     "node": "version system files jsonlog config keyfile workers rate_limits "
-    "protocol cluster store sequencer witness peers forks web access api startup agency_node ops service",
+    "protocol store sequencer witness peers forks web access api startup agency_node ops service",
     "cli": "i18n spoken errors answer imports workspace terminal web commands main",
 }
 """The rooms of the house, each with its packages and modules: one may import those before it, and itself."""

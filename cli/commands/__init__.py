@@ -1,1 +1,1 @@
-"""The commands of ``pledger``. Each module has the name of a command."""
+"""The commands of ``pledger``, with a module for each command."""

@@ -1,6 +1,7 @@
-"""Makes an agency's next card, with new keys, registrars or addresses. The root key signs each card.
+"""``pledger agency``: issues an agency's next card, and changes the passphrases of key files.
 
-There are three steps, on one machine or on three:
+A card has new keys, registrars or addresses. The root key signs it. There are three steps, on one machine
+or on three:
 - ``agency card`` makes the new secrets and drafts the card, on the machine with the key files of node and
   registrar.
 - ``agency sign`` signs the draft, on the machine with the root key.
@@ -22,15 +23,14 @@ import click
 
 from cli.answer import Table
 from cli.commands.agency_new import NODE_SECRETS, REGISTRAR_KEY_FILE, ROOT_KEY_FILE, new, read_root_key
-from cli.commands.agency_passphrase import passphrase
 from cli.errors import Usage
 from cli.terminal import output
 from cli.terminal.options import EXISTING_FILE, FILE, HEX32, LOG_PLACE, command, directory_option, group, now
-from cli.terminal.prompts import check_wanted, passphrase_option, take_passphrase
+from cli.terminal.prompts import ask_new_passphrase, check_wanted, passphrase_option, take_passphrase
 from ledger import codec
 from ledger.crypto import SEED_BYTES
 from ledger.days import day_number
-from ledger.errors import Malformed
+from ledger.errors import Malformed, WrongPassphrase
 from ledger.governance.authorization import PlacedCard
 from ledger.governance.events import KEYS_MAX, Card, format_governance, parse_governance
 from ledger.origin import Place
@@ -43,7 +43,11 @@ from node.keyfile import (
     MASTER,
     SEALING,
     change_key_file,
+    change_passphrase,
+    check_new_passphrase,
     public_key_of,
+    read_key_file,
+    read_passphrase,
     read_public_keys,
     use_of,
 )
@@ -58,6 +62,55 @@ from node.protocol.submission import (
     parse_entry_file,
 )
 from node.store.rosters import load_rosters
+
+
+@command(
+    "passphrase",
+    "pledger agency passphrase --dir district-7",
+    "pledger agency passphrase /media/stick/root.key",
+)
+@click.argument("files", nargs=-1, type=EXISTING_FILE)
+@click.option(
+    "--new-passphrase-file", type=EXISTING_FILE, help="File with the new passphrase; else it is asked."
+)
+@directory_option
+@passphrase_option
+def passphrase(
+    files: Sequence[Path], new_passphrase_file: Path | None, directory: Path, passphrase_file: Path | None
+) -> None:
+    """Change the passphrase of all keys in an agency's directory, or of the key files that are named.
+
+    A copy of the keys that was made before opens with the old passphrase.
+    """
+    named = [directory / name for name in (NODE_KEY_FILE, REGISTRAR_KEY_FILE, ROOT_KEY_FILE)]
+    paths = list(files) or [path for path in named if path.is_file()]
+    if not paths:
+        raise Usage("{directory} has no keys: name the key files", directory)
+    old = take_passphrase(passphrase_file, f"the keys in {paths[0].parent}")
+    if new_passphrase_file is None and not output.is_attended():
+        raise Usage("no new passphrase, and no terminal to ask for it: give --new-passphrase-file FILE")
+    new = read_passphrase({}, new_passphrase_file) or ask_new_passphrase("New passphrase")
+    check_new_passphrase(new)
+    to_change = [path for path in paths if not _opens(path, new)]  # continues an interrupted change
+    for path in to_change:
+        read_key_file(path, old)
+    for path in to_change:
+        change_passphrase(path, old, new, os.urandom)
+    output.show(
+        {"changed": list(map(str, to_change))},
+        *(f"changed {path}" for path in to_change),
+        "  next: put it where the service reads it (/etc/pledger), start the service again, make a backup",
+    )
+
+
+def _opens(path: Path, typed: str) -> bool:
+    """Return whether a passphrase opens a key file."""
+    try:
+        read_key_file(path, typed)
+    except WrongPassphrase:
+        return False
+    return True
+
 
 REGISTRAR = "registrar"
 ROTATED = (*(name for name in NODE_SECRETS if name not in ("log", MASTER)), REGISTRAR)

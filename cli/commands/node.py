@@ -1,7 +1,13 @@
-"""Runs a node, and shows the state of a node."""
+"""``pledger node``: runs a node, shows its state, and says which problems it has.
+
+``doctor`` changes nothing. It works with a running node and with a stopped node. It needs no passphrase; with
+a passphrase it also tests whether the passphrase opens the key file.
+"""
 
 from __future__ import annotations
 
+import os
+from collections.abc import Mapping
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
@@ -9,18 +15,211 @@ from typing import Any
 import click
 
 from cli.answer import Table
-from cli.commands.node_doctor import doctor
 from cli.errors import Usage
+from cli.i18n import say, translated
 from cli.terminal import output
-from cli.terminal.options import command, directory_option, group
+from cli.terminal.options import command, directory_option, group, now
 from cli.terminal.prompts import check_wanted, passphrase_option, take_passphrase, yes_option
-from node.config import load_config
-from node.ops.health import card_in_force
+from ledger.errors import LedgerError, Malformed, StoreError
+from ledger.sentence import Sentence, heard
+from node.config import Config, load_config
+from node.keyfile import read_passphrase
+from node.ops.health import (
+    HealthFinding,
+    card_in_force,
+    found,
+    of_address,
+    of_certificate,
+    of_files,
+    of_roster_read,
+    of_status,
+)
 from node.ops.store_copy import confirm_move
 from node.protocol.client import fetch_json
 from node.protocol.http_client import HttpClient
 from node.protocol.messages import Unreachable
 from node.startup import is_copy
+
+DOCTOR = {
+    "settings": Sentence("the settings cannot be used as they are: {detail}"),
+    "roster": Sentence("the roster or the log's opening is not in order: {detail}"),
+    "dropped": Sentence(
+        "this agency has left the ledger, and its log takes nothing new; all that is recorded "
+        "stays readable: {detail}"
+    ),
+    "keys": Sentence("the node's keys cannot be used: {detail}"),
+    "keys_behind": Sentence(
+        "the content of {detail} entries is missing, or cannot be opened because keys.db is older than log.db"
+    ),
+    "disk": Sentence("nothing more can be recorded, and nothing recorded is lost: {detail}"),
+    "owner": Sentence("files of another user than the agency's directory, which the node may need: {detail}"),
+    "start": Sentence("the node has to be started: {detail}"),
+    "restored": Sentence(
+        "this database is not the one that the node last wrote, so the node writes no more to "
+        "this era of its log: {detail}"
+    ),
+    "moved": Sentence("this node was moved or copied, and records nothing yet: {detail}"),
+    "clock": Sentence("this computer's clock is off: {detail}"),
+    "busy": Sentence("another process is in the way: {detail}"),
+    "forked": Sentence("the log has forked, and nothing is lost: {detail}"),
+    "address": Sentence("an address does not lead to its node: {detail}"),
+    "certificate": Sentence("this node's certificate has to be renewed: {detail}"),
+    "waits": Sentence(
+        "the node records nothing until enough other agencies have said how much of its log "
+        "they hold; no answer from {detail}"
+    ),
+    "others": Sentence("something is missing from other agencies, and this log goes on: {detail}"),
+}
+"""State of a node to the sentence that explains the problem."""
+
+DOCTOR_DO = {
+    "settings": Sentence(
+        "mend node.toml as the line says (a new agency: pledger agency new NAME --dir {dir}), "
+        "then: pledger node doctor --dir {dir}"
+    ),
+    "roster": Sentence(
+        "take the signed roster: pledger roster finish roster.json SIGNATURES --dir {dir}; if "
+        "its files were spoiled, copy the folder roster from another agency's node (pledger "
+        "export)"
+    ),
+    "dropped": Sentence("keep a copy for the archive: pledger export --from {url} -o archive.zip"),
+    "keys": Sentence(
+        "put the newest copy that was kept apart in its place, or give the right passphrase. If both "
+        "are lost and the root key is not: pledger restore --dir {dir} --root-key ROOT_KEY"
+    ),
+    "keys_behind": Sentence(
+        "let the node run: whoever recorded the content opens pledger office, or types pledger outbox "
+        "send, which sends it again (the grant of a clerk: the registrar's next pledger staff grant "
+        "does). If there is a newer copy of keys.db, stop the node, put that in place, then: "
+        "pledger node run --dir {dir}"
+    ),
+    "disk": Sentence("do what the line asks for, then: pledger node doctor --dir {dir}"),
+    "owner": Sentence("as root: chown -R --reference={dir} {dir}, then: pledger node doctor --dir {dir}"),
+    "start": Sentence("stop it if it runs, then: pledger node run --dir {dir}"),
+    "restored": Sentence(
+        "if there is a backup, into a new folder: pledger restore BACKUP --keys COPY_OF_KEYS --root-key "
+        "ROOT_KEY --dir NEW_FOLDER. If this is the restored one: pledger era open --dir {dir} --reason "
+        "restored --root-key ROOT_KEY. Without a backup: pledger restore --dir {dir} --root-key ROOT_KEY"
+    ),
+    "moved": Sentence(
+        "stop the node, and every copy of it elsewhere; then: pledger node moved --dir {dir}, and "
+        "start it again"
+    ),
+    "clock": Sentence(
+        "set the clock right (timedatectl set-ntp true), then: pledger node doctor --dir "
+        "{dir}; if it is right, it was wrong when the log was written, and a new era mends "
+        "that: pledger era plan --dir {dir} --reason wrong_hour -o era.draft"
+    ),
+    "busy": Sentence("wait a moment; if it stays so, end that process, then: pledger node run --dir {dir}"),
+    "forked": Sentence(
+        "see where it parts: pledger forks list --dir {dir}; then plan a new era, to be "
+        "signed where the root key lies: pledger era plan --dir {dir} -o era.draft"
+    ),
+    "address": Sentence(
+        "correct the address in node.toml, or have the web server before that node mended; "
+        "the nodes themselves may well run. Then: "
+        "pledger node doctor --dir {dir}"
+    ),
+    "certificate": Sentence(
+        "renew it and let the web server read it (certbot renew, then nginx -s reload); then: "
+        "pledger node doctor --dir {dir}"
+    ),
+    "waits": Sentence(
+        "see that their nodes run and can be reached; this node then goes on by itself: "
+        "pledger node doctor --dir {dir}"
+    ),
+    "others": Sentence(
+        "see that their nodes run and can be reached, and tell them what the line says: "
+        "pledger node status --url {url}"
+    ),
+}
+"""State of a node to the sentence that says what to do."""
+
+SECONDS_IN_HOUR = 3600
+ANSWER_S = 5.0
+"""Seconds to wait for the node's status. A healthy node answers in milliseconds. A node that needs longer is
+starting or hangs."""
+
+
+@command("doctor", "pledger node doctor --dir district-7", "pledger node doctor --url http://127.0.0.1:8700")
+@click.option("--url", help="Ask the node at this address, and look at no files.")
+@directory_option
+@passphrase_option
+def doctor(url: str | None, directory: Path, passphrase_file: Path | None) -> None:
+    """Say what is the matter with a node, in words, and what to do next. Changes nothing.
+
+    Exit code 0: healthy; 3: something needs attention.
+    """
+    status: Mapping[str, Any] | None = None
+    if url is not None:
+        status = _ask(url)
+        findings = of_status(status)
+        where = address = url
+    else:
+        where, address = str(directory), ""
+        try:
+            config = load_config(directory)
+        except (Malformed, StoreError) as error:
+            findings = [found("settings", str(error))]
+        else:
+            address = config.url
+            status, findings = _of_directory(config, read_passphrase(os.environ, passphrase_file))
+    sentences = None if status is None else status.get("sentences")
+    reports = [_said(finding, directory, address, sentences) for finding in findings]
+    output.show(
+        {"healthy": not reports, "findings": reports, "status": status},
+        *_healthy(status, where, is_healthy=not reports),
+        *(line for report in reports for line in (f"- {report['text']}", f"  {report['do']}")),
+    )
+    if reports:
+        output.finish(output.INCOMPLETE)
+
+
+def _ask(url: str) -> Mapping[str, Any]:
+    """Return the status that the node at an address reports."""
+    with HttpClient(url, ANSWER_S) as client:
+        return client.run(fetch_json("/v1/status"))
+
+
+def _of_directory(
+    config: Config, passphrase: str | None
+) -> tuple[Mapping[str, Any] | None, list[HealthFinding]]:
+    """Return the status that the node reports, and all findings; the status is None if the node does not
+    answer."""
+    hour = int(now().timestamp()) // SECONDS_IN_HOUR
+    files = of_files(config, hour, passphrase)
+    try:
+        status = _ask(config.url)
+    except LedgerError as error:
+        return None, [*files, *of_address(config, error)]
+    running = [
+        *of_certificate(config.url, int(now().timestamp())),
+        *of_roster_read(config, status),
+        *of_status(status, config.agency),
+    ]
+    states = {finding.state for finding in running}
+    return status, [*running, *(finding for finding in files if finding.state not in states)]
+
+
+def _said(finding: HealthFinding, directory: Path, url: str, sentences: object) -> dict[str, Any]:
+    """Return a finding as a JSON value, with its sentences in the user's language."""
+    return {
+        "state": finding.state,
+        "text": say(DOCTOR[finding.state], detail=translated(heard(finding.detail, sentences))),
+        "do": say(DOCTOR_DO[finding.state], dir=directory, url=url),
+        "detail": finding.detail,
+    }
+
+
+def _healthy(status: Mapping[str, Any] | None, where: str, *, is_healthy: bool) -> list[str]:
+    """Return the line that says that a node is healthy; an empty list if the node is not healthy or not
+    asked."""
+    if not is_healthy or status is None:
+        return []
+    logs = len(status.get("logs", ()))
+    return [
+        say("{where} is healthy: {size} entries published, {logs} logs held", where, status.get("size"), logs)
+    ]
 
 
 @command("run", "pledger node run --dir district-7 --passphrase-file /run/secrets/district-7")

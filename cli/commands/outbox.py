@@ -1,25 +1,216 @@
-"""``pledger outbox``: lists the signed entries, sends waiting entries, and discards refused entries."""
+"""``pledger outbox``: lists the signed entries, sends waiting entries, and discards refused entries.
+
+``send --wait`` locks the workspace only during each attempt, so that other windows can work in between. It
+tries again if the node does not answer or is busy, or if another command uses the workspace. It stops if the
+node refuses an entry, or if an answer has no valid proof.
+"""
 
 from __future__ import annotations
 
 import datetime
+import random
+import time
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from pathlib import Path
 from typing import Any
 
 import click
 
 from cli.answer import Table
-from cli.commands.outbox_send import send_command
+from cli.commands.query import line_of
 from cli.errors import Usage, advice_on
 from cli.i18n import headings, say, say_word, translated
 from cli.terminal import output
-from cli.terminal.options import command, group, now
-from cli.terminal.prompts import check_wanted, with_session, yes_option
-from cli.workspace.outbox import Stored
-from cli.workspace.session import Session
-from cli.workspace.submit import counted
+from cli.terminal.options import command, group, home_option, now
+from cli.terminal.prompts import check_wanted, passphrase_option, unlock_workspace, with_session, yes_option
+from cli.workspace.delivery import Delivery, Outcome
+from cli.workspace.outbox import Outbox, Stored
+from cli.workspace.receipts import ReceiptFinding, lines_of
+from cli.workspace.session import Session, hold_session
+from cli.workspace.settings import Workspace, open_workspace
+from cli.workspace.sharing import look_for_ended
+from cli.workspace.submit import counted, tell
+from ledger.crypto import SigningKey
+from ledger.errors import Conflict, LedgerError
 from ledger.sentence import Sentence
 from node.protocol.environment import HOUR_MS
+from node.protocol.messages import ProblemAnswer, Unreachable, is_refusal
 from node.protocol.signed_request import ask_newest
+
+FOUND = ("certified", "moved", "sent_again", "contradicts")
+"""Findings about accepted entries that the JSON answer contains. Other findings are in ``outbox list``, or
+are alarms."""
+FIRST_S = 1.0
+LONGEST_S = 300.0
+"""Longest pause in seconds. A broken line can take long to come back, and a request every five minutes costs
+little."""
+sleep = time.sleep
+"""Waits between two attempts. Tests replace this function to bring a node back."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class _Try:
+    """The result of an attempt to send: the waiting entries, and what happened to them."""
+
+    entries: tuple[Stored, ...] = ()
+    outcomes: tuple[Outcome, ...] = ()
+    findings: tuple[ReceiptFinding, ...] = ()
+    stopped: LedgerError | None = None
+    is_passing: bool = False
+    has_begun: bool = True
+    """False if another command uses the workspace."""
+    refused: int = 0
+    """Number of refused entries in the outbox. They are not sent again automatically."""
+
+
+@command(
+    "send",
+    "pledger outbox send",
+    "pledger outbox send --again 1f0c9a2b",
+    "pledger outbox send --again",
+    "pledger outbox send --wait",
+)
+@click.argument("named", metavar="[ENTRY]...", nargs=-1)
+@click.option(
+    "--again",
+    is_flag=True,
+    help="Send refused entries too (or those named), after what was in the way is mended.",
+)
+@click.option("--wait", is_flag=True, help="Try again until everything is sent, or you press Ctrl-C.")
+@home_option
+@passphrase_option
+def send_command(
+    named: tuple[str, ...], again: bool, wait: bool, home: Path, passphrase_file: Path | None
+) -> None:
+    """Send what waits, oldest first. Sending something twice is harmless.
+
+    It also fetches receipts that the other agencies have certified since, and sends again what the node has
+    lost.
+    """
+    if named and not again:
+        raise Usage("an ENTRY is named with --again: what waits is sent as a whole")
+    workspace = open_workspace(home)
+    workspace.target()
+    signer = unlock_workspace(workspace, passphrase_file)
+    attempt = _try(workspace, signer, again=again, named=named)
+    pauses_s = pauses(random.random)
+    attempts = [attempt]
+    while wait and attempt.is_passing:
+        pause = next(pauses_s)
+        output.remark(
+            say(
+                "{problem}; trying again in {count} s (Ctrl-C ends it, nothing is lost)",
+                translated(str(attempt.stopped)),
+                f"{pause:.0f}",
+            )
+        )
+        sleep(pause)
+        again = again and not attempt.has_begun
+        attempt = _try(workspace, signer, again=again, named=named)
+        attempts.append(attempt)
+    _show(attempts)
+
+
+def pauses(random: Callable[[], float]) -> Iterator[float]:
+    """Yield the pause in seconds before each further attempt.
+
+    The pause doubles each time, multiplied by a random factor from 0.5 to 1.5. ``random`` returns numbers
+    from 0 to 1. Without the random factor, all workspaces of a district would send in the same second when
+    the node is back.
+    """
+    pause = FIRST_S
+    while True:
+        yield pause * (0.5 + random())
+        pause = min(pause * 2, LONGEST_S)
+
+
+def is_passing(error: LedgerError | None) -> bool:
+    """Return whether the next attempt may succeed after this error."""
+    if isinstance(error, ProblemAnswer):
+        return not is_refusal(error.problem.status)
+    return isinstance(error, Unreachable)
+
+
+def _try(workspace: Workspace, signer: SigningKey, *, again: bool, named: Sequence[str]) -> _Try:
+    """Try once to send the waiting entries. If another command uses the workspace, a later attempt may
+    succeed."""
+    try:
+        with hold_session(workspace, signer, output, now) as session:
+            renewal = session.look_after()
+            output.remark(*lines_of(renewal))
+            _remind(session)
+            if again:
+                _let_wait(session.outbox, named)
+            delivery = session.send() if session.outbox.waiting() else Delivery(outcomes=())
+            waiting = session.outbox.waiting()
+            refused = len(session.outbox.waiting(with_refused=True)) - len(waiting)
+    except Conflict as error:
+        return _Try(stopped=error, is_passing=True, has_begun=False)
+    return _Try(
+        entries=(*(outcome.signed for outcome in delivery.outcomes), *waiting),
+        outcomes=delivery.outcomes,
+        findings=renewal.findings,
+        stopped=delivery.stopped,
+        is_passing=is_passing(delivery.stopped),
+        refused=refused,
+    )
+
+
+def _remind(session: Session) -> None:
+    """Remind the user to destroy notes about records that a family no longer shares, if the nodes answer."""
+    with suppress(LedgerError):
+        output.remark(*map(line_of, look_for_ended(session)[0]))
+
+
+def _let_wait(outbox: Outbox, named: Sequence[str]) -> None:
+    """Mark refused entries as waiting again: all entries, or only the ``named`` entries."""
+    refused = [entry for entry in outbox.waiting(with_refused=True) if entry.state == "refused"]
+    outbox.let_wait([outbox.find(name, refused)[0] for name in named] if named else refused)
+
+
+def _show(tries: Sequence[_Try]) -> None:
+    """Show the results of all attempts together."""
+    outcomes = tuple(outcome for tried in tries for outcome in tried.outcomes)
+    if tries[-1].stopped and not tries[-1].has_begun:
+        raise tries[-1].stopped
+    entries = {entry.entry_id: entry for tried in tries for entry in tried.entries}
+    answer = tell(list(entries.values()), Delivery(outcomes=outcomes, stopped=tries[-1].stopped))
+    findings = [finding for tried in tries for finding in tried.findings]
+    entry_ids = {word: _names(findings, word) for word in FOUND}
+    certified = (
+        [
+            say(
+                "{count} more receipt is certified now",
+                len(entry_ids["certified"]),
+                plural="{count} more receipts are certified now",
+            )
+        ]
+        if entry_ids["certified"]
+        else []
+    )
+    refused_now = sum(outcome.problem is not None for outcome in outcomes)
+    refused = (
+        [
+            say(
+                "{count} refused: pledger outbox list says why; once that is mended, type: pledger "
+                "outbox send --again",
+                count,
+            )
+        ]
+        if (count := tries[-1].refused - refused_now) > 0
+        else []
+    )
+    if not entries:
+        output.show({**answer.value, **entry_ids}, say("nothing waits"), *refused, *certified)
+        return
+    output.show_answer(replace(answer, parts=(*answer.parts, *refused, *certified)), **entry_ids)
+
+
+def _names(findings: Sequence[ReceiptFinding], word: str) -> list[str]:
+    """Return the entry ids of the findings with this word."""
+    return [finding.stored.entry_id.hex() for finding in findings if finding.word == word]
 
 
 @command("list", "pledger outbox list", "pledger outbox list --json")

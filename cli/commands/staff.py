@@ -1,8 +1,28 @@
-"""``pledger staff``: makes a staff key and workspace, and lists grants and revocations."""
+"""``pledger staff``: makes a staff key and workspace, and lists grants and revocations.
+
+``pledger staff lost``: says what to do after a forgotten passphrase or a stolen computer.
+
+Nobody can reset a passphrase. Without the key, unsent entries in the outbox are lost and must be typed again.
+The key is revoked forever, and a new key is granted. Entries from before the loss stay valid; entries after a
+certain place in the log are marked as suspect. A colleague's computer gives back names and records.
+
+``pledger staff recorded``: shows which schools have recorded as much as in an earlier term.
+
+The command reads only the public log, and opens no record of a child. An entry shows its key and the number
+of its records, rounded up to a power of two. The registrar's grants say which school a key belongs to. So the
+result is an estimate, and says nothing about a pupil, class or mark.
+"""
 
 from __future__ import annotations
 
+import csv
+import datetime
+import io
 import os
+from collections import Counter
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
@@ -10,15 +30,25 @@ import click
 
 from cli.answer import Table
 from cli.commands.registrar_directory import open_agency
-from cli.commands.staff_grant import grant_command, revoke_command
-from cli.commands.staff_lost import lost_command
-from cli.commands.staff_recorded import recorded_command
+from cli.commands.staff_grant import agency_options, grant_command, keys_by_unit, revoke_command
 from cli.errors import Usage
-from cli.i18n import headings, say
+from cli.i18n import headings, say, say_word, translated
 from cli.terminal import output
-from cli.terminal.options import FOLDER, HEX32, command, group, home_option, unit_of, unit_options
+from cli.terminal.options import (
+    FILE,
+    FOLDER,
+    HEX32,
+    ISO_DATE,
+    command,
+    group,
+    home_option,
+    now,
+    unit_of,
+    unit_options,
+)
 from cli.terminal.prompts import passphrase_option, take_passphrase
-from cli.workspace.public_log import authority_at, checked_node
+from cli.workspace.outbox import entry_files
+from cli.workspace.public_log import authority_at, checked_node, read_log
 from cli.workspace.settings import (
     Settings,
     Workspace,
@@ -26,9 +56,228 @@ from cli.workspace.settings import (
     connect_workspace,
     make_workspace,
     open_workspace,
+    put_aside,
 )
-from ledger.days import day_of
+from ledger.days import day_number, day_of
+from ledger.errors import LedgerError, Malformed
 from ledger.governance.authorization import Authority
+from ledger.log.leaf import parse_leaf
+from ledger.origin import Place
+from ledger.sentence import Sentence
+from ledger.verify.rosters import read_checked_rosters
+from node.files import create_file
+from node.protocol.http_client import HttpClient
+from node.protocol.sources import HttpSource
+
+RECORDED_FROM = 0.75
+"""Share of the earlier number of records from which a school counts as done. It is below 1 because the
+numbers are rounded."""
+COLUMNS = ("school", "state", "records", "records_before")
+
+
+@command(
+    "recorded",
+    "pledger staff recorded --since 2026-12-14 --like 2026-10-19 -o schools.csv --agency-dir district",
+)
+@click.option("--since", type=ISO_DATE, required=True, help="First day that counts; the last is today.")
+@click.option("--like", type=ISO_DATE, required=True, help="First of as many days in an earlier term.")
+@click.option("-o", "target", type=FILE, required=True, help="CSV file to write.")
+@agency_options
+@passphrase_option
+def recorded_command(
+    since: datetime.date,
+    like: datetime.date,
+    target: Path,
+    agency_dir: Path,
+    url: str | None,
+    passphrase_file: Path | None,
+) -> None:
+    """Say which schools have recorded their marks, by the number of records that their keys have signed."""
+    today = now().date()
+    if not like < since <= today:
+        raise Usage("--like {earlier} must be before --since {first}, and that not after today", like, since)
+    agency = open_agency(agency_dir, url)
+    registrar = agency.unlock(
+        take_passphrase(passphrase_file, say("the registrar key in {path}", agency.path))
+    )
+    granted = keys_by_unit(agency.outbox(registrar), with_revoked=True)
+    schools = {key: unit for unit, keys in granted.items() for key in keys}
+    days = (today - since).days + 1
+    counted = {first: Counter[str]() for first in (since, like)}
+    with HttpClient(agency.target.url) as client, output.progress() as progress:
+        source, ledger_id = HttpSource(client), agency.target.ledger_id
+        log = read_log(source, ledger_id, list(agency.rosters), agency.target.agency, progress)
+        for _, raw in log.leaves():
+            with suppress(Malformed):
+                leaf = parse_leaf(raw)
+                school = schools.get(leaf.header.author)
+                for first, count in counted.items():
+                    if school and 0 <= leaf.day - day_number(first) < days:
+                        count[school] += leaf.header.records_count
+    rows = [
+        [unit, _state(counted[since][unit], counted[like][unit]), counted[since][unit], counted[like][unit]]
+        for unit in sorted(granted)
+    ]
+    text = io.StringIO()
+    csv.writer(text).writerows([COLUMNS, *rows])
+    create_file(target, text.getvalue().encode())
+    output.show(
+        {"file": str(target), "schools": [dict(zip(COLUMNS, row, strict=True)) for row in rows]},
+        Table(
+            columns=headings(COLUMNS),
+            rows=[[unit, translated(str(state)), *counts] for unit, state, *counts in rows],
+        ),
+        say("This is an estimate: the public log rounds the number of records in each entry up."),
+    )
+
+
+def _state(count: int, before: int) -> Sentence:
+    """Return whether a school has recorded all, a part, or nothing."""
+    if not count:
+        return Sentence("nothing yet")
+    return Sentence("recorded") if count >= RECORDED_FROM * before else Sentence("in part")
+
+
+@dataclass(slots=True)
+class _Written:
+    """Finds the place in the log where the day of the loss begins, and counts the later entries of the lost
+    key."""
+
+    key: bytes
+    day: int
+    start: Place | None = None
+    count: int = 0
+    end: Place = field(default_factory=lambda: Place(1, 0))
+
+    def take(self, place: Place, raw: bytes) -> None:
+        """Read the next leaf of the log."""
+        self.end = Place(place.era, place.index + 1)
+        with suppress(Malformed):
+            leaf = parse_leaf(raw)
+            if leaf.day >= self.day:
+                self.start = self.start or place
+                self.count += leaf.header.author == self.key
+
+    @property
+    def place(self) -> Place:
+        """The place of the first leaf on that day or later. Without such a leaf: the place after the end of
+        the log."""
+        return self.end if self.start is None else self.start
+
+
+@command(
+    "lost",
+    "pledger staff lost",
+    "pledger staff lost --since 2026-11-20 --set-aside   (own computer, passphrase forgotten)",
+    "pledger staff lost --key KEY --since 2026-11-20   (stolen: on a colleague's computer)",
+)
+@click.option("--key", type=HEX32, help="The lost public key, if it is not that of this workspace.")
+@click.option("--since", type=ISO_DATE, help="The day since which somebody else may have used the key.")
+@click.option("--set-aside", is_flag=True, help="Put this workspace aside, so that a new key can be made.")
+@home_option
+def lost_command(key: bytes | None, since: datetime.date | None, set_aside: bool, home: Path) -> None:
+    """Say what to do when a passphrase is forgotten or a computer with a key is gone.
+
+    It needs no passphrase. With --since it asks the node from where in the log the key is to be suspected.
+    """
+    workspace = open_workspace(home)
+    own_key = workspace.public_key()
+    lost = key or own_key
+    if set_aside and lost != own_key:
+        raise Usage("{home} holds another key than the one that is lost: it is not put aside", home)
+    written = _written(workspace, lost, since) if since else None
+    suspect = f"{written.place.era}:{written.place.index}" if written else ""
+    unsent = len(entry_files(workspace.outbox_path)) if lost == own_key else None
+    kept = put_aside(workspace) if set_aside else None
+    steps = _steps(workspace.settings, lost.hex(), suspect)
+    output.show(
+        {
+            "key": lost.hex(),
+            "suspect_from": suspect or None,
+            "written_since": written.count if written else None,
+            "unsent": unsent,
+            "set_aside": str(kept) if kept else None,
+            "steps": [{"who": who, "what": what, "type": typed} for who, what, typed in steps],
+        },
+        say("lost key  {key}", lost.hex()),
+        *(
+            [
+                say(
+                    "since that day the key wrote {count} entry; they stay valid and are marked",
+                    written.count,
+                    plural="since that day the key wrote {count} entries; they stay valid and are marked",
+                )
+            ]
+            if written
+            else []
+        ),
+        *(
+            [
+                say(
+                    "{count} entry was not accepted yet, and open with this key only",
+                    unsent,
+                    plural="{count} entries were not accepted yet, and open with this key only",
+                )
+            ]
+            if unsent
+            else []
+        ),
+        *([say("put aside in {path}", kept)] if kept else []),
+        Table(
+            columns=headings(["who", "what", "command"]),
+            rows=[(say_word("who", who), what, typed) for who, what, typed in steps],
+        ),
+    )
+
+
+def _written(workspace: Workspace, lost: bytes, since: datetime.date) -> _Written | None:
+    """Read the node's public log to find the entries of the lost key.
+
+    Return None if the log cannot be read. The registrar can find the place later.
+    """
+    written = _Written(lost, day_number(since))
+    try:
+        target = workspace.target()
+        with HttpClient(target.url) as client, output.progress() as progress:
+            source = HttpSource(client)
+            rosters = read_checked_rosters(source, target.ledger_id)
+            for place, raw in read_log(source, target.ledger_id, rosters, target.agency, progress).leaves():
+                written.take(place, raw)
+    except LedgerError as error:
+        output.remark(
+            say("the log could not be read, so the place is not known: {problem}", translated(str(error)))
+        )
+        return None
+    return written
+
+
+def _steps(settings: Settings, key: str, suspect: str) -> Sequence[tuple[str, str, str]]:
+    """Return the next steps: the person, the task, and the command to type."""
+    unit = f"{'--office' if settings.is_office else '--school'} {settings.unit}"
+    node = f"--node {settings.url or 'URL'} --ledger {settings.ledger_id} {unit}"
+    return (
+        (
+            "registrar",
+            say("stops the key at once"),
+            f"pledger staff revoke {key} --suspect-from {suspect or 'ERA:INDEX'} --agency-dir DIR",
+        ),
+        ("you", say("make a new key, on a clean computer"), f"pledger staff key {node}"),
+        ("registrar", say("grants the new key"), f"pledger staff grant NEWKEY --role ROLE {unit} ..."),
+        (
+            "colleague",
+            say(
+                "gives names and records to the new key: in pledger office under Settings, Colleagues, Add a "
+                "colleague"
+            ),
+            "pledger office",
+        ),
+        ("you", say("name that colleague too, on the same page, and take over from her"), "pledger office"),
+        (
+            "you",
+            say("import what was not sent again; what is recorded already is left alone"),
+            "pledger import LIST --again ...",
+        ),
+    )
 
 
 @command(

@@ -27,9 +27,8 @@ from ledger.verify.ledger import OTHER_LEDGER
 from ledger.verify.ledger import verify as verify_source
 from ledger.verify.proof import is_proof, verify_proof, verify_with_key
 from ledger.verify.report import Level, Report, problem_report
-from node.cluster import judging_on
 from node.protocol.addresses import is_address, open_source
-from node.workers import judging_ahead, verify_many
+from node.workers import judging_ahead, judging_on, verify_many
 
 PROBLEMS_SHOWN = 12
 """Most problems in the text for people. ``--json`` shows all of them."""

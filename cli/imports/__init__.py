@@ -1,1 +1,1 @@
-"""A school's file, from its sheets and titles to records."""
+"""Reads a school's file, and makes records of its rows."""

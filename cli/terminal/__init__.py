@@ -1,1 +1,1 @@
-"""Output, questions and options, the same for every command."""
+"""Output, questions and options that all commands share."""

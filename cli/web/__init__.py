@@ -1,1 +1,1 @@
-"""The school office in a browser: pages over the functions of `cli.workspace`, for this computer alone."""
+"""The school office: pages in the browser, served to this computer only."""

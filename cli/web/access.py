@@ -52,8 +52,8 @@ class ShownForm:
     """The path to which the form is sent."""
     page: str
     """The path of the page with the form."""
-    session: int
-    """`Office.session` at the time when the page was drawn."""
+    lock_count: int
+    """`Office.lock_count` at the time when the page was drawn."""
     said: int = 0
     """Hash of the values that were sent last."""
     answer: Future[Answer] | None = None
@@ -106,12 +106,12 @@ class AccessGuard:
             cookie.encode(), self.cookie.encode()
         )
 
-    def number(self, page: str, session: int, action: str) -> str:
+    def number(self, page: str, lock_count: int, action: str) -> str:
         """Return the number of a new form on ``page``. The oldest form is forgotten if there are too many."""
         if len(self.forms) >= NUMBERS_MAX:
             del self.forms[next(iter(self.forms))]
         number = secrets.token_urlsafe(12)
-        self.forms[number] = ShownForm(action=action, page=page, session=session)
+        self.forms[number] = ShownForm(action=action, page=page, lock_count=lock_count)
         return number
 
     def close(self) -> None:

@@ -27,9 +27,8 @@ from cli.i18n import VARIABLE, current, say
 from cli.web.answers import Answer, GoTo, Page, PageRequest, Upload
 from cli.web.drawing import grouped
 from cli.web.fields import line_about
-from cli.web.office import Office
+from cli.web.office import Office, Route
 from cli.web.progress import page_of
-from cli.web.route import Route
 from cli.web.trouble import trouble_of
 from cli.web.work import Work
 from ledger.errors import LedgerError, Malformed

@@ -15,11 +15,10 @@ from cli.web.answers import Answer, GoTo, Page, PageRequest, in_address
 from cli.web.drawing import day, subject_name, term_name
 from cli.web.import_pages import left_unsigned
 from cli.web.objections import unanswered
-from cli.web.office import Office, WorkspaceView
+from cli.web.office import Office, Route, WorkspaceView
 from cli.web.proposal import ResultMessage
 from cli.web.pupils import class_address, class_of
 from cli.web.report_card import card_of
-from cli.web.route import Route
 from cli.web.signed import all_signed, named
 from cli.web.trouble import trouble_of
 from cli.workspace.gradebook import DUE, ClassMarks, Gradebook, SchoolClass, TermEnd, year_before

@@ -9,10 +9,9 @@ from cli.errors import Usage
 from cli.i18n import say
 from cli.imports.cells import clean
 from cli.web.answers import Answer, Download, GoTo, Page, PageRequest, Upload
-from cli.web.office import Office
+from cli.web.office import Office, Route
 from cli.web.proposal import ResultMessage
 from cli.web.pupils import class_address, classes_of
-from cli.web.route import Route
 from cli.web.trouble import Trouble, trouble_of
 from cli.workspace.colleague_file import BYTES_MAX
 from cli.workspace.colleagues import (

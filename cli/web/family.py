@@ -13,11 +13,10 @@ from cli.spoken import spoken
 from cli.web.answers import Answer, GoTo, Page, PageRequest, in_address
 from cli.web.drawing import day
 from cli.web.fields import value_said
-from cli.web.office import Office, WorkspaceView
+from cli.web.office import Office, Route, WorkspaceView
 from cli.web.proposal import ResultMessage, propose_wish
 from cli.web.pupils import NOTHING, about, about_pupil, rows_about, written_by_hand
 from cli.web.records import shown_of
-from cli.web.route import Route
 from cli.web.sheets import PrintedSheet, blank_form, wish_sheet
 from cli.web.slips import Printing
 from cli.workspace.paper import (

@@ -11,8 +11,7 @@ from dataclasses import dataclass, field, replace
 
 from cli.i18n import say, translated
 from cli.web.answers import ENDED, Answer, GoTo, Page, PageRequest
-from cli.web.office import PATIENCE_S, Office
-from cli.web.route import Route, Screen
+from cli.web.office import PATIENCE_S, Office, Route, Screen
 from cli.web.trouble import Trouble, trouble_of
 from cli.web.work import Work
 from cli.workspace.outbox import entry_files

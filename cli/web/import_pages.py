@@ -25,9 +25,8 @@ from cli.imports.subjects import NOTHING
 from cli.spoken import value_text
 from cli.web.answers import Answer, GoTo, Page, PageRequest, in_address
 from cli.web.import_sheet import tables_of
-from cli.web.office import Office
+from cli.web.office import Office, Route
 from cli.web.proposal import ResultMessage
-from cli.web.route import Route
 from cli.web.trouble import page_about, trouble_of
 from cli.workspace.corrections import DEFAULT_REASON, check_mends, open_tools, read_signed, record_mends
 from cli.workspace.enrolment import Notice

@@ -1,29 +1,139 @@
-"""Changes the class or the name of pupils, and joins the two local ids of a child who was enrolled twice."""
+"""Changes the class register: adds a pupil, moves a class up, renames a pupil, and joins two local ids.
+
+The form that adds a pupil has the columns of a class list, and the same checks.
+"""
 
 from __future__ import annotations
 
 import datetime
 import os
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field
 
 from cli.errors import CellProblem, ListRefused, Usage
 from cli.i18n import say
 from cli.imports.cells import clean
-from cli.imports.rows import Draft, make_records
+from cli.imports.rows import Draft, Row, make_records
 from cli.web.answers import Answer, GoTo, Page, PageRequest, in_address
-from cli.web.office import Office
+from cli.web.drawing import day
+from cli.web.office import Office, Route, WorkspaceView
 from cli.web.proposal import ResultMessage, Shown, against, propose, propose_draft, refuse
-from cli.web.pupils import about, about_pupil, class_in, classes_of, of_class
+from cli.web.pupils import about, about_pupil, class_address, class_in, classes_of, of_class
 from cli.web.records import other_pupil, other_pupils, shown_of
-from cli.web.route import Route
-from cli.workspace.enrolment import draft_same_child
+from cli.workspace.enrolment import ListedChild, Notice, draft_same_child, read_enrolment
 from cli.workspace.precheck import foresee, make_plan, record_plan, send_first
 from cli.workspace.pupil import LEVEL, VOCATIONAL, Pupil, some_of, stage_of
 from cli.workspace.register import Named
 from cli.workspace.session import Session
 from cli.workspace.submit import typed_draft
 from ledger.records.record_types import school_year
+
+ENTRIES = ("transfer", "new", "re_entry")
+"""Reasons for an enrolment: the child changes the school, enters a school for the first time, or returns."""
+
+
+def add(office: Office, sent: PageRequest) -> Answer:
+    """Show the form for a new pupil. If the form is filled in, check the values and propose the enrolment."""
+    notice = _notice(office, sent)
+    if not sent.text("name") or sent.text("change") or notice is None:
+        return _form(office, sent, is_wrong=bool(sent.text("name") and notice is None))
+    typed = {name: clean(sent.text(name)) for name in ("name", "class", "date", "entry_type")}
+    row = Row(file="", number=0, cells=typed, cell="1")
+
+    def do(session: Session) -> Answer:
+        """Check the child like a row of a class list. Then propose the enrolment, ask or refuse."""
+        is_said = {"1": True} if sent.text("is_another") else {}
+        enrolment = read_enrolment(session, [row], notice, is_said)
+        child = enrolment.children[0]
+        shown = Shown(
+            title=say("Enrol {name}", typed["name"]),
+            about="",
+            back=f"pupils/{in_address(child.pupil.pseudonym)}",
+            form="add",
+            typed={name: sent.text(name) for name in (*typed, "shown_on", "is_another")},
+            done=say("Now make the family's slip: the button is beside the report card."),
+        )
+        if child.is_open:
+            return _form(office, sent, child=child)
+        if not child.is_chosen:
+            text = child.text or say("{name} is enrolled already.", child.pupil.name)
+            return refuse(shown, text)
+        plan = make_plan(session, enrolment.drafts, enrolment.problems, offline=False, again=True)
+        if plan.problems:
+            return refuse(shown, *(str(problem.text) for problem in plan.problems))
+        return propose(
+            office,
+            session,
+            shown,
+            plan.records,
+            lambda session: record_plan(session, plan, named=enrolment.named, offline=False),
+            [
+                (say("Class"), "", child.row.cells["class"]),
+                (say("First day in the class"), "", day(child.row.cells["date"])),
+                (say("Number"), "", child.pupil.local_id),
+            ],
+        )
+
+    return office.begin(say("Asking the node"), do)
+
+
+def _notice(office: Office, sent: PageRequest) -> Notice | None:
+    """Return the notice that the family was shown: the chosen file, or the last notice of other families.
+
+    None without a notice, or without a valid day on which the family was shown the notice.
+    """
+    known, file = _last_notice(office.seen()), sent.files.get("notice")
+    text_hash = file.sha256 if file else known[0] if known else b""
+    with suppress(ValueError):
+        shown_on = datetime.date.fromisoformat(sent.text("shown_on"))
+        if text_hash and shown_on <= office.today:
+            return Notice(text_hash=text_hash, shown_on=shown_on)
+    return None
+
+
+def _last_notice(seen: WorkspaceView) -> tuple[bytes, str] | None:
+    """Return the hash of the notice that a family was shown last, and the day (ISO)."""
+    shown = [record.fields for record in seen.live if record.kind == "notice"]
+    last = max(shown, key=lambda fields: str(fields["shown_on"]), default=None)
+    return (bytes.fromhex(last["text_hash"]), last["shown_on"]) if last else None
+
+
+def _form(
+    office: Office, sent: PageRequest, *, child: ListedChild | None = None, is_wrong: bool = False
+) -> Page:
+    """Return the page with the form and the typed values.
+
+    If ``child`` is given, the page asks a question about this child. ``is_wrong``: the notice or its day is
+    missing.
+    """
+    seen = office.seen()
+    classes = classes_of(seen.register)
+    wanted = next(
+        (
+            school_class.name
+            for school_class in classes
+            if class_address(school_class) == sent.text("in_class")
+        ),
+        "",
+    )
+    return Page(
+        template="add.html",
+        values={
+            "classes": [school_class.name for school_class in classes],
+            "name": sent.text("name"),
+            "class_name": sent.text("class") or wanted,
+            "date": sent.text("date") or office.today.isoformat(),
+            "entry_type": sent.text("entry_type") or ENTRIES[0],
+            "entries": ENTRIES,
+            "shown_on": sent.text("shown_on") or office.today.isoformat(),
+            "notice": _last_notice(seen),
+            "child": child,
+            "is_wrong": is_wrong,
+        },
+        status=422 if is_wrong else 200,
+    )
+
 
 FIRST_SCHOOL_DAY = (9, 1)
 """Month and day on which a school year begins."""
@@ -152,6 +262,9 @@ def _first_day(today: datetime.date, pupils: Sequence[Pupil]) -> str:
 
 
 ROUTES = (
+    Route(path="add", screen=add),
+    Route(path="add/{in_class}", screen=add),
+    Route(path="add", screen=add, method="POST"),
     Route(path="pupils/{pupil}/twice", screen=about_pupil(twice)),
     Route(path="pupils/{pupil}/twice", screen=about_pupil(twice), method="POST"),
     Route(path="pupils/{pupil}/name", screen=about_pupil(rename)),

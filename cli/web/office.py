@@ -2,21 +2,25 @@
 
 The key stays in memory while somebody is working. After a pause the user has to type the passphrase again.
 Data for the pages are kept during the lock, so that the user can continue at the same place.
+
+`Preferences` are the user's settings. A `Route` connects a screen with its path.
 """
 
 from __future__ import annotations
 
 import contextlib
+import json
 import secrets
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import date, datetime
 from functools import cached_property
 from pathlib import Path
-from typing import TypeVar
+from typing import TypeAlias, TypeVar
 
-from cli.web.answers import Answer, GoTo
-from cli.web.preferences import Preferences, format_preferences, read_preferences
+from cli.i18n import LANGUAGES, Language
+from cli.imports.reader import FILE_BYTES_MAX
+from cli.web.answers import Answer, GoTo, PageRequest
 from cli.web.trouble import Trouble
 from cli.web.work import Work, Worker
 from cli.workspace.colleagues import Colleagues, read_colleagues
@@ -31,13 +35,58 @@ from cli.workspace.session import SHARED, Session, hold_session
 from cli.workspace.settings import Workspace, open_workspace
 from cli.workspace.wishes import read_wishes
 from ledger.crypto import SigningKey
-from ledger.errors import Conflict
+from ledger.errors import Conflict, Malformed
 from ledger.records.record import Record
 from ledger.records.record_types import RecordSchema, is_withdrawal, school_year
 from ledger.records.wishes import answered_on
 from node import system
-from node.files import parse_toml, replace_file
+from node.files import parse_toml, read_file, replace_file
 from node.protocol.signed_request import Objection, StaffKey
+
+BYTES_MAX = 4096
+LOCK_AFTER_MIN = (5, 15, 30, 60, 240, 480)
+"""The choices for the time until the office is locked, in minutes."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Preferences:
+    """The preferences of the user. They contain nothing about pupils."""
+
+    language: Language | None = None
+    """None for the language of the browser."""
+    lock_after_min: int = 30
+    school_name: str = ""
+    """The name for printed pages; empty for the school's code."""
+    telephone: str = ""
+    """The telephone number of the school's office, for the slips."""
+
+
+def read_preferences(path: Path) -> Preferences:
+    """Return the stored preferences, or the defaults without a file; raise `Malformed` for a damaged file."""
+    if not path.exists():
+        return Preferences()
+    match parse_toml(read_file(path, bytes_max=BYTES_MAX)):
+        case {"language": str(code), "lock_after_min": int(minutes), "school_name": str(name), **rest} if (
+            minutes in LOCK_AFTER_MIN
+        ):
+            return Preferences(
+                language=next((language for language in LANGUAGES if language == code), None),
+                lock_after_min=minutes,
+                school_name=name,
+                telephone=str(rest.get("telephone", "")),
+            )
+    raise Malformed("{path}: not made by these pages; delete it", path)
+
+
+def format_preferences(preferences: Preferences) -> bytes:
+    """Return the preferences as TOML, for `read_preferences`."""
+    language = preferences.language or ""
+    return (
+        f'language = "{language}"\nlock_after_min = {preferences.lock_after_min}\n'
+        f"school_name = {json.dumps(preferences.school_name, ensure_ascii=False)}\n"
+        f"telephone = {json.dumps(preferences.telephone, ensure_ascii=False)}\n"
+    ).encode()
+
 
 PATIENCE_S = 10.0
 """Seconds to wait for a command that has locked the workspace."""
@@ -153,8 +202,8 @@ class Office:
         self.signer: SigningKey | None = None
         self.refusal: Trouble | None = None
         """Why the last passphrase was wrong; None if none was typed since the office was locked."""
-        self.session = 0
-        """Counts how often the office was opened or locked. Forms from an earlier session have no effect."""
+        self.lock_count = 0
+        """Counts how often the office was opened or locked. Forms of an earlier count have no effect."""
         self._used_s = system.uptime_s()
         self._shown_s: float | None = None
         """When a script last reported that its page is open; None if no script has done so since the office
@@ -228,9 +277,9 @@ class Office:
 
         Checking takes some time. If the office is locked meanwhile, it stays locked.
         """
-        session, signer = self.session, open_workspace(self.home).unlock(passphrase)
-        if self.session == session:
-            self.session += not self.is_open
+        lock_count, signer = self.lock_count, open_workspace(self.home).unlock(passphrase)
+        if self.lock_count == lock_count:
+            self.lock_count += not self.is_open
             self.signer = signer
 
     def note_use(self) -> None:
@@ -260,7 +309,7 @@ class Office:
 
     def lock(self) -> None:
         """Forget the staff key. Running work continues, but its result is shown only after the passphrase."""
-        self.session += 1
+        self.lock_count += 1
         self.signer = self.refusal = self._shown_s = None
 
     def quit(self) -> None:
@@ -369,3 +418,23 @@ class Office:
             finally:
                 if (followed := session.followed) is not None and not shown.line.is_cut:
                     self.note_contact(is_there=followed.cards is not None)
+
+
+Screen: TypeAlias = Callable[[Office, PageRequest], Answer]
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Route:
+    """A screen and its path, such as ``outbox/{entry}``."""
+
+    path: str
+    screen: Screen
+    method: str = "GET"
+    is_free: bool = False
+    """Whether the screen works without the passphrase. docs/THREATS.md has the reason for each."""
+    needs_node: bool = True
+    """Whether the workspace must be connected to the agency's node first."""
+    is_quick: bool = False
+    """Whether the screen runs at once, without waiting for pages that may wait for a slow disk."""
+    bytes_max: int = FILE_BYTES_MAX
+    """Largest file that the screen accepts, in bytes."""

@@ -3,8 +3,7 @@
 from __future__ import annotations
 
 from cli.web.answers import Answer, GoTo, Page, PageRequest
-from cli.web.office import Office
-from cli.web.route import Route
+from cli.web.office import Office, Route
 from cli.web.trouble import page_about
 from cli.web.work import Worker
 

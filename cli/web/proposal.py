@@ -17,8 +17,7 @@ from cli.imports.rows import UNIT_FIELD, Draft
 from cli.spoken import spoken
 from cli.web.answers import Answer, GoTo, Page, PageRequest
 from cli.web.fields import line_about, value_said
-from cli.web.office import Office
-from cli.web.route import Route
+from cli.web.office import Office, Route
 from cli.web.signed import refusal_of
 from cli.workspace.corrections import DEFAULT_REASON, Mend, check_mends, open_tools, record_mends
 from cli.workspace.precheck import corrected, make_plan, record_plan, taken_back, who_left

@@ -1,27 +1,30 @@
-"""Finds pupils, and shows a pupil's page: report cards, signed records, and links to all changes.
+"""Finds pupils, and shows a pupil's page: report cards, signed records, and a certificate to print.
 
 No page counts or compares pupils.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 from typing import TypeAlias
 
+from cli.i18n import say
+from cli.spoken import spoken
 from cli.web.answers import Answer, GoTo, Page, PageRequest, in_address
 from cli.web.fields import line_about
 from cli.web.objections import disputed_record
-from cli.web.office import Office, WorkspaceView
+from cli.web.office import Office, Route, Screen, WorkspaceView
 from cli.web.proposal import ResultMessage
 from cli.web.report_card import card_of
-from cli.web.route import Route, Screen
 from cli.web.signed import refusal_of
 from cli.workspace.corrections import Sequel, sequel_of
 from cli.workspace.gradebook import SchoolClass, by_level
 from cli.workspace.outbox import Stored
 from cli.workspace.pupil import Pupil, search_pupils
 from cli.workspace.register import Register
+from cli.workspace.slips import make_certificate
+from ledger.records.access import is_open_to_all
 from ledger.records.record import Record
 from ledger.records.record_types import RecordSchema, is_withdrawal
 
@@ -181,15 +184,6 @@ def written_by_hand(record_schema: RecordSchema) -> list[str]:
     ]
 
 
-ROUTES = (
-    Route(path="pupils", screen=find, method="POST"),
-    Route(path="pupils/found/{found}", screen=found),
-    Route(path="pupils/{pupil}", screen=about_pupil(pupil)),
-    Route(path="pupils/{pupil}/years", screen=about_pupil(all_years)),
-    Route(path="pupils/{pupil}/after/{told}", screen=about_pupil(pupil)),
-)
-
-
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SignedRecord:
     """A signed record, with its state and its correction or withdrawal."""
@@ -224,3 +218,47 @@ def records_about(pupil: Pupil, entries: Iterable[Stored], register: Register) -
         for record in stored.records
         if record.subject == pupil.pseudonym and not is_withdrawal(record.fields)
     ]
+
+
+def certificate(office: Office, sent: PageRequest, pupil: Pupil) -> Answer:
+    """Ask which records the certificate shows. Then make the certificate on the node, and show the page to
+    print."""
+    choices = list(_choices(office.seen(), pupil))
+    chosen = [record for name, _, record in choices if name in sent.texts("records")]
+
+    def page(link: str) -> Page:
+        """Return the page with the choice of records, or with the address of the certificate."""
+        values = {"title": say("A certificate"), "link": link, "choices": {row[:2]: "" for row in choices}}
+        return Page(template="certificate.html", values={**about(office.seen(), pupil), **values})
+
+    if not chosen:
+        return page("")
+    return office.begin(
+        say("Making a certificate"), lambda session: page(make_certificate(session, pupil, chosen))
+    )
+
+
+def _choices(seen: WorkspaceView, pupil: Pupil) -> Iterator[tuple[str, str, bytes]]:
+    """Yield each record that a certificate can show, as name and text of the choice, and hash.
+
+    All marks of a school year are one choice.
+    """
+    for signed, address, line in rows_about(seen, pupil):
+        record = signed.record
+        kind = seen.record_schema.kinds.get(record.kind)
+        if signed.is_live and kind and is_open_to_all(kind) and record.hash not in seen.disputed:
+            if record.kind == "subject_result":
+                yield record.period, say("Marks of the school year {year}", record.period), record.hash
+            else:
+                yield address, f"{spoken('title', record.kind)}: {line}", record.hash
+
+
+ROUTES = (
+    Route(path="pupils", screen=find, method="POST"),
+    Route(path="pupils/found/{found}", screen=found),
+    Route(path="pupils/{pupil}", screen=about_pupil(pupil)),
+    Route(path="pupils/{pupil}/years", screen=about_pupil(all_years)),
+    Route(path="pupils/{pupil}/after/{told}", screen=about_pupil(pupil)),
+    Route(path="pupils/{pupil}/certificate", screen=about_pupil(certificate)),
+    Route(path="pupils/{pupil}/certificate", screen=about_pupil(certificate), method="POST"),
+)

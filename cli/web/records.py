@@ -24,7 +24,7 @@ from cli.web.fields import (
     typed_in,
 )
 from cli.web.objections import disputed_record
-from cli.web.office import Office, WorkspaceView
+from cli.web.office import Office, Route, WorkspaceView
 from cli.web.proposal import Shown, propose_draft, propose_mends, refuse
 from cli.web.pupils import (
     NOTHING,
@@ -36,7 +36,6 @@ from cli.web.pupils import (
     of_class,
     written_by_hand,
 )
-from cli.web.route import Route
 from cli.web.signed import all_signed
 from cli.workspace.corrections import DEFAULT_REASON, REASONS, Mender, open_tools
 from cli.workspace.enrolment import draft_leaving
@@ -319,9 +318,8 @@ def gap(office: Office, sent: PageRequest, pupil: Pupil) -> Answer:
     noted = [NoMark(pupil.pseudonym, subject, year, period) for period in (term, "")]
     if choice in ("term", "year", "undo"):
         pupils = without if sent.text("all") else [pupil]
-        rows = [
-            NoMark(absent.pseudonym, subject, year, term if choice == "term" else "") for absent in pupils
-        ]
+        period = term if choice == "term" else ""
+        rows = [NoMark(absent.pseudonym, subject, year, period) for absent in pupils]
         no_marks, now_ms = noted if choice == "undo" else rows, int(office.now().timestamp() * 1000)
 
         def note(session: Session) -> Answer:

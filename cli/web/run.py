@@ -11,8 +11,6 @@ from functools import partial
 from pathlib import Path
 
 from cli.web import (
-    add_pupil,
-    certificate,
     check,
     classes,
     colleagues,
@@ -36,7 +34,6 @@ SCREENS = (
     first,
     check,
     classes,
-    add_pupil,
     progress,
     import_pages,
     pupils,
@@ -45,7 +42,6 @@ SCREENS = (
     proposal,
     slips,
     family,
-    certificate,
     signed_lists,
     settings,
     colleagues,

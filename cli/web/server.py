@@ -1,6 +1,9 @@
 """Serves the office over HTTP with aiohttp. No other module of the office uses HTTP.
 
 Pages are made in a separate thread, one after the other, so that a slow disk does not stop the progress bar.
+
+After a lock, the server fills in a form again with the values that were typed before. Hidden fields,
+passphrases and files stay as they are on the page, so that the page shows everything that its button will do.
 """
 
 from __future__ import annotations
@@ -14,6 +17,8 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from functools import partial
 from hashlib import sha256
+from html import escape
+from html.parser import HTMLParser
 from pathlib import Path
 from typing import Any, cast
 from urllib.parse import quote
@@ -25,11 +30,85 @@ from cli.web import trouble
 from cli.web.access import COOKIE, HOST, AccessGuard, ShownForm
 from cli.web.answers import ENDED, LOCKED, Answer, Download, GoTo, Page, PageRequest, Upload
 from cli.web.drawing import draw
-from cli.web.office import Office
-from cli.web.refill import refill
-from cli.web.route import Route, Screen
+from cli.web.office import Office, Route, Screen
 from cli.web.sender import OutboxSender
 from node import system
+
+_KEPT = ("hidden", "password", "file")
+"""Types of fields that are not filled in."""
+
+
+def refill(page: str, action: str, typed: PageRequest) -> str:
+    """Return a page with the ``typed`` values in the forms for ``action``, and with all details unfolded."""
+    copy = _Copy(action, typed)
+    copy.feed(page)
+    copy.close()
+    return "".join(copy.parts)
+
+
+class _Copy(HTMLParser):
+    """Copies a page, and changes the values of some fields."""
+
+    def __init__(self, action: str, typed: PageRequest) -> None:
+        super().__init__()
+        self.parts: list[str] = []
+        self._action, self._typed = action, typed
+        self._is_inside, self._select, self._is_text = False, "", False
+
+    def handle_starttag(self, tag: str, attributes: list[tuple[str, str | None]]) -> None:
+        """Copy a start tag, with the typed value if the tag is a field of the form."""
+        about = dict(attributes)
+        about.pop("autofocus", None)  # a second Enter after the passphrase would send the form
+        if tag == "form":
+            self._is_inside = about["action"] == self._action
+        elif tag == "select":
+            self._select = about["name"] or ""
+        elif tag == "details":
+            about["open"] = None
+        elif self._is_inside:
+            self._fill(tag, about)
+        is_same = about == dict(attributes)
+        attributes_html = "".join(map(_attribute, about.items()))
+        self.parts.append(self.get_starttag_text() or "" if is_same else f"<{tag}{attributes_html}>")
+        if self._is_inside and tag == "textarea":
+            self._is_text = True
+            self.parts.append(escape(self._typed.text(about["name"] or "")))
+
+    def _fill(self, tag: str, about: dict[str, str | None]) -> None:
+        """Change the value of a field, or select a choice."""
+        sort, values = about.get("type"), self._typed.texts(about.get("name") or self._select)
+        if tag == "option" or sort in ("checkbox", "radio"):
+            mark = "selected" if tag == "option" else "checked"
+            about.pop(mark, None)
+            if about.get("value") in values:
+                about[mark] = None
+        elif tag == "input" and sort not in _KEPT and values:
+            about["value"] = values[0]
+
+    def handle_startendtag(self, tag: str, attributes: list[tuple[str, str | None]]) -> None:
+        """Copy a tag that has no end tag."""
+        self.parts.append(self.get_starttag_text() or "")
+
+    def handle_endtag(self, tag: str) -> None:
+        """Copy an end tag."""
+        self._is_text = False
+        self.parts.append(f"</{tag}>")
+
+    def handle_data(self, data: str) -> None:
+        """Copy text, except the old text of a field that was filled in."""
+        if not self._is_text:
+            self.parts.append(escape(data, quote=False))
+
+    def handle_decl(self, declaration: str) -> None:
+        """Copy the document type."""
+        self.parts.append(f"<!{declaration}>")
+
+
+def _attribute(item: tuple[str, str | None]) -> str:
+    """Return an attribute as HTML."""
+    name, value = item
+    return f" {name}" if value is None else f' {name}="{escape(value)}"'
+
 
 SWEEP_S = 5.0
 """Seconds between two checks whether the office has to be locked, and whether entries have to be sent."""
@@ -144,7 +223,7 @@ class Server:
         self.office.note_page()
         if "used" in request.query:
             self.office.note_use()
-        return web.Response(text=str(self.office.session))
+        return web.Response(text=str(self.office.lock_count))
 
     async def _after(self, request: web.Request) -> web.StreamResponse:
         """Show the page that is the result of a form."""
@@ -177,7 +256,7 @@ class Server:
         button "Lock" has to work on old pages.
         """
         office = self.office
-        digest = hash((str(sent.fields), str(sent.files), route.is_free and office.session))
+        digest = hash((str(sent.fields), str(sent.files), route.is_free and office.lock_count))
         if form.said != digest:
             form.said, form.answer = digest, None
         if form.answer is None and not only_keep and self._is_good(route, form):
@@ -203,12 +282,12 @@ class Server:
 
     def _is_good(self, route: Route, form: ShownForm) -> bool:
         """Return whether a form may do something: its page was drawn after the office was opened."""
-        return route.is_free or (self.office.is_open and form.session == self.office.session)
+        return route.is_free or (self.office.is_open and form.lock_count == self.office.lock_count)
 
     async def _run(self, route: Route, sent: PageRequest) -> Answer:
         """Return the answer of a screen, or the page that has to come first, such as the passphrase."""
         office = self.office
-        session, first = office.session, office.first_step
+        lock_count, first = office.lock_count, office.first_step
         if not route.is_free:
             if first == "first":
                 return GoTo(first)
@@ -220,7 +299,7 @@ class Server:
             return route.screen(office, sent)
         context, loop = contextvars.copy_context(), asyncio.get_running_loop()
         answer = await loop.run_in_executor(self._pages, context.run, _run_screen, route.screen, office, sent)
-        is_late = not route.is_free and office.session != session  # locked while the page was made
+        is_late = not route.is_free and office.lock_count != lock_count  # locked while the page was made
         return LOCKED if is_late and not isinstance(answer, GoTo) else answer
 
     def _response(self, answer: Answer, path: str, again: ShownForm | None = None) -> web.StreamResponse:
@@ -239,7 +318,7 @@ class Server:
         typed = again.typed if again else None
         shared: Mapping[str, Any] = {
             "at": self._at,
-            "number": partial(self.guard.number, path, self.office.session),
+            "number": partial(self.guard.number, path, self.office.lock_count),
             "again": typed,
             "office": self.office,
             "running": self.office.worker.running,

@@ -7,9 +7,7 @@ from dataclasses import replace
 from cli.i18n import LANGUAGES, say
 from cli.imports.cells import clean
 from cli.web.answers import ENDED, Answer, GoTo, Page, PageRequest
-from cli.web.office import Office
-from cli.web.preferences import LOCK_AFTER_MIN
-from cli.web.route import Route
+from cli.web.office import LOCK_AFTER_MIN, Office, Route
 from cli.workspace.session import Session
 from ledger.days import day_of
 

@@ -13,10 +13,9 @@ from cli.spoken import spoken
 from cli.web.answers import Answer, GoTo, Page, PageRequest, in_address
 from cli.web.drawing import subject_name, term_name
 from cli.web.fields import cells_between, fields_of, filled, line_about, typed_in, value_said
-from cli.web.office import Office, WorkspaceView
+from cli.web.office import Office, Route, WorkspaceView
 from cli.web.proposal import ResultMessage, Shown, propose_mends, refuse, told_of
 from cli.web.pupils import class_of
-from cli.web.route import Route
 from cli.web.signed import SignedList, all_signed, named, wrong_records
 from cli.web.trouble import trouble_of
 from cli.workspace.corrections import DEFAULT_REASON, REASONS, check_mends, open_tools, record_mends

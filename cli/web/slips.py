@@ -12,10 +12,9 @@ from typing import Any
 from cli.i18n import say
 from cli.web.answers import Answer, GoTo, Page, PageRequest, in_address
 from cli.web.drawing import day
-from cli.web.office import Office
+from cli.web.office import Office, Route
 from cli.web.proposal import ResultMessage
 from cli.web.pupils import about, about_pupil, class_in, of_class
-from cli.web.route import Route
 from cli.web.sheets import PrintedSheet, slip_sheet, wish_sheet
 from cli.workspace.paper import ENDED, Waiting, countersign, enter, family_of, find_waiting, pupil_of
 from cli.workspace.pupil import Pupil

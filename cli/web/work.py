@@ -15,7 +15,7 @@ from dataclasses import dataclass, field
 from cli.i18n import translated
 from cli.web.answers import Answer
 from ledger.log.layout import Progress
-from node.protocol.line import CancelSwitch
+from node.protocol.environment import CancelSwitch
 
 KEPT = 20
 """Number of finished pieces of work whose pages can still be opened."""

@@ -1,1 +1,1 @@
-"""Keeps a staff member's workspace: settings, outbox, receipts and class register."""
+"""A staff member's workspace: settings, outbox, receipts and class register."""

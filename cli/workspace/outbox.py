@@ -189,8 +189,8 @@ class Outbox:
     ) -> None:
         """Use an outbox folder, which is created with the first entry.
 
-        ``record_schema`` says which records state the same fact. ``cache`` keeps the entries that were read, for
-        the next outbox of the same folder.
+        ``record_schema`` says which records state the same fact. ``cache`` keeps the entries that were read,
+        for the next outbox of the same folder.
         """
         self._cache = {} if cache is None else cache
         self._folder = folder

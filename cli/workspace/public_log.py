@@ -24,8 +24,8 @@ from ledger.verify.ledger import open_agencies
 from ledger.verify.log import LogVerifier
 from ledger.verify.rosters import read_checked_rosters
 from node.protocol.client import fetch_json
+from node.protocol.environment import CancelSwitch
 from node.protocol.http_client import HttpClient
-from node.protocol.line import CancelSwitch
 from node.protocol.sources import HttpSource
 from node.workers import verify_many
 

@@ -1,6 +1,6 @@
 """Opens a workspace with the staff key, for commands and pages.
 
-`Session.keep` stores signed entries on disk before `Session.send` sends them, so an interruption loses nothing.
+`Session.keep` stores signed entries on disk before `Session.send` sends them, so a crash loses nothing.
 
 The staff key signs each request, with the time. If this computer's clock differs from the node's clock by
 more than some minutes, the node refuses the request and names the correct time. The request is then repeated
@@ -8,6 +8,11 @@ once with that time, because a wrong clock must not keep staff from working.
 
 The class register on disk contains only changes from accepted entries. Commands see the register with the
 changes of waiting entries too. Refused entries change neither version.
+
+`follow` updates the workspace when the agency has a new era of the log, new keys or a newer roster. The node
+has to prove each change from the ledger id on: a card must be signed by the root key in a roster version, and
+each roster version must be approved by the versions before. Cards that are older than the card in the
+workspace are not accepted: an attacker with a retired key could show the old card that names this key.
 """
 
 from __future__ import annotations
@@ -24,17 +29,17 @@ from cli.errors import WITHDRAWN, OtherWorkspace, Usage
 from cli.i18n import say
 from cli.imports.cells import clean
 from cli.imports.rows import Draft, Writer, make_records
-from cli.workspace.agency_updates import FollowResult, follow
 from cli.workspace.delivery import Delivery, EntrySigner, author_at, send_waiting, sign_records
 from cli.workspace.outbox import EntryCache, Outbox, Stored, refused
 from cli.workspace.pupil import Change, Pupil
-from cli.workspace.receipts import LOOK_TIMEOUT_S, Renewal, renew
+from cli.workspace.receipts import LOOK_TIMEOUT_S, Cards, Renewal, read_cards, renew
 from cli.workspace.register import NOBODY, Named, Register, changes_of, read_register, write_register
-from cli.workspace.settings import Workspace
+from cli.workspace.settings import Target, Workspace, keep_rosters, keep_target
 from cli.workspace.wishes import Wishes, keep_wishes
 from ledger.crypto import SigningKey
-from ledger.errors import Malformed, Unproven
-from ledger.log.layout import Progress
+from ledger.errors import LedgerError, Malformed, Unproven
+from ledger.governance.roster import Roster
+from ledger.log.layout import Progress, RosterPath, read_file
 from ledger.origin import Place, parse_origin
 from ledger.records.portfolio import is_plain
 from ledger.records.record import Record
@@ -42,11 +47,11 @@ from ledger.records.record_types import RecordSchema
 from ledger.sentence import Sentence
 from ledger.tlog.note import parse_note
 from ledger.tlog.proof import parse_proof
+from ledger.verify.rosters import read_checked_rosters
 from node.protocol.client import fetch_receipt
-from node.protocol.environment import HOUR_MS
+from node.protocol.environment import HOUR_MS, CancelSwitch
 from node.protocol.http_client import TIMEOUT_S, HttpClient
-from node.protocol.line import CancelSwitch
-from node.protocol.messages import ProblemAnswer, Procedure, TooSlow, Unreachable
+from node.protocol.messages import NoConnection, ProblemAnswer, Procedure, TooSlow, Unreachable
 from node.protocol.signed_request import (
     Asker,
     CheckVerdict,
@@ -56,7 +61,89 @@ from node.protocol.signed_request import (
     ask_newest,
     ask_news,
 )
+from node.protocol.sources import HttpSource
 from node.protocol.upload import BodyAuthor
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class FollowResult:
+    """Result of `follow`: the updated workspace, and the changes to report."""
+
+    workspace: Workspace
+    cards: Cards | None = None
+    """The cards that the node shows; None if the node shows no valid cards."""
+    era: str = ""
+    """Origin of the new era, if the workspace has changed to a later era."""
+    behind: str = ""
+    """Origin of the node's era, if the node shows an earlier era than the workspace knows."""
+    failed: Unreachable | None = None
+    """Why the node cannot be reached. The command then sends no further requests to the node."""
+
+
+def follow(workspace: Workspace, outbox: Outbox, client: HttpClient) -> FollowResult:
+    """Update the workspace from the rosters and cards that the agency's node shows.
+
+    Without a valid answer from the node the workspace stays as it is. After a change to a later era the
+    outbox checks all accepted entries again, because the new era may have moved them.
+    """
+    target = workspace.target()
+    try:
+        cards = client.run(read_cards(workspace.rosters(), target.ledger_id))
+        if newer := _newer_rosters(workspace, HttpSource(client)):
+            cards = client.run(read_cards(newer, target.ledger_id))
+    except NoConnection as error:
+        return FollowResult(workspace=workspace, failed=error)
+    except LedgerError:
+        return FollowResult(workspace=workspace)
+    card = cards.newest.get(target.agency)
+    if card is None:
+        return FollowResult(workspace=workspace)
+    node_origin, known_origin = parse_origin(card.origin), parse_origin(target.log.name)
+    if node_origin.era < known_origin.era:
+        return FollowResult(workspace=workspace, behind=card.origin)
+    if node_origin == known_origin and card.log_key != target.log.public_key:
+        return FollowResult(workspace=workspace)
+    if card.number <= target.card and node_origin == known_origin:
+        return FollowResult(workspace=workspace, cards=cards)
+    logs = {
+        verifier.name: verifier for verifier in (*target.earlier, target.log, *cards.logs_of(target.agency))
+    }
+    log = logs.pop(card.origin)
+    earlier = tuple(logs[name] for name in sorted(logs, key=lambda name: parse_origin(name).era))
+    # The workspace stores the era only after this call, so that an interrupted update is repeated.
+    outbox.follow(node_origin.era)
+    workspace = keep_target(
+        workspace,
+        Target(
+            ledger_id=target.ledger_id,
+            ledger=target.ledger,
+            agency=target.agency,
+            url=target.url,
+            sealing_key=card.sealing_key,
+            log=log,
+            card=card.number,
+            earlier=earlier,
+        ),
+    )
+    return FollowResult(
+        workspace=workspace, cards=cards, era=card.origin if node_origin.era > known_origin.era else ""
+    )
+
+
+def _newer_rosters(workspace: Workspace, source: HttpSource) -> list[Roster]:
+    """Return all roster versions if the node has a newer version than the workspace, else an empty list.
+
+    New versions are stored in the workspace.
+    """
+    stored = workspace.rosters()
+    if read_file(source, RosterPath(len(stored) + 1, is_note=False)) is None:
+        return []
+    rosters = read_checked_rosters(source, workspace.ledger_id)
+    if len(rosters) <= len(stored):
+        return []
+    keep_rosters(workspace, source, len(rosters))
+    return rosters
+
 
 Result = TypeVar("Result")
 SHARED = "shared"

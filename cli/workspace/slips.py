@@ -25,12 +25,20 @@ from cli.workspace.pupil import Pupil
 from cli.workspace.session import Session
 from cli.workspace.submit import record_drafts, typed_draft
 from ledger.days import day_number
-from ledger.records.link import SECRET_BYTES, link_key, seal_name
 from ledger.records.record import Record
 from ledger.records.record_types import school_year
 from ledger.records.requests import KEY_KIND, number_of
 from ledger.records.rights import SLIP_DOMAIN
-from ledger.records.slip import SEED_BYTES, groups_of, name_hash, name_secret, slip_key
+from ledger.records.slip import (
+    SECRET_BYTES,
+    SEED_BYTES,
+    groups_of,
+    link_key,
+    name_hash,
+    name_secret,
+    seal_name,
+    slip_key,
+)
 from node.files import read_file, replace_file
 from node.protocol.signed_request import ask_staff
 

@@ -1,1 +1,1 @@
-"""Logs with two histories: the evidence, and the rules of their repair."""
+"""Logs with two histories: the evidence, and the rules for their repair."""

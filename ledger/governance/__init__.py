@@ -1,1 +1,1 @@
-"""Who the agencies are, who may write, and when a quorum stands behind a log."""
+"""Rosters, cards and grants: who may write, and how many agencies certify a log."""

@@ -1,1 +1,1 @@
-"""An agency's log: its leaves, its files, and what may follow in it."""
+"""An agency's log: its leaves, its files, and which leaf may come next."""

@@ -1,1 +1,1 @@
-"""Records about pupils: their form, what may be recorded, and who may see it."""
+"""Records about pupils: their form, what may be recorded, and who may see them."""

@@ -1,4 +1,4 @@
-"""Computes the keys of printed slips, and the numbers with which families share records.
+"""Computes the keys of printed slips and of links, and the numbers with which families share records.
 
 The school prints 16 random bytes, the *seed*, as 8 groups of 6 digits. The slip's key is computed from the
 seed, and can only open the slip. The family's page then shows 16 random digits, which the family writes on
@@ -14,6 +14,15 @@ receives them. The record of the slip contains a hash of the pupil's name.
 To share records with another agency, the family gives the agency's staff another number of 16 digits. Staff
 ask for the records with a value that is computed from the number (`share_of`). The consent contains only the
 hash of this value, so nobody can ask for the records after reading the consent.
+
+A *link* shows some records of a child, and the child's name, to anybody who has it. The link's secret has 16
+random bytes. They are in the address after the ``#``, and browsers do not send this part to a server. The
+link's key is computed from the secret (`link_key`). The page asks the node for the records with this key, and
+the node encrypts the answer for the same key.
+
+No node receives the child's name. A node receives only a hash (`name_hash`): in the record of a slip, or in
+the school's request for a certificate. The name is encrypted for the link's key, together with the secret of
+the hash. So everybody with the link can check that the school confirmed this name.
 """
 
 from __future__ import annotations
@@ -22,6 +31,7 @@ import hashlib
 import re
 from collections.abc import Callable
 
+from ledger import codec, crypto
 from ledger.crypto import SigningKey
 from ledger.errors import Malformed
 
@@ -97,3 +107,17 @@ def _luhn(digits: str) -> int:
     """Return the Luhn sum of some digits. The sum of a correct number is divisible by 10."""
     doubled = (int(digit) * (1 + position % 2) for position, digit in enumerate(reversed(digits)))
     return sum(digit // 10 + digit % 10 for digit in doubled)
+
+
+SECRET_BYTES = 16
+_LINK = b"pledger/link/v1\x00"
+
+
+def link_key(secret: bytes) -> SigningKey:
+    """Return the key of a link, computed from the link's secret."""
+    return SigningKey(hashlib.sha256(_LINK + secret).digest())
+
+
+def seal_name(link: bytes, name: str, secret: bytes) -> bytes:
+    """Encrypt a name, and the secret of the name's hash, for a link's public key."""
+    return crypto.seal(crypto.sealing_key_of(link), codec.encode([secret, name]))

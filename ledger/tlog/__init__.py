@@ -1,1 +1,1 @@
-"""Transparency logs as RFC 6962 and C2SP specify them, one specification a module."""
+"""Merkle trees, checkpoints and cosignatures, as RFC 6962 and C2SP specify them."""

@@ -1,1 +1,1 @@
-"""The offline verifier: files and a ledger id in, a report out."""
+"""The offline verifier: reads files and a ledger id, and returns a report."""

@@ -1,1 +1,1 @@
-"""The one way in which a record's body leaves a node, and the log of who saw it."""
+"""Shows and erases records, and writes down who has read them."""

@@ -1,6 +1,6 @@
 """Keeps links: secret addresses by which anybody sees some records of a child.
 
-A link is a public key (`ledger.records.link`). The node stores the request for the link, encrypted, with the
+A link is a public key (`ledger.records.slip`). The node stores the request for the link, encrypted, with the
 hashes of the records. The records themselves are read again for each reader. So a reader never sees a record
 that was corrected, withdrawn, erased or disputed since, or that was signed with a stolen key.
 

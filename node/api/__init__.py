@@ -1,1 +1,1 @@
-"""The HTTP server: routes, files, signed requests."""
+"""The HTTP server and its routes."""

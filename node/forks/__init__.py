@@ -1,1 +1,1 @@
-"""Forks as a node meets them: found, stored, repaired."""
+"""Finds forks, stores their evidence, and opens new eras."""

@@ -1,1 +1,1 @@
-"""Tells an operator what is wrong with a node."""
+"""Backups, health checks and metrics."""

@@ -84,7 +84,7 @@ def answer_metrics(node: Node, observed: Observed, now_ms: int) -> Response:
 
 
 def answer_standing_by(request: Request, states: Container[str]) -> Response:
-    """Return the numbers of a process that stands by (`node.service.standby`).
+    """Return the numbers of a process that stands by (`node.service.process`).
 
     ``states`` has the states of `node.ops.health` that the process has found.
     """

@@ -1,1 +1,1 @@
-"""Copies of the other agencies' logs, and how they are fetched."""
+"""Fetches and checks copies of the other agencies' logs."""

@@ -1,1 +1,1 @@
-"""Messages between nodes, staff tools and auditors, and their transport."""
+"""Messages between nodes, staff tools and auditors, and the HTTP client."""

@@ -2,12 +2,16 @@
 
 `node.service.service` uses only this interface. On a real machine `node.service.process` implements it with
 aiohttp and the system clock; in tests a simulation with a seed does.
+
+A `CancelSwitch` lets a thread end the requests of another thread, so that nobody waits for a slow node.
 """
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable
+import contextlib
+from collections.abc import Awaitable, Callable, Iterator
 from random import Random
+from threading import Lock
 from typing import Protocol, TypeVar
 
 from node.protocol.messages import Procedure, Request, Response, Unreachable, check_sender
@@ -72,3 +76,36 @@ async def drive(exchange: Exchange, url: str, procedure: Procedure[Result]) -> R
     except StopIteration as stop:
         result: Result = stop.value
         return result
+
+
+class CancelSwitch:
+    """A switch that clients share. After `cut` their requests fail at once."""
+
+    def __init__(self) -> None:
+        """Create a line that is not cut."""
+        self.is_cut = False
+        self._changing = Lock()
+        self._stop: Callable[[], object] | None = None
+
+    def cut(self) -> None:
+        """End the request that waits for an answer, and all later requests: they raise `NoConnection`."""
+        with self._changing:
+            self.is_cut = True
+            if self._stop is not None:
+                self._stop()
+
+    @contextlib.contextmanager
+    def ending(self, stop: Callable[[], object]) -> Iterator[None]:
+        """Call ``stop`` if the line is cut while the block runs, or at once if the line is cut already.
+
+        ``stop`` runs in the thread that calls `cut`.
+        """
+        with self._changing:
+            self._stop = stop
+            if self.is_cut:
+                stop()
+        try:
+            yield
+        finally:
+            with self._changing:
+                self._stop = None

@@ -9,8 +9,7 @@ from __future__ import annotations
 from types import TracebackType
 from typing import TYPE_CHECKING, TypeVar
 
-from node.protocol.environment import drive
-from node.protocol.line import CancelSwitch
+from node.protocol.environment import CancelSwitch, drive
 from node.protocol.messages import Procedure, Request, Response, Unreachable
 from node.protocol.upload import BodyAuthor
 

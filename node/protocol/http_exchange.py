@@ -26,7 +26,7 @@ from aiohttp.http import RawResponseMessage
 
 from ledger.sentence import Sentence
 from node.protocol.client import BODIES
-from node.protocol.line import CancelSwitch
+from node.protocol.environment import CancelSwitch
 from node.protocol.messages import NoConnection, Request, Response, TooSlow, Unreachable, WrongCertificate
 
 ADDRESS_TIMEOUT_S = 5

@@ -1,1 +1,1 @@
-"""The one writer of this agency's own log, and what it admits."""
+"""Checks new entries, and appends them to the agency's own log."""

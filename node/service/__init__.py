@@ -1,1 +1,1 @@
-"""The running node: its loops, and the process around them."""
+"""The running node: gossip and other loops, and the process around them."""

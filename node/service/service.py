@@ -111,8 +111,8 @@ class Service:
     async def run(self, stop_listening: Callable[[], Awaitable[None]]) -> None:
         """Run the node until `stop` is set, or until another process has become the node.
 
-        Then ``stop_listening`` refuses new requests and waits for the requests that are being answered. At last
-        the access journal is written into the log, if that is due.
+        Then ``stop_listening`` refuses new requests and waits for the requests that are being answered.
+        At last the access journal is written into the log, if that is due.
         """
         tasks: list[asyncio.Task[None]] = []
         self._node.started_ms = self._around.now_ms()

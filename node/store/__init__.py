@@ -1,1 +1,1 @@
-"""A node's databases."""
+"""A node's databases, in SQLite or PostgreSQL."""

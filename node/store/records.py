@@ -12,8 +12,8 @@ Tables:
   imports five times as expensive, because every record would write two more random pages.
 - ``record_by_hash``: first bytes of a record hash -> place.
 - ``body_entry``: place of an entry -> entry id, masked padding seed. ``scope``: openings of committed scopes.
-- ``summaries``: subject tag -> encrypted summary (`node.store.pupil_summaries`). A summary is deleted together
-  with any body that it depends on.
+- ``summaries``: subject tag -> encrypted summary (`node.store.pupil_summaries`). A summary is deleted
+  together with any body that it depends on.
 - ``key_row``: rows of the key database that have keys for this data (`node.store.lost_keys`).
 - ``retention``: place and day up to which the retention schedule was carried out (`node.access.retention`).
 - ``mark``: hashes of erased records.

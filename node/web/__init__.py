@@ -1,1 +1,1 @@
-"""The page that a family opens from its printed slip: one file, the same everywhere, without data."""
+"""The families' page: one HTML file without data, the same at every node."""

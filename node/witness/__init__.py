@@ -1,1 +1,1 @@
-"""Cosignatures: given to other agencies' logs, gathered for the own log."""
+"""Cosigns other agencies' logs, and counts the cosignatures of each log."""

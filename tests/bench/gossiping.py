@@ -2,7 +2,7 @@
 
 The large network runs in a namespace of its own, so that its loopback carries nothing else: one node is a
 process as delivered, the others share a few (``crowd``). Rest is measured once each log is certified to its
-end at each node; the kernel counts processor time, and bytes with all headers. Sessions make an entry each hour,
+end at each node; the kernel counts processor time, and bytes with all headers. Nodes make an entry each hour,
 which all others fetch and cosign: the window may hold such an hour or none, as it comes.
 """
 

@@ -18,7 +18,7 @@ from typing import Any
 from ledger import codec, crypto
 from ledger.crypto import SigningKey, is_signature
 from ledger.records.record import hash_of_parts
-from ledger.records.record_types import default_schema_json
+from ledger.records.record_types import default_statute_json
 from node.web.page import PAGE_TYPE, SCRIPTS, page_at, security_headers
 
 FAMILY_PATH = "/family"
@@ -41,8 +41,8 @@ def number_of(public_key: bytes) -> str:
 
 def made_up(kind: str, period: str, /, on: str = "2026-11-02", **fields: Any) -> dict[str, Any]:
     """Return a record as ``see`` has it."""
-    known = default_schema_json()["kinds"][kind]
-    session = kind in ("restriction", "request", "objection")
+    known = default_statute_json()["kinds"][kind]
+    desk = kind in ("restriction", "request", "objection")
     parts = os.urandom(16), os.urandom(16)
     PARTS[hash_of_parts(*parts)] = parts
     return {
@@ -52,7 +52,7 @@ def made_up(kind: str, period: str, /, on: str = "2026-11-02", **fields: Any) ->
         "fields": fields,
         "state": "live",
         "on": on,
-        "author": {"role": "desk" if session else "class_teacher", "unit": "" if session else "school-12"},
+        "author": {"role": "desk" if desk else "class_teacher", "unit": "" if desk else "school-12"},
         "until": "2031-11-02",
         "act": known["act"],
         "article": known["article"],

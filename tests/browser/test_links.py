@@ -19,10 +19,9 @@ from qrcode.main import QRCode
 from qrcode.util import MODE_8BIT_BYTE, QRData
 
 from cli.main import pledger
-from ledger.records.link import link_key, seal_name
 from ledger.records.record import Record
 from ledger.records.record_types import school_year
-from ledger.records.slip import name_hash, name_secret
+from ledger.records.slip import link_key, name_hash, name_secret, seal_name
 from node.web.page import page_at
 from tests.browser.chromium import Browser
 from tests.browser.stub_node import FAMILY_PATH, slip_key

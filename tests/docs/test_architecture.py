@@ -13,36 +13,17 @@ PAGE = (ROOT / "docs" / "ARCHITECTURE.md").read_text()
 CONTRIBUTING = (ROOT / "docs" / "CONTRIBUTING.md").read_text()
 
 
-def packages_drawn() -> dict[str, tuple[str, set[str]]]:
-    """Each package of the map with its sentence and its modules."""
-    drawn: dict[str, tuple[str, set[str]]] = {}
-    top = name = ""
-    for line in PAGE.split("## Map\n\n```\n")[1].split("```")[0].splitlines():
-        if found := re.fullmatch(r"( *)(\w+)/ +(\S.*)", line):
-            top = top if found[1] else found[2]
-            name = f"{top}/{found[2]}" if found[1] else top
-            drawn[name] = found[3], set()
-        else:
-            drawn[name][1].update(line.split())
-    return drawn
-
-
-def packages_on_disk() -> dict[str, tuple[str, set[str]]]:
-    """The same of the packages that are there."""
-    return {
-        path.parent.relative_to(ROOT).as_posix(): (
-            ast.get_docstring(ast.parse(path.read_text())) or "",
-            {module.stem for module in path.parent.glob("[!_]*.py")},
-        )
+def test_the_map_has_each_package_with_its_docstring() -> None:
+    """A package that was added, moved or renamed is on the map, and nothing else is."""
+    drawn, top = {}, ""
+    for indent, name, sentence in re.findall(r"^( *)(\w+)/ +(\S.*)$", PAGE.split("```")[1], re.MULTILINE):
+        top = top if indent else name
+        drawn[f"{top}/{name}" if indent else top] = sentence
+    assert drawn == {
+        path.parent.relative_to(ROOT).as_posix(): ast.get_docstring(ast.parse(path.read_text()))
         for top in ("ledger", "node", "cli")
         for path in (ROOT / top).rglob("__init__.py")
-        if list(path.parent.glob("[!_]*.py"))
     }
-
-
-def test_the_map_is_the_tree_on_disk() -> None:
-    """A module that was added, moved or renamed is on the map, and nothing else is."""
-    assert packages_drawn() == packages_on_disk()
 
 
 @pytest.mark.parametrize(

@@ -16,7 +16,7 @@ from distributed import LocalCluster
 
 from cli.main import pledger
 from ledger.errors import LedgerError
-from node.cluster import judging_on
+from node.workers import judging_on
 from tests.bench import big_tree
 from tests.support.agencies import REPOSITORY, wait_for
 
@@ -65,7 +65,7 @@ def test_the_help_says_whose_cluster_it_must_be() -> None:
 
 def test_without_a_scheduler_it_says_so(monkeypatch: pytest.MonkeyPatch) -> None:
     """An address where nobody answers is named, and nothing hangs."""
-    monkeypatch.setattr("node.cluster.CONNECT_TIMEOUT_S", 0.2)
+    monkeypatch.setattr("node.workers.CONNECT_TIMEOUT_S", 0.2)
     with pytest.raises(LedgerError, match="no Dask scheduler answers"), judging_on("tcp://127.0.0.1:1"):
         pass
 
@@ -79,6 +79,6 @@ def test_workers_that_cannot_help_are_named(monkeypatch: pytest.MonkeyPatch) -> 
             pass
         cluster.scale(1)
         cluster.wait_for_workers(1)
-        monkeypatch.setattr("node.cluster.version", lambda _: str(os.getpid()))
+        monkeypatch.setattr("node.workers.version", lambda _: str(os.getpid()))
         with pytest.raises(LedgerError, match="has no pledger"), judging_on(cluster.scheduler_address):
             pass

@@ -9,7 +9,7 @@ from types import TracebackType
 from typing import Any
 from unittest.mock import patch
 
-from cli.commands.roster_draft import DraftChanges, LogEndQuery, next_roster
+from cli.commands.roster import DraftChanges, LogEndQuery, next_roster
 from ledger.governance.roster import parse_roster, voters
 from ledger.origin import root_key_name
 from node.agency_node import Node
@@ -49,7 +49,7 @@ def draft(node: Node, world: World, options: Options, *, joins: str = "", leaves
     public = {joins: {"ledger": "test", "root_key": key(f"{joins} root").public_key.hex()}} if joins else {}
     wish = DraftChanges(public=public, record_schema=None, recovery_key=None, sunset=None)
     place = LogEndQuery(url=f"{SCHEME}{node.config.agency}")
-    with patch("cli.commands.roster_draft.HttpClient", lambda url: _Asked(node)):
+    with patch("cli.commands.roster.HttpClient", lambda url: _Asked(node)):
         raw = next_roster(before, wish, [leaves] if leaves else [], place)
     roster = parse_roster(raw)
     names, count = voters(before[-1], roster)

@@ -263,7 +263,7 @@ def _founding_roster(agencies: tuple[str, ...], **changes: Any) -> Roster:
     roots = {name: key(f"{name} root").public_key for name in agencies}
     if len(roots) < 3:
         changes.setdefault("recovery_key", key("recovery").public_key)
-    fields = {"ledger": "test", "agencies": roots, "statute": default_schema_json()} | changes
+    fields = {"ledger": "test", "agencies": roots, "record_schema": default_schema_json()} | changes
     return parse_roster(format_roster(**fields))
 
 
@@ -303,7 +303,7 @@ class World:
         roots = {name: key(secret).public_key for name, secret in agencies.items()}
         if len(roots) < 3:
             changes.setdefault("recovery_key", key("recovery").public_key)
-        fields = {"ledger": "test", "agencies": roots, "statute": json.loads(before.raw)["statute"]}
+        fields = {"ledger": "test", "agencies": roots, "record_schema": json.loads(before.raw)["statute"]}
         fields |= {"version": before.version + 1, "before": before.hash}
         roster = parse_roster(format_roster(**(fields | changes)))
         self.take_roster(roster, self.sign_roster(roster, before.agencies, recovery=recovery))

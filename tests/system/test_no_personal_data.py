@@ -26,11 +26,10 @@ import pytest
 
 from ledger.crypto import SigningKey, sealing_public_key
 from ledger.records.family import OPEN_DOMAIN
-from ledger.records.link import link_key, seal_name
 from ledger.records.record import Basis, Record, make_record
 from ledger.records.record_types import school_year
 from ledger.records.requests import KEY_KIND
-from ledger.records.slip import name_hash, name_secret, slip_key
+from ledger.records.slip import link_key, name_hash, name_secret, seal_name, slip_key
 from node.access.hourly_entry import HourlyEntryResult
 from node.protocol.archive import members_of, write
 from node.protocol.environment import HOUR_MS

@@ -59,7 +59,7 @@ ALL = [word for name in ("witness", "node", "desk", "sealing") for word in ("--r
 
 
 def test_a_card_rotates_every_key_of_a_node_and_it_goes_on(district: Agency, nodes: Nodes) -> None:
-    """New witness, node, session and sealing keys; the old session key stays behind the new; the log verifies."""
+    """New witness, node, desk and sealing keys; the old desk key stays behind the new; the log verifies."""
     nodes.start(district)
     with HttpClient(district.url) as client:
         assert isinstance(post(client, district, district.grant()), bytes)
@@ -203,7 +203,7 @@ def test_a_draft_made_twice_names_the_same_keys(district: Agency, nodes: Nodes) 
 def test_secrets_of_keys_long_out_of_force_are_dropped_but_not_what_opens_old_bodies(
     district: Agency, nodes: Nodes
 ) -> None:
-    """After two rotations: one old witness key at most, every sealing and session key."""
+    """After two rotations: one old witness key at most, every sealing and desk key."""
     nodes.start(district)
     for _ in range(2):
         issued(district, nodes, *ALL)

@@ -24,7 +24,7 @@ from typing import Any
 import pytest
 from click.testing import CliRunner
 
-from cli.commands.node_doctor import DOCTOR, DOCTOR_DO
+from cli.commands.node import DOCTOR, DOCTOR_DO
 from cli.i18n import in_language
 from cli.main import pledger
 from ledger.errors import StoreError

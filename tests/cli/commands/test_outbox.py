@@ -11,8 +11,8 @@ from typing import Any
 
 import pytest
 
-from cli.commands import outbox_send
-from cli.commands.outbox_send import FIRST_S, LONGEST_S, is_passing, pauses
+from cli.commands import outbox as outbox_command
+from cli.commands.outbox import FIRST_S, LONGEST_S, is_passing, pauses
 from cli.terminal.options import now
 from ledger.errors import Unproven
 from node.protocol.messages import ProblemAnswer, ProblemDocument
@@ -121,7 +121,7 @@ def test_a_try_while_another_window_works_is_tried_again(
         slept.append(pause)
         held.__exit__(None, None, None)
 
-    monkeypatch.setattr(outbox_send, "sleep", sleep)
+    monkeypatch.setattr(outbox_command, "sleep", sleep)
     assert clerk.ask("outbox", "send", "--wait")["recorded"] == 6
     assert len(slept) == 1
 

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from cli.commands import staff_recorded
+from cli.commands import staff as staff_command
 from cli.terminal.options import now
 from node.protocol.http_client import HttpClient
 from tests.support.agencies import Nodes, post
@@ -50,7 +50,7 @@ def test_the_registrar_hears_which_schools_have_recorded(
     }
     assert (tmp_path / "now.csv").read_text().splitlines()[1] == "school-1,recorded,4,0"
     later = now() + datetime.timedelta(60)
-    monkeypatch.setattr(staff_recorded, "now", lambda: later)
+    monkeypatch.setattr(staff_command, "now", lambda: later)
     assert states(later.date(), today, "later.csv")["school-1"] == ("nothing yet", 0, 4)
 
 
@@ -59,4 +59,4 @@ def test_the_registrar_hears_which_schools_have_recorded(
 )
 def test_a_part_of_the_earlier_term_is_no_whole(count: int, before: int, state: str) -> None:
     """Numbers are rounded up, so that three quarters count as all."""
-    assert staff_recorded._state(count, before) == state
+    assert staff_command._state(count, before) == state

@@ -12,8 +12,7 @@ import pytest
 
 from cli.web import run
 from cli.web.answers import Answer, GoTo, Page, PageRequest
-from cli.web.office import Office
-from cli.web.route import Route
+from cli.web.office import Office, Route
 from cli.workspace.settings import Workspace, open_workspace
 from ledger.crypto import SigningKey
 from tests.cli.commands.test_staff_commands import Session

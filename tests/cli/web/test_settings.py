@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from cli.web.preferences import read_preferences
+from cli.web.office import read_preferences
 from tests.support.agencies import Nodes, found_agencies
 from tests.support.agencies import nodes as nodes
 from tests.support.clerks import Clerk, clerk_of, grant

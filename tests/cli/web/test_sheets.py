@@ -10,7 +10,7 @@ from typing import cast
 import pytest
 
 from cli.web.drawing import draw
-from cli.web.preferences import Preferences
+from cli.web.office import Preferences
 from cli.web.sheets import PrintedSheet, blank_form, slip_sheet, wish_sheet
 from cli.workspace.paper import EnteredRequest, find_waiting, told_of
 from cli.workspace.pupil import Pupil

@@ -1,4 +1,4 @@
-"""ledger.forks.moved_records: what a move breaks is nobody's fault, and what told the agency to stop still
+"""ledger.forks.repair: what a move breaks is nobody's fault, and what told the agency to stop still
 does."""
 
 from __future__ import annotations
@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from ledger.forks.moved_records import FirstPlace, add_moved, add_rejected, is_displaced, judge_moved
+from ledger.forks.repair import FirstPlace, add_moved, add_rejected, is_displaced, judge_moved
 from ledger.records.family import OPEN_DOMAIN
 from ledger.records.portfolio import portfolio_records
 from ledger.records.record import Record, make_record

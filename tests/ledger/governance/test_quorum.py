@@ -1,6 +1,6 @@
 """ledger.governance.quorum: whose cosignatures count at a checkpoint's size, and through roster changes.
 
-The worlds have the small record schema; `Log.cosigned` makes the notes, `certified` asks our judge what they say.
+The ledgers have the small record schema. `Log.cosigned` makes the notes, and `certified` judges them.
 """
 
 from __future__ import annotations

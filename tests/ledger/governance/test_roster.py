@@ -55,7 +55,7 @@ def roster(ids: list[str], *, follows: Roster | None = None, **changes: Any) -> 
     fields: dict[str, Any] = {
         "ledger": "test",
         "agencies": {name: key(f"{name} root").public_key for name in ids},
-        "statute": small_schema(),
+        "record_schema": small_schema(),
         "recovery_key": key("recovery").public_key if len(ids) < 3 else None,
     }
     if follows is not None:
@@ -421,6 +421,6 @@ def test_the_signed_text_is_this() -> None:
 
 def test_a_version_without_a_list_of_kinds_is_signed_by_nobody() -> None:
     """No leaf verdict rests on the list, so auditors take the version: those who sign it do not."""
-    assert parse_roster(changed(record_schema={})).agencies == FIRST.agencies
+    assert parse_roster(changed(statute={})).agencies == FIRST.agencies
     with pytest.raises(Malformed, match="schema_dialect"):
-        check_usable(parse_roster(changed(record_schema={})))
+        check_usable(parse_roster(changed(statute={})))

@@ -40,7 +40,7 @@ def later_roster(world: World, *, known: bool = True, **changes: Any) -> Roster:
     fields: dict[str, Any] = {
         "ledger": first.ledger,
         "agencies": first.agencies,
-        "statute": default_schema_json(),
+        "record_schema": default_schema_json(),
         "version": 2,
         "before": first.hash,
     }
@@ -277,7 +277,7 @@ def the_key_of_the_log_itself(log: Log) -> bytes:
 
 @attack("author.unknown")
 def the_second_desk_key(log: Log) -> bytes:
-    """Session keys after the first only let moved entries stand."""
+    """Desk keys after the first only let moved entries stand."""
     old = log.key("desk").public_key
     desks = (old, log.key("desk 2").public_key)
     log.take(log.leaf(log.entry([card_after(log, desk_keys=desks)])))

@@ -1,6 +1,6 @@
 """ledger.verify.ledger: whatever was done to a dossier, it is never accepted as the same facts.
 
-The world here has a record schema of one kind (a roster of a few kB), so that every byte can be changed in turn.
+The record schema has one kind (a roster of a few kB), so that every byte can be changed in turn.
 """
 
 from __future__ import annotations
@@ -526,7 +526,7 @@ def test_a_roster_version_left_out_is_missed() -> None:
 def test_a_log_that_adopted_a_roster_not_in_hand_is_undecided() -> None:
     """Not false, and not verified either; with the version in hand it is."""
     world = small()
-    fields = {"ledger": "test", "agencies": world.roster.agencies, "statute": small_schema()}
+    fields = {"ledger": "test", "agencies": world.roster.agencies, "record_schema": small_schema()}
     raw = format_roster(**fields, version=2, before=world.roster.hash, sunset=30_000)
     second = parse_roster(raw)
     world.rosters[second.hash] = second

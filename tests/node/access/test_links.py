@@ -11,9 +11,8 @@ import pytest
 
 from ledger import codec, crypto
 from ledger.days import day_of
-from ledger.records.link import link_key, seal_name
 from ledger.records.record import Record
-from ledger.records.slip import name_hash, name_secret
+from ledger.records.slip import link_key, name_hash, name_secret, seal_name
 from node.access.links import DAYS_MAX, LINKS_MAX
 from node.protocol.messages import ProblemDocument
 from tests.node.access.test_families import (

@@ -20,7 +20,7 @@ from aiohttp import StreamReader
 
 from ledger.crypto import SigningKey
 from ledger.errors import Unproven
-from node.api import bodies, server
+from node.api import server
 from node.api.listen_address import bind
 from node.api.routes import REQUEST_BYTES_MAX
 from node.api.server import network_of
@@ -57,7 +57,7 @@ def port(monkeypatch: pytest.MonkeyPatch) -> Iterator[int]:
     monkeypatch.setattr(server, "HEADER_TIMEOUT_S", 0.3)
     monkeypatch.setattr(server, "REST_TIMEOUT_S", 0.3)
     monkeypatch.setattr(server, "SWEEP_S", 0.05)
-    monkeypatch.setattr(bodies, "STRANGER_TIMEOUT_S", 0.3)
+    monkeypatch.setattr(server, "STRANGER_TIMEOUT_S", 0.3)
     loop, listening = asyncio.new_event_loop(), bind("127.0.0.1", 0)
     application = server.make_application(_echo, _find_author, [ip_network(PROXY)])
     runner = loop.run_until_complete(server.start_server(application, listening))
@@ -140,8 +140,8 @@ def test_bodies_that_never_end_fill_no_memory_and_stop_no_key(
 ) -> None:
     """Strangers of one network share a small room; beyond it they are told to come back, a known key is
     not."""
-    monkeypatch.setattr(bodies, "STRANGER_TIMEOUT_S", 3600.0)
-    monkeypatch.setattr(bodies, "NETWORK_BYTES_MAX", 300_000)
+    monkeypatch.setattr(server, "STRANGER_TIMEOUT_S", 3600.0)
+    monkeypatch.setattr(server, "NETWORK_BYTES_MAX", 300_000)
     unfinished = b"POST / HTTP/1.1\r\nHost: x\r\nContent-Length: 100001\r\n\r\n" + bytes(100_000)
     with contextlib.ExitStack() as held:
         slow = [held.enter_context(one) for one in flood(port, "127.0.0.1", 6, unfinished)]
@@ -223,7 +223,7 @@ def test_silent_connections_make_room_for_whoever_comes(port: int, monkeypatch: 
 def test_connections_at_work_do_not_end_for_others(port: int, monkeypatch: pytest.MonkeyPatch) -> None:
     """Where every place is taken by a request under way, whoever comes is turned away."""
     monkeypatch.setattr(server, "OF_NETWORK_MAX", 2)
-    monkeypatch.setattr(bodies, "STRANGER_TIMEOUT_S", 3600.0)
+    monkeypatch.setattr(server, "STRANGER_TIMEOUT_S", 3600.0)
     begun = b"POST / HTTP/1.1\r\nHost: x\r\nContent-Length: 5\r\nExpect: 100-continue\r\n\r\n"
     with contextlib.ExitStack() as held:
         busy = [held.enter_context(one) for one in flood(port, "127.0.0.2", 2, begun)]
@@ -237,7 +237,7 @@ def test_connections_at_work_do_not_end_for_others(port: int, monkeypatch: pytes
 def test_whoever_fills_the_node_makes_room_for_others(port: int, monkeypatch: pytest.MonkeyPatch) -> None:
     """Bodies that are begun and never sent take no place from a school elsewhere."""
     monkeypatch.setattr(server, "OPEN_MAX", 6)
-    monkeypatch.setattr(bodies, "STRANGER_TIMEOUT_S", 3600.0)
+    monkeypatch.setattr(server, "STRANGER_TIMEOUT_S", 3600.0)
     begun = b"POST / HTTP/1.1\r\nHost: x\r\nContent-Length: 5\r\nExpect: 100-continue\r\n\r\n"
     with contextlib.ExitStack() as held:
         for address in ("127.0.0.2", "127.0.0.3"):
@@ -337,12 +337,12 @@ def test_slow_bodies_of_strangers_keep_no_family_out() -> None:
         yield bytes(1024)
 
     async def read() -> bytes:
-        room = bodies.Bodies()
-        senders = [bodies.BodySender(name=f"2001:db8:0:{network}::") for network in range(8)]
+        room = server.Bodies()
+        senders = [server.BodySender(name=f"2001:db8:0:{network}::") for network in range(8)]
         slow = [asyncio.create_task(room.read(held_back(), one)) for one in senders * 16]
         await asyncio.sleep(0)
         try:
-            return await room.read(request(), bodies.BodySender(name="192.0.2.1"))
+            return await room.read(request(), server.BodySender(name="192.0.2.1"))
         finally:
             for one in slow:
                 one.cancel()

@@ -1,4 +1,4 @@
-"""`node.api.status_page`: anybody sees the logs, who cosigned them, forks, and what to type to check them."""
+"""`node.api.routes`: anybody sees the logs, who cosigned them, forks, and what to type to check them."""
 
 from __future__ import annotations
 

@@ -34,7 +34,7 @@ def whole(*rows: HeadRow) -> HeadList:
     )
 
 
-def test_the_frontier_of_a_country_fits_8_kb() -> None:
+def test_the_head_list_of_a_country_fits_8_kb() -> None:
     """89 regions with names as long as theirs are, logs of a million entries, all certified and cosigned."""
     longest = "karachayevo-cherkesskaya-respublika"
     rows = [

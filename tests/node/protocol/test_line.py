@@ -9,8 +9,8 @@ import time
 import pytest
 
 from node.protocol.client import fetch_json
+from node.protocol.environment import CancelSwitch
 from node.protocol.http_client import HttpClient
-from node.protocol.line import CancelSwitch
 from node.protocol.messages import NoConnection
 
 

@@ -249,7 +249,7 @@ def test_a_peer_that_lies_costs_itself_only(tmp_path: Path, name: str) -> None:
 
 
 @pytest.mark.slow
-def test_a_frontier_of_another_ledger_is_not_listened_to(tmp_path: Path) -> None:
+def test_a_head_list_of_another_ledger_is_not_listened_to(tmp_path: Path) -> None:
     """Each one costs its sender a longer pause, however true all else in it is."""
 
     def lie(request: Request, honest: Response) -> Response:

@@ -1,4 +1,4 @@
-"""`node.service.standby`: who counts as gone, and who does not."""
+"""`node.service.process`: who counts as gone, and who does not."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from node.agency_node import NODE_KEY_FILE, SCHEMAS, Node
 from node.keyfile import read_key_file
 from node.ops.metrics import METRICS_PATH
 from node.protocol.messages import Request
-from node.service.standby import SILENT_MAX_S, Standby
+from node.service.process import SILENT_MAX_S, Standby
 from node.store.connect import open_database
 from tests.support.agencies import PASSPHRASE, Agency, found_agencies
 from tests.support.memory_ledger import HOUR
