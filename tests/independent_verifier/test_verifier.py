@@ -23,7 +23,7 @@ from ledger.governance.events import Card, Reconcile, Revoke
 from ledger.governance.roster import Ends, format_roster, parse_roster, roster_hash
 from ledger.log.leaf import parse_leaf
 from ledger.origin import Head, Place
-from ledger.records.record_types import default_statute_json
+from ledger.records.record_types import default_schema_json
 from ledger.tlog import note
 from ledger.tlog.checkpoint import Checkpoint, sign_checkpoint
 from ledger.tlog.cosignature import cosign
@@ -151,10 +151,10 @@ def test_the_presentation_of_the_example_shows_its_record() -> None:
     """And a presentation with any one byte changed shows nothing else."""
     example = format_example.Example()
     log_key = format_example.key("log").public_key
-    shown = verifier.check_presentation(example.presentation, example.roster.hash, log_key)
+    shown = verifier.check_presentation(example.record_proof, example.roster.hash, log_key)
     assert (shown["kind"], shown["fields"]) == ("notice", example.record.fields)
-    for at in range(0, len(example.presentation), 7):
-        spoiled = bytearray(example.presentation)
+    for at in range(0, len(example.record_proof), 7):
+        spoiled = bytearray(example.record_proof)
         spoiled[at] ^= 1
         try:
             assert verifier.check_presentation(bytes(spoiled), example.roster.hash, log_key) == shown
@@ -286,7 +286,7 @@ def test_a_dropped_agency_has_no_vote_on_its_going(signers: list[str]) -> None:
     raw = format_roster(
         ledger="test",
         agencies=agencies,
-        statute=default_statute_json(),
+        record_schema=default_schema_json(),
         version=2,
         before=first.hash,
         recovery_key=key("recovery").public_key,

@@ -27,7 +27,7 @@ BLOCK = re.compile(r"^    server \{\n.*?^    \}\n", re.MULTILINE | re.DOTALL)
 AROUND = """
 daemon off;
 user root;
-pseudonym nginx.pseudonym;
+pid nginx.pid;
 error_log start.log;
 events {{}}
 http {{
