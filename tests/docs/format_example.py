@@ -318,7 +318,7 @@ def render() -> str:
             *_hex("[[header, signature, bodies]] of index 0", one.card_entries),
             "### Receipt of entry 2\n",
             _verbatim(format_proof(one.receipt)),
-            "\n### RecordProof of the record\n",
+            "\n### Proof of the record\n",
             _verbatim(one.record_proof),
             *_fork(one),
         ]

@@ -1,4 +1,4 @@
-"""docs/ARCHITECTURE.md and CONTRIBUTING.md name what is there."""
+"""docs/ARCHITECTURE.md, CONTRIBUTING.md and the decisions in docs/adr name what is there."""
 
 from __future__ import annotations
 
@@ -11,6 +11,7 @@ import pytest
 ROOT = Path(__file__).parents[2]
 PAGE = (ROOT / "docs" / "ARCHITECTURE.md").read_text()
 CONTRIBUTING = (ROOT / "docs" / "CONTRIBUTING.md").read_text()
+DECISIONS = "".join(path.read_text() for path in (ROOT / "docs" / "adr").glob("*.md"))
 
 
 def test_the_map_has_each_package_with_its_docstring() -> None:
@@ -27,7 +28,7 @@ def test_the_map_has_each_package_with_its_docstring() -> None:
 
 
 @pytest.mark.parametrize(
-    "name", sorted(set(re.findall(r"`((?:ledger|node|cli|tests)/[\w/.]+)`", PAGE + CONTRIBUTING)))
+    "name", sorted(set(re.findall(r"`((?:ledger|node|cli|tests)/[\w/.]+)`", PAGE + CONTRIBUTING + DECISIONS)))
 )
 def test_each_module_named_is_there(name: str) -> None:
     """A module, or ``module.member`` with a member of that name."""
