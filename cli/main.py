@@ -7,6 +7,7 @@ what to do next.
 
 from __future__ import annotations
 
+import atexit
 import gc
 import importlib
 import io
@@ -152,6 +153,7 @@ def pledger(context: click.Context, home: Path) -> None:
 def main() -> None:
     """Run the command line."""
     gc.set_threshold(*GC_THRESHOLDS)
+    atexit.register(gc.freeze)  # saves a last search for reference cycles, a tenth of a short command
     pledger(prog_name="pledger")
 
 

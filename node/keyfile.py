@@ -46,8 +46,6 @@ PASSPHRASE_BYTES_MAX = 4096
 PASSPHRASE_CHARS_MIN = 12
 """Shortest new passphrase; four words are longer. An attacker with a copy of the file can make ten guesses
 a second for years."""
-PASSPHRASE_VARIABLE = "PLEDGER_PASSPHRASE"
-PASSPHRASE_FILE_VARIABLE = "PLEDGER_PASSPHRASE_FILE"
 VERSION = 1
 SALT_BYTES = 16
 
@@ -247,11 +245,11 @@ def read_passphrase(environment: Mapping[str, str], path: Path | None = None) ->
     has priority, because every program that was started from the same place can see the variable. A line end
     after the passphrase is ignored.
     """
-    file_name = environment.get(PASSPHRASE_FILE_VARIABLE)
+    file_name = environment.get(system.PASSPHRASE_FILE_VARIABLE)
     if path is None and file_name:
         path = Path(file_name)
     if path is None:
-        return environment.get(PASSPHRASE_VARIABLE) or None
+        return environment.get(system.PASSPHRASE_VARIABLE) or None
     try:
         text = read_file(path, bytes_max=PASSPHRASE_BYTES_MAX).decode("utf-8-sig")  # as Notepad saves it
     except UnicodeDecodeError:

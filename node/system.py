@@ -29,6 +29,10 @@ from typing import BinaryIO, TypeAlias
 
 from ledger.sentence import Sentence
 
+PASSPHRASE_VARIABLE = "PLEDGER_PASSPHRASE"
+PASSPHRASE_FILE_VARIABLE = "PLEDGER_PASSPHRASE_FILE"
+"""Environment variables that contain a passphrase, and the path of a file with a passphrase."""
+
 if sys.platform == "win32":
     import msvcrt
 else:

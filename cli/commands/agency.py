@@ -25,8 +25,18 @@ from cli.answer import Table
 from cli.commands.agency_new import NODE_SECRETS, REGISTRAR_KEY_FILE, ROOT_KEY_FILE, new, read_root_key
 from cli.errors import Usage
 from cli.terminal import output
-from cli.terminal.options import EXISTING_FILE, FILE, HEX32, LOG_PLACE, command, directory_option, group, now
-from cli.terminal.prompts import ask_new_passphrase, check_wanted, passphrase_option, take_passphrase
+from cli.terminal.options import (
+    EXISTING_FILE,
+    FILE,
+    HEX32,
+    LOG_PLACE,
+    command,
+    directory_option,
+    group,
+    now,
+    passphrase_option,
+)
+from cli.terminal.prompts import ask_new_passphrase, check_wanted, take_passphrase
 from ledger import codec
 from ledger.crypto import SEED_BYTES
 from ledger.days import day_number

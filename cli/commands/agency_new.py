@@ -13,8 +13,8 @@ import click
 
 from cli.errors import Usage
 from cli.terminal import output
-from cli.terminal.options import command, directory_option
-from cli.terminal.prompts import passphrase_option, take_passphrase
+from cli.terminal.options import command, directory_option, passphrase_option
+from cli.terminal.prompts import take_passphrase
 from ledger.crypto import SigningKey
 from ledger.origin import check_name
 from node.agency_node import NODE_KEY_FILE

@@ -10,8 +10,16 @@ from cli.errors import ListRefused, Usage
 from cli.i18n import say
 from cli.imports.cells import clean
 from cli.terminal import output
-from cli.terminal.options import command, home_option, offline_option, take_assignments
-from cli.terminal.prompts import again_option, left_option, open_session, passphrase_option
+from cli.terminal.options import (
+    again_option,
+    command,
+    home_option,
+    left_option,
+    offline_option,
+    passphrase_option,
+    take_assignments,
+)
+from cli.terminal.prompts import open_session
 from cli.workspace.precheck import second_numbers, who_left, withdrawn_before
 from cli.workspace.submit import record_drafts, typed_draft
 

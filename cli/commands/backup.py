@@ -9,8 +9,8 @@ import click
 
 from cli.errors import Usage
 from cli.terminal import output
-from cli.terminal.options import FOLDER, Decorated, command, directory_option, now
-from cli.terminal.prompts import passphrase_option, take_passphrase
+from cli.terminal.options import FOLDER, Decorated, command, directory_option, now, passphrase_option
+from cli.terminal.prompts import take_passphrase
 from node.config import load_config
 from node.ops.backup import SUFFIX, back_up, warnings
 

@@ -25,9 +25,10 @@ from cli.terminal.options import (
     command,
     home_option,
     offline_option,
+    passphrase_option,
     take_assignments,
 )
-from cli.terminal.prompts import open_session, passphrase_option, with_session
+from cli.terminal.prompts import open_session, with_session
 from cli.workspace.corrections import (
     DEFAULT_REASON,
     REASONS,

@@ -43,10 +43,10 @@ from ledger.errors import StoreError
 from ledger.records.requests import PAPER
 from node import system
 from node.files import create_file, open_to_append
-from node.keyfile import PASSPHRASE_FILE_VARIABLE
 from node.protocol.client import fetch_json
 from node.protocol.http_client import HttpClient
 from node.protocol.messages import Unreachable
+from node.system import PASSPHRASE_FILE_VARIABLE
 
 STOP_TIMEOUT_S = 10
 """A node needs much less time to finish its commit. After this time it is killed."""

@@ -32,8 +32,18 @@ from cli.commands.agency import (
 from cli.commands.agency_new import ROOT_KEY_FILE, read_root_key
 from cli.errors import Usage
 from cli.terminal import output
-from cli.terminal.options import EXISTING_FILE, FILE, HEX32, command, directory_option, group, now
-from cli.terminal.prompts import check_wanted, passphrase_option, yes_option
+from cli.terminal.options import (
+    EXISTING_FILE,
+    FILE,
+    HEX32,
+    command,
+    directory_option,
+    group,
+    now,
+    passphrase_option,
+    yes_option,
+)
+from cli.terminal.prompts import check_wanted
 from ledger.crypto import SEED_BYTES
 from ledger.days import hour_text
 from ledger.errors import Undecided

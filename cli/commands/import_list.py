@@ -1,81 +1,28 @@
-"""``pledger import``: reads a file of a school program, asks questions about it, signs the records and sends
-them."""
+"""``pledger import``: the options and the help. ``cli.terminal.import_dialog`` does the work.
+
+That module is loaded only when the command runs. So the help and errors in the options appear at once.
+"""
 
 from __future__ import annotations
 
-import contextlib
-import datetime
-import json
-import re
-from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
 import click
 
-from cli.answer import Answer, Part, Table, cell_problem
-from cli.errors import CellProblem, ListRefused, RowsLeftOut, Usage
-from cli.i18n import headings, say, translated
-from cli.imports.columns import VALUE
-from cli.imports.questions import CLASS_LIST, MARKS, YES, Answers, UnsurePupil
-from cli.imports.reader import read_bytes
-from cli.imports.subjects import NOTHING
-from cli.imports.words import plain
-from cli.spoken import spoken, value_text
-from cli.terminal import output
 from cli.terminal.options import (
     FILE,
     HEX32,
     ISO_DATE,
+    again_option,
     command,
     encoding_option,
+    home_option,
     offline_option,
+    passphrase_option,
+    plan_options,
     sheet_option,
-    take_assignments,
 )
-from cli.terminal.prompts import again_option, is_shown, plan_options, with_session
-from cli.workspace.enrolment import Notice
-from cli.workspace.file_import import ImportedFile, Preview, look_at, sign
-from cli.workspace.import_memory import headers_of
-from cli.workspace.import_questions import answer_to, asked_of, title_of
-from cli.workspace.precheck import refuse_plan
-from cli.workspace.session import Session
-from node.files import create_file, hash_file, read_file
-
-MARKS_SHOWN = 5
-READING_BYTES_MAX = 256 * 1024
-_PLACE = re.compile(r"(?:[A-Z]{1,2}|[0-9]{1,5})(?:=.*)?")
-"""A column, a row, or a word in a column, as the keys of questions name them."""
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class ImportOptions:
-    """The arguments and options of the command."""
-
-    file: Path
-    sheet: str
-    encoding: str | None
-    assignments: tuple[str, ...]
-    reading: Path | None
-    save_reading: Path | None
-    notice_hash: bytes | None
-    notice_file: Path | None
-    shown_on: datetime.date | None
-    notice_lang: str
-    skip_bad: bool
-    again: bool
-    dry_run: bool
-    yes: bool
-    offline: bool
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class SavedReading:
-    """How a file was read: the hash of its headers, and all answers."""
-
-    headers: str = ""
-    answers: Answers = field(default_factory=dict)
 
 
 @command(
@@ -107,8 +54,9 @@ class SavedReading:
 @again_option
 @plan_options
 @offline_option
-@with_session
-def import_command(session: Session, **typed: Any) -> None:
+@home_option
+@passphrase_option
+def import_command(home: Path, passphrase_file: Path | None, **typed: Any) -> None:
     """Record a file as the school's program wrote it: marks, awards, attendance, courses, or a class list.
 
     The command prints how it understands the file, asks what the file does not say, and then whether to sign.
@@ -116,242 +64,10 @@ def import_command(session: Session, **typed: Any) -> None:
     alone, so a file may be imported twice. Without a terminal, answers come from --set or --reading, and
     --yes must be given.
     """
-    import_file(session, ImportOptions(**typed))
+    from cli.terminal import import_dialog, prompts
 
-
-def import_file(session: Session, options: ImportOptions) -> None:
-    """Read the file, ask for facts that the file does not state, and sign its records."""
-    saved = _read_saved(options.reading) if options.reading else SavedReading()
-    file = ImportedFile(
-        name=options.file.name,
-        data=read_bytes(options.file),
-        sheet=options.sheet,
-        encoding=options.encoding or "",
-        answers={**saved.answers, **_answers_in(options.assignments)},
-        notice=_notice(options),
-    )
-    file, preview = _answered(session, options, file)
-    if saved.headers and saved.headers != headers_of(preview.reading):
-        raise Usage(
-            "{file} has other headers than the file of {reading}: import it without",
-            options.file,
-            options.reading,
-        )
-    output.remark(*preview.remarks)
-    if options.save_reading:
-        _write_saved(options.save_reading, headers_of(preview.reading), file.answers)
-    _finish(session, options, file, preview)
-
-
-def _answered(session: Session, options: ImportOptions, file: ImportedFile) -> tuple[ImportedFile, Preview]:
-    """Ask the open questions until there are none, or the clerk has no more answers.
-
-    Return the file with the answers, and its preview. Without a terminal nothing is asked.
-    """
-    skipped = set[tuple[str, str]]()
-    while True:
-        preview = look_at(
-            session, file, offline=options.offline, dry_run=options.dry_run, again=options.again
-        )
-        if preview.reading.kind == CLASS_LIST and file.notice is None:
-            raise Usage(
-                "{file} is a class list: families are told first. Add --notice-file FILE --shown-on DATE",
-                options.file.name,
-            )
-        kind = preview.school.kinds[preview.reading.kind or MARKS]
-        questions = asked_of(preview.reading, preview.school, session.now().date())
-        questions = [asked for asked in questions if asked.question.key not in skipped]
-        unsure = [rows for rows in preview.reading.unsure if rows.pupils and rows.key not in skipped]
-        children = (
-            [child for child in preview.enrolment.children if child.is_open] if preview.enrolment else []
-        )
-        if (
-            options.yes
-            or options.reading
-            or not output.is_attended()
-            or not (questions or unsure or children)
-        ):
-            return file, preview
-        answers = dict[tuple[str, str], str]()
-        if not skipped and not questions:
-            output.remark_parts(*_described(preview))
-        for asked in questions:
-            typed, fault = answer_to(asked, output.ask_choice(asked.text, asked.choices), kind)
-            if fault:
-                output.remark(fault)
-                continue
-            answers[asked.question.key] = typed
-            if not typed:
-                skipped.add(asked.question.key)
-        for child in children:
-            typed = output.ask_choice(
-                f"{child.row.cells['name']}: {child.text}", {YES: say("enrol"), NOTHING: say("do not enrol")}
-            )
-            answers["enrol", child.row.cell] = typed or NOTHING
-        for rows in () if questions else unsure:
-            choices = {pupil.local_id: f"{pupil.name}, {pupil.class_name}" for pupil in rows.pupils}
-            answers[rows.key] = output.ask_choice(_who(rows), {**choices, NOTHING: say("none of them")})
-            skipped.add(rows.key)
-        file = file.with_answers(answers)
-
-
-def _finish(session: Session, options: ImportOptions, file: ImportedFile, preview: Preview) -> None:
-    """Sign the records, or say why nothing is signed, and end the command."""
-    plan, open_problems = preview.plan, list(_open_problems(preview, session.now().date()))
-    problems = [*open_problems, *(plan.problems if plan else ())]
-    parts = [*_described(preview), *(plan.parts if plan else ())]
-    value = {
-        "file": str(options.file),
-        "kind": preview.reading.kind or None,
-        "records": len(preview.enrolment.drafts if preview.enrolment else preview.reading.rows),
-        "left_out": [cell_problem(problem) for problem in problems],
-        "node": plan.foreseen.value() if plan and plan.foreseen else None,
-    }
-    if options.dry_run:
-        wrong = plan.foreseen.wrong_parts() if plan and plan.foreseen else []
-        code = output.DONE if not problems else output.INCOMPLETE if options.skip_bad else output.REFUSED
-        dry_run_value = {"dry_run": True, "entries": plan.entries if plan else 0, "exit_code": code}
-        output.show({**value, **dry_run_value}, *parts, *wrong, say("Nothing was signed."))
-        output.show_problems([*open_problems, *(plan.own if plan else ())])
-        output.finish(code)
-    if plan is None and not problems:
-        why = say("Nothing in this file is for the ledger, as far as the program can see.")
-        advice = say(
-            "It looks for pupils with final marks, awards, days missed or a class. If they are in the file, "
-            "import it in pledger office: there you see how each column is understood, and can change that."
-        )
-        output.show({**value, "exit_code": output.DONE}, *parts, why, advice)
-        return
-    is_partly = options.skip_bad and plan is not None and bool(plan.drafts or plan.known)
-    if problems and not is_partly:
-        answer = refuse_plan(plan) if plan and plan.problems else Answer(value={}, parts=(), errors=())
-        output.show_answer(replace(answer, parts=tuple(parts), errors=(ListRefused(problems),)), **value)
-    assert plan is not None
-    was_shown = is_shown(plan, parts, yes=options.yes)
-    answer = sign(session, file, preview, offline=options.offline)
-    if problems:
-        answer = replace(answer, errors=(*answer.errors, RowsLeftOut(problems)))
-    nothing = [] if plan.drafts else [say("There is nothing to add: nothing was signed.")]
-    answer = replace(answer, parts=(*([] if was_shown else parts), *nothing, *answer.parts))
-    if preview.enrolment:
-        count = 0 if answer.is_refused else len(preview.enrolment.chosen)
-        value |= {"enrolled": count, "left_alone": preview.enrolment.here}
-    output.show_answer(answer, **value)
-
-
-def _described(preview: Preview) -> Iterator[Part]:
-    """Yield the facts, the columns and the first records of the file, as the program understands them."""
-    reading = preview.reading
-    if reading.kind:
-        yield say("In the file: {kind}", title_of(reading.kind))
-    for fact in reading.facts:
-        yield f"{spoken('label', fact.field)}: {value_text(fact.field, fact.value, {})}"
-    for table in reading.tables:
-        if table.is_taken and table.main_columns:
-            rows = [
-                [
-                    table.grid.column_name(column.place),
-                    column.title,
-                    _meaning(column.field, column.says, column.why),
-                ]
-                for column in table.main_columns
-            ]
-            yield Table(columns=headings(["column", "header", "meaning"]), rows=rows, title=table.grid.sheet)
-    if preview.enrolment:
-        yield from preview.enrolment.parts()
-    elif reading.rows:
-        names = [name for name in reading.rows[0].cells if name not in ("scale", "result_type")]
-        first_records = [
-            [row.cell, *(row.cells.get(name, "") for name in names)] for row in reading.rows[:MARKS_SHOWN]
-        ]
-        yield Table(columns=["", *(spoken("label", name) for name in names)], rows=first_records)
-        yield say("{count} record in all", len(reading.rows), plural="{count} records in all")
-
-
-def _meaning(name: str, says: Mapping[str, str], why: str) -> str:
-    """Return the meaning of a column as people read it."""
-    if not name:
-        return say("not taken: {why}", translated(why)) if why else say("not taken")
-    if name != VALUE:
-        return spoken("label", name)
-    return ", ".join([spoken("label", name), *(value_text(field, text, {}) for field, text in says.items())])
-
-
-def _open_problems(preview: Preview, today: datetime.date) -> Iterator[CellProblem]:
-    """Yield each open question as a problem, with the option that answers the question."""
-    reading = preview.reading
-    file = reading.tables[0].grid.file if reading.tables else ""
-    for asked in asked_of(reading, preview.school, today):
-        question = asked.question
-        name = f"{question.field}:{question.word or question.about}" if question.about else question.field
-        yield CellProblem(
-            file=file,
-            column=question.field,
-            text=say('{question} Add --set "{name}=..."', asked.text, name),
-        )
-    for rows in reading.unsure:
-        options = ", ".join(pupil.local_id for pupil in rows.pupils) or "-"
-        text = say('{question} Add --set "pupil:{about}=..." ({options})', _who(rows), rows.about, options)
-        yield CellProblem(file=file, row=rows.rows[0], column="name", value=rows.name, text=text)
-    for child in preview.enrolment.children if preview.enrolment else ():
-        if child.is_open:
-            text = say(
-                '{question} Add --set "enrol:{local_id}=..." (yes or -)', child.text, child.pupil.local_id
-            )
-            yield child.row.problem("name", text)
-
-
-def _who(unsure: UnsurePupil) -> str:
-    """Return the question about the pupil of some rows."""
-    rows = ", ".join(map(str, unsure.rows[:MARKS_SHOWN]))
-    return f"{say('row {row}', rows)}: {unsure.name}. {translated(unsure.why)}"
-
-
-def _answers_in(assignments: Sequence[str]) -> Answers:
-    """Return the answers in the option ``--set``.
-
-    Without the number of a table, a column, row or pupil belongs to the first table.
-    """
-    answers = {}
-    for name, value in take_assignments(assignments).items():
-        field_name, _, about = name.partition(":")
-        if field_name != "enrol" and "!" not in about:
-            is_place = bool(_PLACE.fullmatch(about))
-            about = about if is_place else plain(about)
-            about = f"1!{about}" if is_place or (about and field_name == "pupil") else about
-        answers[field_name, about] = value
-    return answers
-
-
-def _notice(options: ImportOptions) -> Notice | None:
-    """Return the notice to the families that the options describe, or None."""
-    if options.notice_file is None and options.notice_hash is None:
-        return None
-    if options.shown_on is None or (options.notice_file and options.notice_hash):
-        raise Usage("give --shown-on DATE, and either --notice-file FILE or --notice-hash HEX")
-    text_hash = hash_file(options.notice_file) if options.notice_file else options.notice_hash
-    assert text_hash is not None
-    return Notice(text_hash=text_hash, shown_on=options.shown_on, language=options.notice_lang)
-
-
-def _read_saved(path: Path) -> SavedReading:
-    """Return a saved reading. Raises `Usage` if the file contains no reading."""
-    with contextlib.suppress(ValueError, RecursionError):
-        match json.loads(read_file(path, bytes_max=READING_BYTES_MAX)):
-            case {"headers": str(headers), "answers": list(answers)}:
-                saved_answers = {(str(name), str(about)): str(value) for name, about, value in answers}
-                return SavedReading(headers=headers, answers=saved_answers)
-    raise Usage("{path} has no reading: write one with --save-reading", path)
-
-
-def _write_saved(path: Path, headers: str, answers: Answers) -> None:
-    """Save the answers for other files with the same headers. Answers about pupils are left out."""
-    kept = [
-        [*key, value] for key, value in answers.items() if key[0] not in ("pupil", "enrol", "mark", "line")
-    ]
-    text = json.dumps({"headers": headers, "answers": kept}, ensure_ascii=False, indent=1)
-    create_file(path, f"{text}\n".encode())
-    output.remark(say("{path}: how the file was read", path))
+    with prompts.open_session(home, passphrase_file) as session:
+        import_dialog.import_file(session, import_dialog.ImportOptions(**typed))
 
 
 COMMANDS = [import_command]

@@ -18,8 +18,8 @@ from cli.answer import Table
 from cli.errors import Usage
 from cli.i18n import say, translated
 from cli.terminal import output
-from cli.terminal.options import command, directory_option, group, now
-from cli.terminal.prompts import check_wanted, passphrase_option, take_passphrase, yes_option
+from cli.terminal.options import command, directory_option, group, now, passphrase_option, yes_option
+from cli.terminal.prompts import check_wanted, take_passphrase
 from ledger.errors import LedgerError, Malformed, StoreError
 from ledger.sentence import Sentence, heard
 from node.config import Config, load_config

@@ -23,8 +23,8 @@ from cli.commands.query import line_of
 from cli.errors import Usage, advice_on
 from cli.i18n import headings, say, say_word, translated
 from cli.terminal import output
-from cli.terminal.options import command, group, home_option, now
-from cli.terminal.prompts import check_wanted, passphrase_option, unlock_workspace, with_session, yes_option
+from cli.terminal.options import command, group, home_option, now, passphrase_option, yes_option
+from cli.terminal.prompts import check_wanted, unlock_workspace, with_session
 from cli.workspace.delivery import Delivery, Outcome
 from cli.workspace.outbox import Outbox, Stored
 from cli.workspace.receipts import ReceiptFinding, lines_of

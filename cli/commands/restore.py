@@ -17,8 +17,8 @@ from cli.commands.backup import keys_option
 from cli.commands.era import EraDecision, check_can_open, sign_here
 from cli.errors import Usage
 from cli.terminal import output
-from cli.terminal.options import EXISTING_FILE, FOLDER, HEX32, command, now
-from cli.terminal.prompts import check_wanted, passphrase_option, take_passphrase, yes_option
+from cli.terminal.options import EXISTING_FILE, FOLDER, HEX32, command, now, passphrase_option, yes_option
+from cli.terminal.prompts import check_wanted, take_passphrase
 from ledger.crypto import verify_many
 from ledger.errors import Unproven
 from ledger.governance.quorum import parse_card_entries

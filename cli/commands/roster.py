@@ -31,8 +31,9 @@ from cli.terminal.options import (
     directory_option,
     group,
     now,
+    passphrase_option,
 )
-from cli.terminal.prompts import passphrase_option, take_passphrase
+from cli.terminal.prompts import take_passphrase
 from ledger.crypto import SEED_BYTES, SigningKey
 from ledger.days import day_number, day_of
 from ledger.errors import Malformed, Undecided, Unproven

@@ -43,10 +43,11 @@ from cli.terminal.options import (
     group,
     home_option,
     now,
+    passphrase_option,
     unit_of,
     unit_options,
 )
-from cli.terminal.prompts import passphrase_option, take_passphrase
+from cli.terminal.prompts import take_passphrase
 from cli.workspace.outbox import entry_files
 from cli.workspace.public_log import authority_at, checked_node, read_log
 from cli.workspace.settings import (

@@ -28,10 +28,11 @@ from cli.terminal.options import (
     Decorated,
     command,
     now,
+    passphrase_option,
     unit_of,
     unit_options,
 )
-from cli.terminal.prompts import passphrase_option, take_passphrase
+from cli.terminal.prompts import take_passphrase
 from cli.workspace.delivery import Delivery, author_at
 from cli.workspace.outbox import Outbox
 from cli.workspace.submit import remark_others

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
-from functools import lru_cache
+from functools import cached_property, lru_cache
 from operator import itemgetter
 
 _HUMP = re.compile(
@@ -139,19 +139,29 @@ SINGLE_DAY = re.compile(r"\d\d?\.\d\d")
 # Columns
 
 
-def _any(words: str) -> re.Pattern[str]:
-    """Return a pattern that matches each of the words as a whole word; ``*`` stands for any ending."""
-    longest_first = sorted(
-        filter(None, (word.strip() for word in " ".join(words.split()).split(","))), key=len, reverse=True
-    )
-    shapes = "|".join(
-        re.escape(word).replace(r"\*", r"[^\W_]*").replace(r"\ ", r"[\W_]*") for word in longest_first
-    )
-    return re.compile(rf"(?<![^\W_])(?:{shapes})(?![^\W_])")
+class WordList:
+    """Words, separated by commas, that are searched as whole words; ``*`` stands for any ending."""
+
+    def __init__(self, words: str) -> None:
+        self._words = words
+
+    @cached_property
+    def pattern(self) -> re.Pattern[str]:
+        """The pattern for any of the words. It is made at its first use, because all lists take 0.05 s."""
+        words = filter(None, (word.strip() for word in " ".join(self._words.split()).split(",")))
+        shapes = "|".join(
+            re.escape(word).replace(r"\*", r"[^\W_]*").replace(r"\ ", r"[\W_]*")
+            for word in sorted(words, key=len, reverse=True)
+        )
+        return re.compile(rf"(?<![^\W_])(?:{shapes})(?![^\W_])")
+
+    def search(self, text: str) -> re.Match[str] | None:
+        """Return the first of the words in a text, or None."""
+        return self.pattern.search(text)
 
 
-COLUMNS: Mapping[str, re.Pattern[str]] = {
-    name: _any(words)
+COLUMNS: Mapping[str, WordList] = {
+    name: WordList(words)
     for name, words in {
         "surname": "фамилия, last name, lastname, surname, family name, familyname, nom de famille, nachname",
         "first_name": "имя, first name, firstname, given name, givenname, forename, prenom, vorname",
@@ -211,7 +221,7 @@ OTHER_CLASS = re.compile(r"участия|выступает|разряд")
 """Headers that also contain "class", but mean the class for which a pupil takes part in a contest, or a
 sports grade."""
 
-PERSONAL = _any(
+PERSONAL = WordList(
     """пол, дата рождения, рожд*, телефон*, смс, адрес*, почт*, снилс, серия*, паспорт*, инн, гражданств*,
     родител*, логин, пароль, сертификат, возраст, уин, активирован, населенный*, улиц*, дом, корпус,
     квартира, тип документа, серия документа, учитель, педагог, классный руководитель, инвалид*, овз,
@@ -222,7 +232,7 @@ PERSONAL = _any(
 )
 """Headers of personal data that must not be read."""
 
-NO_FINAL = _any(
+NO_FINAL = WordList(
     """ср, средн*, средневзвеш*, взв, прогноз*, коммент*, замечани*, примечан*, прим, пропуск*, пропущ*,
     посещ*, опозд*, болезн*, задани*, домашн*, дз, контрольн*, самостоят*, тест*, экз*, процент*,
     максимум, вес, качество*, успеваемость, рейтинг, прививк*, питани*, поведение*, предыдущ*, вариант,
@@ -235,16 +245,16 @@ NO_FINAL = _any(
     appreciation*, note de vie, com, bemerkung*"""
 )
 """Words in headers of columns whose numbers can look like marks but are not final marks."""
-FINAL = _any(
+FINAL = WordList(
     """итог*, за период, годов*, оценка за период, отметка за период, final*, overall, total, report grade,
     override, gesamtnote, zeugnisnote, endnote, note finale, moyenne generale, rapportcijfer*, баға"""
 )
 """Words in headers of final marks."""
-MARK = _any(
+MARK = WordList(
     """оценк*, отметк*, балл*, аттестац*, результат*, grade*, mark*, score*, percent*, pct, result*, value,
     note, noten"""
 )
-FILLER = _any(
+FILLER = WordList(
     """четверть, четверти, период*, наименование*, за, по, и, предмет*, по предметам, учебные периоды, учебный
     период, оценок, отметок, группа, гр, подгруппа, язык*, год, subject, subjects, term, period, the,
     of, real, percentage, grading, student, course, group"""
@@ -257,7 +267,7 @@ def unknown_in(header: str) -> str:
     """Return the words of a header that the program does not know. ``header`` is `plain`, without the
     subject."""
     header = header.replace(" / ", " ")
-    for pattern in (_TERM, _CODE, _SEASON, _YEARS, FINAL, MARK, FILLER):
+    for pattern in (_TERM, _CODE, _SEASON, _YEARS, FINAL.pattern, MARK.pattern, FILLER.pattern):
         header = pattern.sub(" ", header)
     if _SHORT.fullmatch(" ".join(header.replace("/", " ").split())):
         return ""
@@ -271,7 +281,7 @@ def field_called(header: str) -> str:
     if not plain_header or len(plain_header) > HEADER_CHARS_MAX:
         return ""
     matches = (
-        (len(match[0]), name) for name, pattern in COLUMNS.items() if (match := pattern.search(plain_header))
+        (len(match[0]), name) for name, words in COLUMNS.items() if (match := words.search(plain_header))
     )
     return max(matches, key=itemgetter(0), default=(0, ""))[1]
 
@@ -321,7 +331,7 @@ SPORT = re.compile(
     r"первенств|соревнован|кросс|забег|эстафет|спартакиад|турнир|чемпионат|протокол|race|championship|cup"
     r"|meet"
 )
-TASK = _any("assignment name, points possible, due date, score type, название задания, срок сдачи")
+TASK = WordList("assignment name, points possible, due date, score type, название задания, срок сдачи")
 """Words above a table that say that its marks are for a single task."""
 
 NUMBER = re.compile(r"(?<![\d.,])\d{1,4}(?![\d.,])")

@@ -29,6 +29,7 @@ from cli.terminal import output
 from ledger.errors import LedgerError
 from ledger.origin import Place, is_era
 from ledger.records.vocabulary import KEY_ROLES, OUTSIDE_ROLES, plain_digits
+from node.system import PASSPHRASE_FILE_VARIABLE, PASSPHRASE_VARIABLE
 
 ALL_KINDS = "all"
 """Stands for all kinds of records in an option that lists kinds."""
@@ -267,6 +268,43 @@ def home_option(function: Decorated) -> Decorated:
         help="The staff workspace (also PLEDGER_HOME).",
     )
     return option(function)
+
+
+def passphrase_option(function: Decorated) -> Decorated:
+    """Add ``--passphrase-file`` to a command."""
+    option = click.option(
+        "--passphrase-file",
+        type=FILE,
+        help=f"File with the passphrase (also {PASSPHRASE_FILE_VARIABLE}, {PASSPHRASE_VARIABLE}).",
+    )
+    return option(function)
+
+
+def yes_option(function: Decorated) -> Decorated:
+    """Add ``--yes``, which answers the question of `prompts.check_wanted`."""
+    return click.option("--yes", is_flag=True, help="Do not ask.")(function)
+
+
+def again_option(function: Decorated) -> Decorated:
+    """Add ``--again``, which records facts again that were withdrawn before."""
+    return click.option("--again", is_flag=True, help="Record what was withdrawn before, too.")(function)
+
+
+def left_option(function: Decorated) -> Decorated:
+    """Add ``--left``, which names pupils who have left and whose records are wanted."""
+    option = click.option(
+        "--left",
+        metavar="LOCAL_ID",
+        multiple=True,
+        help="Record it of this pupil, who has left; may be repeated.",
+    )
+    return option(function)
+
+
+def plan_options(function: Decorated) -> Decorated:
+    """Add ``--dry-run``, and ``--yes``, which answers the question of `prompts.is_shown`."""
+    tried = click.option("--dry-run", is_flag=True, help="Say what would be signed; sign and send nothing.")
+    return tried(click.option("--yes", is_flag=True, help="Do not ask; sign what is shown.")(function))
 
 
 def take_assignments(assignments: Sequence[str]) -> dict[str, str]:

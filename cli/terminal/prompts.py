@@ -19,19 +19,14 @@ from cli.answer import Part
 from cli.errors import Undone, Usage
 from cli.i18n import say
 from cli.terminal import output
-from cli.terminal.options import FILE, Decorated, home_option, now
+from cli.terminal.options import home_option, now, passphrase_option
 from cli.workspace.outbox import foreign_files
 from cli.workspace.session import Session, hold_session
 from cli.workspace.settings import Workspace, open_workspace
 from ledger.crypto import SigningKey
 from ledger.sentence import Sentence
-from node.keyfile import (
-    PASSPHRASE_CHARS_MIN,
-    PASSPHRASE_FILE_VARIABLE,
-    PASSPHRASE_VARIABLE,
-    check_new_passphrase,
-    read_passphrase,
-)
+from node.keyfile import PASSPHRASE_CHARS_MIN, check_new_passphrase, read_passphrase
+from node.system import PASSPHRASE_FILE_VARIABLE, PASSPHRASE_VARIABLE
 
 if TYPE_CHECKING:  # most commands sign no lists, and the import takes time
     from cli.workspace.precheck import ListPlan
@@ -40,16 +35,6 @@ if TYPE_CHECKING:  # most commands sign no lists, and the import takes time
 PATIENCE_S = 2.0
 """Seconds to wait for the workspace while another program uses it. The open office (``pledger office``) sends
 entries in the background and is usually ready by then."""
-
-
-def passphrase_option(function: Decorated) -> Decorated:
-    """Add ``--passphrase-file`` to a command."""
-    option = click.option(
-        "--passphrase-file",
-        type=FILE,
-        help=f"File with the passphrase (also {PASSPHRASE_FILE_VARIABLE}, {PASSPHRASE_VARIABLE}).",
-    )
-    return option(function)
 
 
 def take_passphrase(passphrase_file: Path | None, what: str, *, is_new: bool = False) -> str:
@@ -88,33 +73,6 @@ def ask_new_passphrase(question: str) -> str:
         )
         typed = output.ask_passphrase(question, is_new=True)
     return typed
-
-
-def yes_option(function: Decorated) -> Decorated:
-    """Add ``--yes``, which answers the question of `check_wanted`."""
-    return click.option("--yes", is_flag=True, help="Do not ask.")(function)
-
-
-def again_option(function: Decorated) -> Decorated:
-    """Add ``--again``, which records facts again that were withdrawn before."""
-    return click.option("--again", is_flag=True, help="Record what was withdrawn before, too.")(function)
-
-
-def left_option(function: Decorated) -> Decorated:
-    """Add ``--left``, which names pupils who have left and whose records are wanted."""
-    option = click.option(
-        "--left",
-        metavar="LOCAL_ID",
-        multiple=True,
-        help="Record it of this pupil, who has left; may be repeated.",
-    )
-    return option(function)
-
-
-def plan_options(function: Decorated) -> Decorated:
-    """Add ``--dry-run``, and ``--yes``, which answers the question of `is_shown`."""
-    tried = click.option("--dry-run", is_flag=True, help="Say what would be signed; sign and send nothing.")
-    return tried(click.option("--yes", is_flag=True, help="Do not ask; sign what is shown.")(function))
 
 
 def check_wanted(question: str, *parts: Part, yes: bool) -> None:

@@ -23,9 +23,9 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from cli.commands.import_list import ImportOptions, import_file
 from cli.main import GC_THRESHOLDS
 from cli.terminal import output, prompts
+from cli.terminal.import_dialog import ImportOptions, import_file
 from cli.workspace import delivery, precheck
 from cli.workspace.pupil import Movement, Pupil
 from cli.workspace.register import Register, write_register

@@ -13,7 +13,7 @@ from cli.main import COMMANDS, pledger
 from cli.terminal.options import paragraphs
 from tests.support.source_texts import ROOT
 
-HEAVY = {"aiohttp", "asyncio", "jsonschema", "nacl", "rich", "sqlite3", "sqlite_utils"}
+HEAVY = {"aiohttp", "asyncio", "cryptography", "jinja2", "nacl", "rich", "sqlite3", "sqlite_utils"}
 """Packages that take longer to load than all of a short answer."""
 NETWORK = {"aiohttp", "asyncio", "node.protocol.http_exchange"}
 LISTS = {"cli.imports.rows", "cli.imports.xlsx", "cli.workspace.session"}
@@ -40,11 +40,17 @@ def test_help_loads_no_command_and_no_heavy_package(words: list[str]) -> None:
     assert not [one for one in found if one.startswith("cli.commands.")]
 
 
+def test_the_help_of_import_loads_neither_the_importer_nor_the_workspace() -> None:
+    """These modules take twice as long to load as the whole help."""
+    found = loaded(["import", "--help"])
+    assert {name.partition(".")[0] for name in found} & HEAVY == set()
+    assert found & {*LISTS, *VERIFIER, "cli.imports.words", "cli.workspace"} == set()
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("typed", "code", "needless"),
     [
-        ("import --help", 0, {"cli.commands.append", *VERIFIER}),
         ("withdraw --help", 0, VERIFIER),
         ("log --help", 0, {"cli.workspace.precheck"}),
         ("outbox list", 2, {"cli.workspace.precheck", *VERIFIER}),

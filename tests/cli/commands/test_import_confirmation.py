@@ -12,7 +12,7 @@ from typing import Any
 
 import pytest
 
-from cli.commands import import_list
+from cli.terminal import import_dialog
 from ledger.records.entry import RECORDS_MAX
 from tests.support.agencies import DEADLINE_S, Nodes, found_agencies
 from tests.support.clerks import RESULTS, Clerk, awards, clerk_of, exchange, give_names, grant, other_marks
@@ -135,14 +135,14 @@ def test_a_clerk_who_wins_between_question_and_sending_doubles_nothing(
 ) -> None:
     """The other's records are dropped after the node's refusal, and the rest is signed again."""
 
-    record = import_list.sign
+    record = import_dialog.sign
 
     def overtaken(*given: Any, **more: Any) -> Any:
         process = colleague.start(*marks(colleague, FIVE), "--yes")
         process.communicate(timeout=DEADLINE_S)
         return record(*given, **more)
 
-    monkeypatch.setattr(import_list, "sign", overtaken)
+    monkeypatch.setattr(import_dialog, "sign", overtaken)
     value = clerk.ask(*marks(clerk, FIVE, NEW), "--yes")
     assert (value["node"]["new"], value["recorded"], value["already_recorded"]) == (2, 1, 1)
     assert [len(one.records) for one in clerk.entries()][-1] == 1
