@@ -9,6 +9,7 @@ from dataclasses import replace
 from functools import cache
 from itertools import accumulate
 from pathlib import Path
+from types import CodeType
 
 import pytest
 
@@ -26,6 +27,7 @@ from tests.mutants import (
     parse_list,
     run_tests,
 )
+from tests.support.source_texts import trees
 
 MUTANTS = parse_list(LIST.read_text())
 BY_NAME = {mutant.name: mutant for mutant in MUTANTS}
@@ -61,7 +63,7 @@ def faults_of(mutant: Mutant) -> Iterator[str]:
     start = max(end for end in ends if end <= at)
     part = text[start : min(end for end in ends if end >= at + len(mutant.fragment))]
     changed = part.replace(mutant.fragment, mutant.replacement)
-    if part.split() == changed.split() or compile(part, "", "exec") == compile(changed, "", "exec"):
+    if part.split() == changed.split() or compiled(part) == compiled(changed):
         yield "nothing is switched off"
     for test in mutant.tests:
         file, _, name = test.partition("::")
@@ -72,11 +74,17 @@ def faults_of(mutant: Mutant) -> Iterator[str]:
 
 
 @cache
+def compiled(code: str) -> CodeType:
+    return compile(code, "", "exec")
+
+
+@cache
 def with_ends(module: str) -> tuple[str, list[int]]:
     """Return the text of a module, and where each of its statements ends."""
     text = (ROOT / module).read_text()
     lines = list(accumulate(map(len, text.splitlines(keepends=True)), initial=0))
-    return text, [0, *(lines[one.end_lineno or 0] for one in ast.parse(text).body)]
+    tree = trees().get(module) or ast.parse(text)
+    return text, [0, *(lines[one.end_lineno or 0] for one in tree.body)]
 
 
 def test_no_check_stands_twice_in_the_list() -> None:

@@ -78,15 +78,17 @@ NOT_IN_LEDGER = {"os", "time", "random", "secrets", "socket", "pathlib", "asynci
 """The rules of the record take clock, randomness and files as arguments."""
 
 
-@cache
 def statements(name: str) -> list[ast.AST]:
-    """Return all nodes of a module but those that only the type checker sees."""
-    found, rest = list[ast.AST](), list[ast.AST]([trees()[name]])
-    while rest:
-        found.append(one := rest.pop())
-        hidden = isinstance(one, ast.If) and ast.unparse(one.test) == "TYPE_CHECKING"
-        rest += [] if hidden else list(ast.iter_child_nodes(one))
-    return found
+    """Return all nodes of a module, except the statements that only the type checker sees."""
+    nodes = walk(trees()[name])
+    guards = [node for node in nodes if type(node) is ast.If and dotted(node.test) == "TYPE_CHECKING"]
+    hidden = {inner for guard in guards for inner in walk(guard)}
+    return [node for node in nodes if node not in hidden] if hidden else nodes
+
+
+def dotted(node: ast.AST) -> str:
+    """Return a name with its attributes, as ``os.path.join``; any other expression counts as empty."""
+    return f"{dotted(node.value)}.{node.attr}" if isinstance(node, ast.Attribute) else getattr(node, "id", "")
 
 
 @cache
@@ -105,7 +107,7 @@ def imports(name: str) -> set[str]:
 
 def modules(name: str) -> set[str]:
     """The files of this project that a module imports."""
-    found = {f"{dotted.replace('.', '/')}.py" for dotted in imports(name)}
+    found = {f"{module.replace('.', '/')}.py" for module in imports(name)}
     return found & trees().keys()
 
 
@@ -114,9 +116,9 @@ def importers(library: str) -> set[str]:
     return {name for name in trees() if any(one.split(".")[0] == library for one in imports(name))}
 
 
-def place(dotted: str) -> tuple[int, int]:
+def place(module: str) -> tuple[int, int]:
     """Where a module stands in `ORDER`."""
-    room, name, *_ = f"{dotted}.".split(".")
+    room, name, *_ = f"{module}.".split(".")
     return list(ORDER).index(room), ORDER[room].split().index(name) if name else -1
 
 
@@ -239,13 +241,13 @@ def test_the_workspace_and_the_lists_show_and_ask_nothing() -> None:
             assert not {one for one in imports(name) if one.startswith(("cli.terminal", "cli.commands"))}, (
                 name
             )
-            called = {ast.unparse(one.func) for one in walk(trees()[name]) if isinstance(one, ast.Call)}
+            called = {dotted(one.func) for one in walk(trees()[name]) if isinstance(one, ast.Call)}
             assert not called & {"print", "input", "sys.stdout.write", "sys.stderr.write"}, name
 
 
 def opens_for_writing(call: ast.Call) -> bool:
     """Whether a call opens a file, by its name, in order to write."""
-    called = ast.unparse(call.func)
+    called = dotted(call.func)
     is_open = called.rpartition(".")[2] == "open"
     given = [ast.unparse(one) for one in (*call.args, *(word.value for word in call.keywords)) if is_open]
     if not given or given[0] == "os.devnull" or given[0].isdigit():
@@ -280,7 +282,7 @@ def test_one_module_knows_which_system_this_is() -> None:
         name
         for name in trees()
         for one in statements(name)
-        if renames(one) or (isinstance(one, ast.Attribute) and OF_ONE_SYSTEM.fullmatch(ast.unparse(one)))
+        if renames(one) or (isinstance(one, ast.Attribute) and OF_ONE_SYSTEM.fullmatch(dotted(one)))
     }
     assert found == set(ASKS_THE_SYSTEM)
 

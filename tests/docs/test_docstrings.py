@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from functools import cache
 from pathlib import Path
 
 from tests.docs.named_tests import ROOT
@@ -39,13 +40,16 @@ def test_what_is_named_exists() -> None:
     all_code = "\n".join(code.values())
     words = set(re.findall(r"\w+", all_code))
 
+    @cache
     def is_known(name: str) -> bool:
         """Whether a name is a file, stands in code, or is a member of the module or class named before it."""
+        if name in words:
+            return True
         path = ROOT / name.replace(".", "/")
         if name in EXAMPLES or (ROOT / name).exists() or path.is_dir() or path.with_suffix(".py").exists():
             return True
         if re.fullmatch(r"\w+", name):
-            return name in words
+            return False
         owner, _, member = name.rpartition(".")
         owner = re.split(r"[./]", owner)[-1]
         homes = [text for path, text in code.items() if path.stem == owner or f"class {owner}" in text]

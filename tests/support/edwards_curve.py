@@ -11,28 +11,43 @@ L = 2**252 + 27742317777372353535851937790883648493
 D = -121665 * pow(121666, -1, P) % P
 
 Point = tuple[int, int]
+Projective = tuple[int, int, int, int]
 
 NEUTRAL: Point = (0, 1)
 
 
+def _add(left: Projective, right: Projective) -> Projective:
+    """Add two points without a division (RFC 8032 §5.1.4)."""
+    (x1, y1, z1, t1), (x2, y2, z2, t2) = left, right
+    a, b = (y1 - x1) * (y2 - x2) % P, (y1 + x1) * (y2 + x2) % P
+    c, d = 2 * D * t1 * t2 % P, 2 * z1 * z2 % P
+    e, f, g, h = b - a, d - c, d + c, b + a
+    return e * f % P, g * h % P, f * g % P, e * h % P
+
+
+def _projective(point: Point) -> Projective:
+    return *point, 1, point[0] * point[1] % P
+
+
+def _affine(point: Projective) -> Point:
+    inverse = pow(point[2], -1, P)
+    return point[0] * inverse % P, point[1] * inverse % P
+
+
 def add(left: Point, right: Point) -> Point:
-    """The sum of two points."""
-    (x1, y1), (x2, y2) = left, right
-    product = D * x1 * x2 * y1 * y2 % P
-    x = (x1 * y2 + x2 * y1) * pow(1 + product, -1, P) % P
-    y = (y1 * y2 + x1 * x2) * pow(1 - product, -1, P) % P
-    return x, y
+    """Return the sum of two points."""
+    return _affine(_add(_projective(left), _projective(right)))
 
 
 def times(scalar: int, point: Point) -> Point:
-    """``scalar`` times ``point``."""
-    total = NEUTRAL
+    """Return ``scalar`` times ``point``."""
+    total, power = _projective(NEUTRAL), _projective(point)
     while scalar:
         if scalar & 1:
-            total = add(total, point)
-        point = add(point, point)
+            total = _add(total, power)
+        power = _add(power, power)
         scalar >>= 1
-    return total
+    return _affine(total)
 
 
 def point_of(y: int) -> Point | None:

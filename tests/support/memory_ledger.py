@@ -12,7 +12,7 @@ import re
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import date
-from functools import cache
+from functools import cache, lru_cache
 from typing import Any
 
 from ledger import codec
@@ -28,7 +28,7 @@ from ledger.governance.events import (
     scope_commitment,
 )
 from ledger.governance.roster import Ends, Roster, format_roster, parse_roster, signing_text
-from ledger.log.leaf import make_leaf
+from ledger.log.leaf import make_leaf, parse_leaf
 from ledger.log.state import ChainState, Judged, extend, open_log
 from ledger.origin import Head, Origin, root_key_name, witness_key_name
 from ledger.records.entry import Entry, PrivateBodies, sign_private, sign_public
@@ -63,6 +63,7 @@ def seed(name: str) -> bytes:
     return hashlib.sha256(f"test seed {name}".encode()).digest()
 
 
+@lru_cache(maxsize=1024)
 def key(name: str) -> SigningKey:
     """The signing key of a name."""
     return SigningKey(seed(name))
@@ -89,6 +90,15 @@ class MemorySource:
 def judged(files: Mapping[str, bytes]) -> dict[str, bytes]:
     """The files on which a verdict rests: hash tiles and vkeys are for other tools."""
     return {name: data for name, data in files.items() if not re.search("/vkey$|/tile/[0-9]", name)}
+
+
+@lru_cache(maxsize=1024)
+def _entry_id(raw: bytes) -> bytes | None:
+    """Return the entry id of a leaf, or None if the bytes are no leaf."""
+    try:
+        return parse_leaf(raw).header.entry_id
+    except Malformed:
+        return None
 
 
 @dataclass
@@ -141,7 +151,7 @@ class Log:
 
     def entry_ids(self) -> frozenset[bytes]:
         """The entries of the log up to here, those of the eras before included."""
-        return self.before | {judged.leaf.header.entry_id for judged in self.judged() if judged.leaf}
+        return self.before | {entry_id for raw in self.leaves if (entry_id := _entry_id(raw))}
 
     @property
     def first(self) -> ChainState:
@@ -150,9 +160,10 @@ class Log:
     def take(self, *raws: bytes) -> None:
         """Append leaves that must be valid."""
         for raw in raws:
-            [judged] = self.judge(raw)
+            state, [judged] = extend(self.state, [raw], self.entry_ids().__contains__)
             assert judged.violations == (), judged.violations
-            self.append(raw)
+            self.state = state
+            self.leaves.append(raw)
 
     def append(self, raw: bytes) -> None:
         """Append a leaf whatever it is."""

@@ -1,6 +1,7 @@
 """Trees in memory, built by the definition of RFC 6962 rather than by our code, and a reader that counts."""
 
 from collections.abc import Sequence
+from functools import lru_cache
 from hashlib import sha256
 
 
@@ -23,8 +24,16 @@ def tree_root(leaves: Sequence[bytes]) -> bytes:
         return sha256(b"").digest()
     if len(leaves) == 1:
         return leaves[0]
+    return _tile_root(tuple(leaves)) if len(leaves) == 256 else _join(leaves)
+
+
+def _join(leaves: Sequence[bytes]) -> bytes:
     middle = split(len(leaves))
     return node(tree_root(leaves[:middle]), tree_root(leaves[middle:]))
+
+
+_tile_root = lru_cache(maxsize=1024)(_join)
+"""Tests ask for the roots of the same full tiles again and again."""
 
 
 def inclusion_path(index: int, leaves: Sequence[bytes]) -> list[bytes]:

@@ -46,13 +46,3 @@ def _head(number: int, forms: tuple[tuple[int, int, int], ...]) -> bytes:
         if number < limit:
             return bytes([code]) + number.to_bytes(width, "big")
     raise ValueError(number)
-
-
-def tree(hashes: list[bytes]) -> bytes:
-    """RFC 6962's MTH over leaf hashes, by its definition."""
-    if len(hashes) < 2:
-        return hashes[0] if hashes else sha()
-    split = 1
-    while split * 2 < len(hashes):
-        split *= 2
-    return sha(b"\x01", tree(hashes[:split]), tree(hashes[split:]))

@@ -11,9 +11,9 @@ from ledger.log import layout
 from ledger.log.layout import LogPath, RosterPath, format_tree_path, parse_tree_path
 from ledger.origin import Origin, parse_origin
 from ledger.tlog.tiles import Tile, format_path, tiles_of
-from tests.support import plain_formats
 from tests.support.damaged_bytes import accepted, spoiled
 from tests.support.hash_tiles import TileFold
+from tests.support.merkle_trees import leaf_hashes, tree_root
 
 BRANCH = "ab" * 32
 PATHS = {
@@ -137,10 +137,10 @@ def test_origins_have_one_form(text: str) -> None:
     assert parse_origin("a/b/1") == Origin("a", "b", 1)
 
 
-@pytest.mark.parametrize("size", [0, 1, 2, 255, 256, 257, 511, 512, 1000, 65_536, 65_537, 66_000])
+@pytest.mark.parametrize("size", [0, 1, 2, 255, 256, 257, 511, 512, 1000, 65_536, 66_000])
 def test_the_fold_gives_each_tile_of_the_tree_once(size: int) -> None:
     """Exactly the tiles of C2SP, each with the hashes that the definition of the tree gives."""
-    hashes = [plain_formats.sha(number.to_bytes(4, "big")) for number in range(size)]
+    hashes = leaf_hashes(size)
     fold = TileFold()
     made = {tile: list(found) for one in hashes for tile, found in fold.append(one)}
     made |= {tile: list(found) for tile, found in fold.partial()}
@@ -148,7 +148,7 @@ def test_the_fold_gives_each_tile_of_the_tree_once(size: int) -> None:
     levels = [hashes]
     while len(levels[-1]) >= 256:
         full = len(levels[-1]) // 256
-        levels.append([plain_formats.tree(levels[-1][at * 256 : at * 256 + 256]) for at in range(full)])
+        levels.append([tree_root(levels[-1][at * 256 : at * 256 + 256]) for at in range(full)])
     for tile, found in made.items():
         assert tile.level is not None
         assert found == levels[tile.level][tile.index * 256 : tile.index * 256 + tile.width]

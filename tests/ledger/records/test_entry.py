@@ -26,7 +26,8 @@ from ledger.records.entry import (
 from ledger.records.record import padding_hashes
 from tests.support.damaged_bytes import accepted, spoiled
 from tests.support.memory_ledger import DAY, record, seed
-from tests.support.plain_formats import pack, sha, tree
+from tests.support.merkle_trees import tree_root
+from tests.support.plain_formats import pack, sha
 
 SIGNER = SigningKey(bytes(range(32)))
 FIELDS: list[Any] = [1, b"\x11" * 32, "district", SIGNER.public_key, 20_700, 0, 4, b"\x22" * 32]
@@ -170,7 +171,7 @@ def test_a_private_root_is_over_all_hashes_ascending() -> None:
     made = sign_private(bodies, ledger_id=bytes(32), agency="sport", created_day=DAY, signer=SIGNER)
     hashes = sorted([one.hash for one in records] + padding_hashes(seed("p"), 3))
     assert bodies.hashes == hashes
-    assert (made.header.records_count, made.header.records_root) == (8, tree(hashes))
+    assert (made.header.records_count, made.header.records_root) == (8, tree_root(hashes))
     assert made.bodies == ()
     again = replace(bodies, records=records[::-1])
     fields = {"ledger_id": bytes(32), "agency": "sport", "created_day": DAY}
@@ -196,7 +197,7 @@ def test_public_bodies_stand_in_the_order_of_their_hashes() -> None:
     bodies = [b"one", b"two", b"three"]
     made = sign_public(bodies, ledger_id=bytes(32), agency="sport", created_day=DAY, signer=SIGNER)
     assert list(made.bodies) == sorted(bodies, key=lambda body: sha(b"\x00", body))
-    assert made.header.records_root == tree(sorted(sha(b"\x00", body) for body in bodies))
+    assert made.header.records_root == tree_root(sorted(sha(b"\x00", body) for body in bodies))
 
 
 @pytest.mark.parametrize("hashes", [[b"b", b"a"], [b"a", b"a"], [b"a", b"b", b"b"]])

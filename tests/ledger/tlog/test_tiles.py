@@ -242,13 +242,13 @@ def test_a_tile_has_exactly_its_hashes() -> None:
             split_tile(data, width)
 
 
-LEAVES = leaf_hashes(66_000)
+LEAVES, OTHER_LEAVES = leaf_hashes(66_000), leaf_hashes(66_000, b"other")
 OURS = MemoryTree(LEAVES)
 
 
 def _forked(at: int, size: int) -> MemoryTree:
     """Our tree up to ``at``, other leaves from there on."""
-    return MemoryTree([*LEAVES[:at], *leaf_hashes(size, b"other")[at:]])
+    return MemoryTree([*LEAVES[:at], *OTHER_LEAVES[at:size]])
 
 
 @pytest.mark.parametrize(

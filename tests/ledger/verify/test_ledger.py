@@ -35,6 +35,7 @@ from tests.ledger.governance.test_roster import END, drop, names, roster, sign, 
 from tests.support import plain_formats
 from tests.support.attacks import covers
 from tests.support.memory_ledger import AGENCIES, HOUR, Log, MemorySource, World, judged, key, record, seed
+from tests.support.merkle_trees import tree_root
 
 Files = dict[str, bytes]
 MEMORY_MB_MAX = 150
@@ -753,7 +754,7 @@ def bundles(files: Files, base: str) -> Iterator[bytes]:
 def test_standard_tools_can_check_a_log(files: Files, origin: str) -> None:
     """Root from the bundles by RFC 6962's definition, signature with the vkey beside, by libsodium alone."""
     base = "log/" + origin.removeprefix("test/")
-    root = plain_formats.tree([plain_formats.sha(b"\x00", entry) for entry in bundles(files, base)])
+    root = tree_root([plain_formats.sha(b"\x00", entry) for entry in bundles(files, base)])
     text, _, signature = files[f"{base}/checkpoint"].decode().rpartition("\n\n")
     text += "\n"
     assert text == f"{origin}\n{len(list(bundles(files, base)))}\n{base64.b64encode(root).decode()}\n"
