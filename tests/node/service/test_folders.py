@@ -144,14 +144,17 @@ def test_a_folder_that_hangs_delays_no_other(apart: Net, monkeypatch: pytest.Mon
     apart.stop("centre")
     for name in ("district", "sport"):
         fill(apart.peers[name], "anna")
-        put(apart, name)
+    put(apart, "district", "sport")
+    assert apart.peers["sport"].held("district") == 0, "else the centre might never read the hanging folder"
     config = apart.agencies["centre"].config()
     secrets = {name: seed(f"centre {name}") for name in NODE_SECRETS}
     start = partial(Node, config, secrets, Random(1).randbytes, on_word=True, host="machine")
     hangs, is_mended, read = threading.Event(), threading.Event(), DirectorySource.read
 
     def read_slowly(source: DirectorySource, path: str, offset: int = 0, *, bytes_max: int) -> bytes | None:
-        if source._path == folder_of(apart, "district") and "/entries/" in path:
+        if source._path == folder_of(apart, "sport"):
+            hangs.wait(DEADLINE_S)  # the good folder is read only while the bad folder hangs
+        elif "/entries/" in path:
             hangs.set()
             is_mended.wait(DEADLINE_S)
         return read(source, path, offset, bytes_max=bytes_max)
@@ -160,7 +163,8 @@ def test_a_folder_that_hangs_delays_no_other(apart: Net, monkeypatch: pytest.Mon
         async with open_machine(config, thread) as machine, asyncio.timeout(DEADLINE_S / 2):
             node = await machine.on_store(start)
             taking, held = asyncio.create_task(take_forever(node, machine)), 0
-            while not (hangs.is_set() and held):
+            while not held:
+                await asyncio.sleep(0.01)
                 held = await machine.on_store(node.store.size, "test/sport/1")
             taking.cancel()
             await machine.on_store(node.close)
@@ -170,7 +174,7 @@ def test_a_folder_that_hangs_delays_no_other(apart: Net, monkeypatch: pytest.Mon
     with ThreadPoolExecutor(1) as thread:
         try:
             held = asyncio.run(run(thread))
-            assert not is_mended.is_set()
+            assert hangs.is_set()
         finally:
             is_mended.set()
     assert held == apart.peers["sport"].held("sport")
