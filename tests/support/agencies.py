@@ -17,10 +17,12 @@ import signal
 import socket
 import subprocess
 import sys
+import tempfile
 import threading
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
+from functools import cache
 from pathlib import Path
 from typing import Any
 
@@ -33,8 +35,9 @@ from ledger.records.entry import Entry, PrivateBodies, sign_private, sign_public
 from ledger.records.record import Record
 from ledger.records.vocabulary import Scope
 from ledger.tlog.note import NoteVerifier, verifier_of
-from node.agency_node import Node, open_node
+from node.agency_node import KEY_SCHEMAS, SCHEMAS, Node, open_node
 from node.config import Config, format_config, load_config
+from node.files import make_folder
 from node.keyfile import COST_MIN, write_key_file
 from node.protocol.client import fetch_json, submit
 from node.protocol.http_client import HttpClient
@@ -43,6 +46,8 @@ from node.protocol.submission import Submission, format_submission
 from node.protocol.upload import BodyAuthor
 from node.sequencer.opening_file import save_opening
 from node.service.process import serve
+from node.store.database import Schema
+from node.store.sqlite import SqliteDatabase
 from tests.support.memory_ledger import DAY, HOUR, World, key, record, seed
 
 PASSPHRASE = "open sesame, but longer"
@@ -84,7 +89,9 @@ class Agency:
 
     def node(self, *, on_word: bool = True, found: bool = True) -> Node:
         """The node in this very process, without a network, its log opened at `HOUR`."""
-        node = open_node(self.config(), PASSPHRASE, on_word=on_word)
+        config = self.config()
+        prepare_databases(config)
+        node = open_node(config, PASSPHRASE, on_word=on_word)
         if found:
             node.found(HOUR)
         return node
@@ -123,6 +130,25 @@ class Agency:
     def enrol(self, pupil: str, *, by: str = "clerk", number: int = 0) -> Submission:
         """Notice, enrolment and a first mark of a pupil nobody knew before, in one entry."""
         return self.entry(records_of(pupil, number), by=by)
+
+
+def prepare_databases(config: Config) -> None:
+    """Give a new node SQLite files with empty tables. To create the tables is a third of a node's start."""
+    if config.data.exists():
+        return
+    make_folder(config.data)
+    for place, schemas in ((config.log_database, SCHEMAS), (config.keys_database, KEY_SCHEMAS)):
+        if isinstance(place, Path) and place.parent == config.data:
+            place.touch(0o600)
+            place.write_bytes(_empty_database(schemas))
+
+
+@cache
+def _empty_database(schemas: tuple[Schema, ...]) -> bytes:
+    with tempfile.TemporaryDirectory() as folder:
+        path = Path(folder) / "empty.db"
+        SqliteDatabase(path, schemas).close()
+        return path.read_bytes()
 
 
 def records_of(pupil: str, number: int = 0, school: str = "school-1") -> list[Record]:

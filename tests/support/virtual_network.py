@@ -20,7 +20,7 @@ from node.protocol.heads import HeadList, decode_head_list
 from node.protocol.messages import Request, Response, Unreachable
 from node.protocol.submission import Submission
 from node.service.service import Service
-from tests.support.agencies import NODE_SECRETS, Agency, found_agencies
+from tests.support.agencies import NODE_SECRETS, Agency, found_agencies, prepare_databases
 from tests.support.memory_ledger import HOUR, seed
 from tests.support.virtual_loop import VirtualLoop
 
@@ -111,7 +111,9 @@ class Net:
         chance = Random(f"{name} {number}")
         named = [*NODE_SECRETS, *self.secrets.get(name, ())]
         secrets = {one: seed(f"{name} {one}") for one in named}
-        node = Node(agency.config(), secrets, chance.randbytes, on_word=on_word, host="machine")
+        config = agency.config()
+        prepare_databases(config)
+        node = Node(config, secrets, chance.randbytes, on_word=on_word, host="machine")
         peer = self.peers[name] = Peer(self, agency, node, chance)
         peer.task = self.loop.create_task(peer.service.run(_nothing))
         return peer

@@ -17,7 +17,7 @@ from ledger.records.family import OPEN_DOMAIN, act_fault, act_of
 from ledger.records.portfolio import portfolio_records
 from ledger.records.record import Basis, Record, make_record
 from ledger.records.requests import KEY_KIND, number_of, request_value
-from ledger.records.slip import draw_digits, slip_key
+from ledger.records.slip import slip_key
 from node.access import families
 from node.api import routes
 from node.protocol.messages import ProblemDocument
@@ -25,7 +25,7 @@ from node.protocol.signed_request import Asker, OfFamily, ask_staff, format_requ
 from tests.node.store import test_pupil_summaries
 from tests.support.agencies import Agency, found_agencies, mark, records_of
 from tests.support.attacks import covers
-from tests.support.family_client import ask_family, family_key
+from tests.support.family_client import ask_family
 from tests.support.memory_ledger import DAY, HOUR, record, seed
 from tests.support.staff_requests import NOW_MS, Person, take
 
@@ -52,9 +52,12 @@ class Parent(Person):
         found = self.run(ask_family(name, arguments, self.asker()))
         return found.code if isinstance(found, ProblemDocument) else found
 
-    def open(self, digits: str | None = None) -> Mapping[str, Any] | str:
-        """Open the slip by fresh digits; from then on ask by the family's key."""
-        new = family_key(self.seed, digits or draw_digits(os.urandom))
+    def open(self) -> Mapping[str, Any] | str:
+        """Open the slip with a new key, and ask with that key from now on.
+
+        The family's page derives the key from digits, which is slow on purpose. The node sees no difference.
+        """
+        new = SigningKey(os.urandom(32))
         answer = self.ask("open", key=new.public_key, proof=new.sign(OPEN_DOMAIN + self.signer.public_key))
         if answer == {"opened": ""}:
             self.own = new

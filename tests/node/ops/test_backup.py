@@ -8,7 +8,6 @@ import sqlite3
 import time
 from collections.abc import Iterator
 from pathlib import Path
-from tempfile import TemporaryDirectory
 
 import pytest
 
@@ -274,8 +273,7 @@ def test_a_backup_on_the_disk_that_it_replaces_is_told(
     (tmp_path / "fstab").write_text(f"# disks\n/dev/sdb1 {tmp_path / 'disk'} ext4 defaults 0 2\n")
     monkeypatch.setattr(system, "MOUNTS", tmp_path / "fstab")
     assert [tmp_path / "disk"] == [system.unmounted_above(tmp_path / "disk" / "district")]
-    with TemporaryDirectory(dir="/dev/shm") as other:
-        assert warnings(running[0].config(), [Path(other)]) == []
+    assert warnings(running[0].config(), [Path("/dev")]) == [], "always another file system"
 
 
 @pytest.mark.slow
