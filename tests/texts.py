@@ -32,7 +32,7 @@ from cli.i18n import WORDS
 from cli.main import pledger
 from cli.spoken import texts
 from cli.terminal.options import paragraphs
-from ledger.records.record_types import default_schema_json
+from ledger.records.record_types import COUNTRIES, default_schema_json
 from ledger.rules import RULES
 from ledger.sentence import placeholders
 from node.web.page import SCRIPTS, SENTENCE, said_by
@@ -89,7 +89,7 @@ def said() -> Iterator[Said]:
     texts = [text for text in _helps(pledger) if re.search("[A-Za-z]{2}", text) and not text.startswith("  ")]
     texts += [one.text for one in RULES.values()]
     texts += spoken_texts()
-    texts += _of_record_schema(default_schema_json())
+    texts += _of_record_schema([default_schema_json(country) for country in COUNTRIES])
     texts += of_page()
     yield from (Said(text=text) for text in (*texts, *SYSTEM))
     for context, words in WORDS.items():
@@ -179,8 +179,8 @@ def page_titles() -> dict[str, dict[str, str]]:
 
     Of a kind that nobody may write no record is ever shown.
     """
-    known, record_schema = texts(), default_schema_json()
-    kinds = [one for one in record_schema["kinds"].values() if one["writers"]]
+    known, schemas = texts(), map(default_schema_json, COUNTRIES)
+    kinds = [kind for schema in schemas for kind in schema["kinds"].values() if kind["writers"]]
     fields = {name for one in kinds for name in one["schema"]["properties"]} | {"reason_code"}
     articles = {one["article"]: one["article"] for one in kinds}
     words = {name: one for name, one in known["word"].items() if name in fields}
@@ -189,7 +189,7 @@ def page_titles() -> dict[str, dict[str, str]]:
 
 
 def page_words(catalog: Catalog) -> bytes:
-    """Return what the page needs beside its script: titles, the Russian of all, what may be erased."""
+    """Return what the page needs beside its script: titles, and the Russian of all."""
 
     def russian(english: str) -> str:
         known = catalog.get(english)
@@ -202,7 +202,6 @@ def page_words(catalog: Catalog) -> bytes:
     value = {
         "titles": titles,
         "said": {text: russian(text) for text in of_page()},
-        "erasable": [name for name, kind in default_schema_json()["kinds"].items() if kind["basis"] != "law"],
     }
     return json.dumps(value, ensure_ascii=False, indent=1).encode() + b"\n"
 

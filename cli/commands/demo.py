@@ -32,6 +32,7 @@ import click
 
 from cli.answer import Table
 from cli.errors import Usage
+from cli.i18n import current
 from cli.terminal import output
 from cli.terminal.options import FOLDER, command
 from cli.terminal.prompts import open_session
@@ -52,6 +53,67 @@ STOP_TIMEOUT_S = 10
 """A node needs much less time to finish its commit. After this time it is killed."""
 WAIT_TIMEOUT_S = 120
 POLL_S = 0.05
+SAMPLES = Path(__file__).parents[1] / "samples"
+AGENCIES = ("district", "sport", "centre")
+AWARD = "contest_award"
+"""The kind of record that the family decides about."""
+
+
+class School(NamedTuple):
+    """A school of an agency, and the sample lists that its clerk records."""
+
+    agency_title: str
+    unit: str
+    samples: Sequence[str]
+    """The class list, then lists about the pupils of the class."""
+
+
+class Country(NamedTuple):
+    """The schools and sample lists for one of the package's record schemas."""
+
+    name: str
+    folder: Path
+    schools: Mapping[str, School]
+    """Agency to its school."""
+    pupil: str
+    """Local id of the pupil whose family decides about its records."""
+    contest: str
+    """A contest that this pupil wins during the demonstration."""
+    spare_sample: str
+    """A list that the visitor can import in the office."""
+
+
+RUSSIA = Country(
+    name="russia",
+    folder=SAMPLES,
+    schools={
+        "district": School("school district", "school-7", ["roster", "results", "attendance", "awards"]),
+        "sport": School(
+            "sports federation",
+            "club-3",
+            ["roster-sport", "sport-federation", "gto-federation", "certificates-sport"],
+        ),
+        "centre": School("supplementary-education centre", "centre-2", ["roster-centre", "courses-centre"]),
+    },
+    pupil="7a-01",
+    contest="olymp-math-demo",
+    spare_sample="sport.csv",
+)
+ENGLAND = Country(
+    name="england",
+    folder=SAMPLES / "england",
+    schools={
+        "district": School(
+            "local authority", "oakfield", ["roster", "gcse-grades", "a-level-grades", "awards"]
+        ),
+        "sport": School("sports association", "riverside-club", ["roster-sport", "sport"]),
+        "centre": School("music service", "music-centre", ["roster-centre", "courses"]),
+    },
+    pupil="10a-01",
+    contest="Science_Fair",
+    spare_sample="french.csv",
+)
+COUNTRIES = {country.name: country for country in (RUSSIA, ENGLAND)}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -61,6 +123,7 @@ class DemoRun:
     directory: Path
     """The folder with all files. It is also the working directory, because commands name files in it."""
     urls: Mapping[str, str]
+    country: Country
     start_s: float = field(default_factory=time.monotonic)
     processes: dict[str, subprocess.Popen[bytes]] = field(default_factory=dict)
 
@@ -155,37 +218,18 @@ class DemoRun:
             del self.processes[name]
 
 
-SAMPLES = Path(__file__).parents[1] / "samples"
-
-
-class School(NamedTuple):
-    """A school of an agency, and the sample lists that its clerk records."""
-
-    agency_title: str
-    unit: str
-    samples: Sequence[str]
-    """The class list, then lists about the pupils of the class."""
-
-
-SCHOOLS = {
-    "district": School("school district", "school-7", ["roster", "results", "attendance", "awards"]),
-    "sport": School(
-        "sports federation",
-        "club-3",
-        ["roster-sport", "sport-federation", "gto-federation", "certificates-sport"],
-    ),
-    "centre": School("supplementary-education centre", "centre-2", ["roster-centre", "courses-centre"]),
-}
-PUPIL, AWARD = "7a-01", "contest_award"
-"""A pupil of the district's school, and the kind of record that the family decides about."""
-
-
-@command("demo", "pledger demo", "pledger demo --dir /tmp/demo --json")
+@command("demo", "pledger demo", "pledger demo --record-schema russia --dir /tmp/demo --json")
 @click.option("--dir", "directory", type=FOLDER, help="Where everything is put: a new directory.")
 @click.option(
     "--keep-running", is_flag=True, help="Leave the nodes running until Ctrl-C, and open a school office."
 )
-def demo(directory: Path | None, keep_running: bool) -> None:
+@click.option(
+    "--record-schema",
+    "country_name",
+    type=click.Choice(list(COUNTRIES)),
+    help="Whose kinds of records and sample lists to use. Default: england in English, russia in Russian.",
+)
+def demo(directory: Path | None, keep_running: bool, country_name: str | None) -> None:
     """Found a ledger of three agencies, fill it, and verify it offline: everything once, for real."""
     target = (directory or Path(tempfile.mkdtemp(prefix="pledger-demo-"))).absolute()
     if target.exists() and any(target.iterdir()):
@@ -195,7 +239,8 @@ def demo(directory: Path | None, keep_running: bool) -> None:
     os.environ[PASSPHRASE_FILE_VARIABLE] = str(target / "passphrase")
     sys.stdin = io.StringIO()  # no command waits for an answer
     signal.signal(signal.SIGTERM, signal.default_int_handler)  # like Ctrl-C, so that the nodes end too
-    run = DemoRun(directory=target, urls=dict(zip(SCHOOLS, _free_urls(), strict=True)))
+    country = COUNTRIES[country_name] if country_name else {"ru": RUSSIA, "en": ENGLAND}[current()]
+    run = DemoRun(directory=target, country=country, urls=dict(zip(AGENCIES, _free_urls(), strict=True)))
     with contextlib.chdir(target):
         try:
             _demonstrate(run, keep_running=keep_running)
@@ -209,11 +254,11 @@ def _demonstrate(run: DemoRun, *, keep_running: bool) -> None:
     run.start_nodes(*run.urls)
     for agency, url in run.urls.items():
         run.tell(f"the node of {agency} runs at {url} (process {run.processes[agency].pid})")
-    records = sum(_record_lists(run, ledger_id, agency) for agency in SCHOOLS)
+    records = sum(_record_lists(run, ledger_id, agency) for agency in AGENCIES)
     fork = _fork_and_mend(run, ledger_id)
     page = _let_family_decide(run)
     changed = _verify(run, ledger_id)
-    nodes = [run.status(agency) for agency in SCHOOLS]
+    nodes = [run.status(agency) for agency in AGENCIES]
     value = {
         "ledger_id": ledger_id,
         "dossier": str(run.directory / "dossier.zip"),
@@ -221,12 +266,12 @@ def _demonstrate(run: DemoRun, *, keep_running: bool) -> None:
             {"id": node["agency"], "url": url, "origin": node["origin"], "size": node["size"]}
             for node, url in zip(nodes, run.urls.values(), strict=True)
         ],
-        "node_dirs": [str(run.directory / agency) for agency in SCHOOLS],
+        "node_dirs": [str(run.directory / agency) for agency in AGENCIES],
         "records": records + 1,  # the command append has recorded one more
         "level": "certified",
         "fork": fork,
         "family": page,
-        "private": _private(),
+        "private": _private(run.country),
         "office": _open_office(run) if keep_running else None,
         "seconds": round(time.monotonic() - run.start_s, 1),
     }
@@ -239,21 +284,22 @@ def _free_urls() -> list[str]:
     """Return an address with a free port for each agency. All ports stay open until the end, so they
     differ."""
     with contextlib.ExitStack() as stack:
-        listeners = [stack.enter_context(socket.create_server(("127.0.0.1", 0))) for _ in SCHOOLS]
+        listeners = [stack.enter_context(socket.create_server(("127.0.0.1", 0))) for _ in AGENCIES]
         return [f"http://127.0.0.1:{listener.getsockname()[1]}" for listener in listeners]
 
 
 def _found(run: DemoRun) -> str:
     """Make the agencies and sign their roster. Return the ledger id."""
-    for agency, school in SCHOOLS.items():
+    for agency, school in run.country.schools.items():
         run.tell(f"make agency {agency} ({school.agency_title})")
         run.pledger(f"agency new {agency} --ledger demo --url {run.urls[agency]} --dir {agency}")
-    public = " ".join(f"{agency}/agency.json" for agency in SCHOOLS)
-    ledger_id = str(run.pledger(f"roster draft {public} -o roster.json")["ledger_id"])
-    for agency in SCHOOLS:
+    public = " ".join(f"{agency}/agency.json" for agency in AGENCIES)
+    drafted = run.pledger(f"roster draft {public} --record-schema {run.country.name} -o roster.json")
+    ledger_id = str(drafted["ledger_id"])
+    for agency in AGENCIES:
         run.pledger(f"roster sign roster.json --dir {agency} -o {agency}.sig")
-    signatures = " ".join(f"{agency}.sig" for agency in SCHOOLS)
-    for agency in SCHOOLS:
+    signatures = " ".join(f"{agency}.sig" for agency in AGENCIES)
+    for agency in AGENCIES:
         peers = " ".join(f"--peer {name}={url}" for name, url in run.urls.items() if name != agency)
         run.pledger(f"roster finish roster.json {signatures} {peers} --dir {agency}")
     create_file(run.directory / "ledger-id", f"{ledger_id}\n".encode())
@@ -264,7 +310,7 @@ def _found(run: DemoRun) -> str:
 
 def _new_clerk(run: DemoRun, ledger_id: str, agency: str, home: str) -> None:
     """Make a clerk's workspace, and grant the clerk's key."""
-    url, code = run.urls[agency], SCHOOLS[agency].unit
+    url, code = run.urls[agency], run.country.schools[agency].unit
     unit = f"--school {code}" if agency == "district" else f"--office {code}"
     workspace = run.pledger(f"staff key --node {url} --ledger {ledger_id} {unit} --home {home}")
     terms = f"--role clerk {unit} --kinds all --from 2026-09-01 --until 2027-08-31"
@@ -275,7 +321,8 @@ def _record_lists(run: DemoRun, ledger_id: str, agency: str) -> int:
     """Let a clerk enrol a class and import lists. Return the number of new records."""
     home = f"{agency}-clerk"
     _new_clerk(run, ledger_id, agency, home)
-    class_list, *lists = [shlex.quote(str(SAMPLES / f"{name}.csv")) for name in SCHOOLS[agency].samples]
+    folder, names = run.country.folder, run.country.schools[agency].samples
+    class_list, *lists = [shlex.quote(str(folder / f"{name}.csv")) for name in names]
     notice = "--notice-file notice.txt --shown-on 2026-09-01"
     enrolled = run.pledger(f"import {class_list} {notice} --yes --home {home}")
     run.tell(f"{agency}: enrolled {enrolled['enrolled']} pupils, each with a notice to the family")
@@ -296,7 +343,7 @@ def _wait_until_certified(run: DemoRun, at_least: Mapping[str, int]) -> dict[str
     sizes = dict[str, int]()
 
     def is_certified() -> bool:
-        nodes = [run.status(agency) for agency in SCHOOLS]
+        nodes = [run.status(agency) for agency in AGENCIES]
         sizes.update({node["agency"]: node["size"] for node in nodes})
         ends = {(node["origin"], node["size"]) for node in nodes}
         return all(sizes[agency] >= size for agency, size in at_least.items()) and all(
@@ -318,8 +365,8 @@ def _fork_and_mend(run: DemoRun, ledger_id: str) -> dict[str, Any]:
     run.stop("district")
     shutil.copytree(data, backup)
     run.start_nodes("district")
-    fields = "event_code=olymp-math-demo level=school status=winner date=2026-11-12"
-    appended = run.pledger(f"append {AWARD} {fields} --pupil {PUPIL} --home district-clerk")
+    fields = f"event_code={run.country.contest} level=school status=winner date=2026-11-12"
+    appended = run.pledger(f"append {AWARD} {fields} --pupil {run.country.pupil} --home district-clerk")
     run.tell(f"district: appended one {AWARD} by hand")
     sizes = _wait_until_certified(run, {"district": appended["entries"][0]["index"] + 1})
     run.stop(*run.urls)
@@ -334,7 +381,7 @@ def _fork_and_mend(run: DemoRun, ledger_id: str) -> dict[str, Any]:
         forks = [log["fork"] for log in run.status(agency)["logs"] if log["fork"]]
         return any(fork["is_proven"] and fork["branches"] for fork in forks)
 
-    run.wait("evidence at each node", lambda: all(map(has_evidence, SCHOOLS)))
+    run.wait("evidence at each node", lambda: all(map(has_evidence, AGENCIES)))
     evidence = run.pledger(f"forks export district --url {run.urls['sport']} -o district.fork")["bytes"]
     run.tell(
         f"sport found the fork: district signed two different logs ({evidence} bytes of evidence). "
@@ -366,7 +413,7 @@ def _let_family_decide(run: DemoRun) -> str:
         open_session(Path("district-clerk"), None) as clerk,
         open_session(Path("district-clerk-2"), None) as colleague,
     ):
-        pupil, today = clerk.known_pupil(PUPIL), clerk.now().date()
+        pupil, today = clerk.known_pupil(run.country.pupil), clerk.now().date()
         size = run.status("district")["size"]
         _, [slip] = make_slips(clerk, [pupil], holder="guardian", scope="full", with_further=False)
 
@@ -388,7 +435,8 @@ def _let_family_decide(run: DemoRun) -> str:
         enter_form("withdraw", record=share)
         enter_form("erase", kinds=[AWARD], period="")
     run.tell(
-        f"the family of {PUPIL} let centre see {len(shared_records)} records, ended that, and had them erased"
+        f"the family of {run.country.pupil} let centre see {len(shared_records)} records, "
+        "ended that, and had them erased"
     )
     _wait_until_certified(run, {"district": size + 1})
     return slip.link
@@ -414,15 +462,15 @@ def _verify(run: DemoRun, ledger_id: str) -> str:
     return text
 
 
-def _private() -> dict[str, Any]:
+def _private(country: Country) -> dict[str, Any]:
     """Return names and document numbers that no file may contain, and the number of the family's actions."""
-    texts = [path.read_text("utf-8") for path in SAMPLES.glob("*.csv")]
-    rows = [row for text in texts for row in csv.DictReader(text.splitlines(), delimiter=";")]
+    texts = [path.read_text("utf-8") for path in country.folder.glob("*.csv")]
+    rows = [row for text in texts for row in csv.DictReader(text.replace(";", ",").splitlines())]
     secret = ("name", "document_no", "order_no")
     return {
         "canaries": sorted({row[column] for row in rows for column in secret if row.get(column)}),
         "erased_canaries": [
-            row["document_no"] for row in rows if row["local_id"] == PUPIL and "document_no" in row
+            row["document_no"] for row in rows if "document_no" in row and row["local_id"] == country.pupil
         ],
         "accesses": 3,  # by the other agency, and by the second clerk before each confirmation
         "erasures": 1,
@@ -450,7 +498,8 @@ def _show(run: DemoRun, value: Mapping[str, Any], changed: str) -> None:
     table = [[agency["origin"], agency["url"], agency["size"]] for agency in value["agencies"]]
     running = [
         "The nodes keep running; Ctrl-C ends them.",
-        f"The office of {SCHOOLS['district'].unit}, passphrase {passphrase}: {value['office']}",
+        f"The office of {run.country.schools['district'].unit}, passphrase {passphrase}: {value['office']}",
+        f"A list to import there: {run.country.folder / run.country.spare_sample}",
         f"The page of a family of that school: {value['family']}",
     ]
     stopped = [

@@ -57,7 +57,7 @@ from ledger.log.layout import RosterPath
 from ledger.log.layout import read_file as read_tree_file
 from ledger.origin import Head, Origin, check_name, is_era, recovery_key_name, root_key_name
 from ledger.records.entry import sign_public
-from ledger.records.record_types import default_schema_json
+from ledger.records.record_types import COUNTRIES, default_schema_json
 from ledger.tlog import note
 from ledger.verify.rosters import read_checked_rosters
 from node.agency_node import NODE_KEY_FILE
@@ -186,8 +186,15 @@ def votes_value(before: Sequence[Roster], roster: Roster) -> dict[str, Any]:
     return {"signatures_needed": count, "may_sign": names}
 
 
-def read_record_schema(path: Path) -> dict[str, Any]:
-    """Return a record schema from a file. The schema is checked together with the draft."""
+def read_record_schema(source: str) -> dict[str, Any]:
+    """Return the record schema of a country, or from a file. The schema is checked with the draft."""
+    if source in COUNTRIES:
+        return default_schema_json(source)
+    path = Path(source)
+    if not path.is_file():
+        raise Usage(
+            "{source} is not a file. Give a file or one of: {countries}", source, ", ".join(COUNTRIES)
+        )
     value = parse_json(read_file(path, bytes_max=ROSTER_BYTES_MAX), str(path))
     if not isinstance(value, dict):
         raise Malformed("{path}: a list of kinds is a JSON object", path)
@@ -280,9 +287,9 @@ root_key_option = click.option(
 @click.option(
     "--record-schema",
     "--statute",
-    "schema_file",
-    type=EXISTING_FILE,
-    help="Another list of kinds than the shipped or present one.",
+    "schema_source",
+    metavar="COUNTRY|FILE",
+    help="The kinds of records: russia (the default for a new ledger), england, or a JSON file.",
 )
 @click.option("--recovery-key", type=HEX32, help="Outside key (hex), needed with one or two agencies.")
 @click.option("--sunset", type=ISO_DATE, help="Last day on which staff may write.")
@@ -294,7 +301,7 @@ def draft(
     leaving: Sequence[str],
     head_from: str | None,
     last_eras: Sequence[str],
-    schema_file: Path | None,
+    schema_source: str | None,
     recovery_key: bytes | None,
     sunset: datetime.date | None,
     directory: Path,
@@ -305,7 +312,7 @@ def draft(
     """
     wish = DraftChanges(
         public={file["agency"]: file for file in read_all_public(agencies)},
-        record_schema=None if schema_file is None else read_record_schema(schema_file),
+        record_schema=None if schema_source is None else read_record_schema(schema_source),
         recovery_key=recovery_key,
         sunset=None if sunset is None else day_number(sunset),
     )

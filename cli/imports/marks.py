@@ -17,6 +17,8 @@ from ledger.records.record_types import Kind
 
 RUSSIAN = "ru5"
 """The only scale whose marks are also written in words."""
+LETTERS = "letters"
+"""The scale of a mark that is a letter. More scales may contain the letter, such as U in GCSE grades."""
 _NUMBER = re.compile(r"[0-9]{1,3}(?:[.,][0-9]+)?")
 _LETTER = re.compile(r"[a-gu][+-]?|a\*")
 _IN_WORDS = re.compile(r"([2-5])?\W*(?:(отл\w*)|(хор\w*)|(удовл\w*|уд)|(неуд\w*))\W*")
@@ -55,7 +57,7 @@ def mark_of(text: str) -> Mark | None:
     if plain_text in _PASSED:
         return Mark(_PASSED[plain_text], "pass_fail")
     if _LETTER.fullmatch(plain_text):
-        return Mark(plain_text.upper(), "letters")
+        return Mark(plain_text.upper(), LETTERS)
     if in_words := _IN_WORDS.fullmatch(plain_text):
         mark = str(7 - (in_words.lastindex or 0))
         return Mark(mark, RUSSIAN) if in_words[1] in (None, mark) else None
@@ -87,7 +89,7 @@ class Scales:
 
     def holds(self, scale: str, mark: Mark) -> bool:
         """Return whether a mark is in a scale."""
-        if mark.scale not in ("", scale):
+        if scale not in self._values or mark.scale not in ("", LETTERS, scale):
             return False
         values = self._values[scale]
         return (

@@ -320,7 +320,8 @@ class _TableReader:
         )
         self._chooser, self._filter = PupilChooser(self.table, context), RowFilter(self.table, context)
         self._records = RecordReader(self.table, context, self._chooser)
-        self.kind = self._find_kind()
+        kind = self._find_kind()
+        self.kind = kind if kind in school.kinds else ""
 
     def _find_kind(self) -> str:
         """Return the kind of records in the table, by the fields of its columns; "" if it has no records."""

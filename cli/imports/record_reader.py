@@ -12,7 +12,7 @@ from datetime import date
 
 from cli.imports import columns, words
 from cli.imports.columns import VALUE, Column, ColumnReader
-from cli.imports.marks import look_of_mark, mark_of
+from cli.imports.marks import LETTERS, look_of_mark, mark_of
 from cli.imports.pupil_chooser import PupilChooser
 from cli.imports.questions import ATTENDANCE, CLASS_LIST, FACT, MARKS, RESULTS, FileFact, ReadingContext
 from cli.imports.rows import NO_FAULTS, Row
@@ -135,7 +135,8 @@ class RecordReader:
             mark = mark_of(text)
             if mark is not None and mark.scale == "pass_fail":
                 cells["scale"] = mark.scale
-            if mark is not None and mark.scale == "letters" != cells["scale"] and value == mark.value:
+            is_letter = mark is not None and mark.scale == LETTERS != cells["scale"] and value == mark.value
+            if mark is not None and is_letter and not reader.scales.holds(cells["scale"], mark):
                 self._context.ask(VALUE, plain(text), text)
                 continue
             yield self._table.row(number, column.place, cells)

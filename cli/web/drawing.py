@@ -74,7 +74,7 @@ def term_name(term: str) -> str:
         case "q":
             return say("quarter {number}", number)
         case "t":
-            return say("trimester {number}", number)
+            return say("term {number}", number)
         case "h":
             return say("half-year {number}", number)
     return say("year")

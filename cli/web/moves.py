@@ -370,5 +370,6 @@ def _cells(pupil: Pupil, given: Mapping[str, str], date: str) -> dict[str, str]:
     """Return the values for an enrolment. Values that are not ``given`` come from the class register."""
     level = given.get("class_level", "")
     stage = VOCATIONAL if pupil.stage == VOCATIONAL else stage_of(level)
+    stage = stage if pupil.stage else ""  # England's enrolments have no stage
     defaults = {"stage": stage, "entry_type": "next_year", "date": date}
     return {name: text for name, text in {**defaults, **given}.items() if text}

@@ -143,8 +143,9 @@ class WorkspaceView:
         """Return the marks of a school year. The marks are computed once."""
         if year not in self._gradebooks:
             pupils = self.register.pupils.values()
+            terms = self.record_schema.kinds["subject_result"].schema["properties"]["term"]["enum"]
             self._gradebooks[year] = Gradebook(
-                pupils=pupils, records=self.live, year=year, no_marks=self.no_marks
+                pupils=pupils, records=self.live, year=year, no_marks=self.no_marks, terms=terms
             )
         return self._gradebooks[year]
 

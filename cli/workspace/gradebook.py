@@ -128,6 +128,8 @@ class Gradebook:
     year: str
     """The school year, such as ``2026/2027``."""
     no_marks: Container[NoMark] = frozenset()
+    terms: Container[str] = TERMS
+    """The terms that the record schema allows."""
     _found: dict[tuple[SchoolClass, TermEnd], ClassMarks | None] = field(default_factory=dict, repr=False)
     _days: dict[date, dict[SchoolClass, list[tuple[Pupil, str]]]] = field(default_factory=dict, repr=False)
 
@@ -216,12 +218,8 @@ class Gradebook:
 
     def term_ends(self) -> Sequence[TermEnd]:
         """Return the days on which terms end, and at the end of the list the whole school year."""
-        terms = {term for school_class in self.classes for term in self.terms_of(school_class)} or {
-            "q1",
-            "q2",
-            "q3",
-            "q4",
-        }
+        terms = {term for school_class in self.classes for term in self.terms_of(school_class)}
+        terms = terms or set(self.terms_of(SchoolClass("", "")))
         days = sorted({self.last_day(term) for term in terms})
         ends = [
             TermEnd(day, tuple(t for t in _LAST_DAYS if t in terms and self.last_day(t) == day))
@@ -313,6 +311,8 @@ class Gradebook:
         sort = Counter(term[0] for term in terms_with_marks).most_common(1)
         level = LEVEL.match(school_class.name)
         usual = "h" if level and int(level[0]) >= _HALF_YEARS_FROM else "q"
+        if f"{usual}1" not in self.terms:
+            usual = "t"
         return [term for term in _LAST_DAYS if term[0] == (sort[0][0] if sort else usual)]
 
 

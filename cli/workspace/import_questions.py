@@ -159,7 +159,7 @@ def _choices(question: Question, school: SchoolData, kind: Kind, today: date) ->
     if name == "subject_code":
         return subject_choices(question.word, school)
     if name == "kind":
-        return {kind: title_of(kind) for kind in RESULTS}
+        return {kind: title_of(kind) for kind in RESULTS if kind in school.kinds}
     if name == "school_year":
         first = int(school_year(today)[:4])
         return {year: year for ago in range(YEARS) if (year := f"{first - ago}/{first - ago + 1}")}

@@ -281,7 +281,7 @@ def _movement_of(
     facts = {
         "school": fields["org_id"],
         "class": classes.get(record.subject) or was.class_at(level),
-        "stage": fields["stage"],
+        "stage": fields.get("stage", ""),
         "level": level,
         "since": fields["date"],
     }

@@ -1,7 +1,7 @@
 """The record schema: which kinds of records exist, their fields, and who may write and read them.
 
-Each roster contains a record schema, which a quorum of agencies signs. The package contains a default record
-schema (``record_types.json``). Records of a kind that is not in the record schema are refused.
+Each roster contains a record schema, which a quorum of agencies signs. The package contains record schemas
+for Russia and England (`default_schema_json`). Records of other kinds than the schema's are refused.
 `parse_record_schema` enforces what families were promised:
 
 - Each kind names its law, article, responsible office and retention time, and has an explanation in Russian
@@ -72,6 +72,8 @@ from ledger.records.vocabulary import (
 from ledger.sentence import Sentence
 
 DIALECT = "https://json-schema.org/draft/2020-12/schema"
+COUNTRIES = ("russia", "england")
+"""The countries for which the package contains a record schema."""
 RETENTION_MONTHS_MAX = 1200
 """A hundred years: archives keep personal files for 75 years."""
 DAYS_A_MONTH = 365.25 / 12
@@ -172,20 +174,41 @@ class RecordSchema:
     roles: tuple[str, ...]
 
 
-def default_schema_json() -> dict[str, Json]:
-    """Return a new copy of the package's record schema, for the first roster of a ledger.
+def default_schema_json(country: str = "russia") -> dict[str, Json]:
+    """Return a new copy of the package's record schema for one of `COUNTRIES`.
+
+    ``record_types.json`` is the schema for Russia. The file of another country has its own acts, and names
+    the kinds that the country uses. It gives each kind as a patch of the Russian kind with the same name.
 
     The function fills in three fields that list other kinds. An access record can name every kind. A consent
     and a request can name only the kinds about what a pupil did, which stand before ``notice`` in the file.
     """
-    text = resources.files("ledger.records").joinpath("record_types.json").read_text(encoding="utf-8")
-    value: dict[str, Json] = json.loads(text)
+    value = _read_shipped("record_types.json")
+    if country != "russia":
+        own = _read_shipped(f"record_types_{country}.json")
+        kinds = {name: _patched(value["kinds"].get(name), patch) for name, patch in own["kinds"].items()}
+        value |= {"acts": own["acts"], "kinds": kinds}
     names = list(value["kinds"])
     done = names[: names.index("notice")]
     for kind, known in (("access", names), ("consent", done), ("request", done)):
         part = value["kinds"][kind]["schema"]["properties"]["kinds"]
         part["items"]["enum"], part["maxItems"] = list(known), len(known)
     return value
+
+
+def _read_shipped(name: str) -> dict[str, Json]:
+    """Return the content of a JSON file in this package."""
+    value: dict[str, Json] = json.loads(resources.files("ledger.records").joinpath(name).read_bytes())
+    return value
+
+
+def _patched(value: Json, patch: Json) -> Json:
+    """Return ``value`` with a JSON merge patch applied (RFC 7396). Null removes a member."""
+    if not isinstance(patch, dict):
+        return patch
+    members = value if isinstance(value, dict) else {}
+    changed = {name: _patched(members.get(name), part) for name, part in patch.items()}
+    return {name: part for name, part in (members | changed).items() if part is not None or name not in patch}
 
 
 # Checks of a record's fields.

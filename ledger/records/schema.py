@@ -267,7 +267,7 @@ def _check_bounds(part: Schema, path: str, low: str, high: str, most: int) -> No
 
 _RANGE = (
     "[0-9]-[0-9] | [a-z]-[a-z] | [A-Z]-[A-Z] | [а-я]-[а-я] | [А-Я]-[А-Я] | À-Ö | Ø-ö | ø-ÿ | Ѐ-ҁ | Ҋ-ӿ "
-    "| [0-9A-Za-zЁё._/+]"
+    "| [0-9A-Za-zЁё._/+*]"
 )
 _TOKEN = re.compile(
     rf"""(?P<open>\(\?:) | (?P<close>\)\??) | (?P<or>\|)

@@ -251,6 +251,7 @@ class Families:
                 for share in shares_of(portfolio, hour // _HOURS_A_DAY)
             ],
             "sharing": self._sharing(),
+            "erasable": [name for name, kind in record_schema.kinds.items() if kind.basis != "law"],
         }
 
     def _sharing(self) -> dict[str, Any]:

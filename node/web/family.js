@@ -833,6 +833,7 @@ function dispute(record) {
   const name = RESULTS[record.kind];
   const others = otherResults(record);
   const isTyped = record.fields[name] !== undefined && !others.length;
+  const inputmode = /^\d/.test(record.fields[name]) ? "decimal" : "text";
   const right = (one) => ["right " + one, t("right is {value}", {value: valueText(name, one, record.fields)})];
   return question(
     t("What is wrong with this record?"),
@@ -844,7 +845,7 @@ function dispute(record) {
         )
       ),
       choices("radio", t("Reason"), [...others.map(right), ...REASONS.map((reason) => [reason, titleOf("reason_code", reason)])]),
-      ...(isTyped ? [field("right", t("What is right, if you know it"), "", {inputmode: "decimal", maxlength: 6})] : [])
+      ...(isTyped ? [field("right", t("What is right, if you know it"), "", {inputmode, maxlength: 6})] : [])
     ],
     t("Say that it is wrong"),
     async (form) => {
@@ -1035,7 +1036,7 @@ const ALL = "*";
 
 function erase() {
   const live = tab.seen.records.filter((one) => one.state === "live" && !one.is_hidden);
-  const kinds = WORDS.erasable.filter((kind) => live.some((one) => one.kind === kind));
+  const kinds = tab.seen.erasable.filter((kind) => live.some((one) => one.kind === kind));
   return question(
     t("What is to be erased?"),
     [
@@ -1058,7 +1059,7 @@ function erase() {
     t("Go on"),
     async (form) => {
       const some = chosen(form);
-      if (some.includes(ALL)) return go(() => eraseSure(WORDS.erasable, ""));
+      if (some.includes(ALL)) return go(() => eraseSure(tab.seen.erasable, ""));
       const years = Array.from(new Set(live.filter((one) => some.includes(one.kind)).map((one) => one.period)))
         .filter(Boolean)
         .sort()

@@ -18,7 +18,7 @@ from typing import Any
 from ledger import codec, crypto
 from ledger.crypto import SigningKey, is_signature
 from ledger.records.record import hash_of_parts
-from ledger.records.record_types import default_statute_json
+from ledger.records.record_types import default_schema_json
 from node.web.page import PAGE_TYPE, SCRIPTS, page_at, security_headers
 
 FAMILY_PATH = "/family"
@@ -41,7 +41,7 @@ def number_of(public_key: bytes) -> str:
 
 def made_up(kind: str, period: str, /, on: str = "2026-11-02", **fields: Any) -> dict[str, Any]:
     """Return a record as ``see`` has it."""
-    known = default_statute_json()["kinds"][kind]
+    known = default_schema_json()["kinds"][kind]
     desk = kind in ("restriction", "request", "objection")
     parts = os.urandom(16), os.urandom(16)
     PARTS[hash_of_parts(*parts)] = parts
@@ -165,6 +165,9 @@ class Child:
             "shares": self.shares,
             "links": [],
             "who": "",
+            "erasable": [
+                name for name, kind in default_schema_json()["kinds"].items() if kind["basis"] != "law"
+            ],
             "sharing": {
                 "agencies": ["sport"],
                 "purposes": {"admission": ["contest_award", "subject_result"]},

@@ -848,7 +848,7 @@ def test_another_language_keeps_what_was_chosen(browser: Browser, stub: ServedSt
     enter(browser, stub)
     begin(browser, "Erase", "What is to be erased?")
     browser.choose("GTO fitness badge")
-    browser.run("WORDS.erasable.reverse()")
+    browser.run("tab.seen.erasable.reverse()")
     browser.press("Русский")
     browser.press("English")
     assert browser.one(":checked + label").text == "GTO fitness badge"

@@ -10,6 +10,7 @@ from typing import Any
 from cli.i18n import in_language
 from cli.imports.words import COLUMNS
 from cli.spoken import texts
+from ledger.records.record_types import default_schema_json, parse_record_schema
 from ledger.records.vocabulary import BASES, FORBIDDEN_PURPOSES, PURPOSES, ROLES
 from ledger.rules import RULES, Fault
 from node.api import routes
@@ -17,6 +18,7 @@ from tests import texts as catalogue
 from tests.docs.kinds_page import RECORD_SCHEMA, parts, words_of
 from tests.support.source_texts import ROOT
 
+ENGLAND = parse_record_schema(default_schema_json("england"))
 KINDS = [
     one
     for kind in RECORD_SCHEMA.kinds.values()
@@ -44,7 +46,7 @@ def node_codes() -> set[str]:
 def needed() -> Iterator[tuple[str, ...]]:
     """Every text that there must be, by section and name."""
     yield from (("title", name) for name in RECORD_SCHEMA.kinds)
-    yield from (("act", name) for name in RECORD_SCHEMA.acts)
+    yield from (("act", name) for name in (*RECORD_SCHEMA.acts, *ENGLAND.acts))
     yield from (("office", kind.office) for kind in KINDS)
     yield from (("basis", name) for name in BASES)
     yield from (("field", field) for field, _ in parts())
@@ -52,7 +54,7 @@ def needed() -> Iterator[tuple[str, ...]]:
     yield from (("label", name) for name in COLUMNS)
     yield from (
         ("word", field, word)
-        for field, part in parts()
+        for field, part in (*parts(), *parts(ENGLAND))
         if field not in VOCABULARIES
         for word in words_of(part)
         if not (field == "value" and word in ("1", "6", "7", "8", "9", "10"))  # of scales without words

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from cli import i18n
 from cli.i18n import Language, in_language
 from cli.spoken import texts
-from ledger.records.record_types import Kind, default_schema_json, parse_record_schema
+from ledger.records.record_types import Kind, RecordSchema, default_schema_json, parse_record_schema
 from ledger.records.schema import Schema, expected
 from ledger.records.vocabulary import WITHDRAWAL_REASONS, Pairs
 from ledger.rules import RULES
@@ -19,6 +19,9 @@ HEAD = """# Kinds of record, fields and rules / Виды записей, пол�
 
 [По-русски](#по-русски) · [In English](#in-english). `make texts` writes this page from the list of kinds, the
 table of rules and `cli/spoken.toml`. / Эту страницу составляет `make texts`.
+
+These are the kinds for Russia. [OPERATOR.md](OPERATOR.md#found-the-ledger) says how the kinds for England
+differ. / Здесь описаны виды записей для России.
 """
 SAID: dict[Language, dict[str, str]] = {
     "ru": {
@@ -96,9 +99,9 @@ def _roles(pairs: Pairs, language: Language) -> str:
     return ", ".join(dict.fromkeys(in_language(texts()["role"][role], language) for role, _ in pairs)) or "—"
 
 
-def parts() -> Iterator[tuple[str, Schema]]:
+def parts(record_schema: RecordSchema = RECORD_SCHEMA) -> Iterator[tuple[str, Schema]]:
     """Yield the fields of all kinds with what they may hold: always, under a condition, in a withdrawal."""
-    for kind in RECORD_SCHEMA.kinds.values():
+    for kind in record_schema.kinds.values():
         yield from kind.schema["properties"].items()
         for condition in kind.schema.get("allOf", ()):
             yield from condition["then"]["properties"].items()

@@ -174,13 +174,14 @@ def found_agencies(
     names: Sequence[str] = ("district",),
     *,
     hosts: Mapping[str, str] | None = None,
+    record_schema: dict[str, Any] | None = None,
     **config: float,
 ) -> dict[str, Agency]:
     """Make the directories of a new ledger: one agency, or several that know each other's addresses.
 
     ``hosts`` are their addresses; without, all are on this machine's loopback.
     """
-    world = World(names, opened=False)
+    world = World(names, opened=False, **({"record_schema": record_schema} if record_schema else {}))
     ports = free_ports(len(names))
     made = {
         name: Agency(world, name, base / name, port, (hosts or {}).get(name, "127.0.0.1"))

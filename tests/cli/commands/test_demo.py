@@ -100,7 +100,7 @@ def look_as_family(address: str) -> dict[str, str]:
 def demo(tmp_path_factory: pytest.TempPathFactory) -> dict[str, Any]:
     """What one demonstration answered, and what its visitors met until it was stopped by Ctrl-C."""
     directory = tmp_path_factory.mktemp("demo") / "d"
-    words = pledger("demo", "--dir", str(directory), "--keep-running", "--json")
+    words = pledger("demo", "--record-schema", "russia", "--dir", str(directory), "--keep-running", "--json")
     with subprocess.Popen(words, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True) as process:
         try:
             assert process.stdout is not None
@@ -245,6 +245,15 @@ def test_a_directory_in_use_is_left_alone(demo: dict[str, Any]) -> None:
     done = subprocess.run(pledger("demo", "--dir", demo["dir"]), capture_output=True, text=True)
     assert done.returncode == 2
     assert "give a new directory" in done.stderr
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(("language", "unit"), [("en", "oakfield"), ("ru", "school-7")])
+def test_the_language_chooses_the_country(language: str, unit: str, tmp_path: Path) -> None:
+    """The whole demonstration also runs with the English kinds and lists."""
+    answer = run("demo", "--lang", language, "--dir", str(tmp_path / "d"))
+    assert f"--school {unit} " in (tmp_path / "d" / "commands.txt").read_text()
+    assert "".join(answer["private"]["canaries"]).isascii() == (language == "en")
 
 
 def test_an_interrupt_ends_every_process(tmp_path: Path) -> None:

@@ -1,0 +1,58 @@
+"""A ledger with the English kinds of records: founded, and filled from English lists."""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+
+import pytest
+
+from cli.commands.demo import ENGLAND
+from cli.web.moves import move_pupils
+from tests.support.agencies import Nodes, found_agencies
+from tests.support.agencies import nodes as nodes
+from tests.support.clerks import Clerk, clerk_of, grant
+from tests.support.operator_commands import ask, public
+from tests.support.pupil_changes import at_work
+
+
+@pytest.fixture
+def clerk(tmp_path: Path, nodes: Nodes) -> Clerk:
+    """Return a clerk who has enrolled the English sample classes."""
+    agencies = [public(name, tmp_path) for name in ("district", "sport", "centre")]
+    ask("roster", "draft", *agencies, "--record-schema", "england", "-o", tmp_path / "roster.json")
+    record_schema = json.loads((tmp_path / "roster.json").read_bytes())["statute"]
+    agency = found_agencies(tmp_path / "agencies", record_schema=record_schema)["district"]
+    nodes.serve(agency)
+    grant(agency, "clerk")
+    clerk = clerk_of(agency, tmp_path / "clerk")
+    assert clerk.enrol(roster=(ENGLAND.folder / "roster.csv").read_text())["enrolled"] == 14
+    return clerk
+
+
+def test_english_grades_are_recorded(clerk: Clerk) -> None:
+    """A* is an A level grade and U is a GCSE grade. A* is not a GCSE grade."""
+    assert clerk.ask("import", "--yes", ENGLAND.folder / "a-level-grades.csv")["recorded"] == 12
+    assert (
+        clerk.ask("import", "--yes", ENGLAND.folder / "french.csv", "--set", "scale=gcse")["recorded"] == 10
+    )
+    grades = {record.fields.get("value") for entry in clerk.entries() for record in entry.records}
+    assert {"A*", "U", "9"} <= grades
+    fields = ("school_year=2024/2025", "term=year", "subject_code=Art", "result_type=exam", "value=A*")
+    refused = clerk.type("append", "subject_result", *fields, "scale=gcse", "--pupil", "10a-01", code=4)
+    assert "9 to 1, or U" in refused.output
+
+
+def test_the_program_expects_no_russian_kind_or_field(clerk: Clerk) -> None:
+    """A list of a kind that England lacks records nothing, and a class moves up without a stage."""
+    badges = clerk.file("badges.csv", "local_id,stage,badge,date,order_no\n10a-01,4,gold,2024-11-06,41\n")
+    before = clerk.entries()
+    clerk.type("import", "--yes", badges, code=None)
+    assert clerk.entries() == before
+    with at_work(clerk) as session:
+        pupils = [session.known_pupil(local_id) for local_id in ("10a-01", "12b-01")]
+        drafts = [
+            move_pupils(session, [pupil], str(int(pupil.level) + 1), "2025-09-01").drafts[0]
+            for pupil in pupils
+        ]
+    assert [draft.fields["class_level"] for draft in drafts] == [11, 13]
