@@ -292,7 +292,12 @@ class ColumnReader:
         texts = self.texts(column)
         marks = Counter({text: count for text, count in texts.items() if mark_of(text)})
         other_texts = sum(count for text, count in texts.items() if look_of_mark(text) == "text")
-        lines = [_without_teacher(line) for line in column.header if not is_name(line)]
+        # "English Language" looks like the name of a teacher, but is a subject.
+        lines = [
+            _without_teacher(line)
+            for line in column.header
+            if not is_name(line) or not self.subjects.find(line)[1]
+        ]
         header = plain(" / ".join(lines))
         subject, rest = self.subjects.find(header)
         terms = frozenset().union(*map(words.terms_in, (" ".join(column.header), *column.header)))

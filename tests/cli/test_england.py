@@ -36,6 +36,7 @@ def test_english_grades_are_recorded(clerk: Clerk) -> None:
     assert (
         clerk.ask("import", "--yes", ENGLAND.folder / "french.csv", "--set", "scale=gcse")["recorded"] == 10
     )
+    assert clerk.ask("import", "--yes", ENGLAND.folder / "gcse-grades.csv")["recorded"] == 40
     grades = {record.fields.get("value") for entry in clerk.entries() for record in entry.records}
     assert {"A*", "U", "9"} <= grades
     fields = ("school_year=2024/2025", "term=year", "subject_code=Art", "result_type=exam", "value=A*")
