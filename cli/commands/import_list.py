@@ -49,7 +49,9 @@ from cli.terminal.options import (
 @click.option("--notice-file", type=FILE, help="Of a class list: the notice that the families were shown.")
 @click.option("--notice-hash", type=HEX32, help="The SHA-256 of the notice, in the place of its file.")
 @click.option("--shown-on", type=ISO_DATE, help="The day on which the families were shown it.")
-@click.option("--notice-lang", default="ru", show_default=True, help="Language of the notice.")
+@click.option(
+    "--notice-lang", default="", help="Language of the notice. Default: ru under Russian law, else en."
+)
 @click.option("--skip-bad", is_flag=True, help="Sign what is clear, and leave the rest for another time.")
 @again_option
 @plan_options

@@ -356,7 +356,7 @@ MEANINGS: Mapping[str, tuple[tuple[re.Pattern[str], str], ...]] = {
         school=r"школьн|первенств\w* школы|школы|school",
         municipal=r"муниципальн|районн|городск|окружн|municipal|district",
         regional=r"региональн|област|краев|республиканск|regional",
-        final=r"заключительн|всероссийск\w* этап|финал|final",
+        final=r"заключительн|всероссийск\w* этап|финал|final|national",
     ),
     "type": _meanings(
         school_certificate="аттестат|school certificate",

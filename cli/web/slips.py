@@ -16,6 +16,7 @@ from cli.web.office import Office, Route
 from cli.web.proposal import ResultMessage
 from cli.web.pupils import about, about_pupil, class_in, of_class
 from cli.web.sheets import PrintedSheet, slip_sheet, wish_sheet
+from cli.workspace.enrolment import family_languages
 from cli.workspace.paper import ENDED, Waiting, countersign, enter, family_of, find_waiting, pupil_of
 from cli.workspace.pupil import Pupil
 from cli.workspace.session import Session
@@ -152,7 +153,9 @@ def sheets(office: Office, sent: PageRequest) -> Answer:
     printing = office.kept(sent.text("printing"), Printing)
     if printing is None:
         return GoTo("classes")
-    return Page(template="print.html", values={"printing": printing, "name": sent.text("printing")})
+    languages = family_languages(office.seen().record_schema)
+    values = {"printing": printing, "name": sent.text("printing"), "languages": languages}
+    return Page(template="print.html", values=values)
 
 
 def came_out(office: Office, sent: PageRequest) -> Answer:

@@ -19,7 +19,7 @@ from typing import Literal, TypeAlias
 
 from cli.answer import Part, Table
 from cli.errors import CellProblem, Usage
-from cli.i18n import headings, say
+from cli.i18n import LANGUAGES, Language, headings, say
 from cli.imports.names import is_named, loose
 from cli.imports.rows import LOCAL_ID, Draft, Row, SimilarIds, draft_row
 from cli.workspace.outbox import Stored
@@ -29,6 +29,7 @@ from cli.workspace.session import Session
 from cli.workspace.submit import typed_draft
 from ledger.errors import Malformed
 from ledger.records.record import SUBJECT_BYTES
+from ledger.records.record_types import RecordSchema
 from ledger.records.rights import is_kept_by, new_portfolio
 
 ChildState: TypeAlias = Literal["new", "here", "back", "namesake", "wrong"]
@@ -39,6 +40,12 @@ _CLASS = re.compile(
 """Forms of a class name: ``7а``, ``07-Б``, ``7 ФМ``, ``7А1``."""
 
 
+def family_languages(record_schema: RecordSchema) -> tuple[Language, ...]:
+    """Return the languages of papers for families: Russian and English if an act has a Russian title."""
+    is_russian = any(re.search("[а-я]", act.title) for act in record_schema.acts.values())
+    return LANGUAGES if is_russian else ("en",)
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Notice:
     """The text that the families were shown before the first record, and the day."""
@@ -46,7 +53,8 @@ class Notice:
     text_hash: bytes
     """The SHA-256 of the file with the text."""
     shown_on: datetime.date
-    language: str = "ru"
+    language: str = ""
+    """The language of the text; "" for the first of the ledger's `family_languages`."""
 
     @property
     def fields(self) -> dict[str, str]:
@@ -171,6 +179,7 @@ def _drafts(
 ) -> tuple[list[Draft], list[CellProblem]]:
     """Return notice and enrolment of each child, and all problems of the list."""
     drafts, problems, kinds = list[Draft](), list[CellProblem](), session.record_schema.kinds
+    notice = replace(notice, language=notice.language or family_languages(session.record_schema)[0])
     chosen = [child for child in children if child.is_chosen]
     writer = replace(
         session.writer(),

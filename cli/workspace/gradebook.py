@@ -30,10 +30,10 @@ _LAST_DAYS = {
     "year": (5, 31),
 }
 """Last day of each term in Russian schools, as month and day."""
+_ENGLISH_LAST_DAYS = {"t1": (12, 20), "t2": (3, 31), "t3": (7, 20), "year": (7, 20)}
+"""The same for a record schema without quarters: about the ends of the autumn, spring and summer terms."""
 TERMS = frozenset(_LAST_DAYS)
 _FIRST_MONTH = 9
-_SUMMER = (6, 1)
-"""From this day (month, day) on, the marks of the year are shown first."""
 DUE = timedelta(days=14)
 """Time before the end of a term when marks are due. They are shown first for the same time after the end."""
 _HALF_YEARS_FROM = 10
@@ -201,7 +201,7 @@ class Gradebook:
 
     def last_day(self, term: str) -> date:
         """Return the last day of a term."""
-        month, day = _LAST_DAYS[term]
+        month, day = (_LAST_DAYS if "q1" in self.terms else _LAST_DAYS | _ENGLISH_LAST_DAYS)[term]
         return date(int(self.year[:4]) + (month < _FIRST_MONTH), month, day)
 
     @cached_property
@@ -230,8 +230,7 @@ class Gradebook:
     def term_end_now(self, today: date) -> TermEnd:
         """Return the terms whose marks staff need on the given day."""
         ends = self.term_ends()
-        summer = date(int(self.year[:4]) + 1, *_SUMMER)
-        return ends[-1] if today >= summer else next(end for end in ends if end.day + DUE >= today)
+        return ends[-1] if today > ends[-1].day else next(end for end in ends if end.day + DUE >= today)
 
     def of_class(self, school_class: SchoolClass, end: TermEnd) -> ClassMarks | None:
         """Return the marks of a class for the term that ends on a day.

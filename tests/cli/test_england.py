@@ -3,17 +3,23 @@
 from __future__ import annotations
 
 import json
+import re
+from contextlib import closing
+from datetime import date
 from pathlib import Path
 
 import pytest
 
 from cli.commands.demo import ENGLAND
 from cli.web.moves import move_pupils
+from cli.workspace.gradebook import Gradebook
 from tests.support.agencies import Nodes, found_agencies
 from tests.support.agencies import nodes as nodes
 from tests.support.clerks import Clerk, clerk_of, grant
+from tests.support.office_client import OfficeClient
 from tests.support.operator_commands import ask, public
 from tests.support.pupil_changes import at_work
+from tests.support.staff_workspace import PASSPHRASE
 
 
 @pytest.fixture
@@ -57,3 +63,22 @@ def test_the_program_expects_no_russian_kind_or_field(clerk: Clerk) -> None:
             for pupil in pupils
         ]
     assert [draft.fields["class_level"] for draft in drafts] == [11, 13]
+
+
+def test_families_are_addressed_in_english(clerk: Clerk) -> None:
+    """The notice is recorded as English, and a slip has no Russian half."""
+    assert {record.fields["lang"] for record in clerk.entries()[0].records if record.kind == "notice"} == {
+        "en"
+    }
+    with closing(OfficeClient(clerk.home)) as office:
+        office.press("Open", passphrase=PASSPHRASE)
+        office.press("Find", typed="Moonbeam")
+        slip = office.press("Make the family's slip").partition("Moonbeam Oswin, 10A")[2]
+    assert "For the parents" in slip and not re.search("[а-я]", slip)
+
+
+def test_the_autumn_term_lasts_until_christmas() -> None:
+    """The office shows the three English terms, also before the first mark."""
+    book = Gradebook(pupils=[], records=[], year="2026/2027", terms=("t1", "t2", "t3", "year"))
+    days = (date(2026, 12, 24), date(2027, 3, 30), date(2027, 7, 1), date(2027, 8, 1))
+    assert [book.term_end_now(day).terms for day in days] == [("t1",), ("t2",), ("t3",), ("year",)]
