@@ -69,7 +69,7 @@ find_base() {
 # pledger ARGUMENTS...: the command of the image, as a user of this machine would type it
 pledger() {
     docker run --rm --network "${network:-host}" --user 10001 --env PLEDGER_PASSPHRASE_FILE="$work/secret/passphrase" \
-        --env HOME="$work" --volume "$work:$work" --workdir "$work" $PLEDGER_IMAGE "$@"
+        --env PLEDGER_ROOT_PASSPHRASE="the root keys of the smoke test" --env HOME="$work" --volume "$work:$work" --workdir "$work" $PLEDGER_IMAGE "$@"
 }
 
 found_ledger() {

@@ -25,6 +25,7 @@ import hashlib
 import json
 import unicodedata
 from collections.abc import Callable, Iterable, Mapping
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Annotated, Any, Literal
@@ -35,6 +36,7 @@ from ledger.errors import Conflict, Malformed, StoreError, Unproven, WrongPassph
 from node import system
 from node.files import create_file, read_file, replace_file
 
+ROOT = "root"
 SEALING = "sealing"
 MASTER = "master"
 FILE_BYTES_MAX = 64 * 1024
@@ -60,6 +62,8 @@ class Cost:
 
 INTERACTIVE = Cost(operations=2, memory_bytes=64 * 1024 * 1024)
 """libsodium's interactive limits: 0.1 s when a node starts or a teacher signs, and 64 MiB for every guess."""
+OFFLINE = Cost(operations=4, memory_bytes=256 * 1024 * 1024)
+"""For root and recovery keys, which are rarely opened: eight times the work. A server with 2 GB can do it."""
 COST_MIN = Cost(operations=1, memory_bytes=8 * 1024 * 1024)
 COST_MAX = Cost(operations=16, memory_bytes=1024 * 1024 * 1024)
 """Limits for reading. A file from elsewhere must not take all memory, or minutes, before it is refused."""
@@ -231,6 +235,25 @@ def read_public_keys(path: Path) -> PublicKeys:
     return _load(path).public
 
 
+def root_key_files(folder: Path) -> list[Path]:
+    """Return the files directly in a folder that contain a root key, under any name."""
+    paths = []
+    for path in sorted(folder.glob("*")):
+        with suppress(Malformed, StoreError):
+            if path.is_file() and ROOT in read_public_keys(path).keys:
+                paths.append(path)
+    return paths
+
+
+def is_passphrase_of(path: Path, passphrase: str) -> bool:
+    """Return whether a passphrase opens a key file. Raises the other errors of `read_key_file`."""
+    try:
+        read_key_file(path, passphrase)
+    except WrongPassphrase:
+        return False
+    return True
+
+
 def public_key_of(name: str, seed: bytes) -> bytes:
     """Return the public key of the secret ``name``; empty bytes for the master key, which has none."""
     if use_of(name) == MASTER:
@@ -238,18 +261,20 @@ def public_key_of(name: str, seed: bytes) -> bytes:
     return crypto.sealing_public_key(seed) if use_of(name) == SEALING else crypto.SigningKey(seed).public_key
 
 
-def read_passphrase(environment: Mapping[str, str], path: Path | None = None) -> str | None:
+def read_passphrase(
+    environment: Mapping[str, str], path: Path | None = None, variable: str = system.PASSPHRASE_VARIABLE
+) -> str | None:
     """Return the passphrase from ``path`` or from the environment; None if there is none.
 
-    ``PLEDGER_PASSPHRASE_FILE`` names a file, and ``PLEDGER_PASSPHRASE`` is the passphrase itself. The file
+    ``variable`` holds the passphrase, and the same name with ``_FILE`` at its end names a file. The file
     has priority, because every program that was started from the same place can see the variable. A line end
     after the passphrase is ignored.
     """
-    file_name = environment.get(system.PASSPHRASE_FILE_VARIABLE)
+    file_name = environment.get(f"{variable}_FILE")
     if path is None and file_name:
         path = Path(file_name)
     if path is None:
-        return environment.get(system.PASSPHRASE_VARIABLE) or None
+        return environment.get(variable) or None
     try:
         text = read_file(path, bytes_max=PASSPHRASE_BYTES_MAX).decode("utf-8-sig")  # as Notepad saves it
     except UnicodeDecodeError:

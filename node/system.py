@@ -30,6 +30,7 @@ from typing import BinaryIO, TypeAlias
 from ledger.sentence import Sentence
 
 PASSPHRASE_VARIABLE = "PLEDGER_PASSPHRASE"
+ROOT_PASSPHRASE_VARIABLE = "PLEDGER_ROOT_PASSPHRASE"
 PASSPHRASE_FILE_VARIABLE = "PLEDGER_PASSPHRASE_FILE"
 """Environment variables that contain a passphrase, and the path of a file with a passphrase."""
 

@@ -113,7 +113,9 @@ def judging_on(address: str) -> Iterator[JudgeAhead]:
     try:
         from distributed import Client  # takes half a second, and few auditors have Dask
     except ImportError:
-        raise Undecided("--dask needs Dask: pip install 'portfolio-ledger[dask]'") from None
+        raise Undecided(
+            "--dask needs Dask: pip install distributed (or: pipx inject portfolio-ledger distributed)"
+        ) from None
     try:
         client = Client(address, timeout=CONNECT_TIMEOUT_S, set_as_default=False)
     except (OSError, ValueError, TimeoutError) as error:

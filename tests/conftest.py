@@ -12,7 +12,7 @@ from hypothesis import HealthCheck, settings
 from cli import i18n
 from ledger import crypto
 from node import keyfile
-from tests.support.agencies import nodes
+from tests.support.agencies import ROOT_PASSPHRASE, nodes
 from tests.support.postgres_server import place, postgres
 
 __all__ = ["nodes", "place", "postgres"]
@@ -26,10 +26,13 @@ if (
     signal.getsignal(signal.SIGINT) is signal.SIG_IGN
 ):  # started in a shell's background: nodes would inherit it
     signal.signal(signal.SIGINT, signal.default_int_handler)
+for variable in [name for name in os.environ if name.startswith("PLEDGER_")]:
+    del os.environ[variable]  # a developer's own workspace or passphrase must not reach a test
+os.environ["PLEDGER_ROOT_PASSPHRASE"] = ROOT_PASSPHRASE
 os.environ[i18n.VARIABLE] = "en"  # child processes too, whatever language the computer speaks
 # Key files made in this process open in 10 ms instead of 100: most tests type several commands.
 assert keyfile.write_key_file.__kwdefaults__ is not None
-keyfile.write_key_file.__kwdefaults__["cost"] = keyfile.COST_MIN
+keyfile.write_key_file.__kwdefaults__["cost"] = keyfile.OFFLINE = keyfile.COST_MIN
 # And argon2id derives each of them once, however often a test opens the file.
 crypto.passphrase_key = cache(crypto.passphrase_key)
 # Thousands of child processes: where none may write bytecode, each would compile the package anew.

@@ -22,7 +22,14 @@ from pathlib import Path
 import click
 
 from cli.answer import Table
-from cli.commands.agency_new import NODE_SECRETS, REGISTRAR_KEY_FILE, ROOT_KEY_FILE, new, read_root_key
+from cli.commands.agency_new import (
+    NODE_KEYS,
+    NODE_SECRETS,
+    REGISTRAR_KEY_FILE,
+    new,
+    read_root_key,
+    same_passphrase,
+)
 from cli.errors import Usage
 from cli.terminal import output
 from cli.terminal.options import (
@@ -35,12 +42,13 @@ from cli.terminal.options import (
     group,
     now,
     passphrase_option,
+    root_passphrase_option,
 )
 from cli.terminal.prompts import ask_new_passphrase, check_wanted, take_passphrase
 from ledger import codec
 from ledger.crypto import SEED_BYTES
 from ledger.days import day_number
-from ledger.errors import Malformed, WrongPassphrase
+from ledger.errors import Malformed
 from ledger.governance.authorization import PlacedCard
 from ledger.governance.events import KEYS_MAX, Card, format_governance, parse_governance
 from ledger.origin import Place
@@ -51,14 +59,17 @@ from node.config import is_url, load_config
 from node.files import PUBLIC_MODE, read_file, replace_file
 from node.keyfile import (
     MASTER,
+    ROOT,
     SEALING,
     change_key_file,
     change_passphrase,
     check_new_passphrase,
+    is_passphrase_of,
     public_key_of,
     read_key_file,
     read_passphrase,
     read_public_keys,
+    root_key_files,
     use_of,
 )
 from node.ops.health import card_in_force
@@ -88,20 +99,30 @@ from node.store.rosters import load_rosters
 def passphrase(
     files: Sequence[Path], new_passphrase_file: Path | None, directory: Path, passphrase_file: Path | None
 ) -> None:
-    """Change the passphrase of all keys in an agency's directory, or of the key files that are named.
+    """Change the passphrase of the node's keys, or of the key files that are named, such as the root key.
 
     A copy of the keys that was made before opens with the old passphrase.
     """
-    named = [directory / name for name in (NODE_KEY_FILE, REGISTRAR_KEY_FILE, ROOT_KEY_FILE)]
-    paths = list(files) or [path for path in named if path.is_file()]
+    node_paths = [
+        path for name in (NODE_KEY_FILE, REGISTRAR_KEY_FILE) if (path := directory / name).is_file()
+    ]
+    paths = list(files) or node_paths
     if not paths:
         raise Usage("{directory} has no keys: name the key files", directory)
-    old = take_passphrase(passphrase_file, f"the keys in {paths[0].parent}")
+    is_root = any(ROOT in read_public_keys(path).keys for path in paths)
+    if is_root and len(paths) > 1:
+        raise same_passphrase()
+    old = take_passphrase(passphrase_file, f"the keys in {paths[0]}", is_root=is_root)
     if new_passphrase_file is None and not output.is_attended():
         raise Usage("no new passphrase, and no terminal to ask for it: give --new-passphrase-file FILE")
     new = read_passphrase({}, new_passphrase_file) or ask_new_passphrase("New passphrase")
     check_new_passphrase(new)
-    to_change = [path for path in paths if not _opens(path, new)]  # continues an interrupted change
+    if any(
+        is_passphrase_of(path, new)
+        for path in (node_paths if is_root else root_key_files(directory / "keys"))
+    ):
+        raise same_passphrase()
+    to_change = [path for path in paths if not is_passphrase_of(path, new)]  # continues an interrupted change
     for path in to_change:
         read_key_file(path, old)
     for path in to_change:
@@ -109,17 +130,10 @@ def passphrase(
     output.show(
         {"changed": list(map(str, to_change))},
         *(f"changed {path}" for path in to_change),
-        "  next: put it where the service reads it (/etc/pledger), start the service again, make a backup",
+        "  next: replace the other copies of this file"
+        if is_root
+        else "  next: write it into /etc/pledger/AGENCY.passphrase, restart the service, make a backup",
     )
-
-
-def _opens(path: Path, typed: str) -> bool:
-    """Return whether a passphrase opens a key file."""
-    try:
-        read_key_file(path, typed)
-    except WrongPassphrase:
-        return False
-    return True
 
 
 REGISTRAR = "registrar"
@@ -195,7 +209,7 @@ def card(
         f"drafted card {following.number} of {config.agency}: {target}",
         _table(before.card, following),
         *([f"  start the node again now: it then has the new {ours} key in hand"] if ours else []),
-        f"  next: pledger agency sign {target} --root-key {directory / ROOT_KEY_FILE} -o card.entry "
+        f"  next: pledger agency sign {target} --root-key ROOT_KEY -o card.entry "
         f"{registrar_words(following)}",
     )
 
@@ -205,9 +219,9 @@ def card(
 @click.option("--root-key", "key_file", required=True, type=EXISTING_FILE, help="The agency's root key file.")
 @click.option("-o", "target", required=True, type=FILE, help="The signed card.")
 @registrar_option
-@passphrase_option
+@root_passphrase_option
 def sign(
-    draft: Path, key_file: Path, target: Path, registrars: Sequence[bytes], passphrase_file: Path | None
+    draft: Path, key_file: Path, target: Path, registrars: Sequence[bytes], root_passphrase_file: Path | None
 ) -> None:
     """Sign a drafted card with the root key, where that key lies; needs nothing else of the agency."""
     ledger_id, agency, body = _parse_draft(draft)
@@ -215,7 +229,7 @@ def sign(
     if not isinstance(drafted, Card):
         raise Malformed("{draft}: no card in it", draft)
     check_registrars(drafted, registrars)
-    key = read_root_key(key_file, passphrase_file)
+    key = read_root_key(key_file, root_passphrase_file)
     entry = sign_public(
         [body], ledger_id=ledger_id, agency=agency, created_day=day_number(now().date()), signer=key
     )
@@ -332,7 +346,7 @@ def new_keys(
         stored = read_public_keys(path).keys if names else {}
         secrets = {name: os.urandom(SEED_BYTES) for name in names.values() if name not in stored}
         if secrets:
-            passphrase = take_passphrase(passphrase_file, f"the keys in {path}")
+            passphrase = take_passphrase(passphrase_file, NODE_KEYS)
             change_key_file(path, secrets, _retired(stored, before.card, suffix), passphrase, os.urandom)
         public = {**stored, **{name: public_key_of(name, seed) for name, seed in secrets.items()}}
         made |= {use: public[name] for use, name in names.items()}

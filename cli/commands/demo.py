@@ -47,7 +47,7 @@ from node.files import create_file, open_to_append
 from node.protocol.client import fetch_json
 from node.protocol.http_client import HttpClient
 from node.protocol.messages import Unreachable
-from node.system import PASSPHRASE_FILE_VARIABLE
+from node.system import PASSPHRASE_FILE_VARIABLE, ROOT_PASSPHRASE_VARIABLE
 
 STOP_TIMEOUT_S = 10
 """A node needs much less time to finish its commit. After this time it is killed."""
@@ -236,7 +236,9 @@ def demo(directory: Path | None, keep_running: bool, country_name: str | None) -
         raise Usage("{target} is not empty: give a new directory", target)
     target.mkdir(parents=True, exist_ok=True)
     create_file(target / "passphrase", f"demo-{secrets.token_hex(4)}\n".encode())  # short: people type it
+    create_file(target / "root-passphrase", f"demo-root-{secrets.token_hex(4)}\n".encode())
     os.environ[PASSPHRASE_FILE_VARIABLE] = str(target / "passphrase")
+    os.environ[f"{ROOT_PASSPHRASE_VARIABLE}_FILE"] = str(target / "root-passphrase")
     sys.stdin = io.StringIO()  # no command waits for an answer
     signal.signal(signal.SIGTERM, signal.default_int_handler)  # like Ctrl-C, so that the nodes end too
     country = COUNTRIES[country_name] if country_name else {"ru": RUSSIA, "en": ENGLAND}[current()]

@@ -41,10 +41,11 @@ from cli.terminal.options import (
     group,
     now,
     passphrase_option,
+    root_passphrase_option,
     yes_option,
 )
 from cli.terminal.prompts import check_wanted
-from ledger.crypto import SEED_BYTES
+from ledger.crypto import SEED_BYTES, SigningKey
 from ledger.days import hour_text
 from ledger.errors import Undecided
 from ledger.governance.authorization import PlacedCard
@@ -148,18 +149,18 @@ def plan(
 @click.option("-o", "target", required=True, type=FILE, help="The signed opening.")
 @registrar_option
 @directory_option
-@passphrase_option
+@root_passphrase_option
 def sign(
     draft: Path,
     key_file: Path | None,
     target: Path,
     registrars: Sequence[bytes],
     directory: Path,
-    passphrase_file: Path | None,
+    root_passphrase_file: Path | None,
 ) -> None:
     """Sign a drafted opening where the root key lies: no network, nothing else of the agency."""
     raw = read_file(draft, bytes_max=repair.DRAFT_BYTES_MAX)
-    entry = repair.sign_draft(raw, read_root_key(key_file or directory / ROOT_KEY_FILE, passphrase_file))
+    entry = repair.sign_draft(raw, read_root_key(key_file or directory / ROOT_KEY_FILE, root_passphrase_file))
     check_registrars(card_of(entry), registrars)
     replace_file(target, format_entry_file(entry), mode=PUBLIC_MODE)
     output.show(
@@ -182,6 +183,7 @@ def sign(
 )
 @directory_option
 @passphrase_option
+@root_passphrase_option
 @yes_option
 def open_command(
     entry_file: Path | None,
@@ -191,6 +193,7 @@ def open_command(
     key_file: Path | None,
     directory: Path,
     passphrase_file: Path | None,
+    root_passphrase_file: Path | None,
     yes: bool,
 ) -> None:
     """Open a new era: put FILE, which the root key signed, where the node takes it from.
@@ -205,7 +208,15 @@ def open_command(
         shown: list[Part] = _opening_words(entry)
     else:
         wish = EraDecision(reason_code=reason_code, rotate=rotate, revoke=revoke)
-        entry, shown = sign_here(config, wish, key_file or directory / ROOT_KEY_FILE, passphrase_file, yes)
+        key_file = key_file or directory / ROOT_KEY_FILE
+        if not key_file.is_file():
+            raise Usage(
+                "{key_file} is not here: plan with `pledger era plan -o era.draft`, sign that where "
+                "the root key lies, and give the signed file; or name the key with --root-key",
+                key_file,
+            )
+        root = read_root_key(key_file, root_passphrase_file)
+        entry, shown = sign_here(config, wish, root, passphrase_file, yes)
     origin = check_can_open(config, entry)
     save_era_opening(config.directory, entry)
     output.show(
@@ -336,22 +347,16 @@ def check_can_open(config: Config, entry: Entry) -> Origin:
 
 
 def sign_here(
-    config: Config, wish: EraDecision, key_file: Path, passphrase_file: Path | None, yes: bool
+    config: Config, wish: EraDecision, root: SigningKey, passphrase_file: Path | None, yes: bool
 ) -> tuple[Entry, list[Part]]:
     """Show the plan of a new era, ask the user, and sign the opening. Nothing changes before the user agrees.
 
     Returns the opening and the description of the plan. The description is empty if the user has seen it.
     """
-    if not key_file.is_file():
-        raise Usage(
-            "{key_file} is not here: plan with `pledger era plan -o era.draft`, sign that where "
-            "the root key lies, and give the signed file; or name the key with --root-key",
-            key_file,
-        )
     question = f"Open a new era of {config.agency}'s log? It cannot be taken back."
     check_wanted(question, *words_of(foresee(config, wish, None, make=False)), yes=yes)
     foreseen = foresee(config, wish, passphrase_file, make=True)
-    entry = repair.sign_draft(repair.format_draft(foreseen), read_root_key(key_file, passphrase_file))
+    entry = repair.sign_draft(repair.format_draft(foreseen), root)
     return entry, words_of(foreseen) if yes else []
 
 

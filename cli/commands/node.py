@@ -33,6 +33,7 @@ from node.ops.health import (
     of_files,
     of_roster_read,
     of_status,
+    root_key_warnings,
 )
 from node.ops.store_copy import confirm_move
 from node.protocol.client import fetch_json
@@ -166,10 +167,12 @@ def doctor(url: str | None, directory: Path, passphrase_file: Path | None) -> No
             status, findings = _of_directory(config, read_passphrase(os.environ, passphrase_file))
     sentences = None if status is None else status.get("sentences")
     reports = [_said(finding, directory, address, sentences) for finding in findings]
+    warnings = [] if url else list(map(translated, root_key_warnings(directory, directory / "keys")))
     output.show(
-        {"healthy": not reports, "findings": reports, "status": status},
+        {"healthy": not reports, "findings": reports, "warnings": warnings, "status": status},
         *_healthy(status, where, is_healthy=not reports),
         *(line for report in reports for line in (f"- {report['text']}", f"  {report['do']}")),
+        *(say("warning: {warning}", warning) for warning in warnings),
     )
     if reports:
         output.finish(output.INCOMPLETE)

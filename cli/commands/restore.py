@@ -12,14 +12,23 @@ from pathlib import Path
 import click
 
 from cli.commands.agency import ROTATED
-from cli.commands.agency_new import listen_of, make_keys, read_root_key
+from cli.commands.agency_new import NODE_KEYS, listen_of, make_keys, read_root_key, same_passphrase
 from cli.commands.backup import keys_option
 from cli.commands.era import EraDecision, check_can_open, sign_here
 from cli.errors import Usage
 from cli.terminal import output
-from cli.terminal.options import EXISTING_FILE, FOLDER, HEX32, command, now, passphrase_option, yes_option
+from cli.terminal.options import (
+    EXISTING_FILE,
+    FOLDER,
+    HEX32,
+    command,
+    now,
+    passphrase_option,
+    root_passphrase_option,
+    yes_option,
+)
 from cli.terminal.prompts import check_wanted, take_passphrase
-from ledger.crypto import verify_many
+from ledger.crypto import SigningKey, verify_many
 from ledger.errors import Unproven
 from ledger.governance.quorum import parse_card_entries
 from ledger.log.layout import RosterPath
@@ -29,6 +38,7 @@ from ledger.origin import Origin
 from ledger.verify.rosters import read_checked_rosters
 from node.config import FILE_NAME, format_config, load_config
 from node.files import create_file, make_folder
+from node.keyfile import is_passphrase_of
 from node.ops.backup import check_backup, restore
 from node.peers.mirror import fetch_opening
 from node.protocol.client import fetch_cards
@@ -58,6 +68,7 @@ BEHIND_A_WEB_SERVER = "127.0.0.1:8700"
 @click.option("--ledger", "ledger_id", type=HEX32, help="With --from: the ledger id.")
 @click.option("--listen", help="With --from: address and port to bind, if not those of the agency's card.")
 @passphrase_option
+@root_passphrase_option
 @yes_option
 def restore_node(
     file: Path | None,
@@ -69,6 +80,7 @@ def restore_node(
     ledger_id: bytes | None,
     listen: str | None,
     passphrase_file: Path | None,
+    root_passphrase_file: Path | None,
     yes: bool,
 ) -> None:
     """Bring a node back from a backup, or without one by its root key alone.
@@ -83,12 +95,13 @@ def restore_node(
     if directory is None:
         if file is None or keys is None:
             raise Usage("--check is for a backup: give FILE and --keys")
-        _check(file, keys, take_passphrase(passphrase_file, f"the keys in {keys}"))
+        _check(file, keys, take_passphrase(passphrase_file, NODE_KEYS))
         return
+    root = None if root_key is None else read_root_key(root_key, root_passphrase_file)
     if file is not None and keys is not None:
-        made = restore(file, keys, take_passphrase(passphrase_file, f"the keys in {keys}"), directory)
+        made = restore(file, keys, take_passphrase(passphrase_file, NODE_KEYS), directory)
         is_whole, said = False, [f"restored {directory} as it was on {_text(made)} UTC"]
-        if root_key is None:
+        if root is None:
             output.show(
                 {"directory": str(directory), "made": made},
                 *said,
@@ -96,16 +109,16 @@ def restore_node(
             )
             return
         wish = EraDecision(reason_code="restored", rotate=(), revoke=())
-    elif root_key is None:
+    elif root is None or root_key is None:
         raise Usage("give a backup, or the root key with --root-key")
     else:
         if not (directory / FILE_NAME).exists():
             if url is None or ledger_id is None:
                 raise Usage("{directory} has no {file}: add --from and --ledger", directory, FILE_NAME)
-            _make_directory(url, ledger_id, root_key, directory, listen, passphrase_file)
-        is_whole, said = _renew_keys(directory, passphrase_file, yes=yes)
+            _make_directory(url, ledger_id, root.public_key, directory, listen)
+        is_whole, said = _renew_keys(directory, root_key, passphrase_file, yes=yes)
         wish = EraDecision(reason_code="key_lost", rotate=ROTATED, revoke=())
-    origin = _open_era(directory, wish, root_key, passphrase_file, is_whole=is_whole)
+    origin = _open_era(directory, wish, root, passphrase_file, is_whole=is_whole)
     output.show(
         {"directory": str(directory), "origin": str(origin)},
         *said,
@@ -114,7 +127,7 @@ def restore_node(
 
 
 def _open_era(
-    directory: Path, wish: EraDecision, root_key: Path, passphrase_file: Path | None, *, is_whole: bool
+    directory: Path, wish: EraDecision, root: SigningKey, passphrase_file: Path | None, *, is_whole: bool
 ) -> Origin:
     """Sign the opening of the log's next era, store it for the node's next start, and return the new origin.
 
@@ -123,14 +136,16 @@ def _open_era(
     """
     config = load_config(directory)
     if not is_whole:
-        fetch_back(config, take_passphrase(passphrase_file, f"the node of {config.agency}"))
-    entry, _ = sign_here(config, wish, root_key, passphrase_file, yes=True)
+        fetch_back(config, take_passphrase(passphrase_file, NODE_KEYS))
+    entry, _ = sign_here(config, wish, root, passphrase_file, yes=True)
     origin = check_can_open(config, entry)
     save_era_opening(config.directory, entry)
     return origin
 
 
-def _renew_keys(directory: Path, passphrase_file: Path | None, *, yes: bool) -> tuple[bool, list[str]]:
+def _renew_keys(
+    directory: Path, root_key: Path, passphrase_file: Path | None, *, yes: bool
+) -> tuple[bool, list[str]]:
     """Make new keys for a node, and rename the old keys and databases.
 
     Returns whether the node still has its whole log, and the messages for the administrator.
@@ -139,7 +154,9 @@ def _renew_keys(directory: Path, passphrase_file: Path | None, *, yes: bool) -> 
     suffix = f".lost-{time:%Y-%m-%d-%H%M%S}"
     question = f"Make new keys for {config.agency}? What lies in {directory} is put aside as ...{suffix}."
     check_wanted(question, yes=yes)
-    passphrase = take_passphrase(passphrase_file, f"the new keys of {config.agency}", is_new=True)
+    passphrase = take_passphrase(passphrase_file, NODE_KEYS, is_new=True)
+    if is_passphrase_of(root_key, passphrase):
+        raise same_passphrase()
     is_whole = put_aside(config, suffix, int(time.timestamp() * 1000))
     make_keys(directory, config.agency, passphrase)
     return is_whole, [
@@ -149,23 +166,15 @@ def _renew_keys(directory: Path, passphrase_file: Path | None, *, yes: bool) -> 
     ]
 
 
-def _make_directory(
-    url: str,
-    ledger_id: bytes,
-    key_file: Path,
-    directory: Path,
-    listen: str | None,
-    passphrase_file: Path | None,
-) -> None:
+def _make_directory(url: str, ledger_id: bytes, root: bytes, directory: Path, listen: str | None) -> None:
     """Create an agency's directory again, from the rosters, cards and opening that another agency's node
     shows."""
-    root = read_root_key(key_file, passphrase_file).public_key
     with HttpClient(url) as client:
         source = HttpSource(client)
         rosters = read_checked_rosters(source, ledger_id)
         agency = next((name for name, key in rosters[-1].agencies.items() if key == root), None)
         if agency is None:
-            raise Usage("no agency of the ledger has the root key in {key_file}", key_file)
+            raise Usage("no agency of the ledger has this root key")
         pairs = [
             (roster.raw, read_tree_file(source, RosterPath(roster.version, is_note=True)) or b"")
             for roster in rosters

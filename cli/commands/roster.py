@@ -32,6 +32,7 @@ from cli.terminal.options import (
     group,
     now,
     passphrase_option,
+    root_passphrase_option,
 )
 from cli.terminal.prompts import take_passphrase
 from ledger.crypto import SEED_BYTES, SigningKey
@@ -60,6 +61,7 @@ from ledger.records.entry import sign_public
 from ledger.records.record_types import COUNTRIES, default_schema_json
 from ledger.tlog import note
 from ledger.verify.rosters import read_checked_rosters
+from node import keyfile
 from node.agency_node import NODE_KEY_FILE
 from node.config import FILE_NAME, Config, add_peers, load_config
 from node.files import PUBLIC_MODE, create_file, make_folder, read_file, replace_file
@@ -348,7 +350,7 @@ def recovery_key_command(target: Path, passphrase_file: Path | None) -> None:
     """Make the outside key that a ledger of one or two agencies needs: it votes on the next roster only."""
     passphrase = take_passphrase(passphrase_file, "the recovery key", is_new=True)
     seed = os.urandom(SEED_BYTES)
-    write_key_file(target, RECOVERY, {RECOVERY: seed}, passphrase, os.urandom)
+    write_key_file(target, RECOVERY, {RECOVERY: seed}, passphrase, os.urandom, cost=keyfile.OFFLINE)
     public = SigningKey(seed).public_key.hex()
     output.show(
         {"key_file": str(target), "recovery_key": public},
@@ -372,6 +374,7 @@ def recovery_key_command(target: Path, passphrase_file: Path | None) -> None:
 @root_key_option
 @directory_option
 @passphrase_option
+@root_passphrase_option
 def sign(
     roster_file: Path,
     target: Path,
@@ -379,6 +382,7 @@ def sign(
     root_key_file: Path | None,
     directory: Path,
     passphrase_file: Path | None,
+    root_passphrase_file: Path | None,
 ) -> None:
     """Sign a drafted roster with the agency's root key, or with the outside recovery key."""
     roster = parse_roster(read_file(roster_file, bytes_max=ROSTER_BYTES_MAX))
@@ -390,7 +394,7 @@ def sign(
         remarks: list[str] = []
     else:
         config = load_config(directory)
-        root = read_root_key(root_key_file or directory / ROOT_KEY_FILE, passphrase_file)
+        root = read_root_key(root_key_file or directory / ROOT_KEY_FILE, root_passphrase_file)
         key, name, key_name, remarks = _as_agency(roster, roster_file, config, root)
     text = signing_text(roster)
     signature = note.format_note(text, [note.sign_note(text, key_name, key)])
@@ -423,7 +427,7 @@ def sign(
 @click.option("--ledger", "ledger_id", type=HEX32, help="Who joins: the ledger id, compared by another way.")
 @root_key_option
 @directory_option
-@passphrase_option
+@root_passphrase_option
 def finish(
     roster_file: Path,
     signatures: Sequence[Path],
@@ -432,7 +436,7 @@ def finish(
     ledger_id: bytes | None,
     root_key_file: Path | None,
     directory: Path,
-    passphrase_file: Path | None,
+    root_passphrase_file: Path | None,
 ) -> None:
     """Take a signed roster into the agency's directory; who is new signs the opening of its log."""
     roster = parse_roster(read_file(roster_file, bytes_max=ROSTER_BYTES_MAX))
@@ -448,7 +452,7 @@ def finish(
     addresses = _parse_peers(peers, roster)
     is_new = not (directory / OPENING_FILE).exists()
     key_file = root_key_file or directory / ROOT_KEY_FILE
-    entry = _opening(roster, earlier, config, key_file, passphrase_file) if is_new else None
+    entry = _opening(roster, earlier, config, key_file, root_passphrase_file) if is_new else None
     versions = [*earlier, (roster, signed)]
     for version, signatures_of in versions:
         _install(directory, version, signatures_of)
@@ -595,10 +599,10 @@ def _opening(
     earlier: Sequence[tuple[Roster, bytes]],
     config: Config,
     key_file: Path,
-    passphrase_file: Path | None,
+    root_passphrase_file: Path | None,
 ) -> Any:
     """Return the opening of a new agency's log, signed by the agency's root key."""
-    key = read_root_key(key_file, passphrase_file)
+    key = read_root_key(key_file, root_passphrase_file)
     if roster.agencies.get(config.agency) != key.public_key:
         raise Usage("the roster does not name {agency} with the root key in {file}", config.agency, key_file)
     opening: list[Governance] = [_card(config, roster), _adopt(roster, config.agency)]

@@ -280,6 +280,17 @@ def passphrase_option(function: Decorated) -> Decorated:
     return option(function)
 
 
+def root_passphrase_option(function: Decorated) -> Decorated:
+    """Add ``--root-passphrase-file`` to a command."""
+    option = click.option(
+        "--root-passphrase-file",
+        type=FILE,
+        help="File with the root key's passphrase (also PLEDGER_ROOT_PASSPHRASE_FILE, "
+        "PLEDGER_ROOT_PASSPHRASE).",
+    )
+    return option(function)
+
+
 def yes_option(function: Decorated) -> Decorated:
     """Add ``--yes``, which answers the question of `prompts.check_wanted`."""
     return click.option("--yes", is_flag=True, help="Do not ask.")(function)

@@ -26,7 +26,7 @@ from cli.workspace.settings import Workspace, open_workspace
 from ledger.crypto import SigningKey
 from ledger.sentence import Sentence
 from node.keyfile import PASSPHRASE_CHARS_MIN, check_new_passphrase, read_passphrase
-from node.system import PASSPHRASE_FILE_VARIABLE, PASSPHRASE_VARIABLE
+from node.system import PASSPHRASE_VARIABLE, ROOT_PASSPHRASE_VARIABLE
 
 if TYPE_CHECKING:  # most commands sign no lists, and the import takes time
     from cli.workspace.precheck import ListPlan
@@ -37,26 +37,36 @@ PATIENCE_S = 2.0
 entries in the background and is usually ready by then."""
 
 
-def take_passphrase(passphrase_file: Path | None, what: str, *, is_new: bool = False) -> str:
+def take_passphrase(
+    passphrase_file: Path | None, what: str, *, is_new: bool = False, is_root: bool = False
+) -> str:
     """Return the passphrase of ``what`` from the file, the environment or the terminal, in this order.
 
-    Before a person types a new passphrase, a message says how long it must be, and why.
+    A root key (``is_root``) has its own variables. A command asks only once for the same ``what``. Before a
+    person types a new passphrase, a message says how long it must be, and why.
     """
-    passphrase = read_passphrase(os.environ, passphrase_file)
+    variable = ROOT_PASSPHRASE_VARIABLE if is_root else PASSPHRASE_VARIABLE
+    passphrase = read_passphrase(os.environ, passphrase_file, variable)
     if passphrase is not None:
         if is_new:
             check_new_passphrase(passphrase)
         return passphrase
     if not output.is_attended():
         raise Usage(
-            "no passphrase for {what}, and no terminal to ask for it: give --passphrase-file "
+            "no passphrase for {what}, and no terminal to ask for it: give {option} "
             "FILE, or set {file_variable} or {variable}",
             what,
-            PASSPHRASE_FILE_VARIABLE,
-            PASSPHRASE_VARIABLE,
+            "--root-passphrase-file" if is_root else "--passphrase-file",
+            f"{variable}_FILE",
+            variable,
         )
-    question = say("Passphrase for {what}", what)
-    return ask_new_passphrase(question) if is_new else output.ask_passphrase(question, is_new=False)
+    typed: dict[str, str] = click.get_current_context().meta.setdefault("passphrases", {})
+    if what not in typed:
+        question = say("Passphrase for {what}", what)
+        typed[what] = (
+            ask_new_passphrase(question) if is_new else output.ask_passphrase(question, is_new=False)
+        )
+    return typed[what]
 
 
 def ask_new_passphrase(question: str) -> str:

@@ -45,7 +45,8 @@ from node import system
 from node.agency_node import KEY_SCHEMAS, NODE_KEY_FILE, SCHEMAS, WRAPPING_KEYS_FILE, Node
 from node.config import FILE_BYTES_MAX, FILE_NAME, Config, load_config, with_stores
 from node.files import disk_errors, make_folder, read_file, remove_files, replace_file, write_stream
-from node.keyfile import read_key_file, read_public_keys
+from node.keyfile import read_key_file, read_public_keys, root_key_files
+from node.ops.health import root_key_warnings
 from node.ops.store_copy import copy_rows
 from node.sequencer.opening_file import ERA_FILE, OPENING_FILE
 from node.store.connect import open_read_only
@@ -106,8 +107,8 @@ def back_up(config: Config, passphrase: str, target: Path, keys: Path, now_s: in
 
 
 def warnings(config: Config, folders: Sequence[Path]) -> list[str]:
-    """Return warnings if these folders would be lost together with the disk of the node."""
-    texts = list[str]()
+    """Return warnings if these folders would be lost with the node's disk, or if a root key is among them."""
+    texts = root_key_warnings(config.directory / "keys", *folders)
     for folder in folders:
         if (place := system.unmounted_above(folder)) is not None:
             texts.append(f"no disk is mounted at {place}: {folder} lies on the disk below it")
@@ -251,12 +252,12 @@ def _copy_keys(source: Path, target: Path) -> None:
     """Copy the key files over the last copy. Files that only the last copy has stay there.
 
     Files with other names are not copied. For example, a cloud folder may have made a second ``data.key``,
-    which still decrypts data that was erased since.
+    which still decrypts data that was erased since. A root key is never copied.
     """
     make_folder(target, mode=0o700)
     with disk_errors(source):
         files = [path for path in sorted(source.iterdir()) if path.is_file() and _KEYS.fullmatch(path.name)]
-    for path in files:
+    for path in sorted(set(files) - set(root_key_files(source))):
         with disk_errors(path), path.open("rb") as read, write_stream(target / path.name) as written:
             shutil.copyfileobj(read, written)
 

@@ -37,7 +37,7 @@ from node.files import disk_errors
 from node.forks import evidence_store
 from node.forks.detection import Forks
 from node.forks.witness_rule import Promises
-from node.keyfile import public_key_of, read_key_file, read_public_keys, use_of
+from node.keyfile import public_key_of, read_key_file, read_public_keys, root_key_files, use_of
 from node.peers.mirror import Copies
 from node.protocol.http_exchange import certificate_end_s
 from node.protocol.messages import OtherAnswer, WrongCertificate
@@ -173,6 +173,19 @@ def of_files(config: Config, hour: int, passphrase: str | None) -> list[HealthFi
         *_keys(config, passphrase),
         *_database(config, hour),
         *_own_forks(config),
+    ]
+
+
+def root_key_warnings(*folders: Path) -> list[str]:
+    """Return a warning for each root key in these folders of the server."""
+    return [
+        Sentence(
+            "the root key lies on this server: move {path} to a stick, and keep that in a safe. "
+            "The node does not need it, and no backup has it",
+            path,
+        )
+        for folder in folders
+        for path in root_key_files(folder)
     ]
 
 

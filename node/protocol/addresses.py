@@ -51,7 +51,9 @@ def open_store(address: str) -> tuple[AbstractFileSystem, str]:
     try:
         import fsspec
     except ImportError:
-        raise Undecided("{address} needs fsspec: pip install 'portfolio-ledger[stores]'", address) from None
+        raise Undecided(
+            "{address} needs fsspec: pip install fsspec (or: pipx inject portfolio-ledger fsspec)", address
+        ) from None
     try:
         system, root = fsspec.url_to_fs(address)
     except (ImportError, ValueError, OSError) as error:

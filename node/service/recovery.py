@@ -22,6 +22,7 @@ from node.agency_node import Node, open_node
 from node.config import Config
 from node.files import make_folder
 from node.forks import evidence_store
+from node.keyfile import root_key_files
 from node.ops.health import of_files, open_files
 from node.ops.store_copy import copy_rows
 from node.protocol.client import fetch_head_list
@@ -84,8 +85,9 @@ def put_aside(config: Config, suffix: str, now_ms: int) -> bool:
             config.directory,
         )
     is_newest = _is_newest(config, _ask_others(config), now_ms)
+    root_keys = root_key_files(config.directory / "keys")
     for path in sorted((config.directory / "keys").glob("*.key")):
-        if path.name != "root.key":
+        if path not in root_keys:
             system.move(path, path.with_name(path.name + suffix))
     if (opening := config.directory / ERA_FILE).exists():
         system.move(opening, opening.with_name(ERA_FILE + suffix))  # the opening names lost keys

@@ -50,7 +50,7 @@ def _postgres(place: str) -> type[PostgresDatabase]:
         from node.store.postgres import PostgresDatabase
     except ImportError as error:
         raise StoreError(
-            "{place}: nothing here speaks to PostgreSQL yet: pip install 'portfolio-ledger[postgres]'",
+            "{place}: PostgreSQL needs a driver: /opt/pledger/bin/pip install 'psycopg[binary]'",
             place,
         ) from error
     return PostgresDatabase

@@ -26,7 +26,7 @@ LINES_MAX = 500
 ADDRESSES = {"district": "school", "sport": "sport", "centre": "centre", "lyceum": "lyceum"}
 COLLEAGUES = ("sport", "centre")
 OF_EACH = re.compile(
-    r"pledger agency new district|(mv|cp) \S+/district/|pledger roster sign"
+    r"pledger agency new district|cp \S+/district/|pledger roster sign"
     r"|pledger roster finish roster\.json|systemctl enable --now pledger@district"
 )
 """What each agency types at its own node."""
@@ -106,7 +106,8 @@ class Reader:
         elif program == "pledger":
             self.run(line, words)
         else:
-            {"mv": shutil.move, "cp": shutil.copy}[program](*words)
+            assert program == "cp"
+            shutil.copy(*words)
 
     def filled(self, line: str) -> str:
         """The line with this test's folders and addresses, and what was printed before."""

@@ -51,6 +51,7 @@ from node.store.sqlite import SqliteDatabase
 from tests.support.memory_ledger import DAY, HOUR, World, key, record, seed
 
 PASSPHRASE = "open sesame, but longer"
+ROOT_PASSPHRASE = "the root key has another"
 REPOSITORY = Path(__file__).parents[2]
 DEADLINE_S = 60
 """For what takes a second on an idle machine."""

@@ -12,7 +12,7 @@ from click.testing import CliRunner
 
 from cli.main import pledger
 from node.keyfile import COST_MIN, write_key_file
-from tests.support.agencies import PASSPHRASE, Agency, found_agencies
+from tests.support.agencies import PASSPHRASE, ROOT_PASSPHRASE, Agency, found_agencies
 from tests.support.memory_ledger import key, seed
 
 
@@ -48,7 +48,8 @@ def registrar(agency: str = "district") -> tuple[str, str]:
 
 def write_secret(path: Path, name: str, use: str) -> None:
     """A key file with one secret from a seed."""
-    write_key_file(path, use, {use: seed(name)}, PASSPHRASE, os.urandom, cost=COST_MIN)
+    passphrase = ROOT_PASSPHRASE if use == "root" else PASSPHRASE
+    write_key_file(path, use, {use: seed(name)}, passphrase, os.urandom, cost=COST_MIN)
 
 
 def public(agency: str, base: Path, *, url: str = "http://127.0.0.1:1", root: str = "") -> Path:

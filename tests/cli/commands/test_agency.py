@@ -268,21 +268,19 @@ def test_only_a_draft_is_signed(district: Agency, tmp_path: Path) -> None:
     assert not (tmp_path / "y").exists()
 
 
-def test_a_passphrase_is_changed_for_all_keys_and_for_one_elsewhere(district: Agency, tmp_path: Path) -> None:
-    """A call that was cut short goes on; a short or a wrong passphrase changes nothing."""
+def test_a_passphrase_is_changed_for_the_nodes_keys_or_for_one_file(district: Agency, tmp_path: Path) -> None:
+    """An interrupted change goes on; a short or a wrong passphrase changes nothing."""
     new, short = tmp_path / "new", tmp_path / "short"
     new.write_text("correct horse battery\n")
     short.write_text("horse\n")
     keys = district.directory / "keys"
-    root = shutil.copy(keys / "root.key", tmp_path)
     before = {path: path.read_bytes() for path in keys.iterdir()}
     words = ("agency", "passphrase", "--dir", district.directory)
     ask(*words, "--new-passphrase-file", short, code=2)
     ask(*words, code=2)
     ask(*words, "--passphrase-file", short, "--new-passphrase-file", new, code=None)
     assert {path: path.read_bytes() for path in keys.iterdir()} == before
-    assert ask("agency", "passphrase", keys / "root.key", "--new-passphrase-file", new)["changed"]
-    assert len(ask(*words, "--new-passphrase-file", new)["changed"]) == 2
-    for path in before:
-        assert read_key_file(path, "correct horse battery")
-    assert read_key_file(Path(root), PASSPHRASE)
+    assert ask("agency", "passphrase", keys / "registrar.key", "--new-passphrase-file", new)["changed"]
+    assert ask(*words, "--new-passphrase-file", new)["changed"] == [str(keys / "node.key")]
+    assert all(read_key_file(keys / name, "correct horse battery") for name in ("node.key", "registrar.key"))
+    assert (keys / "root.key").read_bytes() == before[keys / "root.key"]

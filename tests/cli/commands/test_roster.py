@@ -266,7 +266,7 @@ def test_a_root_key_stays_on_its_stick(tmp_path: Path) -> None:
     def sign(roster: Path) -> list[Path]:
         words = ("roster", "sign", roster)
         for one in made:
-            say(*words, "--dir", one, "-o", one / "sig", code=5)
+            say(*words, "--dir", one, "-o", one / "sig", code=2)
             say(*words, "--dir", one, "--root-key", tmp_path / f"{one.name}.key", "-o", one / "sig")
         return [one / "sig" for one in made]
 
