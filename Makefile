@@ -1,27 +1,34 @@
-# `make demo` shows the main job; `make test` takes minutes, `make test-all` half an hour. All need git, make and
-# python3-venv only.
+# `make demo` shows the program, `make test` tests it in some minutes. Both need only git, make and python3-venv.
 PYTHON ?= python3
-VENV := .venv
+VENV ?= .venv
 BIN := $(VENV)/bin
+INSTALL := $(BIN)/pip install --quiet --disable-pip-version-check --no-compile
 SEEDS ?= 1000
 FIRST ?= 0
+# Without bytecode, each of the tests' processes would compile all libraries again.
+unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: demo test test-all test-long lint types types-here types-windows unit kills simulate texts pictures mutants soak bench bench-peers dist docker-smoke clean
+.PHONY: demo test test-all test-lowest test-long lint types types-windows unit kills simulate texts pictures mutants soak bench bench-peers dist docker-smoke clean
 
 demo: $(VENV)/runs
 	$(BIN)/pledger demo
 
-# Linter and type checker work side by side; each shows what it found when it has ended.
-test: $(VENV)/installed
-	$(MAKE) --jobs 2 --output-sync=target lint types
-	$(MAKE) unit
+# The type checker uses one core, so the tests start beside it.
+test: lint
+	$(MAKE) --jobs 2 --output-sync=target types unit
 
-# What takes longer: kills, whole networks, seeds of the simulator, large logs, the documents' walks. Three at once,
-# as most wait for other processes.
-test-all: test
+# Also the slow tests: kills, whole networks, browsers, large logs, the commands in the documents. Three run at
+# once, because most of them wait for other processes.
+test-all: test types-windows
 	$(BIN)/pytest -n 3 --dist worksteal -m "slow and not long"
 
-# The same walks in the other language, and whatever else takes a minute and shows little that test-all does not.
+# The fast tests with the lowest version of each library that pyproject.toml allows.
+test-lowest:
+	mkdir -p .venv-lowest
+	sed -En '/^dependencies/,/^dev =/ s/.*"([a-z-]+)(\[.*\])?>=([0-9.]+)".*/\1==\3/p' pyproject.toml > .venv-lowest/versions.txt
+	$(MAKE) unit VENV=.venv-lowest INSTALL_OPTIONS="--constraint .venv-lowest/versions.txt"
+
+# The documents' commands in the other language, and other tests that take a minute each.
 test-long: $(VENV)/installed
 	$(BIN)/pytest -n 2 --dist worksteal -m long
 
@@ -29,39 +36,36 @@ lint: $(VENV)/installed
 	$(BIN)/ruff check .
 	$(BIN)/ruff format --check .
 
-# Twice: as this system runs the code, and as Windows does.
-types: types-here types-windows
-
-types-here: $(VENV)/installed
+types: $(VENV)/installed
 	$(BIN)/mypy --strict ledger node cli
 
 types-windows: $(VENV)/installed
 	$(BIN)/mypy --strict --platform win32 --cache-dir .mypy_cache/windows ledger node cli
 
-# A worker takes neighbours, and steals from the other's end: tests of one module share what they set up.
+# The fast tests. With worksteal the tests of a module stay in one process, and share their set-up.
 unit: $(VENV)/installed
 	$(BIN)/pytest -n 2 --dist worksteal -m "not slow" --hypothesis-profile quick
 
-# A hundred deaths of a node or its PostgreSQL server in the middle of appends; a quarter of an hour.
+# Kills a node or its PostgreSQL server a hundred times in the middle of appends; a quarter of an hour.
 kills: $(VENV)/installed
 	KILLS=100 $(BIN)/pytest -m slow tests/system/test_failover.py -k kills
 
 simulate: $(VENV)/installed
 	$(BIN)/python -m tests.simulator --first $(FIRST) --seeds $(SEEDS) --shrink
 
-# The catalogue of both languages, after a sentence was added or changed; translators edit cli/locale/ru.
+# Updates the translations after a sentence was added or changed; translators edit cli/locale/ru.
 texts: $(VENV)/installed
 	$(BIN)/python -m tests.texts
 
-# The office's pages in docs/pictures, from a real node and browser, after they were changed.
+# Takes the pictures in docs/pictures again, with a real node and browser.
 pictures: $(VENV)/installed
 	$(BIN)/python -m tests.browser.pictures
 
-# Each safety check switched off in turn, and the test or simulator seed that notices; some minutes a core.
+# Switches each safety check off in turn, and names the test or simulator seed that notices.
 mutants: $(VENV)/installed
 	$(BIN)/python -m tests.mutants
 
-# Twenty minutes of work at three nodes while everything goes wrong; then all has to be there, once, and verify.
+# Works at three nodes for twenty minutes while faults happen. Then each record must be there once, and verify.
 soak: $(VENV)/installed
 	$(BIN)/python -m tests.soak
 
@@ -73,7 +77,7 @@ bench: $(VENV)/installed
 bench-peers: $(VENV)/installed
 	$(BIN)/python -m tests.bench.peers
 
-# A wheel, and the sdist that it was built from, in dist/.
+# Builds an sdist and a wheel in dist/. Refuses while a sentence has no Russian translation.
 dist: $(VENV)/installed
 	$(BIN)/python -m tests.texts --release
 	rm -rf dist
@@ -83,19 +87,22 @@ dist: $(VENV)/installed
 docker-smoke:
 	docker/smoke.sh
 
-$(VENV)/runs: pyproject.toml
+$(VENV)/pyvenv.cfg:
 	@$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 11))' \
 	  || { echo "pledger needs Python 3.11 or newer; set PYTHON=python3.11 or install it"; exit 1; }
 	@$(PYTHON) -c 'import venv, ensurepip' 2>/dev/null \
 	  || { echo "python3-venv is missing; on Debian: apt install python3-venv"; exit 1; }
 	$(PYTHON) -m venv $(VENV)
-	$(BIN)/pip install --quiet --disable-pip-version-check -e .
+
+# The program alone.
+$(VENV)/runs: pyproject.toml | $(VENV)/pyvenv.cfg
+	$(INSTALL) -e .
 	touch $@
 
-# What judges the code, beside what runs it.
-$(VENV)/installed: $(VENV)/runs
-	$(BIN)/pip install --quiet --disable-pip-version-check -e '.[dev]'
-	touch $@
+# The program, and the tools that test it.
+$(VENV)/installed: pyproject.toml | $(VENV)/pyvenv.cfg
+	$(INSTALL) $(INSTALL_OPTIONS) -e '.[dev]'
+	touch $@ $(VENV)/runs
 
 clean:
-	rm -rf $(VENV) build dist *.egg-info .pytest_cache .mypy_cache .ruff_cache
+	rm -rf .venv .venv-* build dist *.egg-info .pytest_cache .mypy_cache .ruff_cache

@@ -1,9 +1,9 @@
-"""Fixtures that several test modules use, and what holds for every test: English messages."""
+"""Shared fixtures, and the settings of every test: English messages, cheap key files, a clean environment."""
 
 import gc
 import os
 import signal
-from collections.abc import Iterator
+from collections.abc import Generator, Iterator
 from functools import cache
 
 import pytest
@@ -48,6 +48,15 @@ def pytest_collection() -> Iterator[None]:
     finally:
         gc.freeze()
         gc.enable()
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_makereport() -> Generator[None, pytest.TestReport, pytest.TestReport]:
+    """In CI, fail a test that is skipped because a program is missing which ``apt install`` would bring."""
+    report = yield
+    if os.environ.get("CI") and report.skipped and "apt install" in str(report.longrepr):
+        report.outcome, report.longrepr = "failed", f"CI must not test less: {report.longrepr}"
+    return report
 
 
 @pytest.fixture(autouse=True)

@@ -186,7 +186,7 @@ def test_a_family_sees_what_was_decided(demo: dict[str, Any]) -> None:
     """On the page that the slip leads to; neither the slip's secret nor the new digits stand in any file."""
     page, private = demo["page"], demo["private"]
     if not page:
-        pytest.skip("no browser")
+        pytest.skip("no chromium (Debian: apt install chromium chromium-driver)")
     assert page["home"].count("hidden, destroyed on") == 3, "both awards, and the wish to erase them"
     assert page["records"].count("to have something erased") == private["erasures"] == 1
     assert page["records"].count("Withdrawal of a consent") == private["withdrawals"] == 1
