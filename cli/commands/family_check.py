@@ -44,9 +44,11 @@ from node.protocol.addresses import open_source
 )
 @click.option("--ledger", "ledger_id", type=HEX32, required=True, help="The ledger id (64 hex digits).")
 def check_command(path: Path, other: Path | None, keys: str, ledger_id: bytes) -> None:
-    """Check what a family saved on its page ("Download"); with a second file: does the node hide records?
+    """Check what a family saved on its page; with a second file: does the node hide records?
 
-    The second is another such file of the same child, or the proof of a record (pledger prove --for-family).
+    The family gets the file with "Save everything as a file".
+
+    The second file is another file of the same child, or the proof of a record (pledger prove --for-family).
     With - in the place of the first it reads standard input.
     """
     names = [path, *([other] if other else [])]

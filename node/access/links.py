@@ -5,7 +5,8 @@ hashes of the records. The records themselves are read again for each reader. So
 that was corrected, withdrawn, erased or disputed since, or that was signed with a stolen key.
 
 A link ends after the last day, or when the family ends the link. Then the node keeps only the key, and tells
-late readers that the link has ended. A link on paper outlives the slip that asked for the link. The node
+late readers that the link has ended. A family's link, printed or not, also ends with the slip that made the
+link, because no other slip can see or end the link. The content is then kept until the last day. The node
 counts how often a link was opened, and does not store who opened it.
 """
 
@@ -129,7 +130,7 @@ class Links:
                 "key": key,
                 "until": day_of(until).isoformat(),
                 "openings": openings,
-                "is_paper": int(_is_paper(link)),
+                "is_paper": int(not link.slip or link.terms["is_paper"] == 1),
                 "records": link.records,
             }
             for key, until, openings, *sealed in rows
@@ -196,16 +197,12 @@ class Links:
         return [record for record in records if record.hash not in stolen]
 
     def _holds(self, link: Link, held: PortfolioRecords) -> bool:
-        """Return whether the maker of a link had the right to make it.
-
-        Unless the link is on paper, the maker's slip must also be valid now.
-        """
+        """Return whether the slip that made a link is in force, or the clerk's key was not stolen."""
         if not link.slip:
             authority = self.release.sequencer.state.authority
             return not gives_no_right(authority, link.maker, link.place, lambda _: False)
-        slip = held.slip_of(link.maker)
-        is_in_force = link.slip in map(held.number_of_slip, held.keys()) or _is_paper(link)
-        return slip is not None and is_in_force and not held.is_stolen(slip)
+        is_in_force = link.slip in map(held.number_of_slip, held.keys())
+        return is_in_force and held.slip_of(link.maker) is not None
 
     def _open(self, data_key: int, sealed: bytes) -> Link | None:
         """Return the content of a row; None if its data key is missing in an older ``keys.db``."""
@@ -218,8 +215,3 @@ class Links:
     def _owner(self, subject: bytes, slip: str) -> bytes:
         """Return the blind tag for the links of a slip, or of the school for a pupil."""
         return self.release.data_keys.identity_tag(subject, codec.encode(["links", slip]))
-
-
-def _is_paper(link: Link) -> bool:
-    """Return whether a link is printed on paper."""
-    return not link.slip or link.terms.get("is_paper") == 1

@@ -36,7 +36,7 @@ async function check(secret) {
     if (problem.code === "ended") {
       told(
         n("No longer checkable"),
-        n("The time of this code is over, or the family has ended it. That says nothing against the paper: ask for a new one.")
+        n("The time of this code is over, or it was ended earlier. That says nothing against the paper: ask for a new one.")
       );
     } else if (problem.code === "node.unreadable") {
       told(

@@ -60,6 +60,7 @@ function howToShow(records, secret) {
     [
       ...paragraphs(
         t("Whoever gets it sees the child's name and these records while they are in force. You can end it, but whoever has read it remembers it."),
+        t("A certificate or link also ends when the school cancels your slip, for example if you lose the slip or the child turns 18. A certificate from the school does not depend on a slip."),
         t("Records: {size}", {size: records.length})
       ),
       choices("radio", t("What you get"), ways),

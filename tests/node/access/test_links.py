@@ -20,6 +20,7 @@ from tests.node.access.test_families import (
     BORIS,
     HOUR_MS,
     MS_PER_DAY,
+    SHARED,
     Parent,
     School,
     end_slip,
@@ -27,7 +28,7 @@ from tests.node.access.test_families import (
     opened,
 )
 from tests.node.access.test_families import school as school
-from tests.node.access.test_paper import Office, revoke_since
+from tests.node.access.test_paper import Office, come_of_age, revoke_since
 from tests.node.access.test_paper import office as office
 from tests.support.agencies import mark
 from tests.support.family_client import ask_family
@@ -140,12 +141,27 @@ def test_what_ends_a_record_ends_it_in_every_link(school: School, parent: Parent
     assert link.marks() == []
 
 
-def test_a_certificate_outlives_the_slip_and_a_link_does_not(school: School, parent: Parent) -> None:
-    """A child who comes of age loses no application."""
+def test_a_barred_parents_links_and_certificates_end_with_the_slip(school: School, parent: Parent) -> None:
+    """New digits end nothing, and the other parent's certificate stays."""
     link, paper = show(school, parent), show(school, parent, paper=1)
-    assert school.node.enter_journal(NOW_MS + HOUR_MS).kept_back == 0
+    fathers = show(school, opened(school.print_slip("anna", "father", by_two=True)), paper=1)
+    assert parent.open() == {"opened": ""} and link.marks() == paper.marks() == ["5"]
     end_slip(school, key_record(school, parent))
-    assert link.open() == {"ended": 1, "stolen": 0} and paper.marks() == ["5"]
+    assert link.open() == paper.open() == {"ended": 1, "stolen": 0}
+    assert fathers.marks() == ["5"]
+
+
+def test_a_pupil_of_age_sees_every_certificate_that_still_works(
+    school: School, parent: Parent, office: Office
+) -> None:
+    """The parents' certificates and shares end, and the school's certificate stays."""
+    paper, of_school = show(school, parent, paper=1), Reader(school.agency, school.node, secret=bytes(16))
+    assert office.clerk.ask("certificate", **terms(bytes(16)), subject=ANNA[0].subject, who=bytes(32)) == {}
+    assert isinstance(parent.ask("allow", **SHARED), dict) and school.shows_marks()
+    anna = opened(come_of_age(office))
+    assert not school.shows_marks()
+    assert paper.open() == {"ended": 1, "stolen": 0} and of_school.marks() == ["5"]
+    assert [link["key"] for link in anna.see()["links"]] == [of_school.signer.public_key]
 
 
 def test_the_office_gives_a_certificate_that_the_family_sees_and_can_end(
@@ -229,7 +245,10 @@ def test_what_a_thief_of_a_staff_key_signed_is_shown_to_nobody(
     forged = show(school, parent, ANNA[2], physics)
     asked = terms(secret := os.urandom(16)) | {"subject": ANNA[0].subject, "who": bytes(32)}
     assert office.clerk.ask("certificate", **asked) == {}
+    by_thief = show(school, opened(school.print_slip("anna", "thief", by_two=True)), paper=1)
+    assert school.node.enter_journal(NOW_MS + HOUR_MS).kept_back == 0
     revoke_since(school, "clerk", before)
+    assert by_thief.open() == {"ended": 1, "stolen": 0}
     assert link.marks() == ["5"]
     assert [one["fields"]["subject_code"] for one in forged.open()["records"]] == ["math"]  # type: ignore[index]
     assert Reader(school.agency, school.node, secret=secret).open() == {"ended": 1, "stolen": 0}
