@@ -32,7 +32,7 @@ NOT_PYTHON = {
 
 def run(*command: object, cwd: Path) -> str:
     """Run a command that must succeed; return what it printed."""
-    done = subprocess.run([str(one) for one in command], cwd=cwd, capture_output=True, text=True)
+    done = subprocess.run(list(map(str, command)), cwd=cwd, capture_output=True, text=True)
     assert done.returncode == 0, f"{command}: {done.stdout[-2000:]}{done.stderr[-2000:]}"
     return done.stdout
 
@@ -59,13 +59,13 @@ def test_the_installed_wheel_works_without_a_checkout(built: Path, tmp_path: Pat
         assert set(archive.namelist()) >= NOT_PYTHON
         assert not [name for name in archive.namelist() if name.startswith("tests/")]
         beside = {name.partition("/data/share/pledger/")[2] for name in archive.namelist()}
-        assert beside > {"systemd/pledger@.service", "prometheus/alerts.yaml"}
+        assert beside > {"systemd/pledger@.service", "prometheus/alerts.yaml", "docs/OPERATOR.md"}
     with tarfile.open(sdist) as archive:
         # without .dockerignore an image built from the sdist would take in the keys of docker/agencies
         assert {name.partition("/")[2] for name in archive.getnames()} >= NOT_PYTHON | {".dockerignore"}
     run(sys.executable, "-m", "venv", tmp_path / "venv", cwd=tmp_path)
     python, pledger = tmp_path / "venv" / "bin" / "python", tmp_path / "venv" / "bin" / "pledger"
-    run(python, "-m", "pip", "install", "--quiet", wheel, cwd=tmp_path)
+    run(python, "-m", "pip", "install", "--quiet", "--no-compile", wheel, cwd=tmp_path)
     where = run(python, "-c", "import ledger; print(ledger.__path__[0])", cwd=tmp_path)
     assert where.startswith(str(tmp_path))
     (tmp_path / "passphrase").write_text("correct horse battery")
