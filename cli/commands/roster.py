@@ -188,6 +188,13 @@ def votes_value(before: Sequence[Roster], roster: Roster) -> dict[str, Any]:
     return {"signatures_needed": count, "may_sign": names}
 
 
+NEEDED_KINDS = (
+    *("enrolment", "transfer", "subject_result", "notice", "family_key", "handover", "alias", "consent"),
+    *("consent_withdrawal", "restriction", "request", "access", "objection", "reply"),
+)
+"""Kinds without which the school office or the families' page would not work."""
+
+
 def read_record_schema(source: str) -> dict[str, Any]:
     """Return the record schema of a country, or from a file. The schema is checked with the draft."""
     if source in COUNTRIES:
@@ -200,6 +207,13 @@ def read_record_schema(source: str) -> dict[str, Any]:
     value = parse_json(read_file(path, bytes_max=ROSTER_BYTES_MAX), str(path))
     if not isinstance(value, dict):
         raise Malformed("{path}: a list of kinds is a JSON object", path)
+    kinds = value.get("kinds")
+    if isinstance(kinds, dict) and (missing := [name for name in NEEDED_KINDS if name not in kinds]):
+        raise Malformed(
+            "{path}: the program needs these kinds too: {kinds}. Copy them from a drafted roster",
+            path,
+            ", ".join(missing),
+        )
     return value
 
 

@@ -166,6 +166,18 @@ def test_the_list_of_kinds_is_replaced(tmp_path: Path) -> None:
     finish(roster, signed(roster, made.values()), made["centre"])
     following = parse_roster(drafted(made["centre"], "--sunset", "2090-01-01").read_bytes())
     assert following.version == 3 and following.record_schema.kinds["subject_result"].retention_months == 7
+    del record_schema["kinds"]["subject_result"]
+    file.write_text(json.dumps(record_schema))
+    words = (
+        "roster",
+        "draft",
+        public("north", tmp_path),
+        "--record-schema",
+        file,
+        "-o",
+        tmp_path / "new.json",
+    )
+    assert "needs these kinds too: subject_result." in say(*words, code=2)
 
 
 def test_a_ledger_of_two_changes_with_its_recovery_key(tmp_path: Path) -> None:
