@@ -64,16 +64,18 @@ class Pulled:
 
 
 def pull(
-    state: ChainState, held_bytes: int, bundles_max: int | None = None, branch: str = MAIN
+    state: ChainState, held_bytes: int, bundles_max: int | None = None, branch: str = MAIN, start: int = 0
 ) -> Procedure[Pulled | None]:
     """Fetch the new leaves of a log; return None if there are none.
 
     ``state`` is the state of the stored copy. ``held_bytes`` is the length of the stored part of the newest
     bundle. ``bundles_max`` limits the number of bundles, and ``branch`` is the branch's name on the other
-    node. As soon as the log's key is known, the checkpoint's signature is checked, before the large files are
-    read. `Mirror.take` checks everything else.
+    node. With ``start``, the leaves before this index are not fetched either, because they are being stored.
+
+    As soon as the log's key is known, the checkpoint's signature is checked, before the large files are read.
+    `Mirror.take` checks everything else.
     """
-    origin, stored_size = state.origin, state.size
+    origin, stored_size = state.origin, max(state.size, start)
     fetched = yield from fetch_checkpoint(origin, branch)
     if fetched is None:
         return None

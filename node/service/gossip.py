@@ -26,7 +26,7 @@ from node import jsonlog
 from node.agency_node import Node
 from node.forks.fetching import ForkPulls
 from node.peers.clock_check import Clocks
-from node.peers.mirror import Mirror, fetch_opening, pull, pull_certified
+from node.peers.mirror import Mirror, Pulled, fetch_opening, pull, pull_certified
 from node.peers.pull_schedule import PAUSE_MAX_S, Backoff, Pair, Pulls, jitter, retry_after_s
 from node.protocol.client import fetch_checkpoint, fetch_file, fetch_head_list
 from node.protocol.environment import Surroundings, drive
@@ -60,6 +60,8 @@ FETCH_S = 2.0
 EXCHANGES = Rate(per_second=0.2, burst=8.0)
 """Limit for fetching the evidence and branches of a log from an agency. A fork needs a few fetches in a
 row. An agency that shows new evidence each time costs little."""
+PARTS_S = 4.0
+"""Seconds in which a pull goes on with further parts of a log. Soon after that, a second agency is asked."""
 POLLS_OF_PEER_MAX = 3
 """Most long polls of an agency that wait here at a time. Further polls are answered at once."""
 Result = TypeVar("Result")
@@ -407,16 +409,47 @@ class Gossip:
             pulled = await self.drive(agency, lambda: pull(state, held_bytes, bundles_max))
             if pulled is None:
                 return -1
-            new = int(await self._around.on_store(self._node.take, origin, pulled, verify_many, begun))
-            await self._take_certified(agency, origin, pulled.note)
-            if new and pulled.consistency:
-                self.pulls.send(agency, origin)  # for the next part of the log
+            new = await self._take_parts(agency, state, pulled, bundles_max, begun)
         except (Malformed, Refused, Unproven):
             # a different history is read from the middle, so its bytes may not even be leaves
             looked = -1 if self._node.copy_of(origin) is None else await self._look(agency, origin)
             if looked < 0:
                 raise
             return looked
+        return new
+
+    async def _take_parts(
+        self, agency: str, state: ChainState, pulled: Pulled, bundles_max: int, begun: Mirror | None
+    ) -> int:
+        """Store a fetched part of a log, and the parts after it; return the number of new leaves.
+
+        While a part is stored, the next part is fetched and its signatures are checked. Otherwise all cores
+        but one would wait for the store.
+        """
+        origin, end, new = state.origin, _now() + PARTS_S, 0
+
+        async def pull_after(part: Pulled) -> Pulled | None:
+            start = part.start + len(part.leaves)  # a part ends with a whole bundle
+            with contextlib.suppress(LedgerError):  # the next pull meets the error again, and handles it
+                return await self.drive(agency, lambda: pull(state, 0, bundles_max, start=start))
+            return None
+
+        while True:
+            goes_on = pulled.consistency and state.size and _now() < end
+            ahead = asyncio.create_task(pull_after(pulled)) if goes_on else None
+            try:
+                took = await self._around.on_store(self._node.take, origin, pulled, verify_many, begun)
+                following = await ahead if ahead and took else None
+            finally:
+                if ahead:
+                    ahead.cancel()
+            new += took
+            if following is None or not following.leaves:
+                break
+            pulled = following
+        await self._take_certified(agency, origin, pulled.note)
+        if new and pulled.consistency:
+            self.pulls.send(agency, origin)  # for the next part of the log
         return new
 
     async def _begin(self, agency: str, origin: Origin) -> Mirror | None:

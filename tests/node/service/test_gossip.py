@@ -323,9 +323,18 @@ def test_a_long_log_comes_in_parts_and_each_bundle_once(
         filled.grow(owner, [node], 1100)
         node.close()
         net.start("district", on_word=True)
-        sport = net.start("sport", on_word=True)
+        sport, bundles, fetched = net.start("sport", on_word=True), list[str](), list[int]()
+
+        async def store_slowly(function: Callable[..., object], *arguments: object) -> object:
+            if function == sport.node.take and arguments[1].leaves:
+                await asyncio.sleep(0.5)
+                bundles[:] = [path for _, path in sport.asked if "/district/1/tile/entries/" in path]
+                fetched.append(len(bundles))
+            return function(*arguments)
+
+        monkeypatch.setattr(sport, "on_store", store_slowly)
         net.wait_for(lambda: sport.held("district") >= 1100, 60)
-        bundles = [path for _, path in sport.asked if "/district/1/tile/entries/" in path]
+        assert fetched[:4] == [1, 3, 4, 5], "the first part names the log's key, so nothing comes beside it"
         assert bundles[:4] == [f"/log/district/1/tile/entries/00{number}" for number in range(4)]
         assert len(bundles) == len(set(bundles))
 
