@@ -69,11 +69,11 @@ mutants: $(VENV)/installed
 soak: $(VENV)/installed
 	$(BIN)/python -m tests.soak
 
-# Ours beside the machine's limits: one table, JSON and pictures in docs/bench; some ten minutes on a quiet machine.
+# Measures speed, memory and disk, and writes the tables of docs/PERFORMANCE.md and docs/SCALE.md; ten minutes on a quiet machine.
 bench: $(VENV)/installed
 	$(BIN)/python -m tests.bench
 
-# Others' ledgers at the same work; installs what it needs where npm and a network are there, says what is not.
+# Compares pledger with hypercore, ssb-db2, git and SQLite; needs npm for the first two.
 bench-peers: $(VENV)/installed
 	$(BIN)/python -m tests.bench.peers
 

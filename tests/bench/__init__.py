@@ -1,1 +1,1 @@
-"""Benchmarks: ours beside the limit of the machine, in one sitting (``make bench``). Never part of a test."""
+"""Benchmarks for docs/PERFORMANCE.md and docs/SCALE.md (``make bench``). No test depends on a time."""

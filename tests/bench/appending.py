@@ -1,8 +1,7 @@
-"""Appends over HTTP, durable and acknowledged, against a bare aiohttp echo of the same bytes.
+"""Measures appends over HTTP. The reference is an aiohttp server that only echoes the same bytes.
 
-64 clerks, each on a connection and an address of its own, post one mark of one pupil at a time and wait for
-the receipt. The node is a process of its own, as delivered; so is the echo. Client and server share the cores
-in both.
+64 clerks post a mark at a time, and wait for the receipt. Each clerk has a connection and an address. The
+node and the echo are separate processes, which share the cores with the clerks.
 """
 
 from __future__ import annotations
@@ -19,7 +18,6 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from email.utils import formatdate
 from pathlib import Path
-from statistics import quantiles
 
 import aiohttp
 from aiohttp import web
@@ -27,7 +25,7 @@ from aiohttp import web
 from ledger.governance.events import Grant, format_governance, scope_commitment
 from node.protocol.submission import ENTRIES_PATH, Submission
 from tests.bench import filled
-from tests.bench.sitting import Size, Work, draw
+from tests.bench.measuring import Size, Work
 from tests.support.agencies import REPOSITORY, Agency, Nodes, found_agencies, mark, records_of
 from tests.support.memory_ledger import DAY, key
 
@@ -42,50 +40,46 @@ def prepare(scratch: Path, size: Size) -> None:
 
 
 def works(scratch: Path, size: Size) -> Iterator[Work]:
-    """Appends over HTTP; the limit is the echo."""
+    """Yield the speed of appends."""
     count = CLIENTS * (64 if size == "full" else 8)
     echo = _Echo.start()
     try:
-        with serving(scratch) as desk:
+        with serving(scratch) as school:
             yield Work(
-                name=f"append, durable, acknowledged over HTTP, {CLIENTS} clients",
+                name=f"append over HTTP, {CLIENTS} clients",
                 unit="entries/s",
                 goal=0.40,
-                ours=lambda: desk.append(count),
-                limit=lambda: post_all(echo.url, desk.sent or desk.bodies(count)),
-                limit_name="a bare echo",
+                ours=lambda: school.append(count),
+                reference=lambda: post_all(echo.url, school.sent or school.bodies(count)),
+                reference_name="an echo",
+                warm_up=True,
             )
-            if desk.latencies_s:  # another work alone was asked for
-                ms = [1000 * each for each in quantiles(desk.latencies_s, n=100)]
-                draw("latency", f"an append, {CLIENTS} clients", "percentile | ms", list(enumerate(ms, 1)))
     finally:
         echo.end()
 
 
 @contextlib.contextmanager
-def serving(scratch: Path) -> Iterator[Session]:
-    """Run the agency's node; yield the desk whose clerks append to it."""
+def serving(scratch: Path) -> Iterator[School]:
+    """Run the agency's node, and yield a school whose clerks can append."""
     nodes = Nodes()
     agency = filled.reopened(scratch, ("district",))["district"]
     try:
         nodes.start(agency)
-        desk = Session(agency)
-        desk.prepare()
-        yield desk
+        school = School(agency)
+        school.prepare()
+        yield school
     finally:
         nodes.end()
 
 
 @dataclass
-class Session:
-    """64 clerks of one school, each with pupils of their own."""
+class School:
+    """A school with 64 clerks, who have separate pupils."""
 
     agency: Agency
     numbers: Iterator[int] = field(default_factory=lambda: itertools.count(1))
     sent: list[bytes] = field(default_factory=list)
-    """What was made last."""
-    latencies_s: list[float] = field(default_factory=list)
-    """Of each append, from its request to its receipt."""
+    """The newest submissions. The echo gets the same bytes."""
 
     def prepare(self) -> None:
         """Grant every clerk, enrol every pupil."""
@@ -96,17 +90,17 @@ class Session:
             post_all(self.agency.url + ENTRIES_PATH, list(map(self.agency.seal, submissions)))
 
     def append(self, count: int) -> float:
-        """Append so many marks, one a request; return how many a second."""
+        """Append ``count`` marks, each in a request; return the marks a second."""
         bodies = self.bodies(count)
-        return post_all(self.agency.url + ENTRIES_PATH, bodies, self.latencies_s)
+        return post_all(self.agency.url + ENTRIES_PATH, bodies)
 
     def bodies(self, count: int) -> list[bytes]:
-        """``count`` sealed submissions of one mark each, no two the same."""
+        """Return ``count`` different sealed submissions, each with a mark."""
         self.sent = [self.agency.seal(self.mark(next(self.numbers))) for _ in range(count)]
         return self.sent
 
     def mark(self, number: int) -> Submission:
-        """One mark of one pupil, by the pupil's clerk."""
+        """Return a pupil's mark, signed by the pupil's clerk."""
         clerk, turn = number % CLIENTS, number // CLIENTS
         pupil = _pupil(clerk, turn % PUPILS_OF_CLERK)
         fields = {"subject_code": f"s{turn // PUPILS_OF_CLERK}", "number": number}
@@ -129,7 +123,7 @@ class Session:
 
     def _enrolments(self, clerk: int) -> Submission:
         pupils = (_pupil(clerk, number) for number in range(PUPILS_OF_CLERK))
-        records = [one for pupil in pupils for one in records_of(pupil)]
+        records = [record for pupil in pupils for record in records_of(pupil)]
         return self.agency.entry(records, by=f"clerk {clerk}", number=-1 - clerk)
 
 
@@ -142,17 +136,17 @@ def _parts(values: Sequence[str], size: int) -> Iterator[Sequence[str]]:
         yield values[start : start + size]
 
 
-def post_all(url: str, bodies: Sequence[bytes], latencies_s: list[float] | None = None) -> float:
-    """Post all bodies, a client's next one once its last is answered; return how many a second."""
-    return asyncio.run(_post_all(url, bodies, [] if latencies_s is None else latencies_s))
+def post_all(url: str, bodies: Sequence[bytes]) -> float:
+    """Post all bodies, and return the bodies a second. Each client waits for its answers."""
+    return asyncio.run(_post_all(url, bodies))
 
 
-async def _post_all(url: str, bodies: Sequence[bytes], latencies_s: list[float]) -> float:
+async def _post_all(url: str, bodies: Sequence[bytes]) -> float:
     waiting = iter(bodies)
     sessions = [_session(f"127.0.1.{1 + number}") for number in range(CLIENTS)]
     start = time.perf_counter()
     try:
-        await asyncio.gather(*(_post_each(session, url, waiting, latencies_s) for session in sessions))
+        await asyncio.gather(*(_post_each(session, url, waiting) for session in sessions))
         return len(bodies) / (time.perf_counter() - start)
     finally:
         for session in sessions:
@@ -160,20 +154,16 @@ async def _post_all(url: str, bodies: Sequence[bytes], latencies_s: list[float])
 
 
 def _session(address: str) -> aiohttp.ClientSession:
-    """One client: its own address, because a node bounds what one address may cost."""
+    """Return a client with its own address, because a node limits the requests from an address."""
     connector = aiohttp.TCPConnector(limit=1, local_addr=(address, 0))
     return aiohttp.ClientSession(connector=connector, headers={"Date": formatdate(usegmt=True)})
 
 
-async def _post_each(
-    session: aiohttp.ClientSession, url: str, waiting: Iterator[bytes], latencies_s: list[float]
-) -> None:
+async def _post_each(session: aiohttp.ClientSession, url: str, waiting: Iterator[bytes]) -> None:
     for body in waiting:
-        start = time.perf_counter()
         async with session.post(url, data=body) as answer:
             text = await answer.read()
             assert answer.status == 200, text
-        latencies_s.append(time.perf_counter() - start)
 
 
 @dataclass

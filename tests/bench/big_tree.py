@@ -1,7 +1,6 @@
-"""A tree of millions of entries on disk, written in little memory, and a process that verifies it.
+"""Writes the files of a log with millions of entries, in little memory.
 
-``python -m tests.bench.big_tree FOLDER`` prints verdict, peak MB of the process with its workers, and
-seconds. Every entry is another.
+``python -m tests.bench.big_tree FOLDER`` verifies these files, and prints the verdict and the peak memory.
 """
 
 from __future__ import annotations
@@ -9,7 +8,6 @@ from __future__ import annotations
 import multiprocessing
 import os
 import sys
-import time
 from collections.abc import Iterator
 from itertools import chain
 from pathlib import Path
@@ -40,12 +38,12 @@ ORIGIN = "test/sport/1"
 
 
 def ledger_id() -> bytes:
-    """Return the id of the ledger of every such tree."""
+    """Return the ledger id, which is the same for all trees."""
     return World(AGENCIES, opened=False).ledger_id
 
 
 def write(folder: Path, entries: int) -> None:
-    """Write the tree of one agency with so many entries, opening and grant included."""
+    """Write the log of an agency. ``entries`` includes the opening and a grant."""
     world = World(AGENCIES)
     log = world.logs[AGENCIES[0]]
     assert str(log.origin) == ORIGIN
@@ -76,7 +74,7 @@ def write(folder: Path, entries: int) -> None:
 
 
 def _leaves(model: bytes, head: bytes, start: int, end: int) -> Iterator[bytes]:
-    """Leaves like the model behind the one of hash ``head``."""
+    """Yield leaves like ``model`` that follow the leaf with the hash ``head``."""
     for index, (header, signature) in enumerate(_signed(model, start, end), start):
         hour = (HOUR + index // PER_HOUR).to_bytes(4)
         parts = (model[:4], head, b"\xce", hour, model[41:43], header, b"\xc4\x40", signature, b"\x90")
@@ -86,7 +84,7 @@ def _leaves(model: bytes, head: bytes, start: int, end: int) -> Iterator[bytes]:
 
 
 def _signed(model: bytes, start: int, end: int) -> Iterator[tuple[bytes, bytes]]:
-    """Headers like the model's, each with another root, and their signatures, made on all cores."""
+    """Yield headers like the model's, with different roots, and their signatures. Uses all cores."""
     header = parse_leaf(model).header.raw
     with multiprocessing.get_context("fork").Pool() as pool:
         chunks = ((header, first, min(first + CHUNK, end)) for first in range(start, end, CHUNK))
@@ -98,7 +96,7 @@ def _sign_chunk(task: tuple[bytes, int, int]) -> list[tuple[bytes, bytes]]:
     header, start, end = task
     _, secret = bindings.crypto_sign_seed_keypair(_SEED)
     headers = [header[:-32] + index.to_bytes(32) for index in range(start, end)]
-    return [(one, bindings.crypto_sign(DOMAIN + one, secret)[:64]) for one in headers]
+    return [(raw, bindings.crypto_sign(DOMAIN + raw, secret)[:64]) for raw in headers]
 
 
 def _put(path: Path, data: bytes) -> None:
@@ -107,8 +105,7 @@ def _put(path: Path, data: bytes) -> None:
 
 
 def main(folder: str) -> None:
-    """Verify as ``pledger verify`` does; workers count with what they do not share with their parent."""
-    start = time.perf_counter()
+    """Verify as ``pledger verify`` does. Workers count with the memory that they do not share."""
     workers = 0.0
     with judging_ahead() as judge_ahead:
         report = verify(
@@ -124,7 +121,7 @@ def main(folder: str) -> None:
             workers += _own_mb(child.pid or os.getpid())
     for problem in report.problems[:3]:
         sys.stderr.write(f"{problem.violation}\n")
-    sys.stdout.write(f"{report.verdict} {peak_mb() + workers:.1f} {time.perf_counter() - start:.2f}\n")
+    sys.stdout.write(f"{report.verdict} {peak_mb() + workers:.1f}\n")
 
 
 def _own_mb(pid: int) -> float:

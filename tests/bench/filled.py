@@ -1,8 +1,7 @@
-"""Logs of any size in real nodes' databases, written past the door as the store keeps them.
+"""Writes large logs directly into the databases of nodes, without the sequencer's checks.
 
-`grow` writes leaves of private entries of the clerk that stand up to any verifier. `pad` writes noise of the
-same size, ten times as fast, for work that never looks again at what was verified before: start, appends,
-proofs, copies of what comes after. Only the tree over its hashes is real.
+`grow` writes valid leaves of private entries. `pad` writes noise of the same size, ten times as fast. With
+noise only the Merkle tree is real, which is enough for work that does not read old leaves.
 """
 
 from __future__ import annotations
@@ -30,20 +29,20 @@ from tests.support.memory_ledger import DAY, HOUR, World, key
 STEP = 1 << 16
 """Leaves of one transaction: 25 MB."""
 _MARK = bytes(range(1, 33)), bytes(range(101, 165))
-"""Stand for root and signature in the pattern of a leaf."""
+"""Placeholders for root and signature in the pattern of a leaf."""
 _NOISE_BYTES = 264
-"""As much as a leaf of a private entry has."""
+"""Size of the leaf of a private entry."""
 
 
-def reopened(folder: Path, names: Sequence[str]) -> dict[str, Agency]:
-    """The agencies whose directories `found_agencies` made there, perhaps in another process."""
+def reopened(folder: Path, names: Sequence[str] = ("district",)) -> dict[str, Agency]:
+    """Return the agencies that `found_agencies` has made in a folder, perhaps in another process."""
     world = World(names, opened=False)
     ports = {name: load_config(folder / name).port for name in names}
     return {name: Agency(world, name, folder / name, port) for name, port in ports.items()}
 
 
 def found(agency: Agency) -> Node:
-    """The agency's node with its opening and a clerk, in this process; as it was left if it has them."""
+    """Open the agency's node in this process, and grant a clerk if the log has none."""
     node = agency.node()
     if node.sequencer.state.size > 1:
         return node
@@ -53,34 +52,34 @@ def found(agency: Agency) -> Node:
 
 
 def grow(owner: Agency, nodes: Sequence[Node], size: int) -> None:
-    """Append signed entries to the owner's log up to ``size``, in its own node (the first) and in copies."""
+    """Append signed entries to the owner's log up to ``size``. The first node is the owner's node."""
     state, signer = nodes[0].sequencer.state, key(f"{owner.name} clerk")
     hour, head = max(HOUR, state.hour), state.head
     for start in range(state.size, size, STEP):
         leaves = list(_leaves(owner, start, min(size, start + STEP), hour, head, signer))
         head = leaves[-1].leaf_hash
-        for one in nodes:
-            with one._database.transaction():
-                one.store.append(str(owner.origin), leaves)
+        for holder in nodes:
+            with holder._database.transaction():
+                holder.store.append(str(owner.origin), leaves)
     _sign(owner, nodes, hour, head)
 
 
 def pad(owner: Agency, nodes: Sequence[Node], size: int) -> None:
-    """Fill the owner's log up to ``size`` with noise and one signed entry, in its own node and in copies."""
+    """Append noise and a last signed entry to the owner's log up to ``size``, at all these nodes."""
     start, end = nodes[0].sequencer.state.size, size - 1
     for first in range(start, end, STEP):
         rows = list(_noise(first, min(end, first + STEP)))
         hashes = [leaf_hash for _, leaf_hash, _ in rows]
-        for one in nodes:
-            with one._database.transaction():
-                branch = one.store._own_branch(str(owner.origin), MAIN)
+        for holder in nodes:
+            with holder._database.transaction():
+                branch = holder.store._own_branch(str(owner.origin), MAIN)
                 base = place_of(branch, 0)
-                one._database.write_many(
+                holder._database.write_many(
                     f"INSERT INTO leaf (place, leaf_hash, leaf) VALUES (? + {base}, ?, ?)", rows
                 )
-                one.store._complete_subtrees(str(owner.origin), MAIN, branch, first, hashes)
-    for one in nodes:
-        _write_places(one, str(owner.origin), start, end)
+                holder.store._complete_subtrees(str(owner.origin), MAIN, branch, first, hashes)
+    for holder in nodes:
+        _write_places(holder, str(owner.origin), start, end)
     [head] = nodes[0].store.hashes(str(owner.origin), 0, end - 1, 1)
     state = nodes[0].sequencer.state
     tree = range_at(nodes[0].store.reader(str(owner.origin)), end)
@@ -89,7 +88,7 @@ def pad(owner: Agency, nodes: Sequence[Node], size: int) -> None:
 
 
 def _noise(start: int, end: int) -> Iterator[tuple[int, bytes, bytes]]:
-    """Index, hash and bytes of leaves that are none: the same for every node."""
+    """Yield index, hash and bytes of random leaves. Every node gets the same leaves."""
     noise = random.Random(start)
     for index in range(start, end):
         raw = noise.randbytes(32 + _NOISE_BYTES)
@@ -97,30 +96,30 @@ def _noise(start: int, end: int) -> Iterator[tuple[int, bytes, bytes]]:
 
 
 def _sign(owner: Agency, nodes: Sequence[Node], hour: int, head: bytes) -> None:
-    """Let the log's checkpoint and the owner's sequencer say what the store holds now."""
+    """Sign a checkpoint for the stored leaves, and bring the owner's sequencer up to date."""
     node, origin = nodes[0], str(owner.origin)
     tree = range_at(node.store.reader(origin), node.store.size(origin))
     checkpoint = Checkpoint(origin=origin, size=tree.size, root=tree.root())
     note = sign_checkpoint(checkpoint, key(f"{owner.name} log"))
-    for one in nodes:
-        with one._database.transaction():
-            one.store.put_checkpoint(origin, note, tree.size, checkpoint.root)
+    for holder in nodes:
+        with holder._database.transaction():
+            holder.store.put_checkpoint(origin, note, tree.size, checkpoint.root)
     node.sequencer.state = replace(node.sequencer.state, tree=tree, head=head, hour=hour)
     node.sequencer.record()
 
 
-def copy(owner: Agency, node: Node, other: Node) -> None:
-    """Let another node hold what the owner's log has so far."""
-    origin, state = str(owner.origin), other.states()[str(owner.origin)]
+def copy(owner: Agency, node: Node, copier: Node) -> None:
+    """Copy the owner's log from ``node`` to ``copier``."""
+    origin, state = str(owner.origin), copier.states()[str(owner.origin)]
     raws = list(node.store.leaves(origin, state.size, node.store.size(origin)))
     if not raws:
         return
     _, judged = extend(state, raws, lambda entry_id: False)
     note = node.store.newest_checkpoint(origin)
     assert note is not None
-    with other._database.transaction():
-        other.store.append(origin, [stored_leaf(*pair) for pair in zip(judged, raws, strict=True)])
-        other.store.put_checkpoint(origin, note, state.size + len(raws), node.sequencer.state.tree.root())
+    with copier._database.transaction():
+        copier.store.append(origin, [stored_leaf(*pair) for pair in zip(judged, raws, strict=True)])
+        copier.store.put_checkpoint(origin, note, state.size + len(raws), node.sequencer.state.tree.root())
 
 
 def _leaves(
@@ -139,14 +138,14 @@ def _leaves(
 
 
 def _header_head(owner: Agency) -> bytes:
-    """A header up to its root, which comes last."""
+    """Return a header without its root, which comes last."""
     author = key(f"{owner.name} clerk").public_key
     fields = [1, owner.world.ledger_id, owner.name, author, DAY, 0, 4, _MARK[0]]
     return codec.encode(fields)[:-32]
 
 
 def _pattern(owner: Agency, hour: int) -> tuple[bytes, bytes, bytes, bytes]:
-    """The bytes of a leaf around its link, root and signature."""
+    """Return the bytes of a leaf around its link, root and signature."""
     link = bytes([255]) * 32
     raw = codec.encode([1, link, hour, _header_head(owner) + _MARK[0], _MARK[1], []])
     before, rest = raw.split(link)
@@ -156,7 +155,7 @@ def _pattern(owner: Agency, hour: int) -> tuple[bytes, bytes, bytes, bytes]:
 
 
 def _write_places(node: Node, origin: str, start: int, end: int) -> None:
-    """Ids for the noise, written from left to right: ten million random pages would take hours."""
+    """Write entry ids for the noise in ascending order. In random order, this would take hours."""
     branch = node.store._own_branch(origin, MAIN)
     apart = (1 << 64) // (end - start)
     for first in range(start, end, STEP):

@@ -1,11 +1,8 @@
-"""Class lists, end to end: a CSV file, the staff tool (which asks before it signs), a node, two witnesses.
+"""Measures imports from the CSV file to the certified entries, with a clerk, a node and two witnesses.
 
-A figure is records a second, from the first look at the CSV to the last receipt and its certification by all
-three agencies, between processes that run already (start and passphrase left out; published every 50 ms, so
-that hardly a tick stands in it), beside what libsodium verifies on one core in the same minutes. Before the
-first list the node holds a million records, put there by its own door and sequencer.
-
-Also what all that takes on the disk, and how soon the node has one pupil's 500 records in hand.
+The time begins when the workspace is open, and ends when all three agencies have certified the last entry.
+Most lines begin only when the file has been read. Nodes publish every 50 ms, so that little time is spent in
+waiting for them. The node has a million records before the first import.
 """
 
 from __future__ import annotations
@@ -17,89 +14,153 @@ import os
 import subprocess
 import sys
 import time
-from collections.abc import Iterable, Iterator
-from dataclasses import dataclass, field
-from functools import partial
+from collections.abc import Callable, Iterator
+from contextlib import closing
+from dataclasses import dataclass
+from functools import cache, partial
+from itertools import count, islice
 from pathlib import Path
 from typing import Any
 
+from cli.commands.import_list import import_command
 from cli.main import GC_THRESHOLDS
-from cli.terminal import output, prompts
-from cli.terminal.import_dialog import ImportOptions, import_file
-from cli.workspace import delivery, precheck
+from cli.terminal import import_dialog, output
+from cli.workspace import delivery, file_import, precheck
 from cli.workspace.pupil import Movement, Pupil
 from cli.workspace.register import Register, write_register
+from ledger.records.entry import RECORDS_MAX
 from ledger.records.record import Basis, Record, make_record
 from node.sequencer.admission import Admission
-from tests.bench import filled, raw
-from tests.bench.sitting import Size, Work
+from tests.bench import filled, libsodium
+from tests.bench.measuring import Size, Work
 from tests.support.agencies import REPOSITORY, Agency, Nodes, RunningNode, found_agencies, wait_for
 from tests.support.clerks import clerk_of
-from tests.support.memory_ledger import (
-    HOUR,
-    key,
-    portfolio_of,
-    seed,
-)
-from tests.support.staff_workspace import PASSPHRASE as STAFF_PASSPHRASE
+from tests.support.memory_ledger import HOUR, key, portfolio_of, seed
+from tests.support.staff_workspace import PASSPHRASE
 
-ROWS: dict[Size, int] = {"quick": 512, "full": 40_960}
+ROWS: dict[Size, int] = {"quick": 512, "full": 20_480}
+"""Rows of a list, and pupils in the class register."""
 FILLED: dict[Size, int] = {"quick": 2_000, "full": 1_000_000}
-EACH = 25
-"""Records of a child: those held before, and those of one list."""
-ENTRY_RECORDS = 4096
-NAMES = ("district", "centre", "sport")
+"""Records of further pupils, which the node has before the first import."""
+PUPIL_RECORDS = 25
+"""Records of each of these further pupils."""
+GRADUATE, GRADUATE_RECORDS = "graduate", 500
+"""A pupil at the end of school."""
+AGENCIES = ("district", "centre", "sport")
 YEAR = "2026/2027"
-CLERK = "clerk"
 COLLEAGUE = "colleague"
-"""Signed what the node holds before: what a clerk's own key signed must be in the workspace."""
-RICH, RICH_RECORDS = "rich", 500
-"""A pupil at the end of school, whose records lie among all others."""
+"""The author of the earlier records. A clerk's own records would have to be in the clerk's workspace."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Way:
-    """One sort of list: what a child has in it, and how many records the tool signs at once."""
+class ListShape:
+    """How many marks a pupil has in a list, and how many records are signed together."""
 
     name: str
-    each: int
-    entry: int
+    marks: int
+    entry_records: int
     goal: float
 
+    @property
+    def clerk(self) -> str:
+        """The clerk who imports these lists. Each shape has a clerk, because earlier imports cost time."""
+        return f"clerk-{self.marks}-{self.entry_records}"
 
-WAYS = (
-    Way(name="25 a child, entries of 4,096", each=25, entry=4096, goal=1.5),
-    Way(name="one row a child, entries of 4,096", each=1, entry=4096, goal=0.6),
-    Way(name="25 a child, entries of 100", each=25, entry=100, goal=0.8),
+
+SHAPES = (
+    ListShape(name="25 marks a pupil, 4,096 an entry", marks=25, entry_records=4096, goal=1.5),
+    ListShape(name="1 mark a pupil, 4,096 an entry", marks=1, entry_records=4096, goal=0.6),
+    ListShape(name="25 marks a pupil, 100 an entry", marks=25, entry_records=100, goal=0.8),
 )
 
 
-def pseudonym(local_id: str) -> bytes:
-    """The pseudonym of a pupil."""
-    return portfolio_of(local_id)
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ImportSpeeds:
+    """Records a second in the steps of an import."""
+
+    reading: float
+    after_reading: float
+    whole: float
 
 
-def standing(local_id: str) -> list[Record]:
-    """What a pupil has before any list."""
+def prepare(scratch: Path, size: Size) -> None:
+    """Found the agencies, make the clerks' workspaces, and fill the first agency's node."""
+    owner = found_agencies(scratch, AGENCIES, publish_interval_s=0.05, mirror_interval_s=1.0)[AGENCIES[0]]
+    local_ids = [f"p{number:05}" for number in range(ROWS[size])]
+    register = Register(pupils={}).knowing([_pupil(local_id) for local_id in local_ids])
+    for shape in SHAPES:
+        clerk_of(owner, scratch / shape.clerk, shape.clerk)
+        signer = key(f"{owner.name} {shape.clerk}")
+        write_register(scratch / shape.clerk / "register.sealed", register, signer)
+    with closing(owner.node()) as node:
+        grants = [owner.seal(owner.grant(name)) for name in (COLLEAGUE, *(shape.clerk for shape in SHAPES))]
+        assert all(isinstance(answer, bytes) for answer in node.sequencer.commit(grants, HOUR))
+        records, numbers = _earlier_records(local_ids, FILLED[size]), count(1)
+        while part := list(islice(records, RECORDS_MAX)):
+            entry = owner.entry(part, by=COLLEAGUE, number=next(numbers))
+            [answer] = node.sequencer.commit([owner.seal(entry)], HOUR)
+            assert isinstance(answer, bytes), answer
+
+
+def works(scratch: Path, size: Size) -> Iterator[Work]:
+    """Yield the time to read a portfolio, and the speeds of imports."""
+    agencies, nodes = filled.reopened(scratch, AGENCIES), Nodes()
+    yield Work(
+        name=f"read a pupil's {GRADUATE_RECORDS} records at the node",
+        unit="ms",
+        ours=partial(_read_portfolio, agencies[AGENCIES[0]]),
+        goal=50,
+        at_least=False,
+        warm_up=True,
+    )
+    try:
+        running = [nodes.start(agency, wait=False) for agency in agencies.values()]
+        for node in running:
+            nodes.wait_ready(node)
+        wait_for(lambda: _is_certified(running[0]), "certification", 600)
+        imported = cache(partial(_import, running[0], scratch, ROWS[size]))
+
+        def speed(shape: ListShape, step: str) -> Callable[[], float]:
+            """Return the function for a line. Lines of the same shape share the import of each round."""
+            rounds = count()
+            return lambda: float(getattr(imported(shape, next(rounds)), step))
+
+        for shape in SHAPES:
+            yield Work(
+                name=f"import, {shape.name}",
+                unit="records/s",
+                ours=speed(shape, "after_reading"),
+                reference=libsodium.one_core,
+                reference_name="libsodium, one core",
+                goal=shape.goal,
+            )
+        first = SHAPES[0]
+        yield Work(name=f"read the file, {first.name}", unit="rows/s", ours=speed(first, "reading"))
+        yield Work(name=f"import with reading, {first.name}", unit="records/s", ours=speed(first, "whole"))
+    finally:
+        nodes.end()
+
+
+def enrolment(local_id: str) -> list[Record]:
+    """Return the records that a pupil needs before the first mark."""
     notice = {"text_hash": "ab" * 32, "lang": "ru", "shown_on": "2026-09-01", "channel": "paper"}
-    enrolment = {"org_id": "school-1", "stage": "basic", "class_level": 7, "entry_type": "new"}
-    more = {"date": "2026-09-01"}
+    fields = {"org_id": "school-1", "stage": "basic", "class_level": 7, "entry_type": "new"}
     return [
         _record(local_id, "notice", "152-fz", notice),
-        _record(local_id, "enrolment", "273-fz", enrolment | more),
+        _record(local_id, "enrolment", "273-fz", fields | {"date": "2026-09-01"}),
     ]
 
 
 def mark(local_id: str, number: int) -> Record:
-    """One mark of a pupil."""
+    """Return a pupil's mark in the subject with this number."""
     fields = {"org_id": "school-1", "school_year": YEAR, "term": "q1", "subject_code": f"T{number}"}
-    more = {"scale": "ru5", "value": "5", "result_type": "term"}
-    return _record(local_id, "subject_result", "273-fz", fields | more)
+    result = {"scale": "ru5", "value": "5", "result_type": "term"}
+    return _record(local_id, "subject_result", "273-fz", fields | result)
 
 
 def _record(local_id: str, kind: str, act: str, fields: dict[str, Any]) -> Record:
     return make_record(
-        subject=pseudonym(local_id),
+        subject=portfolio_of(local_id),
         kind=kind,
         period=YEAR,
         fields=fields,
@@ -109,219 +170,86 @@ def _record(local_id: str, kind: str, act: str, fields: dict[str, Any]) -> Recor
     )
 
 
-@dataclass
-class Town:
-    """Three agencies on disk; the first holds the records, and a clerk of its has the class register."""
-
-    folder: Path
-    rows: int
-    filled: int = 0
-    agencies: dict[str, Agency] = field(default_factory=dict)
-    nodes: Nodes = field(default_factory=Nodes)
-    running: list[RunningNode] = field(default_factory=list)
-    lists: int = 0
-
-    @property
-    def owner(self) -> Agency:
-        return self.agencies[NAMES[0]]
-
-    @property
-    def home(self) -> Path:
-        return self.folder / "clerk"
-
-    def found(self, filled: int) -> None:
-        """Make the agencies, and put ``filled`` records and all pupils of the lists into the first."""
-        intervals = {"publish_interval_s": 0.05, "mirror_interval_s": 1.0}
-        self.agencies = found_agencies(self.folder, NAMES, **intervals)
-        ids = [f"p{number:05}" for number in range(self.rows)]
-        clerk_of(self.owner, self.home, CLERK)
-        signer = key(f"{self.owner.name} {CLERK}")
-        enrolled = (Movement(record=seed("enrolled"), facts={"class": "7а", "since": "2026-09-01"}),)
-        pupils = [
-            Pupil(
-                local_id=one,
-                pseudonym=pseudonym(one),
-                name=f"Измерьева Мария Сергеевна {one}",
-                movements=enrolled,
-            )
-            for one in ids
-        ]
-        register = Register(pupils={}).knowing(pupils)
-        write_register(self.home / "register.sealed", register, signer)
-        self.filled = filled
-        self._fill(ids, filled)
-
-    def _fill(self, ids: Iterable[str], filled: int) -> None:
-        node = self.owner.node()
-        grants = [self.owner.seal(self.owner.grant(clerk)) for clerk in (CLERK, COLLEAGUE)]
-        for answer in node.sequencer.commit(grants, HOUR):
-            assert isinstance(answer, bytes), answer
-        waiting: list[Record] = []
-        number = 0
-
-        def commit(least: int) -> None:
-            nonlocal number
-            while len(waiting) >= least > 0 or (least == 0 and waiting):
-                part, number = waiting[:ENTRY_RECORDS], number + 1
-                del waiting[:ENTRY_RECORDS]
-                [answer] = node.sequencer.commit(
-                    [self.owner.seal(self.owner.entry(part, by=COLLEAGUE, number=number))], HOUR
-                )
-                assert isinstance(answer, bytes), answer
-
-        for one in ids:
-            waiting += standing(one)
-            commit(ENTRY_RECORDS)
-        waiting += [*standing(RICH), *(mark(RICH, at) for at in range(RICH_RECORDS - 2))]
-        for place in range(filled // EACH):
-            one = f"f{place}"
-            waiting += [*standing(one), *(mark(one, at) for at in range(EACH - 2))]
-            commit(ENTRY_RECORDS)
-        commit(0)
-        node.close()
-
-    def bytes_a_record(self) -> float:
-        """What the databases of the filled node take."""
-        files = (self.owner.directory / "data").glob("*.db")
-        return sum(path.stat().st_size for path in files) / (self.filled + 2 * self.rows)
-
-    def read_one(self) -> float:
-        """Milliseconds until the node has all of one pupil's records opened and folded, nothing cached."""
-        node = self.owner.node()
-        try:
-            admission = Admission(node.bodies, node.requests.release.data_keys)
-            start = time.monotonic()
-            found = admission.portfolio(pseudonym(RICH), node.sequencer.record_schema)
-            took = time.monotonic() - start
-        finally:
-            node.close()
-        assert len(found.live) == RICH_RECORDS
-        return took * 1000
-
-    def start(self) -> None:
-        """Start the three nodes, and wait until all is certified."""
-        self.running = [self.nodes.start(self.agencies[name], wait=False) for name in NAMES]
-        for one in self.running:
-            self.nodes.wait_ready(one)
-        self.wait_certified()
-
-    def wait_certified(self) -> None:
-        """Wait until the owner's log is certified to its end."""
-
-        def is_done() -> bool:
-            log = self.running[0].status()["logs"][0]
-            return bool(log["certified_size"] == log["size"] > 1)
-
-        wait_for(is_done, "certification", 600)
-
-    def measure(self, way: Way) -> float:
-        """Import one more list; return records a second."""
-        path = self._list(way)
-        words = [sys.executable, "-m", "tests.bench.importing", str(self.home), str(path), str(way.entry)]
-        done = subprocess.run(words, cwd=REPOSITORY, capture_output=True, text=True, check=False)
-        assert done.returncode == 0, done.stderr[-2000:] + done.stdout[-2000:]
-        told = json.loads(done.stdout.splitlines()[-1])
-        size = told["index"] + 1
-        wait_for(lambda: self.running[0].status()["logs"][0]["certified_size"] >= size, "certification")
-        took = time.monotonic() - told["start"]
-        rows = self.rows // way.each * way.each
-        assert told["recorded"] == rows, told
-        assert told["entries"] == -(-rows // way.entry), told
-        return rows / took
-
-    def _list(self, way: Way) -> Path:
-        """A list of facts that stand nowhere yet."""
-        self.lists += 1
-        path = self.folder / "marks.csv"
-        head = "local_id;school_year;term;subject_code;scale;value;result_type"
-        lines = [
-            f"p{child:05};{YEAR};q1;L{self.lists}-{number};ru5;5;term"
-            for child in range(self.rows // way.each)
-            for number in range(way.each)
-        ]
-        path.write_text("\n".join([head, *lines]) + "\n", encoding="utf-8")
-        return path
+def _pupil(local_id: str) -> Pupil:
+    enrolled = Movement(record=seed("enrolled"), facts={"class": "7а", "since": "2026-09-01"})
+    name = f"Измерьева Мария Сергеевна {local_id}"
+    return Pupil(local_id=local_id, pseudonym=portfolio_of(local_id), name=name, movements=(enrolled,))
 
 
-def staff(home: Path, path: Path, entry: int) -> None:
-    """Be the staff tool: import one list, and tell when it was first looked at and what became of it."""
-    importlib.import_module(
-        "node.protocol.http_exchange"
-    )  # a command loads it when it first asks: part of its start
-    delivery.RECORDS_MAX = precheck.RECORDS_MAX = entry  # type: ignore[attr-defined]
-    gc.set_threshold(*GC_THRESHOLDS)
-    told: dict[str, Any] = {}
-    output.show = lambda value, *parts: told.update(value)
-    output.finish = sys.exit  # type: ignore[assignment]
-    os.environ["PLEDGER_PASSPHRASE"] = STAFF_PASSPHRASE
-    subjects = {line.split(";")[3] for line in path.read_text(encoding="utf-8").splitlines()[1:]}
-    options = ImportOptions(
-        file=path,
-        sheet="",
-        encoding=None,
-        assignments=tuple(f"subject_code:{code}={code}" for code in subjects),
-        reading=None,
-        save_reading=None,
-        notice_hash=None,
-        notice_file=None,
-        shown_on=None,
-        notice_lang="ru",
-        skip_bad=False,
-        again=False,
-        dry_run=False,
-        yes=True,
-        offline=False,
-    )
-    with prompts.open_session(home, None) as opened:
+def _earlier_records(local_ids: list[str], further: int) -> Iterator[Record]:
+    """Yield the enrolments of these pupils, the graduate's records, and ``further`` records."""
+    counts = dict.fromkeys(local_ids, 2) | {GRADUATE: GRADUATE_RECORDS}
+    counts |= {f"f{number}": PUPIL_RECORDS for number in range(further // PUPIL_RECORDS)}
+    for local_id, records in counts.items():
+        yield from enrolment(local_id)
+        yield from (mark(local_id, number) for number in range(records - 2))
+
+
+def _read_portfolio(agency: Agency) -> float:
+    """Return the milliseconds in which a newly opened node makes the graduate's portfolio."""
+    with closing(agency.node()) as node:
+        admission = Admission(node.bodies, node.requests.release.data_keys)
         start = time.monotonic()
-        try:
-            import_file(opened, options)
-        except SystemExit as end:
-            if end.code:
-                raise
-    index = max(one["index"] for one in told["entries"])
-    answer = {"start": start, "recorded": told["recorded"], "entries": len(told["entries"])}
-    sys.stdout.write(json.dumps(answer | {"index": index}) + "\n")
+        portfolio = admission.portfolio(portfolio_of(GRADUATE), node.sequencer.record_schema)
+        seconds = time.monotonic() - start
+    assert len(portfolio.live) == GRADUATE_RECORDS
+    return seconds * 1000
 
 
-def prepare(scratch: Path, size: Size) -> None:
-    """Found the agencies, and fill the first."""
-    Town(scratch, ROWS[size]).found(FILLED[size])
+def _is_certified(node: RunningNode, size: int | None = None) -> bool:
+    """Return whether the node's own log is certified up to ``size``, or else to its end."""
+    log = node.status()["logs"][0]
+    return bool(log["certified_size"] >= (size or log["size"]) > 1)
 
 
-def works(scratch: Path, size: Size) -> Iterator[Work]:
-    """The three lists, into one node; then the node by itself."""
-    town = Town(scratch, ROWS[size], FILLED[size], filled.reopened(scratch, NAMES))
-    yield Work(
-        name="disk, records in lists of 4,096, with bodies, keys and indexes",
-        unit="bytes a record",
-        goal=400,
-        at_least=False,
-        ours=town.bytes_a_record,
-        rounds=1,
+def _import(node: RunningNode, scratch: Path, rows: int, shape: ListShape, number: int) -> ImportSpeeds:
+    """Write a list with new marks, and let a process of the shape's clerk import it."""
+    path, subjects = scratch / "marks.csv", f"L{SHAPES.index(shape)}{number}"
+    lines = [
+        f"p{pupil:05};{YEAR};q1;{subjects}-{subject};ru5;5;term"
+        for pupil in range(rows // shape.marks)
+        for subject in range(shape.marks)
+    ]
+    head = "local_id;school_year;term;subject_code;scale;value;result_type"
+    path.write_text("\n".join([head, *lines]) + "\n", encoding="utf-8")
+    arguments = [str(scratch / shape.clerk), str(path), str(shape.entry_records)]
+    command = [sys.executable, "-m", "tests.bench.importing", *arguments]
+    answer = json.loads(subprocess.check_output(command, cwd=REPOSITORY))
+    assert (answer["recorded"], len(answer["entries"])) == (len(lines), -(-len(lines) // shape.entry_records))
+    size = 1 + max(entry["index"] for entry in answer["entries"])
+    wait_for(lambda: _is_certified(node, size), "certification")
+    start, read, end = answer["start"], answer["read"], time.monotonic()
+    return ImportSpeeds(
+        reading=len(lines) / (read - start),
+        after_reading=len(lines) / (end - read),
+        whole=len(lines) / (end - start),
     )
-    yield Work(
-        name="one child's 500 records among all, at the node",
-        unit="ms",
-        goal=50,
-        at_least=False,
-        ours=town.read_one,
-    )
-    try:
-        town.start()
-        for way in WAYS:
-            yield Work(
-                name=f"import of class lists, {way.name}",
-                unit="records/s",
-                goal=way.goal,
-                ours=partial(town.measure, way),
-                limit=raw.one_core,
-                limit_name="libsodium, one core",
-                warm_up=False,
-            )
-    finally:
-        town.nodes.end()
+
+
+def _run_clerk(home: str, path: str, entry_records: str) -> None:
+    """Run ``pledger import``. Print its answer, with the times at which reading began and ended."""
+    importlib.import_module("node.protocol.http_exchange")  # belongs to the start, which is not timed
+    delivery.RECORDS_MAX = precheck.RECORDS_MAX = int(entry_records)
+    gc.set_threshold(*GC_THRESHOLDS)
+    answer: dict[str, Any] = {}
+
+    def timed(name: str, function: Callable[..., Any]) -> Callable[..., Any]:
+        def call(*arguments: Any) -> Any:
+            answer[name] = time.monotonic()
+            return function(*arguments)
+
+        return call
+
+    import_dialog.import_file = timed("start", import_dialog.import_file)
+    file_import.draft_rows = timed("read", file_import.draft_rows)
+    output.show = lambda value, *parts: answer.update(value)
+    os.environ["PLEDGER_PASSPHRASE"] = PASSPHRASE
+    codes = {line.split(";")[3] for line in Path(path).read_text(encoding="utf-8").splitlines()[1:]}
+    subjects = [f"--set=subject_code:{code}={code}" for code in codes]
+    exit_code = import_command.main([path, "--home", home, "--yes", *subjects], standalone_mode=False)
+    assert not exit_code, answer
+    sys.stdout.write(json.dumps({name: answer[name] for name in ("start", "read", "recorded", "entries")}))
 
 
 if __name__ == "__main__":
-    staff(Path(sys.argv[1]), Path(sys.argv[2]), int(sys.argv[3]))
+    _run_clerk(*sys.argv[1:])

@@ -1,7 +1,7 @@
-"""A log from a node to an empty one: pulled over HTTP, every signature verified, durable on both sides.
+"""Measures how fast an empty node copies a log: over HTTP, with all signatures checked, and stored durably.
 
-Both nodes are processes as delivered, on this machine's cores; the limit is our own verification of the same
-entries from a file, which has the cores for itself and stores nothing.
+Both nodes are real processes on this machine. The reference is the verifier, which reads the same entries
+from a file, has all cores for itself, and stores nothing.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from node.protocol.messages import Unreachable
 from node.protocol.sources import HttpSource, ZipSource
 from node.workers import judging_ahead, verify_many
 from tests.bench import filled
-from tests.bench.sitting import Size, Work
+from tests.bench.measuring import Size, Work
 from tests.support.agencies import Agency, Nodes, found_agencies
 
 ENTRIES: dict[Size, int] = {"quick": 2_000, "full": 100_000}
@@ -34,7 +34,7 @@ def prepare(scratch: Path, size: Size) -> None:
 
 
 def write_log(scratch: Path, entries: int) -> None:
-    """Found two agencies; the first one's log has so many entries."""
+    """Found two agencies, and fill the log of the first agency."""
     agencies = found_agencies(scratch, PAIR, publish_interval_s=1.0, mirror_interval_s=1.0)
     node = filled.found(agencies[PAIR[0]])
     filled.grow(agencies[PAIR[0]], [node], entries)
@@ -42,43 +42,43 @@ def write_log(scratch: Path, entries: int) -> None:
 
 
 def works(scratch: Path, size: Size) -> Iterator[Work]:
-    """One log to an empty node."""
+    """Yield the speed of the copy."""
     entries = ENTRIES[size]
     with serving(scratch) as (owner, replicate):
         path = scratch / "district.zip"
         with HttpClient(owner.url) as client:
             archive.write(path, archive.members_of(HttpSource(client), owner.world.ledger_id))
         yield Work(
-            name=f"replicate {entries:,} entries to an empty node, verified and durable",
+            name=f"copy a log of {entries:,} entries",
             unit="entries/s",
             goal=0.75,
             ours=lambda: replicate(entries),
-            limit=lambda: _verified(path, owner.world.ledger_id),
-            limit_name="our own verify, from a file",
-            warm_up=False,
+            reference=lambda: _verify(path, owner.world.ledger_id),
+            reference_name="verify",
+            rounds=3,
         )
 
 
 @contextlib.contextmanager
 def serving(scratch: Path) -> Iterator[tuple[Agency, Callable[[int], float]]]:
-    """Serve the log that `prepare` wrote; yield its owner, and what replicates it to an empty node."""
+    """Serve the log that `prepare` wrote; yield its owner, and a function that measures a copy."""
     nodes = Nodes()
-    owner, other = (filled.reopened(scratch, PAIR)[name] for name in PAIR)
+    owner, copier = (filled.reopened(scratch, PAIR)[name] for name in PAIR)
     try:
         nodes.start(owner)
-        yield owner, lambda entries: replicated(nodes, owner, other, entries)
+        yield owner, lambda entries: _copy(nodes, owner, copier, entries)
     finally:
         nodes.end()
 
 
-def replicated(nodes: Nodes, owner: Agency, other: Agency, entries: int) -> float:
-    """Entries a second, from an empty node that is ready until it shows all of them."""
-    shutil.rmtree(other.directory / "data", ignore_errors=True)
-    running = nodes.start(other)
+def _copy(nodes: Nodes, owner: Agency, copier: Agency, entries: int) -> float:
+    """Start an empty node; return the entries a second from then until the node has all entries."""
+    shutil.rmtree(copier.directory / "data", ignore_errors=True)
+    running = nodes.start(copier)
     start = time.perf_counter()
     try:
-        with HttpClient(other.url) as client:
-            while _shown(client, owner) < entries:
+        with HttpClient(copier.url) as client:
+            while copied_size(client, owner) < entries:
                 assert time.perf_counter() - start < DEADLINE_S, "the copy does not come"
                 time.sleep(0.02)
         return entries / (time.perf_counter() - start)
@@ -86,8 +86,8 @@ def replicated(nodes: Nodes, owner: Agency, other: Agency, entries: int) -> floa
         running.stop()
 
 
-def _shown(client: HttpClient, owner: Agency) -> int:
-    """How much of the owner's log a node shows."""
+def copied_size(client: HttpClient, owner: Agency) -> int:
+    """Return how many entries of the owner's log a node has."""
     try:
         fetched = client.run(fetch_checkpoint(owner.origin))
     except Unreachable:
@@ -95,10 +95,11 @@ def _shown(client: HttpClient, owner: Agency) -> int:
     return fetched[1].size if fetched else 0
 
 
-def _verified(path: Path, ledger_id: bytes) -> float:
+def _verify(path: Path, ledger_id: bytes) -> float:
+    """Return the entries a second at which a dossier is verified."""
     start = time.perf_counter()
     with judging_ahead() as judge_ahead:
         report = verify(ZipSource(path), ledger_id, check_signatures=verify_many, judge_ahead=judge_ahead)
-    found = {one["code"] for one in report.value()["problems"]}
+    found = {problem["code"] for problem in report.value()["problems"]}
     assert found <= {"log.missing"}, found  # the other agency's log is not in the file
     return report.entries / (time.perf_counter() - start)

@@ -1,4 +1,4 @@
-"""Offline verification beside libsodium's own: of a dossier, of batches with their bodies, and its memory."""
+"""Measures the verifier's speed and memory, and how fast a node checks the records of sealed entries."""
 
 from __future__ import annotations
 
@@ -24,57 +24,53 @@ from node.protocol.sources import DirectorySource, ZipSource
 from node.protocol.submission import Submission, format_submission, open_submission
 from node.sequencer.admission import check_root
 from node.workers import judging_ahead, verify_many
-from tests.bench import big_tree, raw
-from tests.bench.sitting import Size, Work, draw
+from tests.bench import big_tree, libsodium
+from tests.bench.measuring import Size, Work
 from tests.support.memory_ledger import DAY, key, record, seed
 
-ENTRIES: dict[Size, int] = {"quick": 2_560, "full": 102_400}
+ENTRIES: dict[Size, int] = {"quick": 2_560, "full": 51_200}
 BATCHES: dict[Size, int] = {"quick": 4, "full": 400}
 RECORDS = 100
-SIZES: dict[Size, tuple[int, ...]] = {
-    "quick": (1_280, 2_560),
-    "full": (10_240, 102_400, 1_024_000),
-}
-"""Entries of the trees that are verified whole, for how time and memory grow: bundles are whole."""
 LARGE: dict[Size, int] = {"quick": 5_120, "full": 1_024_000}
-"""Entries of the tree whose verification's memory is measured."""
+"""Entries of the log with which the memory is measured."""
 
 
 def prepare(scratch: Path, size: Size) -> None:
     """Write the trees, and the sealed batches."""
-    for entries in {ENTRIES[size], LARGE[size], *SIZES[size]}:
+    for entries in {ENTRIES[size], LARGE[size]}:
         big_tree.write(scratch / f"tree-{entries}", entries)
     for is_distinct in (False, True):
         _batches_file(scratch, is_distinct).write_bytes(pickle.dumps(_batches(BATCHES[size], is_distinct)))
 
 
 def works(scratch: Path, size: Size) -> Iterator[Work]:
-    """One signature an entry; a hundred records a signature, bodies opened; memory."""
+    """Yield the speed of the verifier, the speeds with records, and the verifier's memory."""
     path = as_dossier(scratch / f"tree-{ENTRIES[size]}")
     yield Work(
-        name="offline verify, one signature an entry, all cores",
+        name=f"verify a dossier of {ENTRIES[size]:,} entries",
         unit="entries/s",
         goal=0.90,
-        ours=lambda: verified(path, ENTRIES[size]),
-        limit=raw.all_cores,
-        limit_name="libsodium, all cores",
+        ours=lambda: verify_dossier(path, ENTRIES[size]),
+        reference=libsodium.all_cores,
+        reference_name="libsodium, all cores",
+        warm_up=True,
     )
-    for name, is_distinct in (("", False), (", rows that never repeat", True)):
+    for name, is_distinct in (("", False), (" that never repeat", True)):
         batches = pickle.loads(_batches_file(scratch, is_distinct).read_bytes())
         yield Work(
-            name=f"offline verify, {RECORDS} records a signature, bodies opened, all cores{name}",
+            name=f"open and check entries of {RECORDS} records{name}",
             unit="records/s",
             goal=12.0,
             ours=partial(_opened_on_all_cores, batches),
-            limit=raw.one_core,
-            limit_name="libsodium, one core",
+            reference=libsodium.one_core,
+            reference_name="libsodium, one core",
         )
     yield Work(
         name=f"memory of verify, {LARGE[size]:,} entries",
         unit="MB",
         goal=150,
         at_least=False,
-        ours=lambda: _memory(scratch, size),
+        ours=partial(_memory_mb, scratch / f"tree-{LARGE[size]}"),
         rounds=1,
     )
 
@@ -90,8 +86,8 @@ def _batches_file(scratch: Path, is_distinct: bool) -> Path:
     return scratch / ("distinct" if is_distinct else "repeating")
 
 
-def verified(path: Path, entries: int) -> float:
-    """Entries a second of what ``pledger verify`` does with the file."""
+def verify_dossier(path: Path, entries: int) -> float:
+    """Verify a dossier as ``pledger verify`` does, and return the entries a second."""
     start, ledger_id = time.perf_counter(), big_tree.ledger_id()
     with judging_ahead() as judge_ahead:
         report = verify(ZipSource(path), ledger_id, check_signatures=verify_many, judge_ahead=judge_ahead)
@@ -101,7 +97,7 @@ def verified(path: Path, entries: int) -> float:
 
 
 def _batches(count: int, is_distinct: bool) -> list[bytes]:
-    """Submissions of a hundred marks each, sealed to one node: 25 subjects, four marks; or all different."""
+    """Return sealed submissions of a hundred marks each. The marks have 25 subjects, or all differ."""
     clerk, sealing = key("sport clerk"), sealing_public_key(seed("node"))
     made = []
     for number in range(count):
@@ -123,8 +119,8 @@ def _batches(count: int, is_distinct: bool) -> list[bytes]:
 
 
 def _opened_on_all_cores(batches: list[bytes]) -> float:
-    """Records a second: opened, canonical, hashes, padding, root, signature, schema; a share for a core."""
-    return len(batches) * RECORDS / raw.seconds_on_all_cores(batches, _opener)
+    """Open and check the submissions on all cores, and return the records a second."""
+    return len(batches) * RECORDS / libsodium.seconds_on_all_cores(batches, _opener)
 
 
 def _opener(batches: Sequence[bytes]) -> Callable[[], object]:
@@ -133,30 +129,16 @@ def _opener(batches: Sequence[bytes]) -> Callable[[], object]:
 
 
 def _open_one(sealed: bytes, record_schema: RecordSchema) -> None:
-    """What a node's door checks of one entry without its stores."""
+    """Check an entry as far as a node can without its stores."""
     submission = open_submission(sealed, seed("node"))
     assert submission.private is not None and is_signature(*submission.entry.signed_message)
     assert not check_root(submission.private, submission)
-    for one in submission.private.records:
-        assert not check_shown_fields(record_schema.kinds[one.kind], one.shown_part, one.fields)
+    for opened in submission.private.records:
+        assert not check_shown_fields(record_schema.kinds[opened.kind], opened.shown_part, opened.fields)
 
 
-def _memory(scratch: Path, size: Size) -> float:
-    """Peak MB of ``pledger verify`` (the largest process and its workers' own) on the largest tree."""
-    peaks, rates = list[tuple[float, float]](), list[tuple[float, float]]()
-    for entries in SIZES[size]:
-        peak, seconds = _measured(scratch / f"tree-{entries}")
-        peaks.append((entries, peak))
-        rates.append((entries, entries / seconds))
-    large, _ = _measured(scratch / f"tree-{LARGE[size]}")
-    draw("memory", "pledger verify, with its workers", "entries | MB", [*peaks, (LARGE[size], large)])
-    draw("throughput", "pledger verify, all cores, with its start", "entries | entries/s", rates)
-    return large
-
-
-def _measured(tree: Path, *job: str) -> tuple[float, float]:
-    """Peak MB and seconds of a process that verifies a tree."""
-    words = [sys.executable, "-m", "tests.bench.big_tree", str(tree), *job]
-    answer = subprocess.run(words, check=True, capture_output=True, text=True).stdout.split()
-    assert answer[0] == "verified", answer
-    return float(answer[1]), float(answer[2])
+def _memory_mb(tree: Path) -> float:
+    """Return the peak memory of a process that verifies a tree, with the memory of its workers."""
+    verdict, peak_mb = subprocess.check_output([sys.executable, "-m", "tests.bench.big_tree", tree]).split()
+    assert verdict == b"verified"
+    return float(peak_mb)

@@ -1,1 +1,1 @@
-"""What others' ledgers take for the same work, by small programs of our own over their released packages."""
+"""Comparisons with other programs for signed logs (``make bench-peers``)."""

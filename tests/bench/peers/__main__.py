@@ -1,32 +1,28 @@
-"""``python -m tests.bench.peers [--quick] [--scratch DIR]``: others' ledgers at the same work, beside ours.
+"""Compares pledger with hypercore, ssb-db2, git and SQLite: ``python -m tests.bench.peers [--quick]``.
 
-Each line sets ours beside one peer, in turn, as `tests.bench` does with the machine's limits. Installs what
-it needs where npm and a network are there, in a folder that goes away; what cannot run is said aloud and left
-out. None of the peers checks what ours does (who may write, hours, one order for all), and not all that they
-acknowledge is on the disk: the table says what each does.
+npm installs the first two into a temporary folder. A program that cannot run here is named and left out. A
+run at full size writes its table into docs/PERFORMANCE.md.
 """
 
 from __future__ import annotations
 
 import argparse
 import sys
-import tempfile
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack
 from functools import partial
 from pathlib import Path
 
-from tests.bench import appending, big_tree, fill_docs, replicating, table, verifying
-from tests.bench.__main__ import OUT, real_disk, say
+from tests.bench import appending, big_tree, replicating, report, verifying
+from tests.bench.measuring import Result, Size, Work, scratch_folder
 from tests.bench.peers import git, rows
 from tests.bench.peers.node_peer import LeftOut, NodePeer
-from tests.bench.sitting import Outcome, Size, Work, sit
 
 ENTRIES: dict[Size, int] = {"quick": 2_000, "full": 100_000}
 APPENDED: dict[Size, int] = {"quick": 512, "full": 4_096}
-"""One by one: some take a millisecond each."""
+"""Entries that are appended singly, which can take a millisecond each."""
 HYPERCORE = NodePeer("hypercore.js", ("hypercore@11.37.1", "fs-native-extensions@1.5.1"))
-"""Its newest fs-native-extensions (1.6.0) crashes Node 20."""
+"""The newest fs-native-extensions (1.6.0) crashes Node 20."""
 SSB = NodePeer(
     "ssb-db2.js",
     ("ssb-db2@8", "ssb-ebt@9", "ssb-validate@4", "secret-stack@6", "ssb-caps@1", "ssb-keys@8", "bipf@1"),
@@ -34,34 +30,28 @@ SSB = NodePeer(
 REPLICATE_GOAL = 2.5
 
 Peer = tuple[str, Callable[[], float]]
-"""What it is, and what measures it."""
+"""The name of a program, and the function that measures it."""
 
 
 def main(words: list[str]) -> None:
-    """Run every peer that can run, ours beside it."""
+    """Measure each program that can run here, in turns with pledger."""
     parser = argparse.ArgumentParser(prog="python -m tests.bench.peers")
     parser.add_argument("--quick", action="store_true", help="small sizes: shows that it runs")
     parser.add_argument("--scratch", type=Path, default=None, help="a folder on a real disk")
-    asked = parser.parse_args(words)
-    outcomes: list[Outcome] = []
-    size: Size = "quick" if asked.quick else "full"
-    with tempfile.TemporaryDirectory(dir=asked.scratch or real_disk()) as scratch, ExitStack() as stack:
+    options = parser.parse_args(words)
+    results: list[Result] = []
+    size: Size = "quick" if options.quick else "full"
+    with scratch_folder(options.scratch) as scratch, ExitStack() as stack:
         for work in _works(Path(scratch), size, stack):
             try:
-                outcomes += sit([work], size, lambda text: say(text, sys.stderr))
+                results += report.measure_aloud([work], size)
             except LeftOut as error:
-                say(f"{work.limit_name}: left out: {error}", sys.stderr)
-    value = table.as_value(outcomes)
-    for line in table.lines(value["works"]):
-        say(line, sys.stdout)
-    if not asked.quick:
-        OUT.mkdir(parents=True, exist_ok=True)
-        table.write(OUT / "peers.json", value, keep=False)
-        fill_docs.main(OUT)
+                report.say(f"{work.reference_name}: left out: {error}")
+    report.publish("peers", results, is_kept=size == "full")
 
 
 def _works(scratch: Path, size: Size, stack: ExitStack) -> Iterator[Work]:
-    """Replicate, verify, append: ours is made ready once for all peers."""
+    """Yield the lines for copying, verifying and appending."""
     count, few = ENTRIES[size], APPENDED[size]
     here = [peer for peer in (HYPERCORE, SSB) if _is_ready(peer, scratch, count)]
     for name in ("replicating", "appending"):
@@ -71,7 +61,7 @@ def _works(scratch: Path, size: Size, stack: ExitStack) -> Iterator[Work]:
     _, replicate = stack.enter_context(replicating.serving(scratch / "replicating"))
     for peer in here:
         yield _beside(
-            f"replicate {count:,} entries to an empty peer",
+            f"copy a log of {count:,} entries",
             partial(replicate, count),
             peer.replicate(),
             REPLICATE_GOAL,
@@ -81,22 +71,16 @@ def _works(scratch: Path, size: Size, stack: ExitStack) -> Iterator[Work]:
     path = verifying.as_dossier(scratch / "tree")
     checkers = [*(peer.verify() for peer in here), with_git.verify(), rows.verify(scratch / "rows.db", count)]
     for checker in checkers:
-        yield _beside(f"verify {count:,} entries", lambda: verifying.verified(path, count), checker)
-    desk = stack.enter_context(appending.serving(scratch / "appending"))
+        yield _beside(f"verify {count:,} entries", lambda: verifying.verify_dossier(path, count), checker)
+    school = stack.enter_context(appending.serving(scratch / "appending"))
     for appender in [*(peer.append(few) for peer in here), rows.append(scratch / "rows.db", few)]:
-        yield _beside("append, ours durable and over HTTP, 64 clients", partial(desk.append, few), appender)
+        yield _beside("append", partial(school.append, few), appender)
 
 
-def _beside(what: str, ours: Callable[[], float], peer: Peer, goal: float | None = None) -> Work:
-    name, limit = peer
+def _beside(name: str, ours: Callable[[], float], peer: Peer, goal: float | None = None) -> Work:
+    peer_name, reference = peer
     return Work(
-        name=f"{what}, beside {name.partition(':')[0]}",
-        unit="entries/s",
-        goal=goal,
-        ours=ours,
-        limit=limit,
-        limit_name=name,
-        warm_up=False,
+        name=name, unit="entries/s", ours=ours, reference=reference, reference_name=peer_name, goal=goal
     )
 
 
@@ -105,7 +89,7 @@ def _is_ready(peer: NodePeer, scratch: Path, count: int) -> bool:
         peer.install(scratch / peer.script)
         peer.fill(count)
     except LeftOut as error:
-        say(f"{peer.script}: left out: {error}", sys.stderr)
+        report.say(f"{peer.script}: left out: {error}")
         return False
     return True
 

@@ -1,4 +1,4 @@
-"""git: a commit, a tree and a blob for each entry. Its hashes are checked, nobody signs."""
+"""Measures git with a commit for each entry. git checks hashes, but no signatures."""
 
 from __future__ import annotations
 
@@ -11,16 +11,16 @@ from tests.bench.peers.node_peer import BYTES, RUN_S, LeftOut
 
 
 class History:
-    """A repository with so many entries."""
+    """A repository with a commit for each entry."""
 
     def __init__(self, folder: Path, count: int) -> None:
-        """Nothing is written before it is verified first."""
+        """Note the folder. The repository is written before its first check."""
         self._folder = folder
         self._count = count
 
     def verify(self) -> tuple[str, Callable[[], float]]:
-        """Check every object."""
-        return "git fsck: hashes, no signature", self._verify
+        """Return the measurement of checking every object."""
+        return "git fsck, no signatures", self._verify
 
     def _verify(self) -> float:
         if not self._folder.exists():

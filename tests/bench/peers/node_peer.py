@@ -1,6 +1,6 @@
-"""A peer written for Node.js: its packages, and the programs beside this file that drive them.
+"""Installs and runs a program for Node.js, through a script beside this file.
 
-Each program's head says its words. Replication is between two processes, as ours is.
+Each script names its arguments at its top. A log is copied between two processes, as in pledger.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from typing import Any
 
 BYTES = 300
 INSTALL_S, RUN_S = 600, 300
-"""Beyond these a peer is left out: its install or run hangs."""
+"""Seconds after which an installation or a run is given up."""
 START_S = 60
 
 
@@ -25,7 +25,7 @@ class LeftOut(Exception):
 
 
 class NodePeer:
-    """One peer, in a folder of its own."""
+    """A program for Node.js, installed in its own folder."""
 
     def __init__(self, script: str, packages: tuple[str, ...]) -> None:
         """``script`` lies beside this file; ``packages`` are as npm takes them."""
@@ -37,7 +37,7 @@ class NodePeer:
         self._numbers = count()
 
     def install(self, folder: Path) -> None:
-        """Install the packages; `LeftOut` if that cannot be."""
+        """Install the packages, or raise `LeftOut`."""
         if not shutil.which("npm") or not shutil.which("node"):
             raise LeftOut("npm or node is not here")
         folder.mkdir()
@@ -54,16 +54,16 @@ class NodePeer:
         self._run("fill", "log", entries, BYTES)
 
     def append(self, entries: int) -> tuple[str, Callable[[], float]]:
-        """Append one by one to a new log."""
-        name = f"{self._name}: not durable each"
+        """Return the measurement of single appends to a new log."""
+        name = f"{self._name}, not durable"
         return name, lambda: self._run("append", f"new-{next(self._numbers)}", entries, BYTES)
 
     def verify(self) -> tuple[str, Callable[[], float]]:
-        """Verify the whole log."""
+        """Return the measurement of verifying the whole log."""
         return self._name, lambda: self._run("verify", "log", self._count)
 
     def replicate(self) -> tuple[str, Callable[[], float]]:
-        """Replicate the log to an empty peer."""
+        """Return the measurement of copying the log to an empty peer."""
         return self._name, self._replicate
 
     def _replicate(self) -> float:

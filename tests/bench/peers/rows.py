@@ -1,4 +1,4 @@
-"""A SQLite table of messages with a PyNaCl signature a row: what many would begin with."""
+"""Measures a SQLite table with a signature in each row, the simplest signed log."""
 
 from __future__ import annotations
 
@@ -15,18 +15,18 @@ _PUBLIC, _SECRET = bindings.crypto_sign_seed_keypair(bytes(32))
 
 
 def append(path: Path, count: int) -> tuple[str, Callable[[], float]]:
-    """Sign rows and commit them one by one."""
-    return "a SQLite table: durable each", lambda: _append(path, count)
+    """Return the measurement of signing and committing single rows."""
+    return "SQLite table", lambda: _append(path, count)
 
 
 def verify(path: Path, count: int) -> tuple[str, Callable[[], float]]:
-    """Check the signature of every row."""
+    """Fill a table, and return the measurement of checking its signatures."""
     table = path.with_suffix(".full")
     with sqlite3.connect(table) as rows:
         rows.execute("CREATE TABLE entry (number INTEGER PRIMARY KEY, signed BLOB)")
         rows.executemany("INSERT INTO entry (signed) VALUES (?)", ((_signed(at),) for at in range(count)))
     rows.close()
-    return "a SQLite table: signatures, one core", lambda: _verify(table, count)
+    return "SQLite table, one core", lambda: _verify(table, count)
 
 
 def _append(path: Path, count: int) -> float:

@@ -1,8 +1,7 @@
-"""Many nodes in one process: ``python -m tests.bench.crowd DIRECTORY...``
+"""Runs many nodes in one process: ``python -m tests.bench.many_nodes DIRECTORY...``
 
-What runs is the production service over the production HTTP edges, sockets and stores; shared are only the
-interpreter and its event loop: 89 of them would take a machine's cores for minutes. Each node asks from its
-own address, as machines do: the others count connections by it.
+The nodes have real sockets and stores, and share only the interpreter and its event loop. Each node sends
+from its own address, because nodes count connections by address.
 """
 
 from __future__ import annotations
@@ -28,19 +27,17 @@ from node.service.service import Service
 from tests.support.agencies import PASSPHRASE
 
 STARTED_EVERY_S = 0.2
-"""Between two nodes of one process: nobody starts a country in one moment."""
+"""Seconds between the starts of two nodes."""
 
 
 async def run(folders: list[Path]) -> None:
-    """Run the nodes of these directories until SIGTERM; say so once all are started."""
+    """Run the nodes of these directories until SIGTERM."""
     stop = asyncio.Event()
     asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, stop.set)
     async with asyncio.TaskGroup() as group:
         for folder in folders:
             group.create_task(_serve(load_config(folder), stop))
             await asyncio.sleep(STARTED_EVERY_S)
-        sys.stdout.write("started\n")
-        sys.stdout.flush()
 
 
 async def _serve(config: Config, stop: asyncio.Event) -> None:
@@ -67,7 +64,7 @@ async def _pass_on(stop: asyncio.Event, to: asyncio.Event) -> None:
 
 
 def _session_at(host: str) -> aiohttp.ClientSession:
-    """As `node.protocol.http_client.open_session`, from one address."""
+    """Return an HTTP client that sends from the address ``host``."""
     return aiohttp.ClientSession(
         connector=aiohttp.TCPConnector(local_addr=(host, 0)),
         timeout=aiohttp.ClientTimeout(total=TIMEOUT_S),
@@ -78,7 +75,7 @@ def _session_at(host: str) -> aiohttp.ClientSession:
 
 if __name__ == "__main__":
     files = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
-    logging.getLogger("pledger").addHandler(logging.NullHandler())  # who is not up yet is no news here
+    logging.getLogger("pledger").addHandler(logging.NullHandler())  # late starters would fill the log
     resource.setrlimit(resource.RLIMIT_NOFILE, (files, files))  # each node has a connection to each other
     with contextlib.suppress(KeyboardInterrupt):
         asyncio.run(run([Path(word) for word in sys.argv[1:]]))

@@ -1,0 +1,30 @@
+"""Measures a single line for `tests.bench.compare`, with the benchmarks of any revision.
+
+The worker answers each line on standard input with a number: first with 0 when it is ready, then with the
+figure of a round. It imports only the named part, because all other modules differ between revisions.
+"""
+
+from __future__ import annotations
+
+import importlib
+import json
+import sys
+from contextlib import closing
+from pathlib import Path
+
+
+def main(part: str, beginnings: list[str], sizes: dict[str, object], scratch: str, size: str) -> None:
+    """Prepare a part, and measure a round for each request. At the end of the input, stop the nodes."""
+    module = importlib.import_module(f"tests.bench.{part}")
+    for name in sizes.keys() & vars(module).keys():
+        getattr(module, name)["full"] = sizes[name]
+    module.prepare(Path(scratch), size)
+    with closing(module.works(Path(scratch), size)) as works:
+        work = next(work for work in works if work.name.startswith(tuple(beginnings)))
+        for number, _ in enumerate(sys.stdin):
+            sys.stdout.write(f"{work.ours() if number else 0}\n")
+            sys.stdout.flush()
+
+
+if __name__ == "__main__":
+    main(*json.loads(sys.argv[1]))

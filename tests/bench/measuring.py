@@ -1,0 +1,125 @@
+"""Measures a line of a table in several rounds, and notes how busy the machine was.
+
+The speed of a machine changes from minute to minute. So a line may have a reference, which runs before it in
+each round. The ratio of the two medians changes much less than the figures.
+"""
+
+from __future__ import annotations
+
+import os
+import resource
+import statistics
+import tempfile
+import time
+from collections.abc import Callable
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Literal, TypeAlias
+
+Size: TypeAlias = Literal["quick", "full"]
+"""With ``quick``, a benchmark only shows that it runs."""
+
+ROUNDS = 5
+"""With more rounds, all benchmarks together take longer than ten minutes."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Work:
+    """A line of a table, with the functions that measure it."""
+
+    name: str
+    unit: str
+    ours: Callable[[], float]
+    reference: Callable[[], float] | None = None
+    reference_name: str = ""
+    goal: float | None = None
+    """Goal for the ratio to the reference, or without a reference for the figure itself."""
+    at_least: bool = True
+    rounds: int = ROUNDS
+    warm_up: bool = False
+    """Whether a first round runs that does not count."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Result:
+    """The figures of all rounds of a line."""
+
+    work: Work
+    ours: list[float]
+    reference: list[float]
+    load: float | None
+    """Processor time that all other programs used meanwhile, in cores; None if the time was too short."""
+
+    @property
+    def value(self) -> float:
+        """The ratio of the medians, or without a reference the median."""
+        ours = statistics.median(self.ours)
+        return ours / statistics.median(self.reference) if self.reference else ours
+
+    @property
+    def spread(self) -> tuple[float, float]:
+        """The smallest and the largest `value` of a single round."""
+        references = self.reference or [1.0] * len(self.ours)
+        values = [ours / reference for ours, reference in zip(self.ours, references, strict=True)]
+        return min(values), max(values)
+
+
+def measure(work: Work, size: Size) -> Result:
+    """Run the rounds of a line. The size ``quick`` has a single round."""
+    if work.warm_up and size == "full":
+        for function in filter(None, (work.reference, work.ours)):
+            function()
+    ours, reference = list[float](), list[float]()
+    start, others_s = time.monotonic(), _busy_s() - _own_s()
+    for _ in range(work.rounds if size == "full" else 1):
+        if work.reference:
+            reference.append(work.reference())
+        ours.append(work.ours())
+    seconds = time.monotonic() - start
+    load = max(0.0, _busy_s() - _own_s() - others_s) / seconds if seconds > 0.5 else None
+    return Result(work=work, ours=ours, reference=reference, load=load)
+
+
+def processor_s(pid: int) -> float:
+    """Return the processor time that a running process has used."""
+    return sum(map(int, _stat(pid)[11:13])) / os.sysconf("SC_CLK_TCK")
+
+
+def scratch_folder(parent: Path | None) -> tempfile.TemporaryDirectory[str]:
+    """Return a temporary folder in ``parent``, or else on a real disk. In memory, fsync costs nothing."""
+    mounts = [line.split()[1:3] for line in Path("/proc/mounts").read_text().splitlines()]
+    for folder in [parent] if parent else [Path(tempfile.gettempdir()), Path.cwd()]:
+        above = [(len(point), kind) for point, kind in mounts if folder.resolve().is_relative_to(point)]
+        if max(above)[1] not in ("tmpfs", "ramfs"):
+            return tempfile.TemporaryDirectory(prefix="pledger-bench-", dir=folder.resolve())
+    raise SystemExit("the folder for temporary files is in memory: give --scratch a folder on a real disk")
+
+
+def _busy_s() -> float:
+    """Return the time in which the cores were busy: user, nice, system, interrupts and stolen time."""
+    ticks = [int(word) for word in Path("/proc/stat").read_text().split("\n", 1)[0].split()[1:]]
+    return sum(ticks[column] for column in (0, 1, 2, 5, 6, 7)) / os.sysconf("SC_CLK_TCK")
+
+
+def _own_s() -> float:
+    """Return the processor time of this process and of all its descendants, ended or running."""
+    usages = map(resource.getrusage, (resource.RUSAGE_SELF, resource.RUSAGE_CHILDREN))
+    parents, ticks = dict[int, int](), dict[int, int]()
+    for folder in Path("/proc").glob("[0-9]*"):
+        pid = int(folder.name)
+        try:
+            fields = _stat(pid)
+        except OSError:  # the process has just ended
+            continue
+        parents[pid], ticks[pid] = int(fields[1]), sum(map(int, fields[11:15]))
+
+    def is_descendant(pid: int) -> bool:
+        return pid in parents and (parents[pid] == os.getpid() or is_descendant(parents[pid]))
+
+    running_s = sum(ticks[pid] for pid in ticks if is_descendant(pid)) / os.sysconf("SC_CLK_TCK")
+    return running_s + sum(usage.ru_utime + usage.ru_stime for usage in usages)
+
+
+def _stat(pid: int) -> list[str]:
+    """Return the fields of /proc/PID/stat that follow the program's name."""
+    return Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()

@@ -1,0 +1,85 @@
+"""Makes Markdown tables of results, and writes them into the documents."""
+
+from __future__ import annotations
+
+import datetime
+import platform
+import re
+import statistics
+import subprocess
+import sys
+import time
+from collections.abc import Iterable, Sequence
+
+from tests.bench.libsodium import CORES
+from tests.bench.measuring import Result, Size, Work, measure
+from tests.support.agencies import REPOSITORY
+
+HEAD = ("work", "result", "reference", "ratio", "spread", "goal", "load")
+UNTIMED = ("bytes a record", "bytes", "MB")
+"""Units of figures that do not depend on the load."""
+
+
+def measure_aloud(works: Iterable[Work], size: Size) -> list[Result]:
+    """Measure the lines, and print each row with its duration on standard error as soon as it is ready."""
+    results = []
+    for work in works:
+        start = time.monotonic()
+        results.append(measure(work, size))
+        say(f"{time.monotonic() - start:6.1f} s  {_line(_row(results[-1]))}")
+    return results
+
+
+def publish(marker: str, results: Sequence[Result], *, is_kept: bool) -> None:
+    """Print the table of the results. With ``is_kept``, write it into docs/PERFORMANCE.md too."""
+    rows = [HEAD, *map(_row, results)]
+    columns = [column for column in zip(*rows, strict=True) if any(column[1:])]
+    head, *body = zip(*columns, strict=True)
+    lines = map(_line, [head, ("---", *["---:"] * (len(head) - 1)), *body])
+    revision = subprocess.check_output(["git", "rev-parse", "--short", "HEAD"], cwd=REPOSITORY, text=True)
+    caption = (
+        f"Measured on {datetime.date.today()} at revision {revision.strip()}, "
+        f"with {CORES} cores and Python {platform.python_version()}."
+    )
+    text = "\n".join([caption, "", *lines])
+    sys.stdout.write(f"{text}\n")
+    if is_kept:
+        write_into("PERFORMANCE.md", marker, text)
+
+
+def write_into(document: str, marker: str, text: str) -> None:
+    """Replace the text between ``<!-- MARKER -->`` and ``<!-- /MARKER -->`` in a document."""
+    path = REPOSITORY / "docs" / document
+    pattern = re.compile(f"(<!-- {marker} -->\n).*(<!-- /{marker} -->)", re.DOTALL)
+    filled, count = pattern.subn(lambda found: f"{found[1]}{text}\n{found[2]}", path.read_text())
+    assert count == 1, f"{path} has no place marked {marker}"
+    path.write_text(filled)
+
+
+def say(text: str) -> None:
+    """Print a line on standard error."""
+    sys.stderr.write(f"{text}\n")
+
+
+def _row(result: Result) -> tuple[str, ...]:
+    """Return the cells of a row, in the order of `HEAD`."""
+    work, reference, ratio, goal = result.work, "", "", ""
+    shown = "{:.2f}".format if result.reference else _figure
+    if result.reference:
+        reference = f"{_figure(statistics.median(result.reference))} ({work.reference_name})"
+        ratio = shown(result.value)
+    if work.goal is not None:
+        is_met = result.value >= work.goal if work.at_least else result.value <= work.goal
+        goal = f"{'≥' if work.at_least else '≤'} {work.goal:g}: {'met' if is_met else 'missed'}"
+    ours = f"{_figure(statistics.median(result.ours))} {work.unit}"
+    spread = " to ".join(map(shown, result.spread)) if len(result.ours) > 1 else ""
+    load = "" if work.unit in UNTIMED or result.load is None else f"{result.load:.2f}"
+    return work.name, ours, reference, ratio, spread, goal, load
+
+
+def _line(cells: Sequence[str]) -> str:
+    return f"| {' | '.join(cells)} |"
+
+
+def _figure(number: float) -> str:
+    return f"{number:,.0f}" if number >= 100 else f"{number:.3g}"

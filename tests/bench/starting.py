@@ -1,0 +1,67 @@
+"""Measures the processor time until a command answers, and until the office shows its first page."""
+
+from __future__ import annotations
+
+import os
+import re
+import resource
+import subprocess
+import sys
+import tempfile
+from collections.abc import Iterator
+from functools import partial
+from pathlib import Path
+from urllib.request import HTTPCookieProcessor, ProxyHandler, build_opener
+
+from tests.bench.measuring import Size, Work, processor_s
+from tests.support.agencies import REPOSITORY
+
+IMPORT_HELP = ("-m", "cli.main", "import", "--help")
+LIBRARIES = "import gc, os; gc.disable(); import aiohttp.web, click, jinja2; os._exit(0)"
+"""Loads the libraries that the office needs for any page, and nothing of pledger."""
+
+
+def prepare(scratch: Path, size: Size) -> None:
+    """Do nothing: this part needs no files."""
+
+
+def works(scratch: Path, size: Size) -> Iterator[Work]:
+    """Yield the two starts, each after the smallest time that it could take."""
+    for name, goal, ours in (
+        ("Python alone", None, partial(run_python, REPOSITORY, "-c", "pass")),
+        ("`pledger import --help`", 0.2, partial(run_python, REPOSITORY, *IMPORT_HELP)),
+        ("Python with aiohttp, click and Jinja", None, partial(run_python, REPOSITORY, "-c", LIBRARIES)),
+        ("`pledger office`, until its first page", 0.4, partial(_first_page, scratch)),
+    ):
+        yield Work(name=f"processor time of {name}", unit="s", ours=ours, goal=goal, at_least=False)
+
+
+def run_python(tree: Path, *arguments: str, libraries: Path | None = None) -> float:
+    """Run Python with the code in ``tree``, and return its processor time."""
+    before = resource.getrusage(resource.RUSAGE_CHILDREN)
+    command = [sys.executable, *arguments]
+    subprocess.run(command, cwd=tree, env=environment(tree, libraries), stdout=subprocess.DEVNULL, check=True)
+    after = resource.getrusage(resource.RUSAGE_CHILDREN)
+    return after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime
+
+
+def environment(tree: Path, libraries: Path | None = None) -> dict[str, str]:
+    """Return an environment in which Python finds the code in ``tree`` before the installed code."""
+    return {**os.environ, "PYTHONPATH": os.pathsep.join(str(path) for path in (tree, libraries) if path)}
+
+
+def _first_page(scratch: Path) -> float:
+    """Start an office with a new workspace, fetch its first page, and return its processor time."""
+    home = tempfile.mkdtemp(dir=scratch)
+    command = [sys.executable, "-m", "cli.main", "office", "--no-browser", "--home", home]
+    with subprocess.Popen(command, cwd=REPOSITORY, stderr=subprocess.PIPE, text=True) as office:
+        try:
+            assert office.stderr is not None
+            line = office.stderr.readline()
+            address = re.search(r"http://\S+", line)
+            assert address, line
+            with build_opener(HTTPCookieProcessor(), ProxyHandler({})).open(address[0]) as page:
+                assert b"<h1" in page.read()
+            return processor_s(office.pid)
+        finally:
+            office.kill()
