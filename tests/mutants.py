@@ -1,14 +1,11 @@
-"""Mutants: each safety check is switched off in turn, and a test or the simulator must notice.
+"""Mutation test: switches each safety check off in turn, and expects a test or the simulator to fail.
 
-::
+``python -m tests.mutants [NAME...]`` prints which test caught each mutant, and exits with 1 if a mutant
+survives. The list of mutants is ``tests/safety_checks.txt``; `parse_list` describes its form.
 
-    python -m tests.mutants [NAME...]     the table: check, caught by, seed, seconds; exit 1 if one survives
-
-The list is ``tests/safety_checks.txt`` (`parse_list`). A mutant lives in a throw-away copy of the tree, never
-in the tree itself. First its own few tests run; if they pass, the whole files in which they stand; then, if
-there is a simulator, its first seeds. Before all that the unchanged copy must pass: a test that fails anyway
-catches nothing. A mutant that does not run (import, collection, an unknown name), or that outlasts its time,
-is not caught either: it shows nothing about the check.
+A mutant is applied to a temporary copy of the tree, and the unchanged copy must pass first. The mutant's own
+tests run, then the whole files of these tests, then the first seeds of the simulator. A mutant that does not
+run or takes too long counts as not caught.
 """
 
 from __future__ import annotations
@@ -30,33 +27,33 @@ from pathlib import Path
 
 ROOT = Path(__file__).parents[1]
 LIMIT_S = 300
-"""Of one run of tests: the slowest file takes a minute on two busy cores."""
+"""The time limit for a run of tests; the slowest file takes a minute on two busy cores."""
 SEEDS = 20
-"""Seeds that are tried on a mutant whom no test catches: some minutes."""
+"""How many seeds are tried on a mutant that no test catches; they take some minutes."""
 LIST = Path(__file__).with_name("safety_checks.txt")
 _LEFT_OUT = shutil.ignore_patterns(".*", "__pycache__", "build", "dist", "*.egg-info")
 _FAILED = re.compile(r"^FAILED (tests/\S+?::\w+(?:\[.*?\])?)(?: - .*)?$", re.MULTILINE)
 _NO_MUTANT = re.compile(r"^E +(NameError|UnboundLocalError|ImportError|SyntaxError)", re.MULTILINE)
-"""What a fragment that was cut wrongly ends in, whatever it was cut from."""
+"""Errors that show a wrongly cut fragment, and say nothing about the check."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Mutant:
-    """One check, and what the program looks like without it."""
+    """A safety check, and the change of the code that switches it off."""
 
     name: str
     check: str
     module: str
     fragment: str
-    """Stands in the module exactly once."""
+    """Text that stands in the module exactly once."""
     replacement: str
     tests: tuple[str, ...]
-    """Which ought to notice: few, so that a mutant costs seconds."""
+    """The tests that should fail; few, so that a mutant costs seconds."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Found:
-    """What caught a mutant: a test, or a seed of the simulator; neither if it survived."""
+class MutantResult:
+    """The test or simulator seed that caught a mutant; neither if the mutant survived."""
 
     mutant: Mutant
     test: str = ""
@@ -104,7 +101,7 @@ def _parse_block(lines: Sequence[str], module: str) -> Mutant:
 
 
 def copy_tree(target: Path) -> None:
-    """Copy what tests need of the project, and nothing that git or an editor keeps there."""
+    """Copy the project without hidden files and build products."""
     shutil.copytree(ROOT, target, ignore=_LEFT_OUT)
 
 
@@ -122,7 +119,7 @@ def mutated(tree: Path, mutant: Mutant) -> Iterator[None]:
 
 
 def run_tests(tree: Path, tests: Sequence[str], *options: str) -> tuple[str, str]:
-    """Run tests in a copy; return the first that failed ("" if none did) and what else went wrong."""
+    """Run tests in a copy; return the first failed test and any other trouble, each "" if there is none."""
     words = [sys.executable, "-m", "pytest", "-q", "-x", "-p", "no:cacheprovider", "--tb=short", *options]
     try:
         done = _run([*words, *tests], tree)
@@ -138,7 +135,7 @@ def run_tests(tree: Path, tests: Sequence[str], *options: str) -> tuple[str, str
 
 
 def first_seed(tree: Path, seeds: Iterable[int]) -> int | None:
-    """Return the first seed with which the simulator fails, or None; None where there is no simulator."""
+    """Return the first seed with which the simulator fails, or None."""
     if not (tree / "tests" / "simulator").is_dir():
         return None
     for seed in seeds:
@@ -148,22 +145,24 @@ def first_seed(tree: Path, seeds: Iterable[int]) -> int | None:
     return None
 
 
-def hunt(tree: Path, mutant: Mutant, seeds: int = SEEDS) -> Found:
-    """Return what catches a mutant."""
+def hunt(tree: Path, mutant: Mutant, seeds: int = SEEDS) -> MutantResult:
+    """Apply a mutant, and return the test or seed that catches it."""
     start = time.monotonic()
     why, seed = "survived", None
     with mutated(tree, mutant):
         test, trouble = run_tests(tree, mutant.tests)
         if not test and not trouble:
-            files = dict.fromkeys(one.partition("::")[0] for one in mutant.tests)
+            files = dict.fromkeys(name.partition("::")[0] for name in mutant.tests)
             test, trouble = run_tests(tree, list(files))
         if not test and not trouble:
             seed = first_seed(tree, range(seeds))
-    return Found(mutant=mutant, test=test, seed=seed, why=trouble or why, seconds=time.monotonic() - start)
+    return MutantResult(
+        mutant=mutant, test=test, seed=seed, why=trouble or why, seconds=time.monotonic() - start
+    )
 
 
-def hunt_all(mutants: Sequence[Mutant], jobs: int) -> Iterator[Found]:
-    """Yield what catches each mutant, as it comes; raise if the tests fail without any."""
+def hunt_all(mutants: Sequence[Mutant], jobs: int) -> Iterator[MutantResult]:
+    """Yield the result of each mutant when it is ready; exit if the tests fail without a mutant."""
     with tempfile.TemporaryDirectory(prefix="mutants-") as base, ThreadPoolExecutor(jobs) as pool:
         trees: queue.SimpleQueue[Path] = queue.SimpleQueue()
         for number in range(jobs):
@@ -174,7 +173,7 @@ def hunt_all(mutants: Sequence[Mutant], jobs: int) -> Iterator[Found]:
         if failed or trouble:
             raise SystemExit(f"the tests fail with every check in place: {failed or trouble}")
 
-        def one(mutant: Mutant) -> Found:
+        def one(mutant: Mutant) -> MutantResult:
             tree = trees.get()
             try:
                 return hunt(tree, mutant)
@@ -191,7 +190,7 @@ def tests_of(path: Path) -> set[str]:
     return set(re.findall(r"(?m)^ *def (test_\w+)", path.read_text()))
 
 
-def line_of(found: Found) -> str:
+def line_of(found: MutantResult) -> str:
     """Return one line of the table."""
     by = found.test.removeprefix("tests/") or (
         f"NOT CAUGHT ({found.why})" if found.seed is None else "simulator"
@@ -210,16 +209,16 @@ def main(names: Sequence[str]) -> int:
     chosen = [known[name] for name in names] if names else list(mutants)
     _say(f"{'mutant':<28} {'caught by':<98} {'seed':>4} {'s':>6}  the check that is switched off")
     found = []
-    for one in hunt_all(chosen, len(os.sched_getaffinity(0))):
-        found.append(one)
-        _say(line_of(one))
-    survived = [one.mutant.name for one in found if not one.is_caught]
+    for result in hunt_all(chosen, len(os.sched_getaffinity(0))):
+        found.append(result)
+        _say(line_of(result))
+    survived = [result.mutant.name for result in found if not result.is_caught]
     _say(f"{len(found)} checks switched off, {len(found) - len(survived)} caught, {len(survived)} not")
     return 1 if survived else 0
 
 
 def _run(words: Sequence[str], tree: Path) -> subprocess.CompletedProcess[str]:
-    """Run a program on a copy: its modules, not those of the tree or of an installed package."""
+    """Run a program with the modules of a copy."""
     environment = os.environ | {
         "PYTHONPATH": str(tree),
         "HYPOTHESIS_STORAGE_DIRECTORY": str(tree / ".hypothesis"),
@@ -230,7 +229,7 @@ def _run(words: Sequence[str], tree: Path) -> subprocess.CompletedProcess[str]:
 
 
 def _write(path: Path, text: str) -> None:
-    """Write a module, and forget its bytecode: two versions within one second would pass for one."""
+    """Write a module and delete its bytecode, which Python would reuse within the same second."""
     path.write_text(text)
     for compiled in (path.parent / "__pycache__").glob(f"{path.stem}.*.pyc"):
         compiled.unlink()

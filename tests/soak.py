@@ -1,14 +1,15 @@
-"""``make soak``: three agencies at work for twenty minutes while everything goes wrong, on one machine.
+"""``make soak``: runs three agencies on this machine for twenty minutes while everything goes wrong.
 
-One node keeps its databases on PostgreSQL. Clerks import, record by hand, withdraw, move records off the
-wrong pupil (which erases them) and ask; meanwhile nodes are killed, cut off from each other, find their disks
-full, and are sent nonsense. At the end all is healed, and then
+Clerks import, append, withdraw and move records. Meanwhile nodes are killed, cut off, given full disks and
+sent nonsense. A node keeps its databases on PostgreSQL. At the end everything is healed, and then:
 
-- every record that a clerk has signed stands once, and the same lists again add nothing;
-- all nodes show the same logs, each certified to its end, and each verifies from the ledger id on;
-- the node that was never killed holds as much memory and as many files as halfway.
+1. Every signed record stands once, and importing the same lists again adds nothing.
 
-``python -m tests.soak --minutes 3 --seed 7`` is a shorter one. The same seed gives the same acts in the same
+2. All nodes show the same logs, certified to their ends, and each node's files verify.
+
+3. The node that was never killed holds as much memory and as many files as halfway through.
+
+``python -m tests.soak --minutes 3 --seed 7`` is a shorter run. The same seed gives the same acts in the same
 order, though not at the same moments.
 """
 
@@ -45,7 +46,7 @@ from tests.support.pupil_changes import refile
 
 AGENCIES = ("district", "sport", "centre")
 STEADY = "centre"
-"""Never killed, so that one sees whether it grows."""
+"""This node is never killed, so that its growth can be measured."""
 ON_SERVER = "sport"
 """Keeps its databases on PostgreSQL."""
 PUPILS = 12
@@ -55,7 +56,7 @@ FACTS = [
     for term in ("q1", "q2", "q3", "q4")
     for names in curricula()["ru"]
 ]
-"""What each list of marks is about."""
+"""Year, term and subject of each list of marks."""
 HEAL_S = 300
 SAMPLE_S = 5.0
 GROWTH_MAX = 1.15
@@ -66,21 +67,21 @@ AT_FAULT = {0, 4, 5}
 
 
 class Relay:
-    """Stands at an agency's address and passes on to its node, until it is cut."""
+    """A TCP relay at an agency's address that can be cut."""
 
     def __init__(self, port: int, target: int) -> None:
-        """Both on the loopback."""
+        """Listen at ``port`` and forward to ``target``, both on the loopback interface."""
         self.is_cut = False
         self._target, self._open = target, set[socket.socket]()
         self._server = socket.create_server(("127.0.0.1", port))
         threading.Thread(target=self._accept, daemon=True).start()
 
     def cut(self) -> None:
-        """Break all connections, and take no new ones."""
+        """Break all connections, and refuse new connections."""
         self.is_cut = True
-        for one in list(self._open):
+        for connection in list(self._open):
             with contextlib.suppress(OSError):
-                one.shutdown(socket.SHUT_RDWR)
+                connection.shutdown(socket.SHUT_RDWR)
 
     def mend(self) -> None:
         """Pass on again."""
@@ -105,16 +106,16 @@ class Relay:
         with contextlib.suppress(OSError):
             while data := source.recv(1 << 16):
                 sink.sendall(data)
-        for one in (source, sink):
-            self._open.discard(one)
+        for connection in (source, sink):
+            self._open.discard(connection)
             with contextlib.suppress(OSError):
-                one.shutdown(socket.SHUT_RDWR)  # which ends the other direction's thread too
-            one.close()
+                connection.shutdown(socket.SHUT_RDWR)  # which ends the other direction's thread too
+            connection.close()
 
 
 @dataclass
-class World:
-    """The agencies, their nodes and clerks, and what was done."""
+class SoakRun:
+    """The agencies with their nodes and clerks, and the acts so far."""
 
     random: random.Random
     agencies: dict[str, Agency]
@@ -124,7 +125,7 @@ class World:
     running: dict[str, RunningNode] = field(default_factory=dict)
     clerks: dict[str, Clerk] = field(default_factory=dict)
     lists: dict[str, list[str]] = field(default_factory=dict)
-    """What each clerk has imported, to import it again."""
+    """The lists that each clerk has imported, to import them again at the end."""
     done: Counter[str] = field(default_factory=Counter)
     samples: list[tuple[int, int]] = field(default_factory=list)
     """Memory (kB) and open files of the steady node."""
@@ -138,8 +139,8 @@ class World:
         return self.random.choice(names)
 
 
-def found(folder: Path, seed: int, nodes: Nodes, server: Server | None) -> World:
-    """Three agencies whose addresses lead through relays, each with a clerk and a class."""
+def found(folder: Path, seed: int, nodes: Nodes, server: Server | None) -> SoakRun:
+    """Return three agencies whose addresses lead through relays, each with a clerk and a class."""
     agencies = found_agencies(folder / "agencies", AGENCIES)
     relays = {}
     for name, agency in agencies.items():
@@ -150,7 +151,7 @@ def found(folder: Path, seed: int, nodes: Nodes, server: Server | None) -> World
         relays[name] = Relay(agency.port, own)
     if server is not None:
         server.keep(agencies[ON_SERVER].directory)
-    world = World(random.Random(seed), agencies, relays, nodes, server)
+    world = SoakRun(random.Random(seed), agencies, relays, nodes, server)
     world.running = {name: nodes.start(agency) for name, agency in agencies.items()}
     for name, agency in agencies.items():
         sequences = world.running[name].status
@@ -166,15 +167,15 @@ def found(folder: Path, seed: int, nodes: Nodes, server: Server | None) -> World
 
 
 def _letters(number: int) -> str:
-    """A name that no other pupil has: digits are none."""
+    """Return a name that no other pupil has: digits are none."""
     return chr(ord("А") + number) * 3
 
 
 # What clerks do.
 
 
-def import_marks(world: World, name: str) -> None:
-    """A list of marks that nobody has recorded yet."""
+def import_marks(world: SoakRun, name: str) -> None:
+    """Import a list of marks that nobody has recorded yet."""
     year, term, subject = FACTS[len(world.lists[name])]
     marks = [world.random.randint(2, 5) for _ in range(PUPILS)]
     rows = [f"{name}-{n:02};{year};{term};{subject};ru5;{mark};term" for n, mark in enumerate(marks)]
@@ -184,14 +185,14 @@ def import_marks(world: World, name: str) -> None:
     _typed(clerk, "import", clerk.file("marks.csv", text), "--yes")
 
 
-def mend_a_record(world: World, name: str) -> None:
-    """A record stands with the wrong pupil, or has the wrong mark, or should not be."""
+def mend_a_record(world: SoakRun, name: str) -> None:
+    """Withdraw an award, or move it to another pupil."""
     clerk = world.clerks[name]
     marks = [
-        one
+        record
         for entry in clerk.entries()
-        for one in entry.records
-        if entry.state == "accepted" and one.kind == "contest_award" and one.supersedes is None
+        for record in entry.records
+        if entry.state == "accepted" and record.kind == "contest_award" and record.supersedes is None
     ]
     if not marks:
         return
@@ -203,15 +204,15 @@ def mend_a_record(world: World, name: str) -> None:
         refile(clerk, record, f"{name}-{world.random.randrange(PUPILS):02}")
 
 
-def append_award(world: World, name: str) -> None:
-    """One record by hand."""
+def append_award(world: SoakRun, name: str) -> None:
+    """Append a single record by hand."""
     pupil, event = f"{name}-{world.random.randrange(PUPILS):02}", f"olymp-{world.random.randrange(10**9)}"
     fields = (f"event_code={event}", "level=school", "status=winner", "date=2024-11-12")
     _typed(world.clerks[name], "append", "contest_award", *fields, "--pupil", pupil)
 
 
-def ask(world: World, name: str) -> None:
-    """The status of a node, and of what was sent."""
+def ask(world: SoakRun, name: str) -> None:
+    """Send the outbox."""
     _typed(world.clerks[name], "outbox", "send")
 
 
@@ -223,29 +224,29 @@ def _typed(clerk: Clerk, *words: str | Path, codes: set[int] | None = None) -> N
 # What goes wrong.
 
 
-def kill_a_node(world: World, _: str) -> None:
-    """kill -9, and a new start."""
-    name = world.pick(tuple(one for one in AGENCIES if one != STEADY))
+def kill_a_node(world: SoakRun, _: str) -> None:
+    """Kill a node with SIGKILL, and start it again."""
+    name = world.pick(tuple(agency for agency in AGENCIES if agency != STEADY))
     world.running[name].kill()
     world.running[name] = world.nodes.start(world.agencies[name], wait=False)
 
 
-def kill_the_server(world: World, _: str) -> None:
-    """The database server dies, and comes back."""
+def kill_the_server(world: SoakRun, _: str) -> None:
+    """Kill the database server, and start it again."""
     if world.server is not None:
         world.server.kill()
         world.server.start()
 
 
-def cut_off(world: World, _: str) -> None:
-    """Nobody reaches an agency for some seconds."""
+def cut_off(world: SoakRun, _: str) -> None:
+    """Cut an agency off for some seconds."""
     relay = world.relays[world.pick()]
     relay.cut()
     threading.Timer(world.random.uniform(1, 15), relay.mend).start()
 
 
-def fill_the_disk(world: World, _: str) -> None:
-    """No file of a node can grow for some seconds."""
+def fill_the_disk(world: SoakRun, _: str) -> None:
+    """Let no file of a node grow for some seconds."""
     process = world.running[world.pick()].process
     with contextlib.suppress(ProcessLookupError):
         resource.prlimit(process.pid, resource.RLIMIT_FSIZE, (4096, resource.RLIM_INFINITY))
@@ -257,8 +258,8 @@ def _free_the_disk(process: int) -> None:
         resource.prlimit(process, resource.RLIMIT_FSIZE, (resource.RLIM_INFINITY, resource.RLIM_INFINITY))
 
 
-def send_nonsense(world: World, _: str) -> None:
-    """Silent connections, half requests and bytes that mean nothing, at every door."""
+def send_nonsense(world: SoakRun, _: str) -> None:
+    """Send cut requests with random bytes to every route that takes a body."""
     agency = world.agencies[world.pick()]
     for path in ("entries", "requests", "heads", "batch", "witness"):
         body = world.random.randbytes(world.random.randrange(2000))
@@ -270,7 +271,7 @@ def send_nonsense(world: World, _: str) -> None:
                 one.recv(4096)
 
 
-WORK: tuple[tuple[int, Callable[[World, str], None]], ...] = (
+WORK: tuple[tuple[int, Callable[[SoakRun, str], None]], ...] = (
     (5, import_marks),
     (5, append_award),
     (3, mend_a_record),
@@ -281,14 +282,14 @@ WORK: tuple[tuple[int, Callable[[World, str], None]], ...] = (
     (1, fill_the_disk),
     (2, send_nonsense),
 )
-"""How often each is done, and what."""
+"""Each act with its weight."""
 
 
-def soak(world: World, minutes: float) -> None:
-    """Do all of it, in the order that the seed draws, until the time is over."""
+def soak(world: SoakRun, minutes: float) -> None:
+    """Do random acts until the time is over."""
     end, sampled = time.monotonic() + 60 * minutes, 0.0
     while time.monotonic() < end:
-        act = world.random.choices([one for _, one in WORK], [count for count, _ in WORK])[0]
+        act = world.random.choices([action for _, action in WORK], [count for count, _ in WORK])[0]
         name = world.pick()
         world.note(f"{name}: {act.__name__}")
         act(world, name)
@@ -298,7 +299,7 @@ def soak(world: World, minutes: float) -> None:
 
 
 def _held(process: int) -> tuple[int, int]:
-    """Resident kB without what files share, and open files."""
+    """Return the anonymous resident memory of a process in kB, and its number of open files."""
     fields = dict(
         line.split(":", 1) for line in Path(f"/proc/{process}/status").read_text().splitlines() if ":" in line
     )
@@ -308,7 +309,7 @@ def _held(process: int) -> tuple[int, int]:
 # What has to be so in the end.
 
 
-def judge(world: World) -> None:
+def judge(world: SoakRun) -> None:
     """Heal everything, wait until all is certified everywhere, and verify."""
     for relay in world.relays.values():
         relay.mend()
@@ -332,33 +333,33 @@ def _is_sent(clerk: Clerk) -> bool:
     return "waiting" not in clerk.states()
 
 
-def _is_one_certified_ledger(world: World) -> bool:
+def _is_one_certified_ledger(world: SoakRun) -> bool:
     try:
         shown = [node.status()["logs"] for node in world.running.values()]
     except LedgerError:
         return False
-    logs = [{one["origin"]: (one["size"], one["root"]) for one in all_} for all_ in shown]
+    logs = [{log["origin"]: (log["size"], log["root"]) for log in all_} for all_ in shown]
     return logs[0] == logs[1] == logs[2] and all(
-        one["certified_size"] == one["size"] and not one["fork"] for all_ in shown for one in all_
+        log["certified_size"] == log["size"] and not log["fork"] for all_ in shown for log in all_
     )
 
 
-def judge_growth(world: World) -> str:
-    """Compare what the steady node held in the last third with the third before."""
+def judge_growth(world: SoakRun) -> str:
+    """Compare the steady node's memory and files in the last third of the run with the third before."""
     third = len(world.samples) // 3
     if third < 5:
         return "too short to say whether memory grows"
     before, after = world.samples[third : 2 * third], world.samples[-third:]
-    kb = [statistics.median(one for one, _ in part) for part in (before, after)]
-    files = [statistics.median(one for _, one in part) for part in (before, after)]
+    kb = [statistics.median(memory for memory, _ in part) for part in (before, after)]
+    files = [statistics.median(count for _, count in part) for part in (before, after)]
     assert kb[1] <= kb[0] * GROWTH_MAX, f"memory grew from {kb[0]} to {kb[1]} kB"
     assert files[1] <= files[0] + FILES_MORE_MAX, f"open files grew from {files[0]} to {files[1]}"
-    held = [f"{one / 1024:.0f} MB and {count:.0f} files" for one, count in zip(kb, files, strict=True)]
+    held = [f"{memory / 1024:.0f} MB and {count:.0f} files" for memory, count in zip(kb, files, strict=True)]
     return f"{STEADY} held {held[0]}, then {held[1]}"
 
 
 def main() -> None:
-    """Soak, judge, and say what was done."""
+    """Run the soak test, judge it, and print the acts."""
     parser = argparse.ArgumentParser(description=(__doc__ or "").partition("\n")[0])
     parser.add_argument("--minutes", type=float, default=20)
     parser.add_argument("--seed", type=int, default=random.SystemRandom().randrange(10**6))

@@ -1,4 +1,4 @@
-"""tests.mutants: the list is true of the code as it stands, and the hunt tells the caught from the others."""
+"""Tests of `tests.mutants`: the list fits the code, and the runner tells caught mutants from survivors."""
 
 from __future__ import annotations
 
@@ -17,8 +17,8 @@ from tests import mutants
 from tests.mutants import (
     LIST,
     ROOT,
-    Found,
     Mutant,
+    MutantResult,
     copy_tree,
     hunt,
     line_of,
@@ -37,24 +37,24 @@ HUNTED = (
     pytest.param("roster-quorum", marks=pytest.mark.long),
     pytest.param("witness-proof", marks=pytest.mark.long),
 )
-"""Of each layer that decides something: a rule of leaves, of rosters, and of a node."""
+"""A mutant of each layer: a rule of leaves, a rule of rosters, and a rule of a node."""
 
 
 @pytest.fixture(scope="module")
 def tree(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """A throw-away copy of the project."""
+    """Return a throw-away copy of the project."""
     made = tmp_path_factory.mktemp("mutants") / "tree"
     copy_tree(made)
     return made
 
 
 def test_each_check_stands_where_the_list_says() -> None:
-    """Exactly once, as a program without it that still parses; and the tests named are there."""
+    """Each fragment stands once in its module, its replacement compiles, and its tests exist."""
     assert [f"{mutant.name}: {fault}" for mutant in MUTANTS for fault in faults_of(mutant)] == []
 
 
 def faults_of(mutant: Mutant) -> Iterator[str]:
-    """Yield what is wrong with a line of the list."""
+    """Yield the faults of a mutant's entry in the list."""
     text, ends = with_ends(mutant.module)
     if text.count(mutant.fragment) != 1:
         yield "the code has moved: say again which fragment is the check"
@@ -84,14 +84,13 @@ def with_ends(module: str) -> tuple[str, list[int]]:
     text = (ROOT / module).read_text()
     lines = list(accumulate(map(len, text.splitlines(keepends=True)), initial=0))
     tree = trees().get(module) or ast.parse(text)
-    return text, [0, *(lines[one.end_lineno or 0] for one in tree.body)]
+    return text, [0, *(lines[statement.end_lineno or 0] for statement in tree.body)]
 
 
 def test_no_check_stands_twice_in_the_list() -> None:
-    """By name, and by what is switched off."""
-    names = Counter(one.name for one in MUTANTS)
+    names = Counter(mutant.name for mutant in MUTANTS)
     assert [name for name, times in names.items() if times > 1] == [], "delete one, or give it its own name"
-    changes = Counter((one.module, one.fragment, one.replacement) for one in MUTANTS)
+    changes = Counter((mutant.module, mutant.fragment, mutant.replacement) for mutant in MUTANTS)
     assert [change for change, times in changes.items() if times > 1] == [], "the same check twice"
     assert len(MUTANTS) >= 40
 
@@ -99,18 +98,16 @@ def test_no_check_stands_twice_in_the_list() -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize("name", HUNTED)
 def test_a_check_switched_off_is_noticed(tree: Path, name: str) -> None:
-    """By a test, at once."""
     found = hunt(tree, BY_NAME[name], seeds=0)
     assert found.is_caught and found.test.partition("[")[0] in {
-        one.partition("[")[0] for one in BY_NAME[name].tests
+        name.partition("[")[0] for name in BY_NAME[name].tests
     }
 
 
 @pytest.mark.slow
 def test_a_change_that_switches_nothing_off_is_told_as_not_caught(tree: Path) -> None:
-    """The hunt can fail: else it would show nothing."""
     harmless = replace(LEAF_PREV, replacement=LEAF_PREV.fragment.replace("(leaf.prev", "( leaf.prev"))
-    harmless = replace(harmless, tests=("tests/ledger/log/test_leaf.py",))
+    harmless = replace(harmless, tests=("tests/ledger/records/test_wishes.py",))
     found = hunt(tree, harmless, seeds=0)
     assert not found.is_caught and "NOT CAUGHT (survived)" in line_of(found)
 
@@ -118,7 +115,6 @@ def test_a_change_that_switches_nothing_off_is_told_as_not_caught(tree: Path) ->
 @pytest.mark.slow
 @pytest.mark.parametrize("replacement", ["(nowhere, 'leaf.prev'", "(((, 'leaf.prev'"])
 def test_a_program_that_does_not_run_is_not_caught(tree: Path, replacement: str) -> None:
-    """It fails every test, and shows nothing about the check."""
     broken = replace(LEAF_PREV, replacement=replacement, tests=("tests/ledger/log/test_state.py",))
     found = hunt(tree, broken, seeds=0)
     assert not found.is_caught and found.why.startswith("does not run")
@@ -126,22 +122,19 @@ def test_a_program_that_does_not_run_is_not_caught(tree: Path, replacement: str)
 
 @pytest.mark.slow
 def test_a_copy_is_whole_again_after_a_mutant(tree: Path) -> None:
-    """And the tree itself is never touched."""
     before = (ROOT / LEAF_PREV.module).read_text()
     with mutated(tree, LEAF_PREV):
         assert (tree / LEAF_PREV.module).read_text() != before
         assert (ROOT / LEAF_PREV.module).read_text() == before
     assert (tree / LEAF_PREV.module).read_text() == before
-    assert run_tests(tree, ["tests/ledger/log/test_leaf.py"]) == ("", "")
+    assert run_tests(tree, ["tests/ledger/records/test_wishes.py"]) == ("", "")
 
 
 def test_the_seed_that_caught_a_mutant_is_told() -> None:
-    """For whoever wants to see it again."""
-    line = line_of(Found(mutant=LEAF_PREV, seed=12, seconds=1.5))
+    line = line_of(MutantResult(mutant=LEAF_PREV, seed=12, seconds=1.5))
     assert "simulator" in line and " 12 " in line
 
 
 def test_an_unknown_name_is_told(capsys: pytest.CaptureFixture[str]) -> None:
-    """With those that there are."""
     assert main(["no-such-check"]) == 2
     assert "leaf-prev" in capsys.readouterr().out

@@ -1,1 +1,1 @@
-"""The documents say what the code does."""
+"""Tests that the documents agree with the code."""

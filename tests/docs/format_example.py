@@ -1,7 +1,7 @@
-"""The worked example of docs/FORMAT.md, section 18: a whole small ledger from fixed seeds.
+"""Builds the worked example of docs/FORMAT.md, section 18: a small ledger from fixed seeds.
 
-``python -m tests.docs.format_example`` writes it into the document; ``tests/docs/test_format.py`` makes it
-again and compares. Nothing here draws randomness, so the same code gives the same bytes.
+``python -m tests.docs.format_example`` writes the example into the document, and
+``tests/docs/test_format.py`` checks that the document is up to date.
 """
 
 from __future__ import annotations
@@ -90,17 +90,17 @@ RECORD_SCHEMA: dict[str, Any] = {
 
 
 def seed(name: str) -> bytes:
-    """32 bytes that only the name decides."""
+    """Return 32 bytes that depend only on the name."""
     return hashlib.sha256(f"pledger format example {name}".encode()).digest()
 
 
 def key(name: str) -> SigningKey:
-    """The Ed25519 key of a name."""
+    """Return the Ed25519 key of a name."""
     return SigningKey(seed(name))
 
 
 class Example:
-    """Every object of the example, each made from those before it."""
+    """All objects of the example."""
 
     def __init__(self) -> None:
         self.roster = self._roster()
@@ -267,60 +267,60 @@ class Fork(Example):
 
 
 def signed_state(origin: str, leaves: Sequence[Leaf], log_key: SigningKey) -> bytes:
-    """The checkpoint of a log with these leaves."""
+    """Return the checkpoint of a log with these leaves."""
     root = root_of(leaf.hash for leaf in leaves)
     return sign_checkpoint(Checkpoint(origin=origin, size=len(leaves), root=root), log_key)
 
 
 def render() -> str:
-    """The section's text between its markers."""
-    one = Fork()
-    a, b, c = (leaf.hash for leaf in one.leaves)
+    """Return the section's text between its markers."""
+    example = Fork()
+    a, b, c = (leaf.hash for leaf in example.leaves)
     return "\n".join(
         [
             "### Keys\n",
             *_keys(),
             "\n### roster/1.json\n",
-            _verbatim(one.roster.raw),
-            f"\nledger id = H(roster/1.json) = `{one.roster.hash.hex()}`\n",
+            _verbatim(example.roster.raw),
+            f"\nledger id = H(roster/1.json) = `{example.roster.hash.hex()}`\n",
             "### roster/1.note\n",
-            _verbatim(one.roster_note),
+            _verbatim(example.roster_note),
             "\n### Index 0: the opening, by the root key\n",
-            *_public("card", one.card),
-            *_public("adopt", one.adopt),
-            *_entry(one.opening, one.leaves[0]),
+            *_public("card", example.card),
+            *_public("adopt", example.adopt),
+            *_entry(example.opening, example.leaves[0]),
             "### Index 1: a grant, by the registrar\n",
-            *_hex("scope opening", one.scope),
-            *_hex("commitment = H(00 ‖ scope opening)", scope_commitment(one.scope)),
-            *_public("grant", one.grant),
-            *_entry(one.granting, one.leaves[1]),
+            *_hex("scope opening", example.scope),
+            *_hex("commitment = H(00 ‖ scope opening)", scope_commitment(example.scope)),
+            *_public("grant", example.grant),
+            *_entry(example.granting, example.leaves[1]),
             "### Index 2: a private entry, by the clerk\n",
-            *_record(one),
-            *_entry(one.private, one.leaves[2]),
+            *_record(example),
+            *_entry(example.private, example.leaves[2]),
             "### Tree, checkpoint, tiles\n",
             *_hex("a = leaf hash 0", a),
             *_hex("b = leaf hash 1", b),
             *_hex("c = leaf hash 2", c),
             *_hex("d = H(01 ‖ a ‖ b)", node_hash(a, b)),
-            *_hex("root = H(01 ‖ d ‖ c)", one.root),
+            *_hex("root = H(01 ‖ d ‖ c)", example.root),
             "`log/school/1/checkpoint`:\n",
-            _verbatim(one.checkpoint),
+            _verbatim(example.checkpoint),
             "\n`log/school/1/vkey`:\n",
-            _verbatim(one.vkey),
+            _verbatim(example.vkey),
             "\n`log/school/1/tile/0/000.p/3` is a ‖ b ‖ c. `log/school/1/tile/entries/000.p/3` is, for the",
             "three leaves, u16 length ‖ leaf. The verdict on these six files is *verified*, with one log of",
             "size 3, entries 3, records 7, bodies held 3 and withheld 4, no problem, and certified size 0.\n",
             "### A cosignature\n",
             f"The same checkpoint, cosigned by the agency's own witness at {COSIGNED_AT} (one agency alone",
             "certifies nothing):\n",
-            _verbatim(one.cosigned),
+            _verbatim(example.cosigned),
             "\n### Card entries\n",
-            *_hex("[[header, signature, bodies]] of index 0", one.card_entries),
+            *_hex("[[header, signature, bodies]] of index 0", example.card_entries),
             "### Receipt of entry 2\n",
-            _verbatim(format_proof(one.receipt)),
+            _verbatim(format_proof(example.receipt)),
             "\n### Proof of the record\n",
-            _verbatim(one.record_proof),
-            *_fork(one),
+            _verbatim(example.record_proof),
+            *_fork(example),
         ]
     )
 
@@ -333,8 +333,8 @@ def _keys() -> list[str]:
     return [*lines, f"| sealing | `{sealing.hex()}` | `{sealing_public_key(sealing).hex()}` |"]
 
 
-def _record(one: Example) -> list[str]:
-    record, padding = one.record, one.bodies.padding_seed
+def _record(example: Example) -> list[str]:
+    record, padding = example.record, example.bodies.padding_seed
     lines = [
         *_hex("owner part", record.owner_part),
         *_hex("shown part", record.shown_part),
@@ -345,7 +345,7 @@ def _record(one: Example) -> list[str]:
     ]
     for number, hash_ in enumerate(padding_hashes(padding, 3)):
         lines += _hex(f"padding hash {number}", hash_)
-    low, high, third, fourth = one.bodies.hashes
+    low, high, third, fourth = example.bodies.hashes
     return [
         *lines,
         "The record hashes in ascending order, and their tree:\n",
@@ -355,31 +355,31 @@ def _record(one: Example) -> list[str]:
         *_hex("s", fourth),
         *_hex("x = H(01 ‖ p ‖ q)", node_hash(low, high)),
         *_hex("y = H(01 ‖ r ‖ s)", node_hash(third, fourth)),
-        *_hex("records_root = H(01 ‖ x ‖ y)", one.private.header.records_root),
+        *_hex("records_root = H(01 ‖ x ‖ y)", example.private.header.records_root),
     ]
 
 
-def _fork(one: Fork) -> list[str]:
+def _fork(example: Fork) -> list[str]:
     return [
         "\n### A fork\n",
         "A copy of the node put another entry of the clerk's at index 2, which says `en` in place of `ru`:\n",
-        *_hex("leaf", one.other.raw),
-        *_hex("c' = H(00 ‖ leaf)", one.other.hash),
+        *_hex("leaf", example.other.raw),
+        *_hex("c' = H(00 ‖ leaf)", example.other.hash),
         "Its log key signed this state too, with the root H(01 ‖ d ‖ c'):\n",
-        _verbatim(one.other_checkpoint),
+        _verbatim(example.other_checkpoint),
         "\nThe branch lies in `log/school/1/branch/<c' in hex>/`: this `checkpoint`, and the bundle of",
         "leaves 0, 1 and this one. Both checkpoints convict the log key, as `log/school/1/evidence/0`:\n",
-        *_hex('[1, "size", note, note]', one.evidence),
+        *_hex('[1, "size", note, note]', example.evidence),
         "With these three files more the verdict is *incomplete*: `log.forked` of `example/school/1`.\n",
         "### Era 2 closes the branch\n",
         "The root key keeps the first history, closes the other, and carries its entry:",
         '`moved` is `[1, H(00 ‖ entry id)]`, `rejected` is `[0, H("")]`.\n',
-        *_hex("reconcile", one.reconcile),
+        *_hex("reconcile", example.reconcile),
         "Card 2 has the origin `example/school/2` and the log key of the seed `log 2`; the adopt stays.\n",
-        *_hex("leaf 0, the opening, by the root key", one.era[0].raw),
-        *_hex("leaf 1, the entry that was moved", one.era[1].raw),
+        *_hex("leaf 0, the opening, by the root key", example.era[0].raw),
+        *_hex("leaf 1, the entry that was moved", example.era[1].raw),
         "`log/school/2/checkpoint`:\n",
-        _verbatim(one.era_checkpoint),
+        _verbatim(example.era_checkpoint),
         "\nWith this file and the bundle of both leaves the verdict is *verified*, with two logs, of size 3",
         "and 2: one agency alone settles an era by its opening.",
     ]
@@ -412,7 +412,7 @@ def _verbatim(data: bytes) -> str:
 
 
 def document_with(example: str) -> str:
-    """The document with ``example`` between its markers."""
+    """Return the document with ``example`` between its markers."""
     text = DOCUMENT.read_text(encoding="utf-8")
     head, rest = text.split(BEGIN)
     return f"{head}{BEGIN}\n{example}\n{END}{rest.split(END)[1]}"

@@ -80,7 +80,7 @@ def _half(language: Language) -> Iterator[str]:
 
 
 def _terms(kind: Kind, language: Language) -> Iterator[str]:
-    """Yield on what a kind rests, who writes and reads it, and how long it is kept."""
+    """Yield a kind's legal basis, writers, readers, retention and fields."""
     said, variant = SAID[language], kind.variant
     act, basis = texts()["act"][kind.act], texts()["basis"][kind.basis]
     rests = ", ".join(in_language(text, language) for text in (act, kind.article, basis))
@@ -114,7 +114,7 @@ def words_of(part: Schema) -> tuple[str, ...]:
 
 
 def _fields(language: Language) -> Iterator[str]:
-    """Yield a row for each field; kinds may want different things of a field of one name."""
+    """Yield a row for each field; kinds may allow different values in fields of the same name."""
     held: dict[str, dict[str, None]] = {}
     for name, part in parts():
         meanings = texts()["word"].get(name, {})

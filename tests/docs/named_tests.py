@@ -1,4 +1,4 @@
-"""Tests that a document names as ``file::test``, to show that what it says is so."""
+"""Finds the tests that a document names as ``file::test``."""
 
 from __future__ import annotations
 
@@ -9,12 +9,12 @@ ROOT = Path(__file__).parents[2]
 
 
 def named_tests(text: str) -> list[tuple[str, str]]:
-    """The file, without its ending, and the function of each test that a text names."""
+    """Return the file, without its ending, and the function of each test that a text names."""
     return re.findall(r"`([\w/]*test_\w+)::(test_\w+)`", text)
 
 
 def missing_tests(document: str) -> list[str]:
-    """The tests that a document of ``docs`` names and that do not exist."""
+    """Return the tests that a document of ``docs`` names and that do not exist."""
     named = named_tests((ROOT / "docs" / document).read_text())
     assert len(named) > 30
     return [

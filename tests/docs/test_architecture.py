@@ -1,4 +1,4 @@
-"""docs/ARCHITECTURE.md, CONTRIBUTING.md and the decisions in docs/adr name what is there."""
+"""Tests that docs/ARCHITECTURE.md and docs/CONTRIBUTING.md name only code that exists."""
 
 from __future__ import annotations
 
@@ -15,7 +15,6 @@ DECISIONS = "".join(path.read_text() for path in (ROOT / "docs" / "adr").glob("*
 
 
 def test_the_map_has_each_package_with_its_docstring() -> None:
-    """A package that was added, moved or renamed is on the map, and nothing else is."""
     drawn, top = {}, ""
     for indent, name, sentence in re.findall(r"^( *)(\w+)/ +(\S.*)$", PAGE.split("```")[1], re.MULTILINE):
         top = top if indent else name
@@ -31,7 +30,6 @@ def test_the_map_has_each_package_with_its_docstring() -> None:
     "name", sorted(set(re.findall(r"`((?:ledger|node|cli|tests)/[\w/.]+)`", PAGE + CONTRIBUTING + DECISIONS)))
 )
 def test_each_module_named_is_there(name: str) -> None:
-    """A module, or ``module.member`` with a member of that name."""
     if (ROOT / name).exists():
         return
     module, _, member = name.partition(".")

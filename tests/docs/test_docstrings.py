@@ -19,7 +19,7 @@ EXAMPLES = {
     *("AB", "PE", "anyOf", "phys", "ai_training", "mother_job", "school_rating"),
     *("kinds.project.office", "Host", "linux/prctl.h", "str.join", "_x000D_", "NAME.log", "DIR/outbox"),
 }
-"""Values, and names of other programs, that no code has."""
+"""Values and names of other programs that stand in backticks, and in no code of ours."""
 
 
 EXPLAINING = re.compile(
@@ -29,7 +29,6 @@ EXPLAINING = re.compile(
 
 
 def test_what_is_named_exists() -> None:
-    """Code that was renamed or removed is found wherever a docstring or comment mentions it in backticks."""
     code, named = dict[Path, str](), set[tuple[str, str]]()
     for path in FILES:
         code[path] = text = path.read_text()
@@ -42,7 +41,7 @@ def test_what_is_named_exists() -> None:
 
     @cache
     def is_known(name: str) -> bool:
-        """Whether a name is a file, stands in code, or is a member of the module or class named before it."""
+        """Return whether a name is a file, stands in code, or is a member of a module or class."""
         if name in words:
             return True
         path = ROOT / name.replace(".", "/")

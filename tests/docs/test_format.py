@@ -1,4 +1,4 @@
-"""docs/FORMAT.md and docs/PROTOCOL.md say what the code does: example, tables of rules, limits."""
+"""Tests that docs/FORMAT.md and docs/PROTOCOL.md agree with the code: example, rules and limits."""
 
 from __future__ import annotations
 
@@ -21,12 +21,11 @@ BOUND = re.compile(r"[A-Z_]+_(?:MAX|MIN|BELOW|FREE)")
 
 
 def test_the_example_is_what_the_code_makes() -> None:
-    """Every byte of section 18; ``python -m tests.docs.format_example`` writes it again."""
+    """``python -m tests.docs.format_example`` writes the example again."""
     assert format_example.document_with(format_example.render()) == FORMAT
 
 
 def test_each_rule_of_the_table_is_in_the_document_once() -> None:
-    """With its class and whose fault a breach is; and the document knows no other."""
     rows = RULE_ROW.findall(TEXT)
     documented = {name: (error, fault) for name, error, fault, _ in rows}
     assert len(documented) == len(rows)
@@ -34,26 +33,22 @@ def test_each_rule_of_the_table_is_in_the_document_once() -> None:
 
 
 def test_the_conflicts_of_the_table_are_those_of_the_document() -> None:
-    """A node answers them with another status than a lack of rights."""
     [names] = re.findall(r"^\| 409 \| (.+) \| refused because of what stands already \|$", TEXT, re.MULTILINE)
     assert set(re.findall(r"`([^`]+)`", names)) == {rule.name for rule in RULES.values() if rule.is_conflict}
 
 
 @pytest.mark.parametrize("verdict", ["leaf", "record"])
 def test_the_rules_stand_in_the_order_in_which_they_are_reported(verdict: str) -> None:
-    """The table of a verdict is in the table's order."""
     names = [name for name in RULES if RULES[name].verdict == verdict and name != "record.proof"]
     assert [name for name, *_ in RULE_ROW.findall(TEXT) if name in names] == names
 
 
 def test_the_letters_that_look_the_same_are_those_of_the_code() -> None:
-    """A stranger's verifier finds the same facts twice."""
     for alphabet, letters in (("Russian", RUSSIAN), ("**Latin**", LATIN)):
         assert f"| {alphabet} | {' | '.join(letters)} |" in TEXT
 
 
 def test_rule_names_in_the_prose_exist() -> None:
-    """A rule that was renamed is found wherever it is mentioned."""
     areas = {name.split(".")[0] for name in RULES}
     named = {name for name in re.findall(r"`([a-z]+\.[a-z_]+)`", TEXT) if name.split(".")[0] in areas}
     others = {"roster.adopt", "log.reconcile", "checkpoint.certified"}
@@ -62,12 +57,10 @@ def test_rule_names_in_the_prose_exist() -> None:
 
 @pytest.mark.parametrize(("module", "name", "value"), LIMIT_ROW.findall(TEXT))
 def test_each_limit_of_the_document_has_its_value(module: str, name: str, value: str) -> None:
-    """Section 17 names constants of the code."""
     assert getattr(importlib.import_module(module), name) == int(value)
 
 
 def test_each_limit_of_the_rules_is_in_the_document() -> None:
-    """No bound on what a verifier takes may be unwritten."""
     documented = {f"{module}.{name}" for module, name, _ in LIMIT_ROW.findall(TEXT)}
     found = set()
     for info in pkgutil.walk_packages(ledger.__path__, "ledger."):
@@ -83,6 +76,8 @@ def test_each_limit_of_the_rules_is_in_the_document() -> None:
 
 
 def _is_imported(module: str, name: str, value: int, documented: set[str]) -> bool:
-    """Whether a module only uses a bound that another defines and the document names."""
-    owners = [one for one in documented if one.endswith(f".{name}") and not one.startswith(f"{module}.")]
-    return any(getattr(importlib.import_module(one.rpartition(".")[0]), name) == value for one in owners)
+    """Return whether a module only uses a bound that another defines and the document names."""
+    owners = [
+        limit for limit in documented if limit.endswith(f".{name}") and not limit.startswith(f"{module}.")
+    ]
+    return any(getattr(importlib.import_module(limit.rpartition(".")[0]), name) == value for limit in owners)

@@ -46,7 +46,6 @@ def missing(text: str) -> Iterator[str]:
 
 
 def test_no_file_names_a_command_that_was_removed() -> None:
-    """Nobody is sent to a command or an option that this version does not have."""
     found = {path.relative_to(ROOT).as_posix(): set(missing(path.read_text("utf-8"))) for path in FILES}
     assert {name: commands for name, commands in found.items() if commands} == {}
 
@@ -62,5 +61,4 @@ def test_no_file_names_a_command_that_was_removed() -> None:
     ],
 )
 def test_a_removed_command_is_noticed(text: str, removed: list[str]) -> None:
-    """In a sentence, in a code span, over the end of a line, and with an option."""
     assert list(missing(text)) == removed

@@ -8,12 +8,10 @@ from tests.docs.named_tests import ROOT, missing_tests, named_tests
 
 
 def test_each_named_test_exists() -> None:
-    """A promise whose test was renamed or deleted is one that nobody keeps."""
     assert missing_tests("PROMISES.md") == []
 
 
 def test_nothing_is_kept_that_no_test_shows() -> None:
-    """Each row says how it stands; kept, also in part, is only what has a test beside it."""
     text = (ROOT / "docs" / "PROMISES.md").read_text()
     lines = [line for line in text.splitlines() if line.startswith("| ")]
     rows = [line.split(" | ") for line in lines if not line.endswith("| Test |")]

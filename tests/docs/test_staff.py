@@ -1,7 +1,7 @@
-"""docs/STAFF.md as a secretary follows it: every button pressed, every field filled in, in both languages.
+"""Follows docs/STAFF.md as a secretary does, in both languages.
 
-**Bold** is pressed, *italic* is ticked, or filled in with the `code` behind it; what stands after ``>`` has
-to be on the page. Files stand in ``csv`` blocks. Between comments the network is away.
+**Bold** text is pressed. *Italic* text is ticked, or filled in with the `code` behind it. Text after ``>``
+must be on the page. Files stand in ``csv`` blocks, and comments switch the network off and on.
 """
 
 from __future__ import annotations
@@ -32,13 +32,13 @@ STEP = re.compile(
 )
 BEGINNING = re.compile("^### 1[.].*", re.MULTILINE | re.DOTALL)
 GRANTED = ("Is it granted?", "Права уже есть?")
-"""What is pressed once the registrar has done something."""
+"""The button that is pressed after the registrar has granted the key."""
 ENCODINGS = {"ru": "cp1251", "en": "utf-8"}
-"""What spreadsheets save CSV in."""
+"""The encoding in which spreadsheets save CSV."""
 
 
 def half(language: str) -> str:
-    """The steps of one half of the document."""
+    """Return the steps of one half of the document."""
     russian, english = DOCUMENT.read_text().split(f"\n{TITLES['en']}\n")
     found = BEGINNING.search({"ru": russian, "en": english}[language])
     assert found is not None
@@ -46,7 +46,7 @@ def half(language: str) -> str:
 
 
 def steps(text: str) -> Iterator[dict[str, str]]:
-    """What is done, in order; the last chapter names buttons that nobody has to press."""
+    """Yield the steps in order; the last chapter only names buttons, and is left out."""
     walked = FILE.sub("", text[: text.index("### 8.")])
     for found in STEP.finditer(walked):
         yield {name: value for name, value in found.groupdict().items() if value}
@@ -55,7 +55,6 @@ def steps(text: str) -> Iterator[dict[str, str]]:
 @pytest.mark.slow
 @pytest.mark.parametrize("language", WALKS)
 def test_it_does_what_it_says(language: str, tmp_path: Path, nodes: Nodes) -> None:
-    """From the registrar's paper to the family's slips."""
     agency = found_agencies(tmp_path / "agencies")["district"]
     write_key_file(
         agency.directory / "keys" / "registrar.key",
@@ -98,35 +97,24 @@ def test_it_does_what_it_says(language: str, tmp_path: Path, nodes: Nodes) -> No
 
 def press(office: OfficeClient, text: str) -> None:
     """Press a button, or follow a link of that name."""
-    is_button = any(text == one for form in office.page.forms for one, _, _ in form.buttons)
+    is_button = any(text == label for form in office.page.forms for label, _, _ in form.buttons)
     assert is_button or text in office.page.links, f"nothing is called {text!r} here:\n{office.text}"
     office.press(text) if is_button else office.follow(text)
 
 
 def grant(agency: Agency, office: OfficeClient, folder: Path) -> None:
-    """What the registrar does with the printed page."""
+    """Grant the key on the printed page, as the registrar does."""
     key = re.search(r"(?:[0-9a-f]{4} ?){16}", office.text)
     assert key is not None
     today, passphrase = datetime.date.today(), folder / "passphrase"
     passphrase.write_text(PASSPHRASE)
-    words = [
-        "staff",
-        "grant",
-        key[0].replace(" ", ""),
-        "--role",
-        "clerk",
-        "--school",
-        "school-7",
-        "--kinds",
-        "all",
-    ]
+    words = ["staff", "grant", key[0].replace(" ", ""), "--role=clerk", "--school=school-7", "--kinds=all"]
     days = ["--from", str(today - datetime.timedelta(30)), "--until", str(today + datetime.timedelta(300))]
     where = ["--agency-dir", str(agency.directory), "--passphrase-file", str(passphrase)]
     assert CliRunner().invoke(pledger, [*words, *days, *where]).exit_code == 0
 
 
 def test_both_halves_are_one_walk() -> None:
-    """The same chapters, and as many files."""
     russian, english = half("ru"), half("en")
     assert russian.count("\n### ") == english.count("\n### ")
     assert len(list(steps(russian))) > 30 and len(list(steps(english))) > 30

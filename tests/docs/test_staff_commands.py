@@ -1,9 +1,8 @@
-"""docs/STAFF_COMMANDS.md as its reader follows it: every command run for real, in Russian and in English.
+"""Follows docs/STAFF_COMMANDS.md and runs every command, in Russian and in English.
 
-Blocks are told by their first word: ``sh`` is one command, with ``# exit 4`` behind it if its exit code is
-not 0; ``text`` after it is what it prints, where … stands for anything; ``csv`` and ``toml`` with a name are
-files that the reader has on the desk. Words in capitals are filled in as a reader would: from what the
-registrar said, or from what a command before printed.
+An ``sh`` block is a command, with ``# exit 4`` behind it if the exit code is not 0. A ``text`` block is its
+output, where … stands for anything. ``csv`` and ``toml`` blocks with a name are files. Words in capitals are
+filled in from the registrar's data or from the output of earlier commands.
 """
 
 from __future__ import annotations
@@ -28,16 +27,16 @@ from tests.support.memory_ledger import seed
 DOCUMENT = REPOSITORY / "docs" / "STAFF_COMMANDS.md"
 TITLES = {"ru": "## По-русски", "en": "## In English"}
 WALKS = ["ru", pytest.param("en", marks=pytest.mark.long)]
-"""The halves are one walk, and one of them is taken each time."""
+"""Both halves have the same steps, so ``make test-all`` runs only the Russian half."""
 PROGRAMS = {"ru": "tests.support.windows", "en": "cli.main"}
 """Schools of Russia have Windows."""
 ENCODINGS = {"ru": "cp1251", "en": "utf-8"}
-"""What a program writes in that is no terminal's."""
+"""The encoding in which a program writes to a file or pipe."""
 BLOCK = re.compile(r"^```(\w+)(?: (\S+))?\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 PLACEHOLDER = re.compile(r"\b[A-Z]{2,}(?:_[A-Z]+)*\b")
 EXIT = re.compile(r"#\s*exit (\d+)\s*$")
 LEFT_OUT = re.compile(r"…|\b(?=[0-9a-f]*\d)[0-9a-f]{6,}\b")
-"""What an output block does not say: hashes differ on every computer."""
+"""The parts of an output block that are not compared; hashes differ on every computer."""
 PRINTED = {
     "YOUR_KEY": (r"staff key .*LEDGER_ID(?!.*--home)", r"\b[0-9a-f]{64}\b"),
     "NEW_KEY": (r"staff key .*--home NEW_FOLDER", r"\b[0-9a-f]{64}\b"),
@@ -46,24 +45,24 @@ PRINTED = {
     "SECOND": (r"append .*VSOSH-RUS", r"\b[0-9a-f]{16}$"),
     "SENT": (r"outbox send", r"\b[0-9a-f]{16}$"),
 }
-"""Placeholder to the command that prints it, and how it looks there."""
+"""For each placeholder, the command that prints it and the pattern of its value."""
 
 
 @dataclass(frozen=True)
-class Block:
+class DocumentBlock:
     kind: str
     name: str
     text: str
 
 
-def half(language: str) -> list[Block]:
-    """The blocks of one half of the document."""
+def half(language: str) -> list[DocumentBlock]:
+    """Return the blocks of one half of the document."""
     russian, english = DOCUMENT.read_text().split(f"\n{TITLES['en']}\n")
-    return [Block(*match) for match in BLOCK.findall({"ru": russian, "en": english}[language])]
+    return [DocumentBlock(*match) for match in BLOCK.findall({"ru": russian, "en": english}[language])]
 
 
-def command_of(block: Block) -> tuple[str, int]:
-    """The command of a block on one line, and its exit code."""
+def command_of(block: DocumentBlock) -> tuple[str, int]:
+    """Return the command of a block on one line, and its exit code."""
     text = block.text.strip().replace("\\\n", " ")
     assert "\n" not in text, f"one command a block: {text}"
     stated = EXIT.search(text)
@@ -73,7 +72,7 @@ def command_of(block: Block) -> tuple[str, int]:
 def typed(
     words: list[str], folder: Path, environment: dict[str, str], program: str
 ) -> subprocess.CompletedProcess[str]:
-    """Run a command at a terminal where somebody says yes to the one question that there is."""
+    """Run a command at a terminal that answers yes to the first question."""
     assert words[0] == "pledger"
     ours, theirs = os.openpty()
     os.write(ours, b"y\n")
@@ -93,8 +92,8 @@ def typed(
 
 
 @dataclass
-class Reader:
-    """Somebody who does what the document says, in an empty folder."""
+class DocumentReader:
+    """Follows the document in an empty folder."""
 
     folder: Path
     language: str
@@ -107,7 +106,7 @@ class Reader:
         (self.folder / "notice.pdf").write_bytes(b"notice to the family")
         unwanted = ("PLEDGER_", "LC_", "LANG")
         self.environment = {
-            name: one for name, one in os.environ.items() if not name.startswith(unwanted)
+            name: value for name, value in os.environ.items() if not name.startswith(unwanted)
         } | {
             "HOME": str(self.folder),
             "PLEDGER_LANG": self.language,
@@ -116,8 +115,8 @@ class Reader:
             "PYTHONIOENCODING": ENCODINGS[self.language],
         }
 
-    def follow(self, block: Block) -> None:
-        """Do what a block says, or compare what it shows."""
+    def follow(self, block: DocumentBlock) -> None:
+        """Run a command block, compare an output block, or save a file block."""
         match block.kind:
             case "sh":
                 self.run(*command_of(block))
@@ -146,12 +145,12 @@ class Reader:
                     self.known[name] = found[0][found[0].lastindex or 0]
 
     def value(self, match: re.Match[str]) -> str:
-        """What stands for a word in capitals; codes such as Алгебра are no placeholders."""
+        """Return the value of a word in capitals; a word that is no placeholder stays."""
         name = match[0]
         return self.known.get(name, name) if "_" in name or name in PRINTED else name
 
     def compare(self, text: str) -> None:
-        """Every phrase of an output block was printed."""
+        """Assert that every phrase of an output block was printed."""
         printed = " ".join(self.printed.split())
         assert LEFT_OUT.sub("", text).strip(), "an output block that says nothing"
         for line in text.splitlines():
@@ -159,7 +158,7 @@ class Reader:
                 said = " ".join(PLACEHOLDER.sub(self.value, piece).split())
                 assert said in printed, f"{said!r} is not in what was printed:\n{self.printed}"
 
-    def write_list(self, block: Block) -> None:
+    def write_list(self, block: DocumentBlock) -> None:
         path = self.folder / block.name
         if path.suffix == ".csv":
             self.write(block.name, block.text, ENCODINGS[self.language])
@@ -177,7 +176,7 @@ class Reader:
 
 @pytest.fixture
 def district(tmp_path: Path, nodes: Nodes) -> Agency:
-    """A running node and its registrar."""
+    """Return a running node and its registrar."""
     agency = found_agencies(tmp_path / "agencies")["district"]
     secret = {"registrar": seed("district registrar")}
     path = agency.directory / "keys" / "registrar.key"
@@ -189,7 +188,6 @@ def district(tmp_path: Path, nodes: Nodes) -> Agency:
 @pytest.mark.slow
 @pytest.mark.parametrize("language", WALKS)
 def test_it_does_what_it_says(language: str, district: Agency, tmp_path: Path) -> None:
-    """From the first key to the lost computer: exit codes and what is printed are those of the document."""
     ledger_id, today = district.world.ledger_id.hex(), datetime.date.today()
     folder = tmp_path / "Рабочий стол"
     folder.mkdir()
@@ -203,7 +201,7 @@ def test_it_does_what_it_says(language: str, district: Agency, tmp_path: Path) -
         "LOST_DAY": str(today + datetime.timedelta(1)),  # nothing was written since
         "NEW_FOLDER": "new",
     }
-    reader = Reader(folder, language, known)
+    reader = DocumentReader(folder, language, known)
     for block in half(language):
         reader.follow(block)
         if os.environ.get("STAFF_DOC_SHOW") and block.kind == "sh":
@@ -212,23 +210,24 @@ def test_it_does_what_it_says(language: str, district: Agency, tmp_path: Path) -
 
 
 def test_both_halves_are_one_walk() -> None:
-    """The same commands with the same exit codes, and the same files, in the same order."""
     russian, english = half("ru"), half("en")
     for kinds in (("sh",), ("sh", "text", "csv", "toml")):
         shapes = [
-            [(one.kind, one.name) for one in blocks if one.kind in kinds] for blocks in (russian, english)
+            [(block.kind, block.name) for block in blocks if block.kind in kinds]
+            for blocks in (russian, english)
         ]
         assert shapes[0] == shapes[1]
     for kind in ("sh", "csv"):
-        ours, theirs = ([one.text for one in blocks if one.kind == kind] for blocks in (russian, english))
+        ours, theirs = (
+            [block.text for block in blocks if block.kind == kind] for blocks in (russian, english)
+        )
         assert ours == theirs
-    assert len([one for one in russian if one.kind == "sh"]) > 20
+    assert len([block for block in russian if block.kind == "sh"]) > 20
 
 
 def test_every_command_shows_what_it_prints() -> None:
-    """No command block without the output after it."""
     for language in TITLES:
         blocks = half(language)
-        for one, following in zip(blocks, [*blocks[1:], Block("", "", "")], strict=True):
-            if one.kind == "sh" and one.text.startswith("pledger"):
-                assert following.kind == "text", one.text
+        for block, following in zip(blocks, [*blocks[1:], DocumentBlock("", "", "")], strict=True):
+            if block.kind == "sh" and block.text.startswith("pledger"):
+                assert following.kind == "text", block.text

@@ -1,4 +1,4 @@
-"""``docs/systemd``: systemd reads the units, shuts the services in, and our commands know their options."""
+"""Tests ``docs/systemd``: systemd reads the units, sandboxes the services, and the commands are ours."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ EXPOSURE_MAX = 15
 
 @pytest.fixture
 def units(tmp_path: Path) -> Path:
-    """The units of one agency, with a program that is there."""
+    """Return the units of one agency, with a program that is there."""
     for path in UNITS.iterdir():
         text = path.read_text().replace("/opt/pledger/bin/pledger", "/bin/true")
         (tmp_path / path.name.replace("@", "@district")).write_text(text)
@@ -28,7 +28,6 @@ def units(tmp_path: Path) -> Path:
 
 
 def test_systemd_reads_the_units_and_shuts_the_services_in(units: Path) -> None:
-    """Without a warning, and with next to nothing left that a broken node could reach."""
     if shutil.which("systemd-analyze") is None:
         pytest.skip("no systemd-analyze on PATH (Debian: apt install systemd)")
     read = subprocess.run(
@@ -45,7 +44,7 @@ def test_systemd_reads_the_units_and_shuts_the_services_in(units: Path) -> None:
 
 @pytest.mark.parametrize("path", SERVICES, ids=lambda path: path.stem)
 def test_the_commands_of_the_units_are_ours(path: Path, tmp_path: Path) -> None:
-    """With options that they have: what is missing is the agency."""
+    """The command gets past its options, and fails only because the agency is missing."""
     [typed] = re.findall(r"^ExecStart=/opt/pledger/bin/pledger (.*)$", path.read_text(), re.MULTILINE)
-    words = [re.sub(r"^(%S)?/", f"{tmp_path}/", one) for one in typed.split()]
+    words = [re.sub(r"^(%S)?/", f"{tmp_path}/", word) for word in typed.split()]
     assert "pledger agency new" in say(*words, code=2)

@@ -1,4 +1,4 @@
-"""Tables in the documents are whole: a line between two rows ends a table, and the rest is shown as text."""
+"""Tests that the tables in the documents are whole: an empty line between two rows would end a table."""
 
 from __future__ import annotations
 
@@ -33,11 +33,9 @@ def broken_tables(text: str) -> list[str]:
 
 @pytest.mark.parametrize("document", DOCUMENTS, ids=lambda path: str(path.relative_to(ROOT)))
 def test_no_table_is_cut(document: Path) -> None:
-    """Each run of rows has its titles, and each row as many cells as they."""
     assert broken_tables(document.read_text()) == []
 
 
 def test_a_cut_table_is_found() -> None:
-    """By an empty line, or a row that lacks a cell."""
     assert broken_tables("| a | b |\n|---|---|\n| 1 | 2 |\n\n| 3 | 4 |\n") == ["| 3 | 4 |"]
     assert broken_tables("| a | b |\n|---|---|\n| 1 |\n") == ["| a | b |"]

@@ -6,5 +6,4 @@ from tests.docs.named_tests import missing_tests
 
 
 def test_each_named_test_exists() -> None:
-    """A threat whose test was renamed or deleted is one that nobody watches."""
     assert missing_tests("THREATS.md") == []

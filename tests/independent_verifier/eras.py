@@ -1,7 +1,4 @@
-"""The stranger's verifier, sections 4.1, 11.1 and 12.1 of docs/FORMAT.md: eras, branches, evidence.
-
-It imports nothing of ledger, node or cli: see ``tests/independent_verifier/verifier.py``.
-"""
+"""The independent verifier, sections 4.1, 11.1 and 12.1 of docs/FORMAT.md: eras, branches, evidence."""
 
 from __future__ import annotations
 
@@ -27,26 +24,26 @@ from tests.independent_verifier.log import (
     BOUND,
     DOMAIN,
     Head,
-    State,
+    LogPrefix,
     end_of,
     head_of,
     parse_body,
     parse_header,
     parse_leaf,
 )
-from tests.independent_verifier.tree import Log, parsed
+from tests.independent_verifier.tree import BranchVerifier, parsed
 
 
-class Agency:
-    """All that is in hand of one agency: eras, branches, evidence, and what they make of each other."""
+class AgencyVerifier:
+    """Reads and judges all eras, branches and evidence of an agency."""
 
     def __init__(self, files: Files, ledger_id: bytes, name: str, versions: list[dict[str, Any]]) -> None:
         self.files, self.ledger_id, self.name, self.versions = files, ledger_id, name, versions
-        self.agency, self.rosters = name.split("/")[1], {one["hash"]: one for one in versions}
-        self.logs: list[Log] = []
+        self.agency, self.rosters = name.split("/")[1], {roster["hash"]: roster for roster in versions}
+        self.logs: list[BranchVerifier] = []
         self.found: set[tuple[str, str, int | None, bool]] = set()
-        """Rule, origin, index, and whether whoever signed the log answers for it."""
-        self.log: Log | None = None
+        """Each problem as rule, origin, index, and whether the log's signer is at fault."""
+        self.log: BranchVerifier | None = None
         self.rejected: set[bytes] = set()
 
     # reading
@@ -55,13 +52,13 @@ class Agency:
         names = [name for name in self.files.names if (era_of(name) or ("", 0))[0] == self.agency]
         places = {(era_of(name)[1], branch_of(name)) for name in names} | {(1, "")}  # type: ignore[index]
         for era in sorted({era for era, _ in places}):
-            for branch in sorted({branch for one, branch in places if one == era} | {""}):
-                state = State(self.ledger_id, f"{self.name}/{era}", self.rosters)
-                self._read(Log(self.files, state, self.versions, branch))
+            for branch in sorted({branch for its_era, branch in places if its_era == era} | {""}):
+                state = LogPrefix(self.ledger_id, f"{self.name}/{era}", self.rosters)
+                self._read(BranchVerifier(self.files, state, self.versions, branch))
             for kind in ("evidence", "unproven"):
                 any(self._file(era, f"{kind}/{number}") is None for number in range(64))
 
-    def _read(self, log: Log) -> None:
+    def _read(self, log: BranchVerifier) -> None:
         if log.era > 1:
             kept = log.keeps()
             state = self._state_of(kept, log.era) if kept else self._last_state(log.era)
@@ -72,21 +69,21 @@ class Agency:
         log.run()
         self.logs.append(log)
         name = log.branch.removeprefix("branch/").removesuffix("/")
-        if name and log.is_whole and name not in {one.hex() for one in log.state.hashes}:
+        if name and log.is_whole and name not in {leaf_hash.hex() for leaf_hash in log.state.hashes}:
             self.found.add(("branch.name", log.origin, None, True))
 
-    def _state_of(self, head: Head, era: int) -> State | None:
+    def _state_of(self, head: Head, era: int) -> LogPrefix | None:
         if head == (1, 0, H(b"")):
-            return State(self.ledger_id, f"{self.name}/1", self.rosters)
+            return LogPrefix(self.ledger_id, f"{self.name}/1", self.rosters)
         holder = self._holder(head) if head[0] < era and head[1] else None
         return holder.state_at(head[1]) if holder else None
 
-    def _last_state(self, era: int) -> State | None:
-        """Of the newest earlier era: the state of an opening that does not say what it keeps."""
+    def _last_state(self, era: int) -> LogPrefix | None:
+        """Return the state of the newest earlier era, for an opening that names no kept head."""
         mains = [log for log in self.logs if not log.branch and log.is_proven and log.era < era]
         return mains[-1].state_at(len(mains[-1].leaves)) if mains else None
 
-    def _holder(self, head: Head) -> Log | None:
+    def _holder(self, head: Head) -> BranchVerifier | None:
         return next((log for log in self.logs if log.is_proven and log.has(head)), None)
 
     # the log, its history
@@ -94,8 +91,8 @@ class Agency:
     def judge(self, cards: dict[bytes, dict[str, Any]], level: str) -> None:
         for log in self.logs:
             kept = log.state.kept
-            before = [one for one in self.logs if kept and one.is_proven and one.has(kept)]
-            done = [v for one in before for v, size in one.done.items() if kept and size <= kept[1]]
+            before = [log for log in self.logs if kept and log.is_proven and log.has(kept)]
+            done = [v for earlier in before for v, size in earlier.done.items() if kept and size <= kept[1]]
             log.certify(cards, dict.fromkeys(done, 0))
         mains = [log for log in self.logs if not log.branch]
         self._check_ends()
@@ -119,15 +116,15 @@ class Agency:
         if level == "certified":
             self._ask(self.log)
 
-    def _ask(self, log: Log) -> None:
+    def _ask(self, log: BranchVerifier) -> None:
         if log.certified < log.end:
             self.add(log, "log.level")
 
-    def add(self, log: Log, code: str, index: int | None = None) -> None:
-        """A problem of a branch: nobody but the bearer answers for leaves that were not signed."""
+    def add(self, log: BranchVerifier, code: str, index: int | None = None) -> None:
+        """Add a problem of a branch; the owner is at fault only if the branch is signed."""
         self.found.add((code, log.origin, index, log.is_signed))
 
-    def _name(self, log: Log, count: int) -> None:
+    def _name(self, log: BranchVerifier, count: int) -> None:
         for index, found in enumerate(log.found):
             for rule in found if index < count else ():
                 self.add(log, rule, index)
@@ -135,32 +132,32 @@ class Agency:
             self.add(log, code, at)
 
     def _ends(self) -> list[Any]:
-        return [one["ends"][self.agency] for one in self.versions if self.agency in one["ends"]]
+        return [roster["ends"][self.agency] for roster in self.versions if self.agency in roster["ends"]]
 
     def _check_ends(self) -> None:
-        """If a branch is as long as an `ends` says, one has its root."""
+        """Report an `ends` of the roster if branches reach its size and none has its root."""
         for end in self._ends():
             of_era = [log for log in self.logs if log.era == end["era"]]
             held = [log for log in of_era if len(log.state.hashes) >= end["size"] and log.claim]
             if held and not any(log.has(end_of(end)) for log in held):
                 self.add(of_era[0], "checkpoint.root")
 
-    def _may_be_log(self, log: Log) -> bool:
+    def _may_be_log(self, log: BranchVerifier) -> bool:
         if not log.is_proven or not self._is_opened(log) or self._is_cut_off(log):
             return False
         heads = [end_of(end) for end in self._ends() if end["era"] == log.era]
         return all(log.has(head) for head in heads if self._holder(head))
 
     def _is_gone(self) -> bool:
-        """Whether the agency was dropped at a state of the log."""
+        """Return whether the agency was dropped at a state of the log."""
         ends = self._ends()[-1:]
         is_named = self.agency in self.versions[-1]["roots"]
         return not is_named and any(self._contains(end_of(end)) for end in ends)
 
-    def _is_opened(self, log: Log) -> bool:
+    def _is_opened(self, log: BranchVerifier) -> bool:
         return bool(log.state.opening) if log.era > 1 else bool(log.found) and not log.found[0]
 
-    def _is_cut_off(self, log: Log) -> bool:
+    def _is_cut_off(self, log: BranchVerifier) -> bool:
         adopted = log.whos[1].roster if log.era > 1 and 1 in log.whos else None
         for roster in self.versions if adopted else ():
             end = roster["ends"].get(self.agency)
@@ -170,7 +167,7 @@ class Agency:
                 return True
         return False
 
-    def _history(self, log: Log) -> list[tuple[Head, Log]]:
+    def _history(self, log: BranchVerifier) -> list[tuple[Head, BranchVerifier]]:
         found, head = [], log.head
         while True:
             found.append((head, log))
@@ -183,24 +180,24 @@ class Agency:
     def _contains(self, head: Head) -> bool:
         return any(head[0] == at[0] and head[1] <= at[1] and log.has(head) for at, log in self.history)
 
-    def _openings(self) -> list[tuple[int, Log]]:
+    def _openings(self) -> list[tuple[int, BranchVerifier]]:
         return [(head[0], log) for head, log in self.history if head[0] > 1]
 
     def _is_settled_above(self, era: int) -> bool:
         settled = any(head[0] > era and self._is_settled(head, log) for head, log in self.history)
         return settled or self._is_gone()
 
-    def _is_settled(self, head: Head, log: Log) -> bool:
+    def _is_settled(self, head: Head, log: BranchVerifier) -> bool:
         opening = (log.era, 1, log.state.hashes[0]) if log.state.hashes else log.head
-        if any(one.certified for one in self.logs if one.is_proven and one.has(opening)):
+        if any(log.certified for log in self.logs if log.is_proven and log.has(opening)):
             return True
         return head[0] > 1 and len(log.whos[1].roster["roots"]) == 1
 
     # branches
 
-    def _place(self, log: Log) -> None:
-        """What a branch is to the log."""
-        known = next(((at, one) for at, one in self.history if at[0] == log.era), None)
+    def _place(self, log: BranchVerifier) -> None:
+        """Report a branch's problems according to its status in the log."""
+        known = next(((at, holder) for at, holder in self.history if at[0] == log.era), None)
         shared = 0
         if known:
             pairs = zip(known[1].state.hashes[: known[0][1]], log.state.hashes, strict=False)
@@ -215,7 +212,7 @@ class Agency:
         if place == "late":
             self._owe(log)
 
-    def _standing(self, log: Log) -> str:
+    def _standing(self, log: BranchVerifier) -> str:
         if not log.is_proven:
             return "unproven"
         head = log.head
@@ -225,28 +222,28 @@ class Agency:
             return "part"
         if self._is_cut_off(log):
             return "ended"
-        if not any(at[0] > log.era and self._is_settled(at, one) for at, one in self.history):
+        if not any(at[0] > log.era and self._is_settled(at, holder) for at, holder in self.history):
             return "ended" if self._is_gone() else "open"
         return "closed" if self._is_closed(log) else "late"
 
-    def _ends_of(self, log: Log) -> list[Any]:
-        """The `ends` beyond which a branch lies."""
+    def _ends_of(self, log: BranchVerifier) -> list[Any]:
+        """Return the `ends` beyond which a branch lies."""
         return [
             end for end in log.ends if log.head[:2] > (end["era"], end["size"]) and log.era < end["next_era"]
         ]
 
-    def _is_closed(self, log: Log) -> bool:
+    def _is_closed(self, log: BranchVerifier) -> bool:
         for head, opened in self.history:
             if head[0] == 1 or not self._is_settled(head, opened):
                 continue
-            for one in opened.state.opening["closes"]:  # type: ignore[index]
-                closed = head_of(one)
+            for closed_head in opened.state.opening["closes"]:  # type: ignore[index]
+                closed = head_of(closed_head)
                 holder = self._holder(closed)
                 if holder and closed[0] == log.era and closed[1] >= len(log.leaves) and holder.has(log.head):
                     return True
         return False
 
-    def _owe(self, log: Log) -> None:
+    def _owe(self, log: BranchVerifier) -> None:
         assert self.log is not None
         state = self.log.state
         for leaf in shown(log.leaves, self.ledger_id):
@@ -258,7 +255,7 @@ class Agency:
 
     # the lists
 
-    def _judge_lists(self, era: int, log: Log) -> None:
+    def _judge_lists(self, era: int, log: BranchVerifier) -> None:
         opening = log.state.opening
         assert opening is not None
         heads = sorted(map(head_of, opening["closes"]), key=lambda head: (head[2], head[0], head[1]))
@@ -327,7 +324,7 @@ class Agency:
                 self.found.add(("log.forked", origin, None, True))
 
     def _roots(self) -> set[bytes]:
-        return {one["roots"][self.agency] for one in self.versions if self.agency in one["roots"]}
+        return {roster["roots"][self.agency] for roster in self.versions if self.agency in roster["roots"]}
 
     def _judge_unproven(self, era: int) -> None:
         origin = f"{self.name}/{era}"
@@ -349,11 +346,11 @@ class Agency:
 
     # the report
 
-    def lines(self) -> list[Log]:
+    def lines(self) -> list[BranchVerifier]:
         return [log for log in self.logs if not log.branch]
 
 
-def state_head(state: State) -> Head:
+def state_head(state: LogPrefix) -> Head:
     return state.era, len(state.hashes), root_of(state.hashes)
 
 
@@ -365,7 +362,7 @@ def is_signed(note: Any, origin: str, key: bytes) -> bool:
 
 
 def shown(leaves: list[bytes], ledger_id: bytes) -> list[dict[str, Any]]:
-    """The entries that leaves show, with the kinds of their records."""
+    """Return the validly signed entries of some leaves, with the kinds of their records."""
     entries = []
     for raw in leaves:
         try:
@@ -377,7 +374,7 @@ def shown(leaves: list[bytes], ledger_id: bytes) -> list[dict[str, Any]]:
         if leaf["public"] and (not ascends or root_of(hashes) != leaf["root"]):
             continue
         if verifies(leaf["author"], DOMAIN + leaf["raw"], leaf["signature"]):
-            kinds = {one["kind"] for one in map(parsed, leaf["bodies"]) if one}
+            kinds = {record["kind"] for record in map(parsed, leaf["bodies"]) if record}
             entries.append(leaf | {"kinds": kinds})
     return entries
 
@@ -390,12 +387,12 @@ def parse_evidence(raw: bytes) -> dict[str, Any]:
     need(type(v) is list and len(v) >= 4 and v[0] == 1 and v[1] in ("size", "leaf", "opening"))
     if v[1] == "opening":
         need(len(v) == 4)
-        sides = [parse_opening_side(one) for one in v[2:]]
+        sides = [parse_opening_side(side) for side in v[2:]]
         need(v[2] < v[3])
         need(sides[0]["card"]["origin"] == sides[1]["card"]["origin"])
         return {"form": v[1], "sides": sides}
     need(len(v) == (4 if v[1] == "size" else 7) and type(v[2]) is bytes and type(v[3]) is bytes)
-    claims = [parse_checkpoint(one) for one in v[2:4]]
+    claims = [parse_checkpoint(note) for note in v[2:4]]
     need(all(claim[3][0].count("\n") == 3 and len(claim[3][1]) == 1 for claim in claims))
     need(claims[0][0] == claims[1][0] and (claims[0][1], v[2]) < (claims[1][1], v[3]))
     if v[1] == "size":

@@ -1,7 +1,4 @@
-"""The stranger's verifier, sections 1 to 6 of docs/FORMAT.md: encoding, signatures, notes, tree, files.
-
-It imports nothing of ledger, node or cli: see ``tests/independent_verifier/verifier.py``.
-"""
+"""The independent verifier, sections 1 to 6 of docs/FORMAT.md: encoding, signatures, notes, tree, files."""
 
 from __future__ import annotations
 
@@ -168,7 +165,7 @@ def parse_note(raw: bytes) -> tuple[str, Lines]:
 
 
 def signers(note: tuple[str, Lines], keys: dict[str, bytes]) -> set[str]:
-    """Names of the known keys that signed; Bad if a line of one is bad or there is none."""
+    """Return the names of the known keys that signed; raise `Bad` for a bad line of a known key, or none."""
     good = set()
     for name, short, signature, strict in note[1]:
         if name in keys and short == key_id(name, 1, keys[name]):
@@ -208,7 +205,7 @@ def root_of(hashes: list[bytes]) -> bytes:
 
 
 def lead(r: bytes, i: int, n: int, path: list[bytes]) -> tuple[bytes, list[bytes]]:
-    """The root to which a path leads, and its hashes that stand left; Bad if it has the wrong length."""
+    """Return the root that a path leads to, and the path's left hashes; raise `Bad` for a wrong length."""
     need(i < n)
     fn, sn, left = i, n - 1, []
     for p in path:
@@ -240,7 +237,7 @@ def tile_path(level: int | str, index: int, width: int) -> str:
     groups = [digits[at : at + 3] for at in range(0, len(digits), 3)]
     return (
         f"tile/{level}/"
-        + "".join(f"x{one}/" for one in groups[:-1])
+        + "".join(f"x{group}/" for group in groups[:-1])
         + groups[-1]
         + (f".p/{width}" if width < 256 else "")
     )
@@ -257,13 +254,13 @@ def bytes_max(path: str) -> int:
 
 
 def branch_of(path: str) -> str:
-    """The name of the branch whose file it is, \"\" of the main one."""
+    """Return the branch part of a path, or "" for the main branch."""
     found = LOG_FILE.fullmatch(path)
     return (found[3] or "") if found else ""
 
 
 def era_of(path: str) -> tuple[str, int] | None:
-    """Agency and era, if the path is one of the grammar's."""
+    """Return agency and era of a path, or None if the path is outside of the grammar."""
     found = LOG_FILE.fullmatch(path)
     if not found or not NAME.fullmatch(found[1]):
         return None
@@ -276,7 +273,7 @@ def era_of(path: str) -> tuple[str, int] | None:
 
 
 class Files:
-    """A dictionary or a ZIP; `read` returns None for what is absent, and raises Bad beyond its limit."""
+    """A dictionary or a ZIP; `read` returns None for an absent file, and raises `Bad` for a large file."""
 
     def __init__(self, source: dict[str, bytes] | bytes) -> None:
         self.zip = None if isinstance(source, dict) else source
@@ -297,7 +294,7 @@ def number(data: bytes, at: int, size: int) -> int:
 
 
 def directory(z: bytes) -> list[tuple[str, list[int]]]:
-    """Each member's name, with its flags, method, size, packed size and offset; Bad if it is no ZIP."""
+    """Return each member's name, flags, method, size, packed size and offset; raise `Bad` for no ZIP."""
     end = z.rfind(b"PK\5\6")
     need(end + 22 + number(z, end + 20, 2) == len(z))
     short = count, size, offset = number(z, end + 10, 2), number(z, end + 12, 4), number(z, end + 16, 4)
@@ -313,7 +310,7 @@ def directory(z: bytes) -> list[tuple[str, list[int]]]:
         name, extra, comment = (number(z, at + place, 2) for place in (28, 30, 32))
         sizes = [number(z, at + place, 4) for place in (24, 20, 42)]
         numbers = wide_numbers(z[at + 46 + name : at + 46 + name + extra])
-        sizes = [numbers.pop(0) if one == 0xFFFFFFFF and numbers else one for one in sizes]
+        sizes = [numbers.pop(0) if length == 0xFFFFFFFF and numbers else length for length in sizes]
         text = z[at + 46 : at + 46 + name].decode(errors="surrogateescape")
         members.append((text, [number(z, at + 8, 2), number(z, at + 10, 2), *sizes]))
         at += 46 + name + extra + comment
@@ -323,7 +320,7 @@ def directory(z: bytes) -> list[tuple[str, list[int]]]:
 
 
 def wide_numbers(extra: bytes) -> list[int]:
-    """The numbers of the extra field 1."""
+    """Return the numbers of the extra field 1."""
     fields: dict[int, bytes] = {}
     while len(extra) >= 4:
         kind, end = number(extra, 0, 2), 4 + number(extra, 2, 2)

@@ -1,7 +1,4 @@
-"""The stranger's verifier, sections 8 to 11 of docs/FORMAT.md: entries, leaves, and the leaf verdict.
-
-It imports nothing of ledger, node or cli: see ``tests/independent_verifier/verifier.py``.
-"""
+"""The independent verifier, sections 8 to 11 of docs/FORMAT.md: entries, leaves, and the leaf verdict."""
 
 from __future__ import annotations
 
@@ -91,8 +88,8 @@ def parse_body(raw: bytes) -> dict[str, Any]:
         need(all(is_text(url, URL) and len(url) <= 200 for url in v["urls"]))
         void = v["void_from"]
         need(type(void) is list and len(void) <= 16)
-        need(all(type(one) is list and len(one) == 3 and is_bytes(one[0]) for one in void))
-        need(all(is_place(one[1:]) for one in void))
+        need(all(type(voided) is list and len(voided) == 3 and is_bytes(voided[0]) for voided in void))
+        need(all(is_place(voided[1:]) for voided in void))
         need(all(left[0] < right[0] for left, right in pairwise(void)))
     elif kind == "roster.adopt":
         need(is_int(v["version"], 1) and is_bytes(v["hash"]) and type(v["cards"]) is dict)
@@ -139,12 +136,12 @@ def head_of(v: dict[str, Any]) -> Head:
 
 
 def end_of(v: dict[str, Any]) -> Head:
-    """What an `ends` of a roster names."""
+    """Return the head that an `ends` of a roster names."""
     return v["era"], v["size"], bytes.fromhex(v["root"])
 
 
 def uses(card: dict[str, Any]) -> list[tuple[bytes, str]]:
-    """The signing keys of a card and their uses."""
+    """Return the signing keys of a card and their uses."""
     single = [(card[f"{use}_key"], use) for use in ("log", "witness", "node")]
     return single + [(key, use) for use in ("desk", "registrar") for key in card[f"{use}_keys"]]
 
@@ -152,8 +149,8 @@ def uses(card: dict[str, Any]) -> list[tuple[bytes, str]]:
 # 11 the leaf verdict
 
 
-class State:
-    """What a prefix of a log leaves behind; `step` judges the next leaf."""
+class LogPrefix:
+    """The state after a prefix of a log; `step` judges the next leaf."""
 
     def __init__(self, ledger_id: bytes, origin: str, rosters: dict[bytes, dict[str, Any]]) -> None:
         self.ledger_id, self.origin, self.agency, self.rosters = (
@@ -163,7 +160,7 @@ class State:
             rosters,
         )
         self.head, self.hour, self.seen, self.undecided = ledger_id, 0, set(), False  # type: ignore[var-annotated]
-        self.who = Who((), (), {}, {})
+        self.who = Writers((), (), {}, {})
         self.undecided_at: int | None = None
         self.hashes: list[bytes] = []
         self.era = int(origin.split("/")[2])
@@ -171,14 +168,14 @@ class State:
         self.opening: dict[str, Any] | None = None
         self.moved: list[bytes] = []
 
-    def next_era(self, origin: str, kept: Head) -> State:
-        """The state before index 0 of a later era that keeps this one."""
-        new = State(self.ledger_id, origin, self.rosters)
+    def next_era(self, origin: str, kept: Head) -> LogPrefix:
+        """Return the state before index 0 of a later era that keeps this one."""
+        new = LogPrefix(self.ledger_id, origin, self.rosters)
         new.head, new.hour, new.seen, new.undecided = self.head, self.hour, set(self.seen), self.undecided
         new.who, new.kept, new.undecided_at = self.who, kept, 0 if self.undecided else None
         return new
 
-    def copy(self) -> State:
+    def copy(self) -> LogPrefix:
         new = self.next_era(self.origin, self.kept)  # type: ignore[arg-type]
         new.undecided_at, new.hashes, new.opening = self.undecided_at, list(self.hashes), self.opening
         new.moved = list(self.moved)
@@ -215,7 +212,7 @@ class State:
         return found
 
     def _judge_moved(self, is_moved: bool) -> set[str]:
-        """At the last moved leaf the root of all must be the announced one."""
+        """Compare the root of the moved leaves with the announced root, at the last moved leaf."""
         if not is_moved or self.opening is None or self.is_moving():
             return set()
         return set() if root_of(self.moved) == self.opening["moved"][1] else {"reconcile.moved"}
@@ -241,7 +238,7 @@ class State:
             except Bad:
                 found.add("governance.form")
         records.sort(key=lambda one: PUBLIC.index(one["kind"]))
-        kinds = [one["kind"] for one in records]
+        kinds = [record["kind"] for record in records]
         opening = ["log.reconcile"] * (self.era > 1) + ["roster.adopt", "agency.card"]
         if i == 0 and [kind for kind in kinds if kind != "staff.revoke"] != opening:
             found.add("opening.form")
@@ -261,8 +258,8 @@ class State:
     def _judge(
         self, leaf: dict[str, Any], i: int, records: list[dict[str, Any]], found: set[str], is_moved: bool
     ) -> None:
-        adopts = [one for one in records if one["kind"] == "roster.adopt"]
-        unknown = any(one["hash"] not in self.rosters for one in adopts)
+        adopts = [record for record in records if record["kind"] == "roster.adopt"]
+        unknown = any(adopt["hash"] not in self.rosters for adopt in adopts)
         if self.undecided or (i == 0 and unknown):
             found.add("adopt.undecided")
             self._stop(i)
@@ -270,7 +267,7 @@ class State:
         roster = self.rosters[adopts[0]["hash"]] if i == 0 and adopts else self.who.roster
         day = leaf["hour"] // 24
         office = self.who.office(leaf["author"], roster, self.agency, day)
-        kinds = {one["kind"] for one in records}
+        kinds = {record["kind"] for record in records}
         if is_moved and kinds == {"staff.revoke"} and self.who.is_former_registrar(leaf["author"]):
             office = "registrar"
         elif is_moved and self.who.is_desk(leaf["author"]):
@@ -293,7 +290,7 @@ class State:
         if not found:
             self.who = who
             if i == 0 and self.era > 1:
-                self.opening = next(one for one in records if one["kind"] == "log.reconcile")
+                self.opening = next(record for record in records if record["kind"] == "log.reconcile")
         elif unknown and found == {"adopt.undecided"}:
             self._stop(i)
 
@@ -302,16 +299,16 @@ class State:
         found = set()
         if kept != self.kept or (kept[0] > 1 and kept[1] == 0):
             found.add("reconcile.heads")
-        if any(one["era"] >= self.era or one["size"] == 0 for one in v["closes"]):
+        if any(closed_head["era"] >= self.era or closed_head["size"] == 0 for closed_head in v["closes"]):
             found.add("reconcile.heads")
         found |= {"reconcile.hour"} if hour != v["hour"] else set()
         found |= {"reconcile.moved"} if v["moved"][0] == 0 and v["moved"][1] != H(b"") else set()
         before = self.who.roster["version"] if self.who.roster else 0
-        until = max((self.rosters[one["hash"]]["version"] for one in adopts), default=0)
+        until = max((self.rosters[adopt["hash"]]["version"] for adopt in adopts), default=0)
         ends = [
-            one["ends"][self.agency]
-            for one in sorted(self.rosters.values(), key=lambda one: one["version"])
-            if before < one["version"] <= until and self.agency in one["ends"]
+            roster["ends"][self.agency]
+            for roster in sorted(self.rosters.values(), key=lambda one: one["version"])
+            if before < roster["version"] <= until and self.agency in roster["ends"]
         ]
         if ends and (kept, self.era) != (end_of(ends[-1]), ends[-1]["next_era"]):
             found.add("reconcile.ends")
@@ -322,7 +319,7 @@ class State:
         self.undecided = True
 
 
-class Who:
+class Writers:
     """Who may write after a prefix; never changed in place."""
 
     def __init__(self, cards: Any, adopts: Any, grants: Any, revoked: Any) -> None:
@@ -348,11 +345,13 @@ class Who:
         if any(grant["valid_from"] - 1 <= day <= grant["valid_until"] for grant in grants):
             return "staff"
         return (
-            "author.early" if grants and all(day < one["valid_from"] - 1 for one in grants) else "author.late"
+            "author.early"
+            if grants and all(day < grant["valid_from"] - 1 for grant in grants)
+            else "author.late"
         )
 
     def is_former_registrar(self, key: bytes) -> bool:
-        """Whether a registrar on any card so far, or signer of one."""
+        """Return whether a key was a registrar on any card so far, or has signed a card."""
         return any(key in card["registrar_keys"] or key == card["author"] for card, _ in self.cards)
 
     def is_desk(self, key: bytes) -> bool:
@@ -377,10 +376,10 @@ class Who:
             number, before = (card["number"] + 1, card["record_hash"]) if card else (1, None)
             dropped = set(card["registrar_keys"]) - set(v["registrar_keys"]) if card else set()
             if (v["origin"], v["number"], v["before"]) != (origin, number, before) or any(
-                one[0] not in dropped for one in v["void_from"]
+                voided[0] not in dropped for voided in v["void_from"]
             ):
                 found.add("card.chain")
-            earlier = [one for old, _ in self.cards for one in uses(old)]
+            earlier = [use_of_key for old, _ in self.cards for use_of_key in uses(old)]
             taken = {*self.grants, *self.revoked, self.root(agency)}
             if any((old["log_key"] != v["log_key"]) == (at[0] == place[0]) for old, at in self.cards) or any(
                 key in taken or any(key == old and use != was for old, was in earlier) for key, use in uses(v)
@@ -417,7 +416,7 @@ class Who:
                 found.add("revoke.position")
         return found
 
-    def after(self, v: dict[str, Any], author: bytes, place: tuple[int, int], rosters: Any) -> Who:
+    def after(self, v: dict[str, Any], author: bytes, place: tuple[int, int], rosters: Any) -> Writers:
         cards, adopts, grants, revoked = self.cards, self.adopts, self.grants, self.revoked
         if v["kind"] == "agency.card":
             cards = (*cards, (v | {"author": author}, place))
@@ -427,4 +426,4 @@ class Who:
             grants = grants | {v["key"]: (*grants.get(v["key"], ()), (v, place, author))}
         elif v["kind"] == "staff.revoke":
             revoked = revoked | {v["key"]: place}
-        return Who(cards, adopts, grants, revoked)
+        return Writers(cards, adopts, grants, revoked)

@@ -1,7 +1,4 @@
-"""The stranger's verifier, section 7 of docs/FORMAT.md: roster versions, their form, and who must sign them.
-
-It imports nothing of ledger, node or cli: see ``tests/independent_verifier/verifier.py``.
-"""
+"""The independent verifier, section 7 of docs/FORMAT.md: roster versions, and who must sign them."""
 
 from __future__ import annotations
 
@@ -36,7 +33,7 @@ def parse_roster(raw: bytes) -> dict[str, Any]:
 
     need(len(raw) <= 4 * 2**20)
     brackets = re.findall(rb"[][{}]", re.sub(rb'"(?:[^"\\]|\\.)*"', b"", raw))
-    need(max(accumulate(1 if one in b"[{" else -1 for one in brackets), default=0) <= 32)
+    need(max(accumulate(1 if bracket in b"[{" else -1 for bracket in brackets), default=0) <= 32)
     try:
         hooks = {"parse_int": whole, "parse_float": refuse, "parse_constant": refuse}
         v = json.loads(raw.decode(), object_pairs_hook=unique, **hooks)
@@ -47,10 +44,10 @@ def parse_roster(raw: bytes) -> dict[str, Any]:
     need(is_text(v["ledger"], NAME) and is_int(v["version"], 1, 10**6))
     need(v["before"] is None if v["version"] == 1 else is_text(v["before"], HEX32))
     need(type(v["agencies"]) is list and 1 <= len(v["agencies"]) <= 1000)
-    for one in v["agencies"]:
-        need(type(one) is dict and set(one) == {"id", "root_key"})
-        need(is_text(one["id"], NAME) and is_text(one["root_key"], HEX32))
-    roots = {one["id"]: bytes.fromhex(one["root_key"]) for one in v["agencies"]}
+    for member in v["agencies"]:
+        need(type(member) is dict and set(member) == {"id", "root_key"})
+        need(is_text(member["id"], NAME) and is_text(member["root_key"], HEX32))
+    roots = {member["id"]: bytes.fromhex(member["root_key"]) for member in v["agencies"]}
     need(len(v["agencies"]) == len(roots) == len(set(roots.values())))
     need(is_text(v["recovery_key"], HEX32) if len(roots) < 3 else v["recovery_key"] is None)
     recovery = bytes.fromhex(v["recovery_key"]) if v["recovery_key"] else None
@@ -78,7 +75,7 @@ def check_chain(versions: list[dict[str, Any]], new: dict[str, Any]) -> None:
     need(new["version"] == old["version"] + 1 and new["before"] == old["hash"].hex())
     need(new["ledger"] == old["ledger"])
     need(set(new["ends"]) == {name for name, key in old["roots"].items() if new["roots"].get(name) != key})
-    former = {name for one in versions for name in one["roots"]}
+    former = {name for roster in versions for name in roster["roots"]}
     need(not (former - set(old["roots"])) & set(new["roots"]))
 
 

@@ -1,7 +1,6 @@
-"""Generated agencies with forks, openings honest and not, late branches, evidence: both verifiers agree.
+"""Tests that both verifiers agree on generated forks, openings, late branches and evidence.
 
-A world is made from one number. Each is judged as it is and with files lost, swapped, spoiled, renamed; the
-verdict, the problems and whose fault they are, the lines and the counts must be the same.
+Each world is made from a seed. It is judged whole, and with files lost, swapped, damaged or renamed.
 """
 
 from __future__ import annotations
@@ -27,7 +26,7 @@ ALL = ("centre", "district", "sport")
 
 
 def busy(log: Log, dice: random.Random) -> None:
-    """A few leaves, some of them invalid."""
+    """Append a few random leaves, some of them invalid."""
     for _ in range(dice.randrange(4)):
         match dice.randrange(6):
             case 0:
@@ -51,14 +50,14 @@ def busy(log: Log, dice: random.Random) -> None:
 
 
 def opened(known: list[Log], era: int, dice: random.Random) -> Log:
-    """A later era on some state of some branch, honest or with one lie."""
+    """Return a later era on a random state of a random branch, honest or with a single lie."""
     base = dice.choice(known)
     size = dice.choice([len(base.leaves), dice.randrange(1, len(base.leaves) + 1)])
     kept, hour = branches_of(known).head_at(Branch(base), size), HOUR + 5 + era
     if dice.random() < 0.6:
         return reopened(known, kept=kept, era=era, hour=hour)
     new = era_after(known, kept, era)
-    plan = plan_for(new, known, [Branch(one).head for one in known if dice.random() < 0.6], hour=hour)
+    plan = plan_for(new, known, [Branch(log).head for log in known if dice.random() < 0.6], hour=hour)
     moved, said = [leaf.entry for leaf in plan.lists.moved], plan.reconcile
     lies = [
         {"moved": (said.moved[0] + 1, said.moved[1])},
@@ -74,7 +73,7 @@ def opened(known: list[Log], era: int, dice: random.Random) -> Log:
 
 
 def story(dice: random.Random) -> tuple[World, list[Log]]:
-    """A log forked at random, and up to three eras after it, some forked again."""
+    """Return a log forked at random, and up to three eras after it, some forked again."""
     world = World()
     log = world.logs["district"]
     log.take(log.leaf(log.entry([log.adopt(cards=log.pins())])))
@@ -95,10 +94,10 @@ def story(dice: random.Random) -> tuple[World, list[Log]]:
 
 
 def laid_out(world: World, logs: list[Log], dice: random.Random) -> Files:
-    """The tree of a node that saw the branches in some order."""
+    """Return the tree of a node that saw the branches in some order."""
     files = {name: data for name, data in world.tree().items() if not name.startswith("log/district/")}
     for era in {log.origin.era for log in logs}:
-        main, *others = dice.sample(found := [one for one in logs if one.origin.era == era], len(found))
+        main, *others = dice.sample(found := [log for log in logs if log.origin.era == era], len(found))
         files |= main.files()
         stored = {leaf_hash(raw) for raw in main.leaves}
         for branch in others:
@@ -119,12 +118,12 @@ def laid_out(world: World, logs: list[Log], dice: random.Random) -> Files:
 
 
 def spoiled(files: Files, dice: random.Random) -> Files:
-    """The files with one thing wrong."""
+    """Return the files with a single random fault."""
     names = sorted(name for name in files if name.startswith("log/district/"))
     name, other = dice.choice(names), dice.choice(names)
     match dice.randrange(5):
         case 0:
-            return {one: data for one, data in files.items() if one != name}
+            return {path: data for path, data in files.items() if path != name}
         case 1:
             at, data = dice.randrange(len(files[name])), files[name]
             return files | {name: data[:at] + bytes([data[at] ^ 1 << dice.randrange(8)]) + data[at + 1 :]}
@@ -132,15 +131,14 @@ def spoiled(files: Files, dice: random.Random) -> Files:
             return files | {name: files[other]}
         case 3:
             era = f"log/district/{dice.randrange(1, 4)}/"
-            return {one: data for one, data in files.items() if not one.startswith(era)}
+            return {path: data for path, data in files.items() if not path.startswith(era)}
         case _:
-            here, there = ("/".join(one.split("/")[:3]) for one in (name, other))
-            return files | {one.replace(here, there): data for one, data in files.items() if here in one}
+            here, there = ("/".join(path.split("/")[:3]) for path in (name, other))
+            return files | {path.replace(here, there): data for path, data in files.items() if here in path}
 
 
 @pytest.mark.parametrize("number", range(WORLDS))
 def test_both_verifiers_say_the_same_of_forks_and_eras(number: int) -> None:
-    """Whatever is in hand of it."""
     dice = random.Random(number)
     world, logs = story(dice)
     files = laid_out(world, logs, dice)
@@ -150,6 +148,5 @@ def test_both_verifiers_say_the_same_of_forks_and_eras(number: int) -> None:
 
 
 def test_the_generator_makes_eras() -> None:
-    """A control of the test above: some worlds have three eras and some one."""
     eras = [max(log.origin.era for log in story(random.Random(number))[1]) for number in range(WORLDS)]
     assert max(eras) >= 3 and min(eras) == 1

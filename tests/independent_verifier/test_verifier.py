@@ -1,8 +1,4 @@
-"""The stranger's verifier, written from docs/FORMAT.md, against ours: the same verdict on everything.
-
-Compared are the verdict, the set of (code, log, index, fault), the logs' lines and the counts: what the
-document calls agreement, and whose fault it is.
-"""
+"""Tests that the independent verifier and ours give the same verdict, problems, logs and counts."""
 
 from __future__ import annotations
 
@@ -19,36 +15,32 @@ from typing import Any
 import pytest
 
 from ledger.errors import Malformed
-from ledger.governance.events import Card, Reconcile, Revoke
+from ledger.governance.events import Card, Revoke
 from ledger.governance.roster import Ends, format_roster, parse_roster, roster_hash
 from ledger.log.leaf import parse_leaf
 from ledger.origin import Head, Place
 from ledger.records.record_types import default_schema_json
-from ledger.tlog import note
 from ledger.tlog.checkpoint import Checkpoint, sign_checkpoint
-from ledger.tlog.cosignature import cosign
 from ledger.tlog.merkle import EMPTY_ROOT
 from ledger.verify.ledger import verify
 from ledger.verify.report import Level, Report, problem_report
 from node.protocol import archive, sources
 from tests.docs import format_example
 from tests.independent_verifier import formats, verifier
+from tests.independent_verifier.log import parse_body
+from tests.simulator.remembered import worked_out_once
+from tests.support.forked_logs import nothing
 from tests.support.memory_ledger import DAY, HOUR, MemorySource, World, judged, key, record, seed
 
-MODULES = (
-    "tests.independent_verifier.verifier",
-    "tests.independent_verifier.formats",
-    "tests.independent_verifier.roster",
-    "tests.independent_verifier.log",
-    "tests.independent_verifier.tree",
-    "tests.independent_verifier.eras",
-)
+MODULES = [
+    f"tests.independent_verifier.{name}" for name in ("verifier", "formats", "roster", "log", "tree", "eras")
+]
 FLIPS = 150
 Files = dict[str, bytes]
 
 
 def facts(report: Report) -> dict[str, Any]:
-    """Our report in the stranger's form."""
+    """Return our report in the independent verifier's form."""
     value = report.value()
     keys = ("origin", "size", "root", "certified_size")
     return {
@@ -58,24 +50,27 @@ def facts(report: Report) -> dict[str, Any]:
         "records": value["records"],
         "held": value["bodies"]["held"],
         "withheld": value["bodies"]["withheld"],
-        "problems": {(one["code"], one["log"], one["index"], one["fault"]) for one in value["problems"]},
+        "problems": {
+            (problem["code"], problem["log"], problem["index"], problem["fault"])
+            for problem in value["problems"]
+        },
     }
 
 
 def agreed(files: Files, ledger_id: bytes, level: Level = "leaf") -> dict[str, Any]:
-    """What both verifiers say of these files."""
+    """Assert that both verifiers give the same report on the files; return the report."""
     ours = facts(verify(MemorySource(files), ledger_id, level=level))
     assert verifier.verify(files, ledger_id, level) == ours
     return ours
 
 
 def codes(report: dict[str, Any]) -> set[str]:
-    """The rules broken."""
+    """Return the rules broken."""
     return {code for code, *_ in report["problems"]}
 
 
 def rich() -> World:
-    """A world whose logs hold private entries, a revocation, a second card and adopt."""
+    """Return a world whose logs hold private entries, a revocation, a second card and adopt."""
     world = World()
     for log in world.logs.values():
         log.take(log.leaf(log.private([record("notice", subject=log.agency)])))
@@ -99,39 +94,29 @@ def revoke(log: Any, name: str) -> Revoke:
 
 
 def certified(world: World, cosigners: tuple[str, ...]) -> Files:
-    """The files, with cosignatures under the checkpoint of the centre's log."""
-    files = world.tree()
-    checkpoint = note.parse_note(world.logs["centre"].checkpoint())
-    lines = [note.format_line(line) for line in checkpoint.lines]
-    for name in cosigners:
-        witness = key(f"{name} witness")
-        lines.append(cosign(checkpoint.text, f"test/{name}/witness", witness, 1_700_000_000))
-    files["log/centre/1/checkpoint.certified"] = note.format_note(checkpoint.text, lines)
-    return files
+    """Return the files, with cosignatures under the checkpoint of the centre's log."""
+    return world.tree() | {"log/centre/1/checkpoint.certified": world.logs["centre"].cosigned(cosigners)}
 
 
 @pytest.mark.parametrize("module", MODULES)
-def test_the_stranger_imports_nothing_of_ours(module: str) -> None:
-    """It would prove nothing if it did."""
+def test_the_independent_verifier_imports_nothing_of_ours(module: str) -> None:
     tree = ast.parse(
         (Path(__file__).parents[2] / f"{module.replace('.', '/')}.py").read_text(encoding="utf-8")
     )
     imports = [node for node in ast.walk(tree) if isinstance(node, ast.Import | ast.ImportFrom)]
-    names = {one.module for one in imports if isinstance(one, ast.ImportFrom) and one.module}
-    names |= {alias.name for one in imports if isinstance(one, ast.Import) for alias in one.names}
+    names = {node.module for node in imports if isinstance(node, ast.ImportFrom) and node.module}
+    names |= {alias.name for node in imports if isinstance(node, ast.Import) for alias in node.names}
     assert not {name.split(".")[0] for name in names} & {"ledger", "node", "cli"}
     assert {name for name in names if name.startswith("tests")} <= set(MODULES)
 
 
 @pytest.mark.parametrize("world", [World, rich])
 def test_a_whole_ledger_is_verified(world: Callable[[], World]) -> None:
-    """Untouched files hold for both."""
     made = world()
     assert agreed(made.tree(), made.ledger_id)["verdict"] == "verified"
 
 
 def test_the_example_of_the_document_is_verified() -> None:
-    """Section 18 says what the verdict is."""
     example = format_example.Example()
     report = agreed(example.files, example.roster.hash)
     assert (report["verdict"], report["entries"], report["records"]) == ("verified", 3, 7)
@@ -139,7 +124,6 @@ def test_the_example_of_the_document_is_verified() -> None:
 
 
 def test_the_fork_of_the_document_is_open_until_an_era_closes_it() -> None:
-    """Section 18 says both verdicts."""
     fork = format_example.Fork()
     opened = agreed(fork.forked_files, fork.roster.hash)
     assert opened["problems"] == {("log.forked", "example/school/1", None, "owner")}
@@ -147,8 +131,7 @@ def test_the_fork_of_the_document_is_open_until_an_era_closes_it() -> None:
     assert (closed["verdict"], [log["size"] for log in closed["logs"]]) == ("verified", [3, 2])
 
 
-def test_the_presentation_of_the_example_shows_its_record() -> None:
-    """And a presentation with any one byte changed shows nothing else."""
+def test_the_record_proof_of_the_example_shows_its_record() -> None:
     example = format_example.Example()
     log_key = format_example.key("log").public_key
     shown = verifier.check_presentation(example.record_proof, example.roster.hash, log_key)
@@ -163,7 +146,6 @@ def test_the_presentation_of_the_example_shows_its_record() -> None:
 
 
 def test_three_cosigners_certify_and_two_do_not() -> None:
-    """The quorum of three agencies is three."""
     world = rich()
     agencies = ("centre", "district", "sport")
     for count, size in ((3, world.logs["centre"].state.size), (2, 0)):
@@ -173,7 +155,6 @@ def test_three_cosigners_certify_and_two_do_not() -> None:
 
 
 def test_an_entry_of_a_revoked_author_is_named() -> None:
-    """A revocation stops what comes after it."""
     world = World()
     log = world.logs["centre"]
     log.take(log.leaf(log.entry([revoke(log, "clerk")], by="registrar")))
@@ -192,7 +173,6 @@ def test_an_entry_of_a_revoked_author_is_named() -> None:
     ],
 )
 def test_an_entry_that_does_not_belong_is_named(rule: str, options: dict[str, Any]) -> None:
-    """Of another agency, another ledger, nobody's, or of a key that writes no private entries."""
     world = World()
     log = world.logs["centre"]
     log.append(log.leaf(log.private([record("notice")], **options)))
@@ -200,20 +180,16 @@ def test_an_entry_that_does_not_belong_is_named(rule: str, options: dict[str, An
 
 
 def test_a_reconcile_in_era_1_is_named_whoever_its_author_is() -> None:
-    """The opening of a later era copied to the place of the first one, as a damaged dossier may have it."""
     world = World(opened=False)
     log = world.logs["centre"]
-    empty = (0, EMPTY_ROOT)
-    reconcile = Reconcile(
-        kept=Head(1, 0, EMPTY_ROOT), closes=(), moved=empty, rejected=empty, hour=HOUR, reason_code="fork"
-    )
+    reconcile = nothing(Head(1, 0, EMPTY_ROOT), hour=HOUR, reason_code="fork")
     log.append(log.leaf(log.entry([log.card(), log.adopt(), reconcile], by="stranger")))
     assert {"reconcile.era", "author.unknown"} <= codes(agreed(world.tree(), world.ledger_id))
 
 
 @pytest.mark.parametrize(("rule", "hours"), [("author.early", -24 * 12), ("author.late", 24 * 301)])
 def test_an_entry_outside_of_its_grant_is_named(rule: str, hours: int) -> None:
-    """Both days of a grant are included, and the one before: somewhere it has begun."""
+    """A grant includes its first and last day, and the day before the first."""
     world = World(opened=False)
     log = world.logs["centre"]
     log.take(log.leaf(log.opening(), hour=HOUR - 24 * 20))
@@ -227,7 +203,6 @@ def test_an_entry_outside_of_its_grant_is_named(rule: str, hours: int) -> None:
 
 
 def test_staff_write_nothing_after_the_sunset() -> None:
-    """The day itself is still allowed."""
     for sunset, expected in ((DAY, set()), (DAY - 1, {"entry.sunset"})):
         world = World(sunset=sunset)
         log = world.logs["centre"]
@@ -236,7 +211,6 @@ def test_staff_write_nothing_after_the_sunset() -> None:
 
 
 def test_a_repeated_entry_and_a_falling_hour_are_named() -> None:
-    """Even where the first of the two leaves was broken."""
     world = World()
     log = world.logs["centre"]
     entry = log.private([record("notice")], agency="sport")
@@ -247,7 +221,6 @@ def test_a_repeated_entry_and_a_falling_hour_are_named() -> None:
 
 
 def test_the_roster_with_one_signature_less_is_refused() -> None:
-    """Version 1 is signed by every root key."""
     world = World()
     files = world.tree()
     files["roster/1.note"] = world.sign_roster(world.roster, ["centre", "district"])
@@ -268,8 +241,8 @@ def test_the_roster_with_one_signature_less_is_refused() -> None:
     ],
     ids=range(7),
 )
-def test_a_statute_s_json_has_bounds_of_its_own(value: bytes, rule: str) -> None:
-    """No verdict may rest on how deep or how long a value some library for JSON reads."""
+def test_the_json_of_a_record_schema_has_bounds_of_its_own(value: bytes, rule: str) -> None:
+    """No verdict may depend on the limits of a JSON library."""
     world = World()
     raw = world.roster.raw.replace(b'"statute": {', b'"statute": {"more": ' + value + b",")
     files = {"roster/1.json": raw, "roster/1.note": world.sign_roster(world.roster, ["centre"])}
@@ -278,7 +251,6 @@ def test_a_statute_s_json_has_bounds_of_its_own(value: bytes, rule: str) -> None
 
 @pytest.mark.parametrize("signers", [["centre", "district"], ["centre", "sport"], ["centre"]])
 def test_a_dropped_agency_has_no_vote_on_its_going(signers: list[str]) -> None:
-    """The two others together drop one of three; nobody else's signature takes the place of theirs."""
     world = World()
     first = world.roster
     agencies = {name: root for name, root in first.agencies.items() if name != "sport"}
@@ -299,7 +271,6 @@ def test_a_dropped_agency_has_no_vote_on_its_going(signers: list[str]) -> None:
 
 
 def test_an_adopt_of_an_unknown_version_leaves_the_rest_undecided() -> None:
-    """Not invalid: something named by hash is not in hand."""
     world = World()
     log = world.logs["centre"]
     log.append(log.leaf(log.entry([log.adopt(version=2, hash=bytes(32))], by="desk")))
@@ -309,7 +280,6 @@ def test_an_adopt_of_an_unknown_version_leaves_the_rest_undecided() -> None:
 
 
 def test_any_file_missing_is_named() -> None:
-    """Each in turn."""
     world = rich()
     files = certified(world, ("centre", "district", "sport"))
     for gone in judged(files):
@@ -320,7 +290,6 @@ def test_any_file_missing_is_named() -> None:
 
 
 def test_files_swapped_between_logs_are_named() -> None:
-    """A checkpoint or bundle of another log is not this log's."""
     world = rich()
     files = judged(world.tree())
     for name in [name for name in files if name.startswith("log/district/")]:
@@ -330,8 +299,8 @@ def test_files_swapped_between_logs_are_named() -> None:
 
 
 @pytest.mark.slow
+@worked_out_once()
 def test_flipped_bits_of_a_tree_are_judged_alike() -> None:
-    """In any file on which a verdict rests; no flip leaves the files verified."""
     world = rich()
     files = judged(world.tree())
     dice = random.Random(20260904)
@@ -362,21 +331,21 @@ def test_flipped_bits_of_a_tree_are_judged_alike() -> None:
 def test_the_example_with_one_file_more_is_judged_alike(
     name: str, data: bytes, expected: tuple[str, set[str]]
 ) -> None:
-    """What a verifier written by somebody else from the document once judged otherwise."""
+    """A verifier that somebody else wrote from the document once judged these cases differently."""
     example = format_example.Example()
     report = agreed(example.files | {name: data}, example.roster.hash)
     assert (report["verdict"], codes(report)) == expected
 
 
 def test_capitals_of_letters_that_no_file_of_a_tree_has_are_other_letters() -> None:
-    """Which of them fold to which differs by the version of Unicode."""
+    """Which of these letters fold together depends on the version of Unicode."""
     example = format_example.Example()
     notes = {"Заметки.txt": b"", "заметки.txt": b""}
     assert agreed(example.files | notes, example.roster.hash)["verdict"] == "verified"
 
 
 def zipped(files: Files, method: int = zipfile.ZIP_STORED, *, comment: bytes = b"") -> bytes:
-    """The files in a ZIP as Python makes it."""
+    """Return the files in a ZIP as Python makes it."""
     buffer = io.BytesIO()
     with zipfile.ZipFile(buffer, "w", method) as made:
         made.comment = comment
@@ -386,7 +355,7 @@ def zipped(files: Files, method: int = zipfile.ZIP_STORED, *, comment: bytes = b
 
 
 def with_zip64(data: bytes, *, count: int = 6, place: int = 0) -> bytes:
-    """The ZIP with a ZIP64 end record, as tools write where there are many members or bytes."""
+    """Return the ZIP with a ZIP64 end record, as tools write where there are many members or bytes."""
     directory, end = data[:-22], len(data) - 22 + place
     size, offset = struct.unpack("<LL", data[-10:-2])
     wide = struct.pack("<4sQHHLL4Q", b"PK\6\6", 44, 45, 45, 0, 0, count, count, size, offset)
@@ -395,7 +364,7 @@ def with_zip64(data: bytes, *, count: int = 6, place: int = 0) -> bytes:
 
 
 def streamed(files: Files) -> bytes:
-    """A ZIP whose packer could not go back: sizes stand behind the members."""
+    """Return a ZIP that was written to a pipe, so that the sizes stand behind the members."""
     made = io.BytesIO()
     pipe: Any = SimpleNamespace(write=made.write, flush=made.flush)
     with zipfile.ZipFile(pipe, "w", zipfile.ZIP_DEFLATED) as archive:
@@ -405,7 +374,7 @@ def streamed(files: Files) -> bytes:
 
 
 def changed(data: bytes, at: int, new: bytes) -> bytes:
-    """The bytes with others at a place, counted from the end if it is negative."""
+    """Return the bytes with ``new`` at a position, which counts from the end if it is negative."""
     at %= len(data)
     return data[:at] + new + data[at + len(new) :]
 
@@ -429,7 +398,7 @@ ZIPS: dict[str, tuple[Callable[[Files], bytes], str]] = {
 
 @pytest.mark.parametrize("name", ZIPS)
 def test_both_take_the_same_for_a_zip(name: str, tmp_path: Path) -> None:
-    """What libraries differ in, section 6 says."""
+    """ZIP libraries differ in these cases, so section 6 decides them."""
     example = format_example.Example()
     pack, rule = ZIPS[name]
     data = pack(example.files)
@@ -441,7 +410,6 @@ def test_both_take_the_same_for_a_zip(name: str, tmp_path: Path) -> None:
 
 @pytest.mark.slow
 def test_flipped_bits_of_a_dossier_are_judged_alike(tmp_path: Path) -> None:
-    """In members, directory and end record."""
     world = World()
     path = tmp_path / "dossier.zip"
     archive.write(path, sorted(world.tree().items()))
@@ -457,7 +425,6 @@ def test_flipped_bits_of_a_dossier_are_judged_alike(tmp_path: Path) -> None:
 
 
 def test_a_log_of_two_bundles_is_judged_alike() -> None:
-    """300 leaves, and the first bundle cut short."""
     world = World()
     log = world.logs["centre"]
     for number in range(298):
@@ -469,24 +436,17 @@ def test_a_log_of_two_bundles_is_judged_alike() -> None:
     assert short["problems"] == {("bundle.form", "test/centre/1", 0, "bundle")}
 
 
-def test_the_stranger_reads_the_same_card() -> None:
-    """One object compared field by field, as a control that the comparison compares anything."""
+def test_the_independent_verifier_reads_the_same_card() -> None:
     world = World()
     raw = parse_leaf(world.logs["centre"].leaves[0])
-    cards = [card for card in map(_stranger_body, raw.entry.bodies) if card["kind"] == Card.kind]
+    cards = [card for card in map(parse_body, raw.entry.bodies) if card["kind"] == Card.kind]
     placed = world.logs["centre"].state.authority.cards[0]
     assert [card["record_hash"] for card in cards] == [placed.hash]
     assert cards[0]["log_key"] == placed.card.log_key
 
 
-def _stranger_body(body: bytes) -> dict[str, Any]:
-    from tests.independent_verifier.log import parse_body
-
-    return parse_body(body)
-
-
 def _verify_zip(path: Path, ledger_id: bytes) -> Report:
-    """As the command does."""
+    """Verify a ZIP as the command does."""
     try:
         return verify(sources.open_path(path), ledger_id)
     except Malformed as error:
@@ -494,7 +454,6 @@ def _verify_zip(path: Path, ledger_id: bytes) -> Report:
 
 
 def test_a_false_checkpoint_is_false_though_the_last_bundle_is_left_out() -> None:
-    """Whoever leaves it out makes nothing *incomplete* that contradicts the leaves in hand."""
     world = World()
     log = world.logs["centre"]
     while log.state.size < 300:
@@ -502,6 +461,6 @@ def test_a_false_checkpoint_is_false_though_the_last_bundle_is_left_out() -> Non
     files = world.tree()
     false = Checkpoint(origin=str(log.origin), size=100, root=seed("another history"))
     files["log/centre/1/checkpoint.certified"] = sign_checkpoint(false, log.key("log"))
-    del files[next(one for one in files if one.startswith("log/centre/1/tile/entries/001"))]
+    del files[next(path for path in files if path.startswith("log/centre/1/tile/entries/001"))]
     assert verify(MemorySource(files), world.ledger_id).verdict == "failed"
     assert verifier.verify(files, world.ledger_id, "leaf")["verdict"] == "failed"

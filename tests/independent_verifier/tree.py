@@ -1,7 +1,4 @@
-"""The stranger's verifier, sections 12 and 13 of docs/FORMAT.md: one branch of one era, and its notes.
-
-It imports nothing of ledger, node or cli: see ``tests/independent_verifier/verifier.py``.
-"""
+"""The independent verifier, sections 12 and 13 of docs/FORMAT.md: a branch of an era, and its notes."""
 
 from __future__ import annotations
 
@@ -18,29 +15,31 @@ from tests.independent_verifier.formats import (
     signers,
     tile_path,
 )
-from tests.independent_verifier.log import Head, State, Who, head_of, parse_body, parse_leaf
+from tests.independent_verifier.log import Head, LogPrefix, Writers, head_of, parse_body, parse_leaf
 from tests.independent_verifier.roster import q
 
 Claim = tuple[str, int, bytes, tuple[str, Lines]]
 """Origin, size, root and note of a checkpoint."""
 
 
-class Log:
-    """One branch of one era: its problems as (code, index), and what the report says of it."""
+class BranchVerifier:
+    """Reads and judges a branch of an era; its problems are pairs of code and index."""
 
-    def __init__(self, files: Files, state: State, versions: list[dict[str, Any]], branch: str = "") -> None:
+    def __init__(
+        self, files: Files, state: LogPrefix, versions: list[dict[str, Any]], branch: str = ""
+    ) -> None:
         self.files, self.origin, self.agency, self.branch = files, state.origin, state.agency, branch
         self.state, self.start, self.era = state, state.copy(), state.era
-        named = sorted(one["version"] for one in versions if self.agency in one["roots"])
+        named = sorted(roster["version"] for roster in versions if self.agency in roster["roots"])
         self.kept = [f"certified/{version}" for version in named[1:]]
-        self.ends = [one["ends"][self.agency] for one in versions if self.agency in one["ends"]]
+        self.ends = [roster["ends"][self.agency] for roster in versions if self.agency in roster["ends"]]
         self.problems: set[tuple[str, int | None]] = set()
         self.claim: Claim | None = None
         self.public = self.private = self.certified = 0
         self.is_signed = self.is_whole = False
         self.leaves: list[bytes] = []
         self.found: list[set[str]] = []
-        self.whos: dict[int, Who] = {}
+        self.whos: dict[int, Writers] = {}
         self.good: list[tuple[tuple[str, Lines], int]] = []
         self.done: dict[int, int] = {}
 
@@ -52,22 +51,26 @@ class Log:
             return None
 
     def keeps(self) -> Head | None:
-        """What the opening says that it keeps, if there is one that can be read."""
+        """Return the head that the opening keeps, or None if the opening cannot be read."""
         try:
             claim = parse_checkpoint(self.read("checkpoint") or b"")
             width = min(256, claim[1])
             raw = self.read(tile_path("entries", 0, width)) if width else None
             leaves = split_bundle(raw or b"", width)
-            need(len(leaves) == width and sum(2 + len(one) for one in leaves) == len(raw or b""))
+            need(
+                len(leaves) == width and sum(2 + len(leaf_bytes) for leaf_bytes in leaves) == len(raw or b"")
+            )
             records = [parsed(body) for body in parse_leaf(leaves[0])["bodies"]]
-            return next(head_of(one["kept"]) for one in records if one and one["kind"] == "log.reconcile")
+            return next(
+                head_of(record["kept"]) for record in records if record and record["kind"] == "log.reconcile"
+            )
         except (Bad, IndexError, StopIteration):
             return None
 
-    def begin(self, state: State) -> None:
+    def begin(self, state: LogPrefix) -> None:
         self.state, self.start = state, state.copy()
 
-    def state_at(self, size: int) -> State:
+    def state_at(self, size: int) -> LogPrefix:
         state = self.start.copy()
         for raw in self.leaves[:size]:
             state.step(raw)
@@ -87,7 +90,7 @@ class Log:
 
     @property
     def card(self) -> Any:
-        """The current card, if it is one of this era."""
+        """The current card, if it belongs to this era."""
         cards = self.state.who.cards
         return cards[-1][0] if cards and cards[-1][1][0] == self.era else None
 
@@ -122,14 +125,14 @@ class Log:
                 self.problems.add(("log.missing", start))
                 return False
             leaves = split_bundle(raw, width)
-            if sum(2 + len(one) for one in leaves) != len(raw) or len(leaves) != width:
+            if sum(2 + len(leaf_bytes) for leaf_bytes in leaves) != len(raw) or len(leaves) != width:
                 self.problems.add(("bundle.form", start))
                 return False
-            for one in leaves:
-                found, leaf = self.state.step(one)
+            for leaf_bytes in leaves:
+                found, leaf = self.state.step(leaf_bytes)
                 index = len(self.state.hashes) - 1
                 self.found.append(found)
-                self.leaves.append(one)
+                self.leaves.append(leaf_bytes)
                 self.whos[index + 1] = self.state.who
                 self.public += leaf["count"] if leaf and leaf["public"] else 0
                 self.private += leaf["count"] if leaf and not leaf["public"] else 0
@@ -207,7 +210,7 @@ class Log:
         """Section 13.2."""
         if name == self.agency:
             return self.whos[size].cards[-1][0]["witness_key"]  # type: ignore[no-any-return]
-        adopt, roster = next(one for one in terms if name in one[1]["roots"])
+        adopt, roster = next(term for term in terms if name in term[1]["roots"])
         number, hash_ = adopt["cards"][name] or (0, b"")
         card = cards.get(hash_)
         ledger = self.origin.split("/")[0]
@@ -224,7 +227,7 @@ def parsed(body: bytes) -> dict[str, Any] | None:
 
 
 def split_bundle(raw: bytes, width: int) -> list[bytes]:
-    """The whole entries that the bytes hold, up to ``width``."""
+    """Return the whole entries that the bytes hold, up to ``width``."""
     leaves, at = [], 0
     while len(leaves) < width and at + 2 <= len(raw):
         end = at + 2 + int.from_bytes(raw[at : at + 2], "big")

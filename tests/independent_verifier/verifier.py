@@ -1,10 +1,8 @@
-"""A verifier of dossiers written from docs/FORMAT.md alone: it imports nothing of ledger, node or cli.
+"""A verifier of dossiers, written from docs/FORMAT.md alone; it imports nothing of ledger, node or cli.
 
-The sceptic's proof that the document is complete: `tests/independent_verifier/test_verifier.py` feeds both
-verifiers the same files and asks for the same verdict, problems and numbers. This file is rosters, the report
-and section 14; 1 to 6, 7, 8 to 11, 12 and 13, and 12.1 are in ``tests.independent_verifier.formats``,
-``tests.independent_verifier.roster``, ``tests.independent_verifier.log``, ``tests.independent_verifier.tree``
-and ``tests.independent_verifier.eras``. Short, not fast: it holds a whole log.
+It shows that the document is complete: ``test_verifier`` gives both verifiers the same files. This module has
+the rosters, the report and section 14; its sibling modules have the other sections. It is short rather than
+fast, and holds a whole log in memory.
 """
 
 from __future__ import annotations
@@ -12,7 +10,7 @@ from __future__ import annotations
 import re
 from typing import Any
 
-from tests.independent_verifier.eras import Agency
+from tests.independent_verifier.eras import AgencyVerifier
 from tests.independent_verifier.formats import (
     Bad,
     Files,
@@ -31,7 +29,7 @@ from tests.independent_verifier.formats import (
 )
 from tests.independent_verifier.log import DOMAIN, parse_leaf
 from tests.independent_verifier.roster import check_chain, check_quorum, parse_roster, signed_by
-from tests.independent_verifier.tree import Log
+from tests.independent_verifier.tree import BranchVerifier
 
 UNDECIDED = words(
     "roster.missing log.missing log.level adopt.undecided reconcile.missing reconcile.limit log.forked "
@@ -46,7 +44,7 @@ OWNERS = words(
 )
 SMALL = {"\u017f": "s", "\u212a": "k", "ß": "ss", "ẞ": "ss", "ﬀ": "ff", "ﬁ": "fi", "ﬂ": "fl"}
 SMALL |= {"ﬃ": "ffi", "ﬄ": "ffl", "ﬅ": "st", "ﬆ": "st"}
-SMALL |= {chr(one): chr(one + 32) for one in range(65, 91)}
+SMALL |= {chr(code): chr(code + 32) for code in range(65, 91)}
 
 
 # 12 verifying a tree, 13 certification
@@ -93,18 +91,20 @@ def verify(source: dict[str, bytes] | bytes, ledger_id: bytes, level: str = "lea
     versions, rule = read_rosters(files, ledger_id)
     codes = {rule} if rule else set()
     in_roster = [re.fullmatch(r"roster/([1-9][0-9]{0,3})\.(json|note)", name) for name in files.names]
-    if rule is None and max((int(one[1]) for one in in_roster if one), default=0) > len(versions):
+    if rule is None and max((int(match[1]) for match in in_roster if match), default=0) > len(versions):
         codes.add("roster.missing")
     parts = [part for name in files.names for part in name.removesuffix("/").split("/")]
     odd = {"", ".", ".."} & set(parts) or any(re.search(r"[\\\0:]", part) for part in parts)
     if odd or len({folded(name) for name in files.names}) < len(files.names):
         codes.add("tree.name")
-    agencies = dict.fromkeys(name for one in versions for name in one["roots"])
-    agents = [Agency(files, ledger_id, f"{versions[0]['ledger']}/{name}", versions) for name in agencies]
+    agencies = dict.fromkeys(name for roster in versions for name in roster["roots"])
+    agents = [
+        AgencyVerifier(files, ledger_id, f"{versions[0]['ledger']}/{name}", versions) for name in agencies
+    ]
     for agent in agents:
         agent.read()
     cards = {
-        card["record_hash"]: card for one in agents for log in one.logs for card, _ in log.state.who.cards
+        card["record_hash"]: card for agent in agents for log in agent.logs for card, _ in log.state.who.cards
     }
     problems = [(code, None, None, "bundle") for code in codes]
     for agent in agents:
@@ -116,11 +116,11 @@ def verify(source: dict[str, bytes] | bytes, ledger_id: bytes, level: str = "lea
 
 
 def folded(name: str) -> str:
-    small = "".join(SMALL.get(one, one) for one in name)
+    small = "".join(SMALL.get(letter, letter) for letter in name)
     return small if small.isascii() else name
 
 
-def report(problems: list[Any], logs: list[Log]) -> dict[str, Any]:
+def report(problems: list[Any], logs: list[BranchVerifier]) -> dict[str, Any]:
     undecided = all(code in UNDECIDED for code, *_ in problems)
     public, private = sum(log.public for log in logs), sum(log.private for log in logs)
     return {

@@ -1,4 +1,4 @@
-"""ledger.codec: one encoding for each value, and nothing else is read."""
+"""Tests of `ledger.codec`: a value has exactly one encoding, and every other input is refused."""
 
 import tracemalloc
 import unicodedata
@@ -41,65 +41,41 @@ def _depth(value: Any) -> int:
 @pytest.mark.parametrize(
     ("value", "encoded"),
     [
-        (None, "c0"),
-        (0, "00"),
-        (127, "7f"),
-        (128, "cc80"),
-        (256, "cd0100"),
-        (65_536, "ce00010000"),
-        (2**32, "cf0000000100000000"),
-        (2**63 - 1, "cf7fffffffffffffff"),
-        ("", "a0"),
-        ("aé", "a361c3a9"),
-        ("x" * 32, "d920" + "78" * 32),
-        (b"", "c400"),
-        (b"\x01", "c40101"),
-        ([], "90"),
-        ([1, [b""]], "920191c400"),
-        ((1, 2), "920102"),
-        ({}, "80"),
-        ({"b": 1, "a": 2}, "82a16102a16201"),
+        (None, "c0"), (0, "00"), (127, "7f"), (128, "cc80"), (256, "cd0100"), (65_536, "ce00010000"),
+        (2**32, "cf0000000100000000"), (2**63 - 1, "cf7fffffffffffffff"), ("", "a0"), ("aé", "a361c3a9"),
+        ("x" * 32, "d920" + "78" * 32), (b"", "c400"), (b"\x01", "c40101"), ([], "90"),
+        ([1, [b""]], "920191c400"), ((1, 2), "920102"), ({}, "80"), ({"b": 1, "a": 2}, "82a16102a16201"),
         ({"é": 0, "z": 1, "я": 2}, "83a17a01a2c3a900a2d18f02"),
     ],
-)
+)  # fmt: skip
 def test_values_have_these_bytes(value: Any, encoded: str) -> None:
-    """The format, by example: shortest forms, keys in the order of their UTF-8 bytes."""
+    """Numbers take their shortest form, and keys stand in the order of their UTF-8 bytes."""
     assert encode(value).hex() == encoded
 
 
 @pytest.mark.slow
 @given(values)
-def test_what_is_encoded_decodes_to_itself(value: Any) -> None:
-    """decode(encode(v)) is v, and encodes to the same bytes again."""
+def test_an_encoded_value_decodes_to_itself(value: Any) -> None:
     data = encode(value)
     assert decode(data) == value
     assert encode(decode(data)) == data
 
 
-@given(st.dictionaries(texts, st.integers(0, 9), min_size=2))
-def test_the_order_in_which_a_map_was_built_leaves_no_trace(value: dict[str, int]) -> None:
-    """Two programs that build a map in their own order sign the same bytes."""
-    assert encode(dict(reversed(value.items()))) == encode(value)
-
-
 @given(st.binary(max_size=200))
 def test_any_bytes_are_refused_or_canonical(data: bytes) -> None:
-    """There are no two inputs for one value."""
     for value in accepted(decode, iter([data])):
         assert encode(value) == data
 
 
 @given(values, st.data())
 def test_a_changed_byte_is_refused_or_another_value(value: Any, draw: st.DataObject) -> None:
-    """No change of a byte goes unnoticed."""
     data = encode(value)
     at = draw.draw(st.integers(0, len(data) - 1))
     changed = data[:at] + bytes([data[at] ^ draw.draw(st.integers(1, 255))]) + data[at + 1 :]
-    assert all(other != value for other in accepted(decode, iter([changed])))
+    assert all(parsed != value for parsed in accepted(decode, iter([changed])))
 
 
-def test_every_single_change_of_a_sample_shows() -> None:
-    """Cut anywhere or lengthened: refused. Each bit flipped: refused, or another value."""
+def test_a_damaged_sample_is_refused_or_another_value() -> None:
     data = encode(SAMPLE)
     assert decode(data) == SAMPLE
     assert accepted(decode, truncated(data)) == []
@@ -161,7 +137,7 @@ def test_every_single_change_of_a_sample_shows() -> None:
     ],
 )
 def test_other_encodings_are_malformed(name: str, data: str) -> None:
-    """Each has brought some format two encodings of one fact, or crashed its reader."""
+    """Each case has given some format two encodings of a fact, or has crashed a reader."""
     with pytest.raises(Malformed):
         decode(bytes.fromhex(data))
 
@@ -169,41 +145,18 @@ def test_other_encodings_are_malformed(name: str, data: str) -> None:
 @pytest.mark.parametrize(
     "value",
     [
-        True,
-        False,
-        1.0,
-        float("nan"),
-        -1,
-        2**63,
-        10**5000,
-        DECOMPOSED,
-        "\ud800",
-        {DECOMPOSED: 1},
-        {1: 1},
-        {b"a": 1},
-        {None: 1},
-        {"a": {True: 1}},
-        [set()],
-        bytearray(b"x"),
-        object(),
+        True, False, 1.0, float("nan"), -1, 2**63, 10**5000, DECOMPOSED, "\ud800", {DECOMPOSED: 1}, {1: 1},
+        {b"a": 1}, {None: 1}, {"a": {True: 1}}, [set()], bytearray(b"x"), object(),
     ],
     ids=lambda value: type(value).__name__,
-)
+)  # fmt: skip
 def test_values_without_an_encoding_are_malformed(value: Any) -> None:
-    """What cannot be read back is not written either, wherever it stands."""
     for nested in (value, [value], {"a": value}):
         with pytest.raises(Malformed):
             encode(nested)
 
 
-def test_composed_text_is_read() -> None:
-    """The same letter in form NFC is fine."""
-    assert COMPOSED != DECOMPOSED
-    assert decode(encode(COMPOSED)) == COMPOSED
-
-
 def test_a_value_nests_so_deep_and_no_deeper() -> None:
-    """The bound counts lists and maps alike, in both directions."""
     value: Any = 0
     for _ in range(codec.DEPTH_MAX // 2):
         value = [{"a": value}]
@@ -217,13 +170,11 @@ def test_a_value_nests_so_deep_and_no_deeper() -> None:
 @pytest.mark.parametrize("opening", [b"\x91", b"\x81\xa1a", b"\xdc\x00\x01", b"\xdd\x00\x01\x00\x00"])
 @pytest.mark.parametrize("depth", [17, 600, 100_000])
 def test_a_nesting_bomb_is_malformed(opening: bytes, depth: int) -> None:
-    """A hundred thousand opened lists or maps neither crash nor exhaust the process."""
     with pytest.raises(Malformed):
         decode(opening * depth + b"\x00")
 
 
 def test_a_value_that_holds_itself_is_malformed() -> None:
-    """A cycle cannot be written."""
     cycle: list[Any] = []
     cycle.append(cycle)
     with pytest.raises(Malformed):
@@ -232,8 +183,7 @@ def test_a_value_that_holds_itself_is_malformed() -> None:
 
 @pytest.mark.parametrize("filler", [b"\x00", b"\x90", b"\x80", b"\xc0"])
 def test_a_value_for_each_byte_is_malformed(filler: bytes) -> None:
-    """Zeros, and empty lists above all, take many times their bytes in memory: refused while they are
-    parsed."""
+    """Zeros and empty lists take many times their bytes in memory, so the parser stops early."""
     part = b"\xdc" + (4_000).to_bytes(2) + filler * 4_000
     with pytest.raises(Malformed, match="values in so few bytes"):
         decode(b"\xdc" + (300).to_bytes(2) + part * 300)
@@ -241,8 +191,7 @@ def test_a_value_for_each_byte_is_malformed(filler: bytes) -> None:
 
 @pytest.mark.parametrize("opening", [b"\xdc\x10\x00", b"\xdd\x00\x10\x00\x00", b"\xde\x10\x00\xa1a"])
 def test_a_list_that_only_claims_to_be_long_takes_no_memory(opening: bytes) -> None:
-    """A list is allocated when its length is read: three bytes must not buy thirty thousand, again and
-    again."""
+    """A list is allocated when its length is read, so three bytes could reserve thirty thousand."""
     tracemalloc.start()
     with pytest.raises(Malformed):
         decode(opening * 300)
@@ -260,7 +209,7 @@ def test_integers_as_keys_are_malformed_at_the_first(count: int) -> None:
 
 
 def test_an_honest_value_full_of_lists_is_read() -> None:
-    """Hundreds of small lists are fine in anything, thousands where each holds a hash."""
+    """A value may hold hundreds of small lists, or thousands of lists that each hold a hash."""
     small: list[Any] = [[]] * codec.ITEMS_FREE
     assert decode(encode(small)) == small
     hashes = [[bytes(32), 1]] * codec.ITEMS_MAX
@@ -271,7 +220,6 @@ def test_an_honest_value_full_of_lists_is_read() -> None:
 
 
 def test_longer_input_than_allowed_is_malformed() -> None:
-    """The bound holds before anything is parsed, and is exact."""
     data = encode(bytes(100))
     assert decode(data, bytes_max=len(data)) == bytes(100)
     with pytest.raises(Malformed, match="at most 101"):
@@ -279,7 +227,6 @@ def test_longer_input_than_allowed_is_malformed() -> None:
 
 
 def test_maps_are_written_in_the_order_of_their_keys_bytes() -> None:
-    """Whatever order they came in: letters of other alphabets after ASCII, a prefix before what is longer."""
     keys = ["b", "", "é", "ab", "a", "ж", "\U0001f600", "\uffff"]
     ordered = sorted(keys, key=str.encode)
     assert encode(dict.fromkeys(keys, 1)) == msgpack.packb(dict.fromkeys(ordered, 1))

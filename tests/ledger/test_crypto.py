@@ -1,4 +1,4 @@
-"""ledger.crypto: RFC 8032's vectors, signatures on which verifiers disagree, sealed and locked bytes."""
+"""Tests of `ledger.crypto`: RFC 8032's vectors, signatures on which verifiers disagree, and encryption."""
 
 import json
 from collections.abc import Iterator
@@ -44,7 +44,6 @@ SMALL_ORDER_X25519 = [
 
 @pytest.mark.parametrize("vector", RFC8032, ids=lambda vector: vector["name"])
 def test_signs_and_verifies_the_vectors_of_rfc_8032(vector: dict[str, str]) -> None:
-    """Each seed gives the published key and signature, and that signature verifies."""
     seed, public_key, message, signature = (
         bytes.fromhex(vector[part]) for part in ("seed", "public_key", "message", "signature")
     )
@@ -55,22 +54,19 @@ def test_signs_and_verifies_the_vectors_of_rfc_8032(vector: dict[str, str]) -> N
 
 
 def test_no_changed_signature_message_or_key_verifies() -> None:
-    """A flipped bit, a missing or an added byte anywhere ends every signature."""
     key, message = SigningKey(SEED), b"a portfolio"
     signature = key.sign(message)
-    assert not any(is_signature(key.public_key, message, other) for other in spoiled(signature))
-    assert not any(is_signature(key.public_key, other, signature) for other in spoiled(message))
-    assert not any(is_signature(other, message, signature) for other in spoiled(key.public_key))
+    assert not any(is_signature(key.public_key, message, changed) for changed in spoiled(signature))
+    assert not any(is_signature(key.public_key, changed, signature) for changed in spoiled(message))
+    assert not any(is_signature(changed, message, signature) for changed in spoiled(key.public_key))
 
 
 def test_check_signature_raises_unproven() -> None:
-    """A false signature is someone's false bytes, not a malformed input."""
     with pytest.raises(Unproven):
         check_signature(SigningKey(SEED).public_key, b"", bytes(64))
 
 
 def test_verify_many_answers_in_order() -> None:
-    """A batch names which of its signatures are false."""
     key = SigningKey(SEED)
     good = (key.public_key, b"yes", key.sign(b"yes"))
     bad = (key.public_key, b"no", key.sign(b"yes"))
@@ -79,7 +75,7 @@ def test_verify_many_answers_in_order() -> None:
 
 
 @dataclass(frozen=True)
-class Edge:
+class EdgeCase:
     """A signature that satisfies an equation; ``key`` and ``commitment`` may be odd encodings."""
 
     name: str
@@ -112,7 +108,7 @@ def _signed(
     reduced: bool = False,
     added: int = 0,
     is_accepted: bool = False,
-) -> Edge:
+) -> EdgeCase:
     """Build a signature with torsion in A and R, by messages tried until the wanted equation holds.
 
     ``key`` and ``commitment`` replace the canonical bytes; ``reduced`` hashes the canonical ones still.
@@ -131,17 +127,17 @@ def _signed(
             response = (nonce + hashed * secret) % L
             assert is_equal(response, r_point, a_point, hashed, 1 if cofactorless else 8)
             assert cofactorless or not is_equal(response, r_point, a_point, hashed, 1)
-            return Edge(name, a_bytes, r_bytes, response + added, message, is_accepted)
+            return EdgeCase(name, a_bytes, r_bytes, response + added, message, is_accepted)
     raise AssertionError("no message fits")
 
 
 def _odd_neutral() -> bytes:
-    """The neutral point with y = P + 1: reduced, it is canonical."""
+    """Return the neutral point with y = P + 1: reduced, it is canonical."""
     return (P + 1).to_bytes(32, "little")
 
 
-def _edges() -> Iterator[Edge]:
-    """The conditions of the ed25519-speccheck table (eprint 2020/1244), each built anew, and a few more."""
+def _edges() -> Iterator[EdgeCase]:
+    """Yield the cases of the ed25519-speccheck table (eprint 2020/1244), built anew, and a few more."""
     yield _signed("honest", SECRET, 0, NONCE_SCALAR, 0, is_accepted=True)
     yield _signed("small A and R, S = 0", 0, 3, 0, 5)
     yield _signed("small A, mixed R", 0, 1, NONCE_SCALAR, 7)
@@ -161,13 +157,13 @@ def _edges() -> Iterator[Edge]:
 
 
 @pytest.mark.parametrize("edge", list(_edges()), ids=lambda edge: edge.name)
-def test_the_profile_decides_where_verifiers_differ(edge: Edge) -> None:
-    """Each satisfies an equation some verifier uses; only what libsodium accepts today is a signature."""
+def test_the_profile_decides_where_verifiers_differ(edge: EdgeCase) -> None:
+    """Each case satisfies some verifier's equation; we accept exactly the cases that libsodium accepts."""
     assert is_signature(edge.key, edge.message, edge.signature) == edge.is_accepted
 
 
 def test_no_key_of_small_order_signs_anything() -> None:
-    """All eight, in every encoding: with one of them anyone could sign any message."""
+    """With any of the eight points of small order as a key, anybody could sign any message."""
     points: list[Point] = [times(order, TORSION) for order in range(8)]
     assert len(set(points)) == 8 and NEUTRAL in points
     canonical = [encode(point) for point in points]
@@ -181,7 +177,6 @@ def test_no_key_of_small_order_signs_anything() -> None:
 
 
 def test_bytes_that_are_no_point_are_no_key() -> None:
-    """A y without an x is refused as a key, and as a key to seal to."""
     y = next(y for y in range(2, 100) if edwards_curve.point_of(y) is None)
     assert not is_signature(y.to_bytes(32, "little"), b"", SigningKey(SEED).sign(b""))
     with pytest.raises(Malformed):
@@ -190,7 +185,7 @@ def test_bytes_that_are_no_point_are_no_key() -> None:
 
 @pytest.mark.parametrize("length", [0, 31, 33, 64])
 def test_secrets_of_another_length_are_malformed(length: int) -> None:
-    """Thirty-two bytes or nothing: libsodium itself would read past the end of a shorter secret."""
+    """libsodium would read past the end of a shorter secret."""
     wrong = bytes(length)
     with pytest.raises(Malformed):
         SigningKey(wrong)
@@ -201,7 +196,7 @@ def test_secrets_of_another_length_are_malformed(length: int) -> None:
 
 
 def test_a_key_does_not_show_its_seed() -> None:
-    """Logs and tracebacks hold reprs."""
+    """Logs and tracebacks contain the ``repr`` of a key."""
     shown = repr(SigningKey(SEED))
     assert SEED.hex() not in shown and repr(SEED)[2:-1] not in shown and "seed" not in shown
 
@@ -215,16 +210,15 @@ def test_sealing_keys_are_x25519() -> None:
 
 
 @given(st.binary(max_size=300))
-def test_what_is_sealed_to_a_key_opens_with_its_secret(plaintext: bytes) -> None:
-    """A key that is used once and a tag make it 48 bytes longer; no two sealings are equal."""
+def test_sealed_bytes_open_with_the_recipients_secret(plaintext: bytes) -> None:
     recipient = crypto.sealing_public_key(SEED)
     sealed = crypto.seal(recipient, plaintext)
     assert len(sealed) == len(plaintext) + 48 and sealed != crypto.seal(recipient, plaintext)
     assert crypto.open_sealed(SEED, sealed) == plaintext
 
 
-def test_what_a_browser_has_sealed_opens() -> None:
-    """Made once by the family's page, which follows RFC 9180 by itself."""
+def test_bytes_sealed_by_a_browser_open() -> None:
+    """The family's page made this vector with its own code for RFC 9180."""
     sealed = (
         "25bca34331fb4285a1127d18e2b9e925749fdede26ba0de2ed3ed6e17514f259cd9ccd9e"
         "ccb6cf9a3dad626134035509714db40cda39"
@@ -232,8 +226,7 @@ def test_what_a_browser_has_sealed_opens() -> None:
     assert crypto.open_sealed(SEED, bytes.fromhex(sealed)) == b"a body"
 
 
-def test_what_is_sealed_opens_unchanged_only() -> None:
-    """Any change, cut or addition to sealed bytes, or another key, is unproven."""
+def test_changed_sealed_bytes_do_not_open() -> None:
     sealed = crypto.seal(crypto.sealing_public_key(SEED), b"a body")
     assert accepted(lambda data: crypto.open_sealed(SEED, data), truncated(sealed)) == []
     assert accepted(lambda data: crypto.open_sealed(SEED, data), extended(sealed)) == []
@@ -247,13 +240,11 @@ def test_what_is_sealed_opens_unchanged_only() -> None:
     "recipient", [*SMALL_ORDER_X25519, b"", bytes(31), bytes(33)], ids=lambda key: key.hex()[:16]
 )
 def test_nothing_is_sealed_to_a_key_that_anybody_opens(recipient: bytes) -> None:
-    """A card that names a sealing key of small order, or no key, is refused, not a crash."""
     with pytest.raises(Malformed):
         crypto.seal(recipient, b"a body")
 
 
-def test_a_signing_key_is_sealed_to_by_its_public_half() -> None:
-    """Both conversions of one Ed25519 key fit together."""
+def test_a_signing_key_converts_to_a_sealing_key() -> None:
     key = SigningKey(SEED)
     recipient = crypto.sealing_key_of(key.public_key)
     secret = crypto.sealing_seed_of(key)
@@ -263,21 +254,18 @@ def test_a_signing_key_is_sealed_to_by_its_public_half() -> None:
 
 @pytest.mark.parametrize("public_key", [b"", bytes(31), encode(NEUTRAL), encode(TORSION), b"\xff" * 32])
 def test_no_sealing_key_comes_from_a_bad_signing_key(public_key: bytes) -> None:
-    """Wrong length, small order and no point are malformed."""
     with pytest.raises(Malformed):
         crypto.sealing_key_of(public_key)
 
 
 @given(st.binary(max_size=300))
-def test_what_is_locked_unlocks(plaintext: bytes) -> None:
-    """nonce ‖ ciphertext, forty bytes longer, gives the plaintext back."""
+def test_locked_bytes_unlock(plaintext: bytes) -> None:
     locked = crypto.lock(SEED, plaintext, NONCE)
     assert locked.startswith(NONCE) and len(locked) == len(plaintext) + 40
     assert crypto.unlock(SEED, locked) == plaintext
 
 
-def test_what_a_key_locks_once_needs_no_nonce() -> None:
-    """Zeros in front open it; a key of another length is refused."""
+def test_a_key_that_locks_only_once_uses_a_nonce_of_zeros() -> None:
     batch = [(bytes([number]) * 32, bytes([number]) * length) for number, length in enumerate((9, 0, 700))]
     for (key, plaintext), locked in zip(batch, crypto.lock_each(batch), strict=True):
         assert crypto.unlock(key, bytes(len(NONCE)) + locked) == plaintext
@@ -286,14 +274,12 @@ def test_what_a_key_locks_once_needs_no_nonce() -> None:
 
 
 def test_locked_bytes_unlock_unchanged_only() -> None:
-    """Any change, cut or addition to locked bytes, or another key, is unproven."""
     locked = crypto.lock(SEED, b"a data key", NONCE)
     assert accepted(lambda data: crypto.unlock(SEED, data), spoiled(locked)) == []
     assert accepted(lambda key: crypto.unlock(key, locked), spoiled(SEED)) == []
 
 
 def test_a_passphrase_gives_one_key_for_its_parameters() -> None:
-    """Salt, passphrase and cost each change the key; the same four give it again."""
 
     def derive(passphrase: bytes = b"correct horse", salt: bytes = bytes(16), operations: int = 1) -> bytes:
         return crypto.passphrase_key(passphrase, salt, operations=operations, memory_bytes=8192)
@@ -309,6 +295,6 @@ def test_a_passphrase_gives_one_key_for_its_parameters() -> None:
 def test_parameters_argon2_does_not_take_are_malformed(
     salt_bytes: int, operations: int, memory_bytes: int
 ) -> None:
-    """A key file states them, so a spoiled file must be named as such."""
+    """The parameters come from a key file, which may be damaged."""
     with pytest.raises(Malformed):
         crypto.passphrase_key(b"p", bytes(salt_bytes), operations=operations, memory_bytes=memory_bytes)

@@ -1,4 +1,4 @@
-"""ledger.persistent: mappings and lists whose older versions stay as they were, and cost little."""
+"""Tests of `ledger.persistent`: older versions of a map or list stay unchanged and take little memory."""
 
 from __future__ import annotations
 
@@ -11,21 +11,26 @@ from tests.support.work import peak_of
 
 
 def test_every_version_stays_as_it_was() -> None:
-    """Grown in any order, tried and dropped: each is what a dictionary would be."""
+    """Every version equals a plain dictionary that was changed in the same way."""
     dice = random.Random(5)
     versions: list[tuple[LayeredMap[int, int], dict[int, int]]] = [(LayeredMap(), {})]
     for number in range(600):
         grown, expected = versions[dice.randrange(max(0, len(versions) - 3), len(versions))]
         key = dice.randrange(300)
         if dice.random() < 0.05:
-            versions.append((grown.without(key), {one: item for one, item in expected.items() if one != key}))
+            versions.append(
+                (
+                    grown.without(key),
+                    {known_key: item for known_key, item in expected.items() if known_key != key},
+                )
+            )
         else:
             more = {key + step: number for step in range(dice.randrange(4))}
             versions.append((grown.with_items(more), expected | more))
     for grown, expected in versions:
         assert dict(grown) == expected and len(grown) == len(expected)
         assert list(grown) == list(expected)
-        assert all((one in grown) == (one in expected) for one in range(305))
+        assert all((known_key in grown) == (known_key in expected) for known_key in range(305))
         assert grown.get(-1) is None
 
 
@@ -43,7 +48,7 @@ def test_states_at_many_sizes_share_what_they_hold() -> None:
 
 
 def test_every_version_of_a_list_stays_as_it_was() -> None:
-    """Appended to in any order, tried and dropped: each is what a tuple would be."""
+    """Every version equals a plain tuple that was changed in the same way."""
     dice = random.Random(4)
     versions: list[tuple[GrownList[int], tuple[int, ...]]] = [(GrownList(), ())]
     for number in range(400):
@@ -61,8 +66,7 @@ def test_every_version_of_a_list_stays_as_it_was() -> None:
         assert all(grown[place] == expected[place] for place in range(-len(expected), len(expected)))
 
 
-def test_beyond_its_end_there_is_nothing() -> None:
-    """An older version does not see what a newer one has appended."""
+def test_an_older_list_does_not_see_later_items() -> None:
     older = GrownList[int]().with_item(1)
     newer = older.with_item(2)
     for grown, place in ((older, 1), (older, -2), (newer, 2), (GrownList[int](), 0), (GrownList[int](), -1)):
@@ -70,15 +74,14 @@ def test_beyond_its_end_there_is_nothing() -> None:
             grown[place]
 
 
-def test_equal_is_what_holds_the_same() -> None:
-    """However it came to be."""
+def test_lists_with_equal_items_are_equal() -> None:
     one, other = GrownList[int]().with_item(1), GrownList[int]().with_item(1).with_item(2).first(1)
     assert one == other and hash(one) == hash(other)
     assert one != GrownList[int]() and one != [1]
 
 
-def test_versions_with_one_beginning_share_it() -> None:
-    """A log has thousands of adopts, and thousands of eras that go on from it, each with one of its own."""
+def test_lists_share_their_common_beginning() -> None:
+    """A log may have thousands of adopts, and thousands of eras that each add an adopt."""
 
     def eras(count: int) -> list[GrownList[int]]:
         grown = GrownList[int]()

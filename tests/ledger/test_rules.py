@@ -1,4 +1,4 @@
-"""ledger.rules: one table, and an attack on every line of it."""
+"""Tests of `ledger.rules`: the table of rules is well formed, and each rule has an attack."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ import random
 import pytest
 
 from ledger.errors import LedgerError, Refused
-from ledger.rules import RULES, check_none, in_order, violation
+from ledger.rules import RULES, Rule, check_none, in_order, violation
 from tests.ledger.forks import test_moved_records, test_repair_opening, test_repair_rules
 from tests.ledger.log import test_state
 from tests.ledger.records import test_portfolio
@@ -22,11 +22,10 @@ ATTACKED_ELSEWHERE = {
     "scope.opening": "a scope against its commitment: the node's door",
     "record.proof": "a record shown alone: ledger.verify.record_proof",
 }
-"""Rules that are held where bodies come in, not in the modules that these tests attack."""
+"""Rules that are checked where record bodies come in, and whose attacks stand in other tests."""
 
 
 def test_every_rule_of_the_table_has_an_attack_that_breaks_it() -> None:
-    """A new rule without an attack fails here, and so does a rule that nothing breaks any more."""
     assert test_state.ATTACKS and test_repair_opening.ATTACKS and test_portfolio.ATTACKS and test_ledger.TREE
     assert test_repair_rules and test_agency and test_moved_records and test_hostile_trees and test_families
     lacking = set(RULES) - set(COVERED) - set(ATTACKED_ELSEWHERE)
@@ -36,16 +35,13 @@ def test_every_rule_of_the_table_has_an_attack_that_breaks_it() -> None:
 
 
 @pytest.mark.parametrize("rule", RULES.values(), ids=str)
-def test_every_rule_is_a_line_for_people_too(rule: object) -> None:
-    """A name of two words, one error class, and a text that fits a line."""
-    one = RULES[rule.name]  # type: ignore[attr-defined]
-    assert one.name.count(".") == 1 and one.name == one.name.lower()
-    assert issubclass(one.error, LedgerError)
-    assert 10 < len(one.text) <= 80 and not one.text.endswith(".")
+def test_every_rule_has_a_name_an_error_class_and_a_short_text(rule: Rule) -> None:
+    assert rule.name.count(".") == 1 and rule.name == rule.name.lower()
+    assert issubclass(rule.error, LedgerError)
+    assert 10 < len(rule.text) <= 80 and not rule.text.endswith(".")
 
 
 def test_violations_come_in_the_order_of_the_table() -> None:
-    """Whatever order the work ran in; records keep theirs."""
     found = [violation(name, "x", index=1) for name in RULES]
     shuffled = found.copy()
     random.Random(1).shuffle(shuffled)
@@ -54,10 +50,9 @@ def test_violations_come_in_the_order_of_the_table() -> None:
     assert in_order(same) == same
 
 
-def test_none_is_no_refusal_and_any_is_one() -> None:
-    """`Refused` carries what was broken, in order."""
+def test_check_none_raises_with_the_violations_in_order() -> None:
     check_none([])
     with pytest.raises(Refused) as caught:
         check_none([violation("record.fields", "two"), violation("leaf.form", "one")])
-    assert [one.rule.name for one in caught.value.violations] == ["leaf.form", "record.fields"]
+    assert [violation.rule.name for violation in caught.value.violations] == ["leaf.form", "record.fields"]
     assert str(caught.value) == "leaf.form: one; record.fields: two"

@@ -1,4 +1,4 @@
-"""ledger.sentence: English that keeps its values apart, on every way that it takes to its reader."""
+"""Tests of `ledger.sentence`: a sentence keeps its template and values, so that it can be translated."""
 
 from __future__ import annotations
 
@@ -30,7 +30,6 @@ OUTER = Sentence("{path}: {problem}", "a.csv", INNER)
 
 
 def test_an_error_says_english_and_keeps_its_values() -> None:
-    """``str(error)`` is what it was, and more: within another error too."""
     inner = Malformed("row {row}: no date", 12)
     outer = Malformed("{path}: {problem}", "a.csv", inner)
     assert str(outer) == "a.csv: row 12: no date"
@@ -40,19 +39,16 @@ def test_an_error_says_english_and_keeps_its_values() -> None:
 
 
 def test_braces_in_a_value_are_no_placeholder() -> None:
-    """A file may be called {problem}; a sentence without values may show braces."""
     assert Sentence("{path}: {problem}", "{problem}", "{path}") == "{problem}: {path}"
     assert Sentence("a head is {era, size, root}") == "a head is {era, size, root}"
 
 
 @pytest.mark.parametrize(("count", "said"), [(1, "1 record"), (0, "0 records"), (21, "21 records")])
-def test_a_number_takes_its_form(count: int, said: str) -> None:
-    """English has two; other languages ask the catalogue."""
+def test_a_count_selects_singular_or_plural(count: int, said: str) -> None:
     assert Sentence("{count} record", count, plural="{count} records") == said
 
 
 def test_a_refusal_names_its_rules_with_their_values() -> None:
-    """The first few, joined; each can still be said in another language."""
     refused = Refused(
         (violation("record.date", Sentence("{name} is late", "date")), violation("record.kind", "x"))
     )
@@ -64,8 +60,7 @@ def test_a_refusal_names_its_rules_with_their_values() -> None:
 @pytest.mark.parametrize(
     "text", [OUTER, joined("; ", [INNER, "plain"]), "plain", "[1, 2]", Sentence("no date")]
 )
-def test_a_sentence_comes_back_from_wherever_it_was_kept(text: str) -> None:
-    """JSON, a text alone, a copy, another process."""
+def test_a_sentence_survives_json_packing_copying_and_pickling(text: str) -> None:
     for back in (
         from_value(json.loads(json.dumps(to_value(text)))),
         unpack(pack(text)),
@@ -76,8 +71,7 @@ def test_a_sentence_comes_back_from_wherever_it_was_kept(text: str) -> None:
         assert to_value(back) == to_value(text)
 
 
-def test_a_text_of_an_answer_is_heard_with_the_values_beside_it() -> None:
-    """English for whoever reads the answer alone; the values for whoever reads another language."""
+def test_the_texts_of_an_answer_get_their_values_back() -> None:
     answer = {"detail": OUTER, "records": [{"detail": INNER}, {"detail": "plain"}]}
     sentences = json.loads(json.dumps(sentences_in(answer)))
     assert to_value(heard("a.csv: row 12: no date", sentences)) == to_value(OUTER)
@@ -85,7 +79,7 @@ def test_a_text_of_an_answer_is_heard_with_the_values_beside_it() -> None:
 
 
 def test_a_false_node_says_nothing_in_russian_that_its_english_does_not() -> None:
-    """The values that it sends beside a text must give this very text."""
+    """The values that a node sends beside a text must give exactly that text."""
     false = {"all is well": to_value(Sentence("{path}: the disk is full", "x"))}
     assert heard("all is well", false).template == "all is well"
 
@@ -94,29 +88,24 @@ def test_a_false_node_says_nothing_in_russian_that_its_english_does_not() -> Non
     "value",
     [
         ["{a}" * 2_000, {"a": "long " * 10}],
-        ["{a}{a}", {"a": ["{a}" * 100, {"a": ["{a}" * 100, {"a": "x" * 100}]}]}],
-        None,
-        [],
-        ["x"],
-        ["x", []],
+        ["{a}{a}", {"a": ["{a}" * 100, {"a": ["{a}" * 100, {"a": "x" * 100}]}]}], None, [], ["x"], ["x", []],
         {"x": 1},
     ],
-)
+)  # fmt: skip
 def test_a_sentence_that_would_fill_the_memory_is_none(value: object) -> None:
-    """Eight templates in each other, each naming its value a thousand times, would be a terabyte."""
+    """Eight nested templates that each name their value a thousand times would fill a terabyte."""
     with pytest.raises(ValueError):
         from_value(value)
     assert heard("x", {"x": value}).values == {}
 
 
 def test_a_list_of_refusals_does_not_double_its_answer() -> None:
-    """4,096 refused records have their values beside the first of them only."""
+    """Only the first refusals of a long list are sent with their values."""
     found = sentences_in([Sentence("record {number}", number) for number in range(4_096)])
     assert len(found) == SENTENCES_MAX and "record 0" in found
 
 
 @given(st.text(max_size=300))
-def test_whatever_is_stored_or_sent_is_read(text: str) -> None:
-    """No text breaks the reader, or becomes longer than it may be."""
+def test_any_text_is_read_and_stays_bounded(text: str) -> None:
     assert len(unpack(text)) <= max(len(text), CHARS_MAX)
     assert heard(text, {text: text}) == text

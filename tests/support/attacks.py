@@ -1,5 +1,4 @@
-"""Which attack breaks which rule: `tests/ledger/test_rules.py` fails for a rule of the table that nobody
-attacks."""
+"""Collects which test attacks which rule, so that `tests/ledger/test_rules.py` finds unattacked rules."""
 
 from __future__ import annotations
 
@@ -15,7 +14,7 @@ COVERED: dict[str, list[str]] = {}
 
 @dataclass(frozen=True)
 class Attack:
-    """One attack: the rule that must stop it, others that it breaks on the way, and how it is made."""
+    """An attack: the rule that must stop it, further rules that it may break, and its function."""
 
     rule: str
     make: Callable[..., Any]
@@ -30,7 +29,7 @@ Decorator = Callable[[Callable[..., Any]], Callable[..., Any]]
 
 
 def covers(*rules: str) -> Decorator:
-    """Mark a test as one that breaks these rules and asserts that they are named."""
+    """Mark a test that breaks the given rules and asserts that they are named."""
 
     def mark(test: Callable[..., Any]) -> Callable[..., Any]:
         for rule in rules:

@@ -1,7 +1,7 @@
-"""A log of many entries on disk, and a process that verifies it: for what memory and time it takes.
+"""Writes a large log to disk, or verifies it and measures time and memory.
 
-python -m tests.support.big_log build DIR ENTRIES     writes the tree, prints the ledger id
-python -m tests.support.big_log verify DIR LEDGER_ID  prints verdict, entries, peak memory and seconds as JSON
+``python -m tests.support.big_log build DIR ENTRIES`` writes the tree and prints the ledger id. ``python -m
+tests.support.big_log verify DIR LEDGER_ID`` prints the measurements as JSON.
 """
 
 from __future__ import annotations
@@ -35,12 +35,12 @@ class Folder:
         return file.read_bytes()[offset:]
 
     def names(self) -> list[str] | None:
-        files = (one for one in self._path.rglob("*") if one.is_file())
-        return sorted(one.relative_to(self._path).as_posix() for one in files)
+        files = (path for path in self._path.rglob("*") if path.is_file())
+        return sorted(path.relative_to(self._path).as_posix() for path in files)
 
 
 def fill(log: Log, entries: int) -> None:
-    """Append private entries of the clerk, judged later: with roots of nothing."""
+    """Append private entries of the clerk with made-up roots, without judging them."""
     clerk = log.key("clerk")
     head = log.state.head
     for number in range(entries):
@@ -64,7 +64,7 @@ def build(folder: Path, entries: int) -> str:
 
 
 def measure(folder: Path, ledger_id: str) -> dict[str, object]:
-    """Verify the tree; return the outcome and what it took."""
+    """Verify the tree; return verdict, entries, seconds and peak memory."""
     start = time.perf_counter()
     report = verify(Folder(folder), bytes.fromhex(ledger_id))
     return {
@@ -76,10 +76,10 @@ def measure(folder: Path, ledger_id: str) -> dict[str, object]:
 
 
 def peak_mb() -> float:
-    """Most memory that this process had; getrusage would also count the process that started it."""
+    """Return the peak memory of this process; getrusage would also count the parent process."""
     status = Path("/proc/self/status")
     if status.exists():
-        line = next(one for one in status.read_text().splitlines() if one.startswith("VmHWM"))
+        line = next(line for line in status.read_text().splitlines() if line.startswith("VmHWM"))
         return int(line.split()[1]) / 1024
     return resource.getrusage(resource.RUSAGE_SELF).ru_maxrss / 1024
 

@@ -1,4 +1,4 @@
-"""Looks in files and answers for what must stand nowhere, in whatever form it may stand there."""
+"""Searches files and answers for secret values (canaries), in every usual encoding and packing."""
 
 from __future__ import annotations
 
@@ -11,14 +11,14 @@ from functools import cache
 from urllib.parse import quote
 
 ENCODINGS = ("utf-8", "utf-16-le", "utf-16-be", "cp1251")
-"""Of text. What UTF-16 writes of English letters is the same bytes one place further."""
+"""The text encodings that are searched. For English letters both UTF-16 forms have the same bytes."""
 PACKED_BYTES_MAX = 64 * 1024 * 1024
 _ZLIB = re.compile(rb"\x1f\x8b\x08|\x78[\x01\x5e\x9c\xda]")
 _ZIP_MEMBER = re.compile(rb"PK\x03\x04.{22}(..)(..)", re.DOTALL)
 
 
 def found_in(data: bytes, canaries: Mapping[str, str | bytes]) -> set[str]:
-    """Return the names of those canaries that stand in ``data``, or in what is packed in it."""
+    """Return the names of the canaries that stand in ``data``, packed or not."""
     parts = list(opened(data))
     return {
         name
@@ -34,7 +34,7 @@ def forms(value: str | bytes) -> frozenset[bytes]:
         return frozenset(_written(value))
     escaped = json.dumps(value)[1:-1], quote(value, safe="")
     texts = {value.encode(encoding).strip(b"\0") for encoding in ENCODINGS}
-    texts |= {one.encode() for text in escaped for one in (text, text.lower())}
+    texts |= {form.encode() for text in escaped for form in (text, text.lower())}
     return frozenset(form for text in texts for form in _written(text))
 
 
@@ -57,7 +57,7 @@ def opened(data: bytes, depth: int = 2) -> Iterator[bytes]:
 
 
 def _written(value: bytes) -> Iterator[bytes]:
-    """The bytes as they are and reversed, in hex, and in base64 at each of its three offsets."""
+    """Yield the bytes as they are, reversed, in hex, and in base64 at each of its three offsets."""
     yield from (value, value[::-1], value.hex().encode(), value.hex().upper().encode())
     for shift in range(3):
         encoded = base64.b64encode(bytes(shift) + value)

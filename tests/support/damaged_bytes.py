@@ -1,4 +1,4 @@
-"""What every decoder is fed beside its whole input: cut short, lengthened, and with each byte changed."""
+"""Damages bytes for tests of decoders: cuts them, lengthens them, and changes each byte."""
 
 from collections.abc import Callable, Iterator
 
@@ -6,31 +6,31 @@ from ledger.errors import Malformed, Unproven
 
 
 def truncated(data: bytes) -> Iterator[bytes]:
-    """Every proper prefix."""
+    """Yield every proper prefix."""
     return (data[:end] for end in range(len(data)))
 
 
 def extended(data: bytes) -> Iterator[bytes]:
-    """Trailing bytes that have fooled parsers, and the input twice."""
+    """Yield the input with trailing bytes that have fooled parsers, and the input twice."""
     return (data + tail for tail in (b"\x00", b"\n", b" ", b"\xc0", b"\xff", b"A", b"=", data))
 
 
 def flipped(data: bytes) -> Iterator[bytes]:
-    """Each bit of each byte flipped, and each byte turned into a newline, a space and a zero."""
+    """Yield the input with each bit flipped, and with each byte replaced by newline, space and zero."""
     for at, byte in enumerate(data):
         others = {byte ^ (1 << bit) for bit in range(8)} | {0x0A, 0x20, 0x00}
-        for other in sorted(others - {byte}):
-            yield data[:at] + bytes([other]) + data[at + 1 :]
+        for changed in sorted(others - {byte}):
+            yield data[:at] + bytes([changed]) + data[at + 1 :]
 
 
 def spoiled(data: bytes) -> Iterator[bytes]:
-    """All of the above."""
+    """Yield the input truncated, extended and flipped."""
     for kind in (truncated, extended, flipped):
         yield from kind(data)
 
 
 def accepted(decode: Callable[[bytes], object], inputs: Iterator[bytes]) -> list[object]:
-    """Return what ``decode`` made of the inputs it did not refuse; any other exception fails the test."""
+    """Return the values of the inputs that ``decode`` accepts; an unexpected exception fails the test."""
     values: list[object] = []
     for data in inputs:
         try:
@@ -41,5 +41,5 @@ def accepted(decode: Callable[[bytes], object], inputs: Iterator[bytes]) -> list
 
 
 def as_text(decode: Callable[[str], object]) -> Callable[[bytes], object]:
-    """Feed a decoder of text: bytes that are no UTF-8 arrive as lone surrogates, the worst a str can hold."""
+    """Adapt a decoder of text to bytes; bytes that are no UTF-8 arrive as lone surrogates."""
     return lambda data: decode(data.decode(errors="surrogateescape"))

@@ -51,7 +51,7 @@ def times(scalar: int, point: Point) -> Point:
 
 
 def point_of(y: int) -> Point | None:
-    """The point with this y and the even x, if there is one."""
+    """Return the point with this y and the even x, if there is one."""
     square = (y * y - 1) * pow(D * y * y + 1, -1, P) % P
     x = pow(square, (P + 3) // 8, P)
     if x * x % P != square:
@@ -62,13 +62,13 @@ def point_of(y: int) -> Point | None:
 
 
 def encode(point: Point) -> bytes:
-    """The canonical 32 bytes of a point."""
+    """Return the canonical 32 bytes of a point."""
     x, y = point
     return (y | (x & 1) << 255).to_bytes(32, "little")
 
 
 def _torsion() -> Point:
-    """A point of order 8: L times some point that is in no smaller subgroup."""
+    """Return a point of order 8."""
     for y in range(2, 100):
         point = point_of(y)
         if point is not None and times(4, times(L, point)) != NEUTRAL:
@@ -83,11 +83,11 @@ TORSION = _torsion()
 
 
 def challenge(commitment: bytes, key: bytes, message: bytes) -> int:
-    """SHA-512(R ‖ A ‖ M) mod L, of the bytes as they stand."""
+    """Return SHA-512(R ‖ A ‖ M) mod L of the bytes as they are given."""
     return int.from_bytes(hashlib.sha512(commitment + key + message).digest(), "little") % L
 
 
 def is_equal(response: int, commitment: Point, key: Point, hashed: int, cofactor: int) -> bool:
-    """Whether cofactor * S * B = cofactor * (R + k * A): the equation, with none of the strict checks."""
+    """Return whether cofactor * S * B = cofactor * (R + k * A), without any of the strict checks."""
     right = add(commitment, times(hashed, key))
     return times(cofactor * response, BASE) == times(cofactor, right)

@@ -1,4 +1,4 @@
-"""What a family's page asks of a node, for tests."""
+"""Makes the requests that a family's page makes."""
 
 from __future__ import annotations
 
@@ -18,5 +18,5 @@ def family_key(seed: bytes, digits: str) -> SigningKey:
 
 
 def ask_family(name: str, arguments: Mapping[str, Any], asker: Asker) -> Procedure[dict[str, Any]]:
-    """Return the answer to what a family asks; raises `ProblemAnswer`, one for all that is not its to ask."""
+    """Return the answer to a family's request; raise `ProblemAnswer` if the node refuses."""
     return (yield from _ask(OfFamily(name=name, arguments=arguments), asker))

@@ -1,4 +1,4 @@
-"""Branches and later eras of the test world's logs: forks made on purpose, and openings honest or not."""
+"""Builds forks and later eras of the logs in `memory_ledger`, with honest or dishonest openings."""
 
 from __future__ import annotations
 
@@ -60,7 +60,7 @@ class Branch:
 
 @dataclass
 class Numbers:
-    """Where `work` takes the next number from: no two entries of a test are the same."""
+    """A counter for `work`, so that no two entries of a test are equal."""
 
     next: int = 1000
     taken: list[bytes] = field(default_factory=list)
@@ -81,14 +81,14 @@ def work(log: Log, count: int = 1, by: str = "clerk", hour: int | None = None) -
 
 
 def cut(log: Log, size: int | None = None) -> Log:
-    """A copy of the log as it was with ``size`` leaves: what another machine with the same keys holds."""
+    """Return a copy of the log with its first ``size`` leaves."""
     leaves = log.leaves[:size]
     state, _ = extend(log.first, leaves, lambda entry_id: False, lambda batch: [True] * len(batch))
     return replace(log, state=state, leaves=list(leaves))
 
 
 def forked(parts: Sequence[int], shared: int = 0) -> list[Log]:
-    """Branches of the district's log: ``shared`` common entries, then ``parts[i]`` own ones on branch i."""
+    """Return branches of the district's log: ``shared`` common entries, then ``parts[i]`` on branch i."""
     log = World().logs["district"]
     work(log, shared)
     branches = [cut(log) for _ in parts]
@@ -102,7 +102,7 @@ def branches_of(logs: Iterable[Log]) -> Branches:
 
 
 def state_at(logs: Iterable[Log], head: Head) -> tuple[ChainState, frozenset[bytes]]:
-    """The state of the log that has ``head``, cut there, and the entry ids below it."""
+    """Return the state at ``head`` and the entry ids below it, from the log that has this head."""
     for log in logs:
         if log.origin.era == head.era and len(log.leaves) >= head.size:
             short = cut(log, head.size)
@@ -112,15 +112,20 @@ def state_at(logs: Iterable[Log], head: Head) -> tuple[ChainState, frozenset[byt
 
 
 def era_after(logs: Sequence[Log], kept: Head, era: int, log_office: str = "") -> Log:
-    """An empty later era on ``kept``."""
+    """Return an empty later era on ``kept``."""
     state, before = state_at(logs, kept)
     start = open_era(state, era)
     office = log_office or f"log {era}"
     return replace(logs[0], state=start, start=start, leaves=[], kept={}, before=before, log_office=office)
 
 
+def era_card(log: Log, **changes: Any) -> Card:
+    """Return the card with which the empty era ``log`` opens."""
+    return log.next_card(origin=str(log.origin), log_key=log.key(log.log_office).public_key, **changes)
+
+
 def adopt_again(log: Log) -> Adopt:
-    """The adopt of an opening: the pins stay as they were."""
+    """Return the adopt of an opening: the pins stay as they were."""
     last = log.state.authority.adopt
     return log.adopt(cards=dict(last.adopt.cards)) if last else log.adopt()
 
@@ -134,10 +139,10 @@ def plan_for(
     card: Card | None = None,
     **terms: Any,
 ) -> OpeningPlan:
-    """The honest plan of the empty era ``log``."""
+    """Return the honest plan of the empty era ``log``."""
     fields: dict[str, Any] = {
         "root_key": log.key("root").public_key,
-        "card": card or log.next_card(origin=str(log.origin), log_key=log.key(log.log_office).public_key),
+        "card": card or era_card(log),
         "adopt": adopt_again(log),
         "revokes": tuple(revokes),
         "hour": hour,
@@ -150,7 +155,7 @@ def plan_for(
 
 
 def sign_opening(state: ChainState, plan: OpeningPlan, root: Signer) -> Entry:
-    """The opening that a plan asks for, signed by the root key."""
+    """Return the opening that a plan asks for, signed by the root key."""
     day, agency = plan.reconcile.hour // 24, state.origin.agency
     return sign_public(plan.bodies, ledger_id=state.ledger_id, agency=agency, created_day=day, signer=root)
 
@@ -158,7 +163,7 @@ def sign_opening(state: ChainState, plan: OpeningPlan, root: Signer) -> Entry:
 def reopened(
     logs: Sequence[Log], facts: Facts | None = None, era: int = 2, kept: Head | None = None, **options: Any
 ) -> Log:
-    """The era that an honest owner of ``logs`` opens, with the entries that it carries."""
+    """Return the era that an honest owner of ``logs`` opens, with its moved entries."""
     branches = branches_of(logs)
     head = kept or choose_kept(branches, facts or Facts())
     office = options.pop("log_office", "")
@@ -171,11 +176,9 @@ def reopened(
 
 
 def dishonest(log: Log, reconcile: Reconcile, moved: Iterable[Any] = (), **options: Any) -> Log:
-    """The era ``log`` opened with whatever reconcile, followed by whatever entries."""
+    """Open the empty era ``log`` with any reconcile and any entries, valid or not; return the era."""
     by = options.pop("by", "root")
-    card = options.pop("card", None) or log.next_card(
-        origin=str(log.origin), log_key=log.key(log.log_office).public_key
-    )
+    card = options.pop("card", None) or era_card(log)
     revokes = options.pop("revokes", ())
     entry = log.entry([card, adopt_again(log), reconcile, *revokes], by=by)
     for raw in opening_leaves(log.state, entry, moved, options.pop("hour", reconcile.hour)):
@@ -184,12 +187,14 @@ def dishonest(log: Log, reconcile: Reconcile, moved: Iterable[Any] = (), **optio
 
 
 def rules_of(log: Log) -> list[tuple[int, str]]:
-    """What a log's leaves break: (index, rule)."""
-    return [(one.index, each.rule.name) for one in log.judged() for each in one.violations]
+    """Return index and rule name of each violation in a log."""
+    return [
+        (verdict.index, violation.rule.name) for verdict in log.judged() for violation in verdict.violations
+    ]
 
 
 def nothing(kept: Head, **changes: Any) -> Reconcile:
-    """A reconcile that closes, moves and rejects nothing."""
+    """Return a reconcile that closes, moves and rejects nothing."""
     fields: dict[str, Any] = {
         "kept": kept,
         "closes": (),

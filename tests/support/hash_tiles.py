@@ -1,7 +1,4 @@
-"""The hash tiles of a growing log, as its leaf hashes come in: what a static tree must hold.
-
-Memory is one open tile a level: 8 KiB for each factor of 256.
-"""
+"""Computes the hash tiles of a growing log from its leaf hashes, with one open tile for each level."""
 
 from __future__ import annotations
 
@@ -12,7 +9,7 @@ from ledger.tlog.tiles import TILE_WIDTH, Tile
 
 
 class TileFold:
-    """Give it every leaf hash in order; it gives back each hash tile once."""
+    """Takes the leaf hashes in order, and yields each hash tile once."""
 
     def __init__(self) -> None:
         self._open: list[list[bytes]] = [[]]
@@ -20,17 +17,8 @@ class TileFold:
 
     def append(self, leaf_hash: bytes) -> Iterator[tuple[Tile, list[bytes]]]:
         """Take the next leaf's hash; yield the tiles that it completes, lowest level first."""
-        yield from self._rise(0, leaf_hash)
-
-    def append_tile(self, hashes: list[bytes], root: bytes) -> Iterator[tuple[Tile, list[bytes]]]:
-        """Take 256 leaf hashes at once, where a tile begins, with their root; yield as `append` does."""
-        assert not self._open[0], "a tile begins where another ended"
-        yield Tile(level=0, index=self._full[0]), hashes
-        self._full[0] += 1
-        yield from self._rise(1, root)
-
-    def _rise(self, first: int, hash_: bytes) -> Iterator[tuple[Tile, list[bytes]]]:
-        for level in range(first, len(self._open) + 1):
+        hash_ = leaf_hash
+        for level in range(len(self._open) + 1):
             if level == len(self._open):
                 self._open.append([])
                 self._full.append(0)

@@ -1,6 +1,6 @@
-"""Static trees that cost their auditor as much as their size allows: each grows with one number.
+"""Builds static trees that cost an auditor as much work as their size allows.
 
-What is in them is signed where that costs the auditor more. Whoever makes them has every key of the ledger.
+Each function takes a count by which its tree grows. The attacker has every key of the ledger.
 """
 
 from __future__ import annotations
@@ -35,12 +35,12 @@ Maker: TypeAlias = Callable[[int], Tree]
 
 
 def alone() -> Log:
-    """The log of a ledger with one agency: whatever it opens is settled."""
+    """Return the log of a ledger with a single agency, whose openings need no cosignature."""
     return World(("school",)).logs["school"]
 
 
 def tree_of(log: Log, eras: Iterable[Log] = (), forks: Iterable[Log] = (), shared: int = 0) -> Tree:
-    """The log with its later eras, and branches that part from theirs after ``shared`` leaves."""
+    """Return the log with its later eras, and branches that part from theirs after ``shared`` leaves."""
     files = log.world.tree()
     for era in eras:
         files |= era.files()
@@ -50,14 +50,14 @@ def tree_of(log: Log, eras: Iterable[Log] = (), forks: Iterable[Log] = (), share
 
 
 def forked(log: Log, count: int) -> Log:
-    """The log with other entries from here on."""
+    """Return a copy of the log with ``count`` new entries."""
     fork = replace(log, leaves=list(log.leaves))
     write(fork, count)
     return fork
 
 
 def opened(kept: ChainState, log: Log, era: int, closes: Sequence[Head] = ()) -> Log:
-    """A later era with its opening alone."""
+    """Return a later era with its opening alone."""
     start = open_era(kept, era)
     new = replace(log, state=start, start=start, leaves=[], kept={}, log_office=f"log {era}")
     return dishonest(new, nothing(head_of(kept), closes=tuple(closes)))
@@ -72,20 +72,20 @@ def write(log: Log, count: int) -> None:
 
 
 def eras_beside(count: int) -> Tree:
-    """A root key opens an era again and again, always on the same state."""
+    """Return a tree in which many eras continue the same state."""
     log = alone()
     return tree_of(log, (opened(log.state, log, era) for era in range(2, count + 2)))
 
 
 def eras_in_line(count: int) -> Tree:
-    """The same, each era on the one before."""
+    """Return a tree in which each era continues the era before."""
     log = alone()
 
     return tree_of(log, line_of(log, count))
 
 
 def line_of(log: Log, count: int, closes: Sequence[Head] = ()) -> Iterator[Log]:
-    """Eras with their openings alone, each on the one before."""
+    """Yield eras that hold only their openings, each continuing the era before."""
     last = log
     for era in range(2, count + 2):
         last = opened(last.state, log, era, closes)
@@ -93,14 +93,14 @@ def line_of(log: Log, count: int, closes: Sequence[Head] = ()) -> Iterator[Log]:
 
 
 def eras_of_noise(count: int) -> Tree:
-    """Each era is an empty file, for which nobody needs a key."""
+    """Return a tree in which each era is an empty file, which needs no key."""
     log = alone()
     files = {f"log/school/{era}/checkpoint": b"" for era in range(2, count + 2)}
     return Tree(log.world.tree() | files, log.world.ledger_id)
 
 
 def branches(count: int) -> Tree:
-    """A log key signs one history after the other."""
+    """Return a tree in which the log key has signed many histories."""
     log = alone()
     return tree_of(
         log, forks=(forked(log, 1 + number % 20) for number in range(count)), shared=len(log.leaves)
@@ -108,7 +108,7 @@ def branches(count: int) -> Tree:
 
 
 def registrars(count: int) -> Tree:
-    """Each card drops the registrar and takes back the one before; a clerk with twenty grants writes."""
+    """Return a tree in which each card swaps the registrar, and a clerk with twenty grants writes."""
     log = alone()
     for number in range(count):
         by = ("registrar", "second")
@@ -123,7 +123,7 @@ def registrars(count: int) -> Tree:
 
 
 def versions(count: int) -> Tree:
-    """The log adopts one roster version after the other, with a certified checkpoint under each."""
+    """Return a tree whose log adopts many roster versions, with a certified checkpoint under each."""
     record_schema = default_schema_json()
     record_schema["kinds"] = {"notice": record_schema["kinds"]["notice"]}
     world = World(("district", "school"), record_schema=record_schema)
@@ -136,7 +136,7 @@ def versions(count: int) -> Tree:
 
 
 def closed_again(count: int) -> Tree:
-    """One branch, and era after era whose opening closes it and some of its beginnings."""
+    """Return a tree in which many eras close the same branch and some of its prefixes."""
     log = alone()
     fork = forked(log, count)
     states, size = branches_of([fork]), len(fork.leaves)
@@ -145,14 +145,14 @@ def closed_again(count: int) -> Tree:
 
 
 def eras_with_branches(count: int) -> Tree:
-    """Two branches of each era begin with its opening, on which the next era goes on."""
+    """Return a tree in which each era has two branches that share the opening."""
     log = alone()
     eras = list(line_of(log, count))
     return tree_of(log, eras, (forked(era, 1) for era in eras), shared=1)
 
 
 def proof_of(log: Log, index: int) -> bytes:
-    """The receipt of an entry."""
+    """Return the receipt of an entry."""
     hashes = [leaf_hash(raw) for raw in log.leaves]
     path = tuple(prove_inclusion_in(hashes, index))
     return format_proof(

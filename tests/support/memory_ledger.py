@@ -1,7 +1,7 @@
-"""A small ledger in memory for tests: agencies with keys from fixed seeds, openings, grants, entries.
+"""Builds a small ledger in memory: agencies with keys from fixed seeds, openings, grants and entries.
 
-Everything is derived from counters, so a test that fails fails again with the same bytes. `World.tree` lays
-the logs out as the static tree that `MemorySource` serves.
+Nothing is random, so a failing test fails again with the same bytes. `World.tree` returns the static tree
+that `MemorySource` serves.
 """
 
 from __future__ import annotations
@@ -35,14 +35,7 @@ from ledger.records.entry import Entry, PrivateBodies, sign_private, sign_public
 from ledger.records.family import OPEN_DOMAIN
 from ledger.records.record import Basis, Record, make_record
 from ledger.records.record_types import default_schema_json
-from ledger.records.requests import (
-    DOMAIN,
-    KEY_KIND,
-    MS_PER_DAY,
-    Envelope,
-    parse_envelope,
-    request_value,
-)
+from ledger.records.requests import DOMAIN, KEY_KIND, MS_PER_DAY, Envelope, parse_envelope, request_value
 from ledger.records.rights import SLIP_DOMAIN, mark_of
 from ledger.records.vocabulary import Scope
 from ledger.tlog import note
@@ -59,13 +52,13 @@ AGENCIES = ("centre", "district", "sport")
 
 
 def seed(name: str) -> bytes:
-    """32 bytes that only the name decides."""
+    """Return 32 bytes that depend only on the name."""
     return hashlib.sha256(f"test seed {name}".encode()).digest()
 
 
 @lru_cache(maxsize=1024)
 def key(name: str) -> SigningKey:
-    """The signing key of a name."""
+    """Return the signing key of a name."""
     return SigningKey(seed(name))
 
 
@@ -88,7 +81,7 @@ class MemorySource:
 
 
 def judged(files: Mapping[str, bytes]) -> dict[str, bytes]:
-    """The files on which a verdict rests: hash tiles and vkeys are for other tools."""
+    """Return the files on which a verdict rests: hash tiles and vkeys are for other tools."""
     return {name: data for name, data in files.items() if not re.search("/vkey$|/tile/[0-9]", name)}
 
 
@@ -103,7 +96,7 @@ def _entry_id(raw: bytes) -> bytes | None:
 
 @dataclass
 class Log:
-    """One agency's log, with every key in hand."""
+    """An agency's log, with all of the agency's secret keys."""
 
     world: World
     agency: str
@@ -114,9 +107,9 @@ class Log:
     start: ChainState | None = None
     """The state before the first leaf, in a later era."""
     before: frozenset[bytes] = frozenset()
-    """Entry ids of the eras that a later one keeps."""
+    """The entry ids of the earlier eras that this era keeps."""
     log_office: str = "log"
-    """Which key signs its checkpoints: another one in each era."""
+    """The name of the key that signs checkpoints; each era has its own."""
     url: str = "http://127.0.0.1:1"
     """The node's address on its card."""
 
@@ -128,13 +121,13 @@ class Log:
         return key(f"{self.agency} {office}")
 
     def entry(self, records: Sequence[Governance | bytes], by: str = "root", **header: Any) -> Entry:
-        """A public entry of this agency."""
-        bodies = [one if isinstance(one, bytes) else format_governance(one) for one in records]
+        """Return a public entry of this agency."""
+        bodies = [record if isinstance(record, bytes) else format_governance(record) for record in records]
         fields = {"ledger_id": self.world.ledger_id, "agency": self.agency, "created_day": DAY} | header
         return sign_public(bodies, signer=self.key(by), **fields)
 
     def private(self, records: Sequence[Record], by: str = "clerk", number: int = 0, **header: Any) -> Entry:
-        """A private entry of this agency."""
+        """Return a private entry of this agency."""
         bodies = PrivateBodies(padding_seed=seed(f"padding {number}"), records=tuple(records))
         fields = {"ledger_id": self.world.ledger_id, "agency": self.agency, "created_day": DAY} | header
         return sign_private(bodies, signer=self.key(by), **fields)
@@ -143,14 +136,14 @@ class Log:
         return make_leaf(entry, prev=self.state.head if prev is None else prev, received_hour=hour).raw
 
     def judge(self, *raws: bytes) -> list[Judged]:
-        """What the chain says of further leaves, without taking them."""
+        """Return the verdicts on further leaves, without appending them."""
         return extend(self.state, raws, self.entry_ids().__contains__)[1]
 
     def judged(self) -> list[Judged]:
         return extend(self.first, self.leaves, self.before.__contains__)[1]
 
     def entry_ids(self) -> frozenset[bytes]:
-        """The entries of the log up to here, those of the eras before included."""
+        """Return the entries of the log up to here, those of the eras before included."""
         return self.before | {entry_id for raw in self.leaves if (entry_id := _entry_id(raw))}
 
     @property
@@ -166,7 +159,7 @@ class Log:
             self.leaves.append(raw)
 
     def append(self, raw: bytes) -> None:
-        """Append a leaf whatever it is."""
+        """Append a leaf, valid or not."""
         self.state, _ = extend(self.state, [raw], lambda entry_id: False)
         self.leaves.append(raw)
 
@@ -192,12 +185,13 @@ class Log:
         return Card(**(fields | changes))
 
     def next_card(self, **changes: Any) -> Card:
-        """The current card with changes, as the one after it."""
+        """Return the successor of the current card, with changes."""
         last = self.state.authority.cards[-1]
-        return replace(last.card, number=last.card.number + 1, before=last.hash, void_from={}, **changes)
+        follows: dict[str, Any] = {"number": last.card.number + 1, "before": last.hash, "void_from": {}}
+        return replace(last.card, **(follows | changes))
 
     def pins(self) -> dict[str, tuple[int, bytes] | None]:
-        """The newest card of each other agency of the newest roster, where it has opened a log."""
+        """Return the newest card of each other agency of the newest roster, where it has opened a log."""
         cards = {
             name: (placed.card.number, placed.hash)
             for name, log in self.world.logs.items()
@@ -206,7 +200,7 @@ class Log:
         return {name: cards.get(name) for name in self.world.roster.agencies if name != self.agency}
 
     def end(self) -> Ends:
-        """What a roster states that ends the log as it is now."""
+        """Return the end that a roster would state for the log as it is now."""
         return Ends(head=Head(self.origin.era, self.state.size, self.state.tree.root()), next_era=2)
 
     def adopt(self, **changes: Any) -> Adopt:
@@ -233,7 +227,7 @@ class Log:
         return make_scope(Scope(**fields), seed(f"scope {name}")[:16])
 
     def checkpoint(self, size: int | None = None) -> bytes:
-        """The signed note of the whole log, or of its first ``size`` leaves."""
+        """Return the signed note of the whole log, or of its first ``size`` leaves."""
         hashes = [leaf_hash(raw) for raw in self.leaves[:size]]
         return sign_checkpoint(
             Checkpoint(origin=str(self.origin), size=len(hashes), root=root_of(hashes)),
@@ -243,7 +237,7 @@ class Log:
     def cosigned(
         self, witnesses: Iterable[str], size: int | None = None, keys: Mapping[str, str] | None = None
     ) -> bytes:
-        """The checkpoint with lines of these agencies' witnesses; ``keys`` gives some of them another key."""
+        """Return the checkpoint cosigned by the agencies; ``keys`` gives some of them another key."""
         text = note.parse_note(signed := self.checkpoint(size)).text
         lines = signed.decode().removeprefix(text + "\n").splitlines()
         for number, name in enumerate(witnesses):
@@ -252,7 +246,7 @@ class Log:
         return note.format_note(text, lines)
 
     def files(self, size: int | None = None, branch: bytes = b"") -> dict[str, bytes]:
-        """The log, or its first ``size`` leaves, as files of the static tree."""
+        """Return the log, or its first ``size`` leaves, as files of the static tree."""
         base, leaves = self.origin.path, self.leaves[:size]
         base += f"/branch/{branch.hex()}" if branch else ""
         vkey = note.format_vkey(note.verifier_of(str(self.origin), self.key(self.log_office).public_key))
@@ -279,7 +273,7 @@ def _founding_roster(agencies: tuple[str, ...], **changes: Any) -> Roster:
 
 
 _usual_roster = cache(_founding_roster)
-"""A tenth of a second for each test that founds a ledger."""
+"""The usual roster is cached, because making it takes a tenth of a second."""
 
 
 class World:
@@ -300,7 +294,7 @@ class World:
                 log.take(log.leaf(log.entry([log.grant()], by="registrar")))
 
     def sign_roster(self, roster: Roster, agencies: Iterable[str], *, recovery: bool = False) -> bytes:
-        """The signed note over a roster version by some root keys."""
+        """Return the signed note over a roster version by some root keys."""
         text = signing_text(roster)
         names = {name: self.root_names.get(name, f"{name} root") for name in agencies}
         lines = [note.sign_note(text, root_key_name("test", name), key(root)) for name, root in names.items()]
@@ -309,7 +303,7 @@ class World:
         return note.format_note(text, lines)
 
     def next_roster(self, agencies: Mapping[str, str], **changes: Any) -> Roster:
-        """Make the next version, signed by all of the one before; ``agencies`` maps ids to names of keys."""
+        """Make the next version, signed by all current agencies; ``agencies`` maps ids to names of keys."""
         before, recovery = self.roster, self.roster.recovery_key is not None
         roots = {name: key(secret).public_key for name, secret in agencies.items()}
         if len(roots) < 3:
@@ -322,7 +316,7 @@ class World:
         return self.roster
 
     def take_roster(self, roster: Roster, signatures: bytes) -> None:
-        """Go on under a version that is signed; whoever it names anew has a log to open."""
+        """Add a signed roster version, and an empty log for each new agency."""
         self.roster = roster
         self.rosters[roster.hash] = roster
         self.versions.append((roster, signatures))
@@ -330,7 +324,7 @@ class World:
             self.logs.setdefault(name, self._log(name))
 
     def tree(self) -> dict[str, bytes]:
-        """The whole ledger as files."""
+        """Return the whole ledger as files."""
         files = {}
         for roster, signatures in self.versions:
             files[f"roster/{roster.version}.json"] = roster.raw
@@ -344,7 +338,7 @@ class World:
 
 
 def portfolio_of(subject: str = "anna", school: str = "school-1") -> bytes:
-    """The name of the portfolio that a school keeps of a pupil."""
+    """Return the name of the portfolio that a school keeps of a pupil."""
     return mark_of(school) + seed(f"pid {subject}")[:16]
 
 
@@ -361,7 +355,7 @@ def record(
     printed: SigningKey | None = None,
     **fields: Any,
 ) -> Record:
-    """A record with defaults that are valid for ``school-1`` on `DAY`; ``printed`` is the key of a slip."""
+    """Return a record whose defaults are valid for ``school-1`` on `DAY`; ``printed`` is a slip's key."""
     defaults: dict[str, dict[str, Any]] = {
         "notice": {"text_hash": "ab" * 32, "lang": "ru", "shown_on": "2026-09-01", "channel": "paper"},
         "enrolment": {
@@ -382,7 +376,7 @@ def record(
             "result_type": "term",
         },
     }
-    acts = {one["name"]: one["act"] for one in _kinds()}
+    acts = {kind_json["name"]: kind_json["act"] for kind_json in _kinds()}
     proof = printed and printed.sign(SLIP_DOMAIN + portfolio_of(subject, school))
     if fields.keys() != {"reason_code"}:
         fields = defaults.get(kind, {}) | fields
@@ -402,7 +396,7 @@ def record(
 
 
 def family(subject: str = "anna") -> tuple[Record, Record]:
-    """The slip that a clerk prints for a pupil, and the key with which the family opened it."""
+    """Return the slip that a clerk prints for a pupil, and the key with which the family opened it."""
     fields = {"holder": "guardian", "scope": "full"}
     printed, own = key(f"{subject} slip"), key(f"{subject} family")
     fields |= {"key": printed.public_key.hex(), "made_by": "agency"}
@@ -425,7 +419,7 @@ def family(subject: str = "anna") -> tuple[Record, Record]:
 def asked_by(
     signer: SigningKey, action: str, arguments: Mapping[str, Any], day: str = "2026-09-01", number: int = 0
 ) -> Envelope:
-    """A request of a family, made at the first moment of a day."""
+    """Return a request of a family, made at the first moment of a day."""
     days = date.fromisoformat(day).toordinal() - date(1970, 1, 1).toordinal()
     nonce = seed(f"nonce {action} {day} {number}")[:16]
     raw = codec.encode(
@@ -437,13 +431,13 @@ def asked_by(
 def _request(
     kind: str, subject: str, number: int, fields: Mapping[str, Any], supersedes: bytes | None
 ) -> dict[str, Any] | None:
-    """What the family of a pupil signed for a record that says its will."""
+    """Return the signed request that a record of a family's wish must carry, or None for other records."""
     if kind == "consent" and "valid_from" in fields:
         names = {"kinds": "kinds", "purpose": "purpose", "recipient": "recipient", "lang": "lang"}
         names |= {"share": "share"}
         names |= {"text": "text_hash", "until": "valid_until"}
         action, day = "allow", fields["valid_from"]
-        arguments = {name: fields[one] for name, one in names.items()}
+        arguments = {name: fields[field_name] for name, field_name in names.items()}
     elif kind == "consent_withdrawal" and "target" in fields:
         action, day, arguments = (
             "withdraw",

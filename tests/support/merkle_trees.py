@@ -1,4 +1,4 @@
-"""Trees in memory, built by the definition of RFC 6962 rather than by our code, and a reader that counts."""
+"""Builds Merkle trees and proofs by the definition of RFC 6962, without our code."""
 
 from collections.abc import Sequence
 from functools import lru_cache
@@ -6,12 +6,12 @@ from hashlib import sha256
 
 
 def node(left: bytes, right: bytes) -> bytes:
-    """H(0x01 ‖ left ‖ right)."""
+    """Return H(0x01 ‖ left ‖ right)."""
     return sha256(b"\x01" + left + right).digest()
 
 
 def split(count: int) -> int:
-    """The largest power of two smaller than ``count``."""
+    """Return the largest power of two smaller than ``count``."""
     power = 1
     while power * 2 < count:
         power *= 2
@@ -19,7 +19,7 @@ def split(count: int) -> int:
 
 
 def tree_root(leaves: Sequence[bytes]) -> bytes:
-    """MTH of RFC 6962 §2.1, over leaf hashes."""
+    """Return MTH of RFC 6962 §2.1, over leaf hashes."""
     if not leaves:
         return sha256(b"").digest()
     if len(leaves) == 1:
@@ -37,7 +37,7 @@ _tile_root = lru_cache(maxsize=1024)(_join)
 
 
 def inclusion_path(index: int, leaves: Sequence[bytes]) -> list[bytes]:
-    """PATH of RFC 6962 §2.1.1."""
+    """Return PATH of RFC 6962 §2.1.1."""
     if len(leaves) == 1:
         return []
     middle = split(len(leaves))
@@ -47,7 +47,7 @@ def inclusion_path(index: int, leaves: Sequence[bytes]) -> list[bytes]:
 
 
 def consistency_proof(old: int, leaves: Sequence[bytes], is_known: bool = True) -> list[bytes]:
-    """PROOF of RFC 6962 §2.1.2 (its SUBPROOF with ``is_known`` as b)."""
+    """Return PROOF of RFC 6962 §2.1.2 (its SUBPROOF with ``is_known`` as b)."""
     if old == len(leaves):
         return [] if is_known else [tree_root(leaves)]
     middle = split(len(leaves))
@@ -57,12 +57,12 @@ def consistency_proof(old: int, leaves: Sequence[bytes], is_known: bool = True) 
 
 
 def leaf_hashes(count: int, salt: bytes = b"") -> list[bytes]:
-    """Distinct leaf hashes."""
+    """Return distinct leaf hashes."""
     return [sha256(b"\x00" + salt + index.to_bytes(8)).digest() for index in range(count)]
 
 
 class MemoryTree:
-    """A HashReader over all leaf hashes, which records every read and refuses those that cross a tile."""
+    """A `HashReader` over leaf hashes that records every read, and refuses a read across tiles."""
 
     def __init__(self, leaves: Sequence[bytes], level_bits: int = 8) -> None:
         self.level_bits = level_bits
@@ -82,7 +82,7 @@ class MemoryTree:
         return self.levels[level][start : start + count]
 
     def reads_at_most(self) -> int:
-        """The most reads of any one level since the last call."""
+        """Return the most reads of any one level since the last call."""
         levels = [level for level, _, _ in self.reads]
         self.reads.clear()
         return max(map(levels.count, levels), default=0)

@@ -1,8 +1,7 @@
-"""A network of this machine's own: a namespace for each agency, all on one bridge, and iptables to break it.
+"""Builds a network on this machine: a namespace for each agency, a bridge, and iptables to break it.
 
-The bridge has a namespace too, so that nothing of the machine's own network is changed but one address on
-one virtual link, by which the test reaches everybody. What is cut or lost is cut in the namespace of whoever
-would have received it, between agencies only: the test itself always sees.
+The bridge has its own namespace, so the machine's network gets only a virtual link for the test. Packets are
+dropped at their receiver, and only between agencies: the test always reaches every node.
 """
 
 from __future__ import annotations
@@ -22,14 +21,14 @@ TEST_HOST = 254
 """The test's own address in the network."""
 
 
-class Unusable(Exception):
+class NoNamespaces(Exception):
     """This machine does not let us make networks; the text says why."""
 
 
 def _run(*words: str) -> None:
     done = subprocess.run(words, capture_output=True, text=True, timeout=30, check=False)
     if done.returncode:
-        raise Unusable(f"`{' '.join(words)}`: {done.stderr.strip() or done.returncode}")
+        raise NoNamespaces(f"`{' '.join(words)}`: {done.stderr.strip() or done.returncode}")
 
 
 @dataclass(frozen=True)
@@ -40,27 +39,27 @@ class Network:
     agencies: Sequence[str]
 
     def host(self, agency: str) -> str:
-        """An agency's address."""
+        """Return an agency's address."""
         return f"10.213.{self.number}.{1 + self.agencies.index(agency)}"
 
     def namespace(self, agency: str) -> str:
-        """Its namespace."""
+        """Return the name of an agency's namespace."""
         return f"pledger{self.number}-{agency}"
 
     def within(self, agency: str) -> tuple[str, ...]:
-        """The words before a command that is to run there."""
+        """Return the words to put before a command that is to run in an agency's namespace."""
         return ("ip", "netns", "exec", self.namespace(agency))
 
     def refuse(self, receiver: str, sender: str, *match: str) -> None:
-        """Drop what ``sender`` sends to ``receiver``; with iptables' words for a ``match``, only that."""
+        """Drop the packets from ``sender`` to ``receiver`` that fit the iptables words ``match``."""
         self._iptables(receiver, "-A", "INPUT", "-s", self.host(sender), *match, "-j", "DROP")
 
     def cut_off(self, agency: str) -> None:
         """Let nothing pass between one agency and the others."""
-        for other in self.agencies:
-            if other != agency:
-                self.refuse(agency, other)
-                self.refuse(other, agency)
+        for peer in self.agencies:
+            if peer != agency:
+                self.refuse(agency, peer)
+                self.refuse(peer, agency)
 
     def lose(self, share: float) -> None:
         """Lose this share of the packets between any two agencies."""
@@ -76,7 +75,7 @@ class Network:
             self._iptables(agency, "-F", "INPUT")
 
     def build(self) -> None:
-        """Make the namespaces and connect them; raise `Unusable` if the machine does not let us."""
+        """Make the namespaces and connect them; raise `NoNamespaces` if the machine does not let us."""
         switch = self.namespace("switch")
         _run("ip", "-n", switch, "link", "add", "bridge", "type", "bridge")
         _run("ip", "-n", switch, "link", "set", "bridge", "up")
@@ -96,10 +95,12 @@ class Network:
 
     def destroy(self) -> None:
         """Take everything away, as far as it is there: links go with their namespaces."""
-        with contextlib.suppress(Unusable):  # at once; the kernel takes its time with those of a namespace
+        with contextlib.suppress(
+            NoNamespaces
+        ):  # at once; the kernel takes its time with those of a namespace
             _run("ip", "link", "delete", self._link)
         for name in (*self.agencies, "switch"):
-            with contextlib.suppress(Unusable):
+            with contextlib.suppress(NoNamespaces):
                 _run("ip", "netns", "delete", self.namespace(name))
 
     @property
@@ -114,22 +115,22 @@ class Network:
 
 
 def _claim(agencies: Sequence[str]) -> Network:
-    """A network whose number nobody else has: making its first namespace decides that."""
+    """Return a network with an unused number; creating its first namespace claims the number."""
     for turn in range(NUMBERS):
         network = Network((os.getpid() + turn) % NUMBERS, agencies)
         try:
             _run("ip", "netns", "add", network.namespace("switch"))
-        except Unusable as error:
+        except NoNamespaces as error:
             if "exists" not in str(error):
                 raise
         else:
             return network
-    raise Unusable(f"{NUMBERS} networks are there: `ip netns list`")
+    raise NoNamespaces(f"{NUMBERS} networks are there: `ip netns list`")
 
 
 @contextlib.contextmanager
 def network_of(*agencies: str) -> Iterator[Network]:
-    """A network for these agencies, taken away whatever happens; skips the test where there can be none."""
+    """Yield a network for the agencies and remove it afterwards; skip the test if none can be made."""
     if os.geteuid() != 0:
         pytest.skip("namespaces and iptables are root's")
     for tool in ("ip", "iptables"):
@@ -137,14 +138,14 @@ def network_of(*agencies: str) -> Iterator[Network]:
             pytest.skip(f"`{tool}` is not installed (Debian: iproute2, iptables)")
     try:
         network = _claim(agencies)
-    except Unusable as error:
+    except NoNamespaces as error:
         pytest.skip(f"namespaces may not be made here: {error}")
     try:
         try:
             network.build()
             network.lose(0.0)  # whether iptables works, and knows chance
             network.heal()
-        except Unusable as error:
+        except NoNamespaces as error:
             pytest.skip(f"networks may not be made here: {error}")
         yield network
     finally:

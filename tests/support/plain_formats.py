@@ -1,7 +1,4 @@
-"""The formats once more in a few plain lines, written from DESIGN and RFC 6962 and not from ``ledger/``.
-
-What the tests compare our code with; slow, and nothing is checked here.
-"""
+"""Encodes canonical msgpack in a few plain lines without ``ledger``, for comparison with our code."""
 
 from __future__ import annotations
 
@@ -10,12 +7,12 @@ from typing import Any
 
 
 def sha(*parts: bytes) -> bytes:
-    """SHA-256 over the parts, one after the other."""
+    """Return SHA-256 over the parts, one after the other."""
     return hashlib.sha256(b"".join(parts)).digest()
 
 
 def pack(value: Any) -> bytes:
-    """Canonical msgpack."""
+    """Return canonical msgpack."""
     if value is None:
         return b"\xc0"
     if isinstance(value, int):

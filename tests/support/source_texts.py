@@ -1,4 +1,4 @@
-"""The sentences in a package's source, as templates: for tests that hold texts to what is said."""
+"""Reads the syntax trees and string templates of the program, for tests of its texts and structure."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ def trees() -> Mapping[str, ast.Module]:
 
 @cache
 def walk(tree: ast.AST) -> list[ast.AST]:
-    """Return all nodes below one, found once: a dozen tests look through the whole program."""
+    """Return all nodes of a tree; the list is cached, because a dozen tests search the whole program."""
     nodes = [tree]
     for node in nodes:  # three times as fast as `ast.walk`, in the same order
         for value in vars(node).values():
@@ -40,25 +40,25 @@ def walk(tree: ast.AST) -> list[ast.AST]:
 
 
 def template_of(node: ast.AST) -> str | None:
-    """A string constant or f-string with its values as gaps; None for anything else."""
+    """Return a string constant or f-string with its values as gaps; None for anything else."""
     if isinstance(node, ast.Constant) and isinstance(node.value, str):
         return node.value
     if isinstance(node, ast.JoinedStr):
-        parts = (one.value if isinstance(one, ast.Constant) else GAP for one in node.values)
+        parts = (part.value if isinstance(part, ast.Constant) else GAP for part in node.values)
         return "".join(map(str, parts))
     return None
 
 
 def docstrings(tree: ast.AST) -> set[int]:
-    """The ids of nodes that are docstrings, of modules, classes, functions and constants."""
-    bodies = (one.body for one in walk(tree) if isinstance(getattr(one, "body", None), list))
+    """Return the ids of nodes that are docstrings, of modules, classes, functions and constants."""
+    bodies = (node.body for node in walk(tree) if isinstance(getattr(node, "body", None), list))
     return {id(line.value) for body in bodies for line in body if isinstance(line, ast.Expr)}
 
 
 def strings(tree: ast.AST) -> Iterator[ast.AST]:
-    """Every string of a module but docstrings; an f-string whole, not its parts."""
+    """Yield every string of a module except docstrings; an f-string counts as a whole."""
     hidden = docstrings(tree)
-    inner = {id(part) for one in walk(tree) if isinstance(one, ast.JoinedStr) for part in one.values}
+    inner = {id(part) for node in walk(tree) if isinstance(node, ast.JoinedStr) for part in node.values}
     hidden |= inner
     for node in walk(tree):
         if id(node) not in hidden and template_of(node) is not None:
@@ -66,7 +66,7 @@ def strings(tree: ast.AST) -> Iterator[ast.AST]:
 
 
 def templates(*folders: str | Path) -> set[str]:
-    """Every template in the modules of these folders (or files)."""
+    """Return every template in the modules of these folders (or files)."""
     found: set[str] = set()
     for folder in map(Path, folders):
         path = folder if folder.is_absolute() else ROOT / folder
@@ -77,7 +77,7 @@ def templates(*folders: str | Path) -> set[str]:
 
 
 def holds(template: str, literals: list[str]) -> bool:
-    """Whether these literals stand in a template, in order."""
+    """Return whether these literals stand in a template, in order."""
     at = 0
     for literal in literals:
         at = template.find(literal, at)
@@ -88,5 +88,5 @@ def holds(template: str, literals: list[str]) -> bool:
 
 
 def has_cyrillic(text: str) -> bool:
-    """Whether any Russian letter is in it."""
+    """Return whether a text has a Russian letter."""
     return re.search("[А-Яа-яЁё]", text) is not None

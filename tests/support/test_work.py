@@ -1,4 +1,4 @@
-"""tests.support.work: a square is seen behind any amount of linear work, and nothing else is."""
+"""Tests of `tests.support.work`: it finds quadratic work beside any amount of linear work."""
 
 from __future__ import annotations
 
@@ -6,15 +6,14 @@ from tests.support.work import Work, peak_of, steep, steps_of
 
 
 def noted(items: list[int]) -> int:
-    return sum(len(str(one)) for one in items for _ in range(100))
+    return sum(len(str(item)) for item in items for _ in range(100))
 
 
 def is_distinct(items: list[int]) -> bool:
-    return all(one != other for at, one in enumerate(items) for other in items[:at])
+    return all(item != earlier for at, item in enumerate(items) for earlier in items[:at])
 
 
 def test_a_square_is_named_and_linear_work_is_not() -> None:
-    """At a size where the whole has grown by little more than the input."""
 
     def task(size: int) -> Work:
         items = list(range(100, 100 + size))
@@ -26,11 +25,9 @@ def test_a_square_is_named_and_linear_work_is_not() -> None:
 
 
 def test_steps_are_the_same_every_time() -> None:
-    """What is counted, no clock and no neighbour changes."""
     items = list(range(50))
     assert steps_of(lambda: is_distinct(items)) == steps_of(lambda: is_distinct(items)) > 1000
 
 
 def test_memory_is_counted_at_its_peak() -> None:
-    """Also what is gone at the end."""
     assert 1_000_000 < peak_of(lambda: len(bytes(1_000_000))) < 1_100_000

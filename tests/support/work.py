@@ -1,11 +1,10 @@
-"""How much a function does, counted and not timed: the same number on every machine, however busy.
+"""Counts the work of a function in lines of Python, which gives the same number on every machine.
 
-An attack on a reader is a test that the work grows with the input and not with its square::
+``assert steep(lambda size: partial(verify, hostile_tree(size), ledger_id), 100) == {}`` checks that the work
+grows with the input and not with its square.
 
-    assert steep(lambda size: partial(verify, hostile_tree(size), ledger_id), 100) == {}
-
-Counted are lines of Python in this thread, each turn of a loop again. What one line does inside C is one
-step, however long: a copied dictionary, ``in`` on a list, a hash. For memory there is `peak_of`.
+Only lines in this thread count. A line counts once however much it does in C, such as copying a dictionary.
+`peak_of` measures memory.
 """
 
 from __future__ import annotations
@@ -20,9 +19,9 @@ from typing import Any, TypeAlias
 
 ROOT = f"{Path(__file__).parents[2]}/"
 GROWTH_MAX = 2.6
-"""Twice the input may cost so many times as much: 2, and a logarithm. A square costs 4."""
+"""The factor by which the work may grow for twice the input: 2 and a logarithm. A square has 4."""
 SHARE_MIN = 0.002
-"""Of all steps: a square with less of them at the size of a test is an accident of small numbers."""
+"""The least share of all steps that a function needs to be judged; smaller counts are too noisy."""
 
 Work: TypeAlias = Callable[[], object]
 
@@ -33,7 +32,7 @@ def steps_of(work: Work) -> int:
 
 
 def steps_by_function(work: Work) -> Counter[str]:
-    """Return the same for each function by its file and name, without those that it calls."""
+    """Return the steps of each function by file and name, without the steps of its callees."""
     steps = Counter[CodeType]()
 
     def count(frame: FrameType, event: str, argument: object) -> Any:
@@ -53,10 +52,10 @@ def steps_by_function(work: Work) -> Counter[str]:
 
 
 def steep(task: Callable[[int], Work], size: int) -> dict[str, float]:
-    """Return the functions whose steps grow faster than the input, each with its growth for twice the input.
+    """Return the functions whose steps grow faster than the input, with their growth for twice the input.
 
-    ``task`` makes an input of a size and returns the work to be counted on it. Functions are looked at one by
-    one, because a square hides for long behind whatever else is done with a small input.
+    ``task`` makes an input of a size and returns the work to count. Functions are judged separately, because
+    the linear work on a small input would hide a square.
     """
     works = [task(size), task(2 * size)]
     works[1]()  # whatever is kept between calls is there for both counts
@@ -70,7 +69,7 @@ def steep(task: Callable[[int], Work], size: int) -> dict[str, float]:
 
 
 def peak_of(work: Work) -> int:
-    """Return the most bytes that ``work`` holds at one time, beside what was there before."""
+    """Return the peak of the memory that ``work`` allocates, in bytes."""
     tracemalloc.start()
     try:
         work()

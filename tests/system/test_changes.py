@@ -1,27 +1,25 @@
-"""Changes in a running ledger: whatever changes, node and auditor give the same verdict at every position.
+"""Tests that a node and an auditor give the same verdicts when keys and rosters change.
 
-Each change is a world whose logs hold leaves before and after it, some of which it must stop. A log is judged
-as a mirror does, by `chain.extend` in every split of its leaves into batches, and as an auditor does, by
-`verify` on a dossier cut at every size; the stranger's verifier judges each dossier too.
+Each change is a world whose log has valid and invalid leaves before and after the change. The log is judged
+in many splits into batches, as a mirror does, and cut at every size, as an auditor does.
 """
 
 from __future__ import annotations
 
-import functools
 import itertools
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
 from typing import Any
 
 import pytest
 
-from ledger import crypto
 from ledger.governance.events import Revoke
 from ledger.log.state import extend, open_log
 from ledger.origin import Place
 from ledger.verify.ledger import verify
 from tests.independent_verifier.test_verifier import agreed
 from tests.ledger.governance.test_roster import small_schema
+from tests.simulator.remembered import worked_out_once
 from tests.support.memory_ledger import Log, MemorySource, World, record
 
 pytestmark = pytest.mark.slow
@@ -31,8 +29,8 @@ FOUR = ("centre", "district", "port", "sport")
 
 
 @dataclass
-class Change:
-    """A world after a change, what it breaks in one log by index, and words of the warnings that it makes."""
+class ChangedWorld:
+    """A world after a change, with the rules that a log breaks by index and the expected warnings."""
 
     world: World
     agency: str
@@ -47,7 +45,7 @@ class Change:
 
 
 def founded() -> World:
-    """Four agencies that have pinned each other's cards at index 2."""
+    """Return four agencies that have pinned each other's cards at index 2."""
     world = World(FOUR, record_schema=small_schema())
     for log in list(world.logs.values()):
         put(log, log.adopt(cards=log.pins()), by="desk")
@@ -55,18 +53,18 @@ def founded() -> World:
 
 
 def put(log: Log, *records: Any, by: str) -> None:
-    """Append a public entry whatever it is; no two are the same entry."""
+    """Append a public entry, valid or not; no two of these entries are equal."""
     log.append(log.leaf(log.entry(list(records), by=by, created_day=len(log.leaves))))
 
 
 def write(log: Log, by: str = "clerk") -> None:
-    """Append a private entry whatever it is."""
+    """Append a private entry, valid or not."""
     number = len(log.leaves)
     log.append(log.leaf(log.private([record("notice", number=number)], by=by, number=number)))
 
 
-def staff_revoked() -> Change:
-    """What the clerk wrote before stays valid and is marked from `suspect_from` on; the rest is stopped."""
+def staff_revoked() -> ChangedWorld:
+    """Revoke the clerk: earlier entries stay valid and are marked, later entries are invalid."""
     world = founded()
     log = world.logs["sport"]
     put(log, log.grant("cook"), by="registrar")
@@ -78,11 +76,11 @@ def staff_revoked() -> Change:
     put(log, log.grant("clerk"), by="registrar")
     write(log)
     revoked = {7: ("author.revoked",), 9: ("grant.key",), 10: ("author.revoked",)}
-    return Change(world, "sport", revoked, ("since index 5 of era 1 are suspect",))
+    return ChangedWorld(world, "sport", revoked, ("since index 5 of era 1 are suspect",))
 
 
-def registrar_replaced() -> Change:
-    """Grants since `void_from` end at the card; those before go on, and so does a new registrar's work."""
+def registrar_replaced() -> ChangedWorld:
+    """Replace the registrar: grants since `void_from` end at the card, earlier grants go on."""
     world = founded()
     log = world.logs["sport"]
     write(log)
@@ -98,11 +96,11 @@ def registrar_replaced() -> Change:
     put(log, log.grant("cook"), by="registrar 2")
     write(log, by="cook")
     granted = f"grants that key {log.key('registrar').public_key.hex()} made since index 4 of era 1"
-    return Change(world, "sport", {7: ("author.late",), 9: ("author.unknown",)}, (granted,))
+    return ChangedWorld(world, "sport", {7: ("author.late",), 9: ("author.unknown",)}, (granted,))
 
 
-def keys_rotated() -> Change:
-    """A card renews witness, node and desk key: the old desk is nobody, what it wrote stands."""
+def keys_rotated() -> ChangedWorld:
+    """Rotate witness, node and desk key: the old desk key's entries stand, and it can write no more."""
     world = founded()
     log = world.logs["sport"]
     write(log, by="desk")
@@ -120,11 +118,11 @@ def keys_rotated() -> Change:
     put(log, replace(old.card, number=2, before=old.hash), by="root")
     write(log)
     broken = {5: ("author.unknown",), 7: ("card.keys",), 8: ("grant.key",), 9: ("card.chain",)}
-    return Change(world, "sport", broken)
+    return ChangedWorld(world, "sport", broken)
 
 
-def agency_joins() -> Change:
-    """Version 2 names a fifth: it opens its log under it, the others adopt and pin."""
+def agency_joins() -> ChangedWorld:
+    """Let a fifth agency join: it opens its log under version 2, and the others adopt and pin."""
     world = founded()
     log = world.logs["sport"]
     old = log.adopt(cards=log.pins())
@@ -139,11 +137,11 @@ def agency_joins() -> Change:
     write(union)
     put(log, log.adopt(cards=log.pins()), by="desk")
     write(log)
-    return Change(world, "sport", {4: ("adopt.cards",), 6: ("adopt.version",)})
+    return ChangedWorld(world, "sport", {4: ("adopt.cards",), 6: ("adopt.version",)})
 
 
-def newcomer() -> Change:
-    """The same from the log of the one who joins: no entry of it stands before its opening."""
+def newcomer() -> ChangedWorld:
+    """Return `agency_joins` as seen in the newcomer's log."""
     world = agency_joins().world
     union = world.logs["union"]
     first = world.versions[0][0]
@@ -151,11 +149,11 @@ def newcomer() -> Change:
     put(union, union.adopt(cards=union.pins()), by="desk")
     write(union, by="stranger")
     broken: dict[int, Rules] = {3: 2 * ("adopt.version",), 5: ("author.unknown",)}
-    return Change(world, "union", broken, certified_from=5)
+    return ChangedWorld(world, "union", broken, certified_from=5)
 
 
-def agency_leaves() -> Change:
-    """Its log ends where the quorum says; what it writes later stands, and is no part of the log."""
+def agency_leaves() -> ChangedWorld:
+    """Drop an agency: its later leaves stand, but are no part of its log."""
     world = founded()
     log = world.logs["sport"]
     write(log)
@@ -168,11 +166,11 @@ def agency_leaves() -> Change:
     put(log, log.adopt(cards=dict.fromkeys(others)), by="desk")
     write(log)
     warning = "entries from index 4 on are ended by the roster"
-    return Change(world, "sport", {5: ("adopt.version", *3 * ("adopt.cards",))}, (warning,), ended_at=4)
+    return ChangedWorld(world, "sport", {5: ("adopt.version", *3 * ("adopt.cards",))}, (warning,), ended_at=4)
 
 
-def those_who_stay() -> Change:
-    """The same from a log that stays: it goes on without the pin, and cannot name the one who left."""
+def agency_stays() -> ChangedWorld:
+    """Return `agency_leaves` as seen in a log that stays, and must not pin the dropped agency."""
     world = agency_leaves().world
     log = world.logs["centre"]
     cards = log.pins()
@@ -180,11 +178,11 @@ def those_who_stay() -> Change:
     first = world.versions[0][0]
     put(log, log.adopt(version=1, hash=first.hash, cards=cards | {"sport": None}), by="desk")
     write(log)
-    return Change(world, "centre", {4: ("adopt.cards",), 5: ("adopt.version",)})
+    return ChangedWorld(world, "centre", {4: ("adopt.cards",), 5: ("adopt.version",)})
 
 
-def root_changed() -> Change:
-    """The old root is nobody once the version is adopted, the new one was before; the era has ended."""
+def root_changed() -> ChangedWorld:
+    """ChangedWorld a root key: the old key is unknown after the adopt, and the new key is unknown before."""
     world = founded()
     log = world.logs["sport"]
     end = log.end()
@@ -197,29 +195,19 @@ def root_changed() -> Change:
     write(log, by="friend")
     broken: dict[int, Rules] = {3: ("author.unknown",), 6: ("author.unknown",)}
     warning = "entries from index 3 on are ended by the roster"
-    return Change(world, "sport", broken, (warning,), ended_at=3)
+    return ChangedWorld(world, "sport", broken, (warning,), ended_at=3)
 
 
-CHANGES: list[Callable[[], Change]] = [
+CHANGES: list[Callable[[], ChangedWorld]] = [
     staff_revoked,
     registrar_replaced,
     keys_rotated,
     agency_joins,
     newcomer,
     agency_leaves,
-    those_who_stay,
+    agency_stays,
     root_changed,
 ]
-
-
-@functools.lru_cache(maxsize=10_000)
-def _is_signed(message: crypto.SignedMessage) -> bool:
-    return crypto.is_signature(*message)
-
-
-def remembered(batch: Iterable[crypto.SignedMessage]) -> list[bool]:
-    """Signatures of the same few leaves, checked once."""
-    return [_is_signed(message) for message in batch]
 
 
 def splits(count: int) -> Iterator[list[int]]:
@@ -230,16 +218,15 @@ def splits(count: int) -> Iterator[list[int]]:
 
 
 @pytest.mark.parametrize("change", CHANGES)
-def test_each_leaf_has_the_verdict_that_the_change_gives_it(change: Callable[[], Change]) -> None:
-    """The control: exactly these are stopped, and nothing else of that log."""
+def test_each_leaf_has_the_verdict_that_the_change_gives_it(change: Callable[[], ChangedWorld]) -> None:
     made = change()
-    verdicts = [tuple(rule.rule.name for rule in one.violations) for one in made.log.judged()]
+    verdicts = [tuple(rule.rule.name for rule in verdict.violations) for verdict in made.log.judged()]
     assert verdicts == [made.broken.get(index, ()) for index in range(len(made.log.leaves))]
 
 
 @pytest.mark.parametrize("change", CHANGES)
-def test_a_mirror_finds_the_same_however_it_gets_the_leaves(change: Callable[[], Change]) -> None:
-    """One by one, all at once, and everything between: same verdicts, same state."""
+@worked_out_once()
+def test_a_mirror_finds_the_same_however_it_gets_the_leaves(change: Callable[[], ChangedWorld]) -> None:
     made = change()
     log, start = made.log, open_log(made.world.ledger_id, made.log.origin, made.world.rosters)
     whole = log.judged()
@@ -247,8 +234,8 @@ def test_a_mirror_finds_the_same_however_it_gets_the_leaves(change: Callable[[],
     for places in splits(len(log.leaves)):
         state, found, seen = start, [], set[bytes]()
         for first, last in itertools.pairwise(places):
-            state, part = extend(state, log.leaves[first:last], seen.__contains__, remembered)
-            seen |= {one.leaf.header.entry_id for one in part if one.leaf}
+            state, part = extend(state, log.leaves[first:last], seen.__contains__)
+            seen |= {verdict.leaf.header.entry_id for verdict in part if verdict.leaf}
             found += part
         assert found == whole
         ends.append(replace(state, tree=start.tree))
@@ -256,11 +243,9 @@ def test_a_mirror_finds_the_same_however_it_gets_the_leaves(change: Callable[[],
 
 
 @pytest.mark.parametrize("change", CHANGES)
-def test_an_auditor_finds_at_every_size_what_the_mirror_found(change: Callable[[], Change]) -> None:
-    """Before the change and after it: a dossier of the first leaves names those that broke a rule there.
-
-    What the roster has ended is no part of the log: whatever is wrong with it is no problem of the log.
-    """
+@worked_out_once()
+def test_an_auditor_finds_at_every_size_what_the_mirror_found(change: Callable[[], ChangedWorld]) -> None:
+    """A dossier of the first leaves names each invalid leaf, unless the leaf is behind the log's end."""
     made = change()
     whole, base = made.world.tree(), f"{made.log.origin.path}/"
     others = {name: data for name, data in whole.items() if not name.startswith(base)}
@@ -277,23 +262,25 @@ def test_an_auditor_finds_at_every_size_what_the_mirror_found(change: Callable[[
         end = min(size, made.ended_at or size)
         assert found == {index: rules for index, rules in made.broken.items() if index < end}
         is_ended = any(
-            f"{made.log.origin}: entries from" in one and "are ended" in one for one in report.warnings
+            f"{made.log.origin}: entries from" in warning and "are ended" in warning
+            for warning in report.warnings
         )
         assert is_ended == (made.ended_at is not None and size > made.ended_at)
     for words in made.warnings:
-        assert [one for one in report.warnings if words in one]
+        assert [warning for warning in report.warnings if words in warning]
 
 
 @pytest.mark.parametrize("change", CHANGES)
-def test_certification_at_every_size_is_the_same_before_and_after(change: Callable[[], Change]) -> None:
-    """All agencies cosign each size by the keys of the time: a later state calls no note otherwise."""
+@worked_out_once()
+def test_certification_at_every_size_is_the_same_before_and_after(change: Callable[[], ChangedWorld]) -> None:
+    """All agencies cosign each size, and later leaves never change whether that size is certified."""
     made = change()
     log, names = made.log, list(made.world.logs)
     for size in range(1, len(log.leaves) + 1):
         log.kept["checkpoint.certified"] = log.cosigned(names, size)
         files = made.world.tree()
         others = {name: data for name, data in files.items() if not name.startswith(f"{log.origin.path}/")}
-        for one in (files, others | log.files(size)):
-            report = agreed(one, made.world.ledger_id, "certified")
-            [found] = [one["certified_size"] for one in report["logs"] if one["origin"] == str(log.origin)]
+        for dossier in (files, others | log.files(size)):
+            report = agreed(dossier, made.world.ledger_id, "certified")
+            [found] = [line["certified_size"] for line in report["logs"] if line["origin"] == str(log.origin)]
             assert found == min(size if size >= made.certified_from else 0, made.ended_at or size)

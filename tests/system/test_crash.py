@@ -1,4 +1,4 @@
-"""kill -9 of a node in the middle of appends: nothing acknowledged is lost, nothing is doubled."""
+"""Tests that a node killed in the middle of appends loses no acknowledged entry and doubles none."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from tests.support.agencies import Agency, Nodes, RunningNode, found_agencies, p
 pytestmark = pytest.mark.slow
 
 KILLS = 5
-"""Each at another moment."""
+"""Each kill comes at another moment."""
 CLIENTS = 3
 APPENDING_S_MAX = 0.25
 """A node commits every few milliseconds: the kill falls anywhere in dozens of commits."""
@@ -29,8 +29,8 @@ STARTING_S_MAX = 0.6
 
 
 @dataclass(eq=False)
-class Client(threading.Thread):
-    """Enrols one pupil after the other until the node is gone."""
+class EnrollingThread(threading.Thread):
+    """Enrols pupils until the node is gone."""
 
     agency: Agency
     name_of_round: str
@@ -62,7 +62,6 @@ class Client(threading.Thread):
 def test_a_node_killed_in_the_middle_of_appends_keeps_every_receipt_it_gave(
     tmp_path: Path, nodes: Nodes
 ) -> None:
-    """Receipts, log and records are whole after every one of them."""
     chance = random.Random(1)
     agency = found_agencies(tmp_path)["district"]
     node = nodes.start(agency)
@@ -72,7 +71,7 @@ def test_a_node_killed_in_the_middle_of_appends_keeps_every_receipt_it_gave(
     unanswered: list[Submission | None] = [None] * CLIENTS
     for kill in range(KILLS):
         clients = [
-            Client(agency, f"pupil {kill} {number}", unanswered[number], receipts)
+            EnrollingThread(agency, f"pupil {kill} {number}", unanswered[number], receipts)
             for number in range(CLIENTS)
         ]
         known = len(receipts)
@@ -84,12 +83,12 @@ def test_a_node_killed_in_the_middle_of_appends_keeps_every_receipt_it_gave(
             starting.kill()
         node = nodes.start(agency)
         _check_kept(agency, dict(list(receipts.items())[known:]))
-    _check_log(agency, node, receipts, [one for one in unanswered if one is not None])
+    _check_log(agency, node, receipts, [submission for submission in unanswered if submission is not None])
     assert node.stop() == 0
     _check_bodies(agency, receipts)
 
 
-def _kill_amid_appends(node: RunningNode, clients: list[Client], delay_s: float) -> None:
+def _kill_amid_appends(node: RunningNode, clients: list[EnrollingThread], delay_s: float) -> None:
     """Kill the node ``delay_s`` after its first receipt of this round."""
     for client in clients:
         client.start()
@@ -103,7 +102,7 @@ def _kill_amid_appends(node: RunningNode, clients: list[Client], delay_s: float)
 
 
 def _check_kept(agency: Agency, receipts: dict[bytes, bytes]) -> None:
-    """Every entry that was acknowledged is there, at the place that its receipt named."""
+    """Assert that every acknowledged entry stands at the place that its receipt named."""
     with HttpClient(agency.url) as client:
         for entry_id, receipt in receipts.items():
             before, _, _ = check_receipt(receipt, entry_id, agency.verifier)
@@ -115,7 +114,7 @@ def _check_kept(agency: Agency, receipts: dict[bytes, bytes]) -> None:
 def _check_log(
     agency: Agency, node: RunningNode, receipts: dict[bytes, bytes], unanswered: list[Submission]
 ) -> None:
-    """The log verifies, the next append works, and what was never answered can be sent again."""
+    """Assert that the log verifies, takes a new entry, and takes the unanswered entries again."""
     with HttpClient(agency.url) as client:
         for submission in [*unanswered, agency.enrol("the next one")]:
             receipt = post(client, agency, submission)
@@ -131,7 +130,7 @@ def _check_log(
 
 
 def _check_bodies(agency: Agency, receipts: dict[bytes, bytes]) -> None:
-    """Each entry stands once in the log and has its three records once beside it."""
+    """Assert that each entry stands once in the log, and that its three records are held."""
     opened = agency.node()
     try:
         leaves = list(opened.store.leaves(str(agency.origin), 2, opened.sequencer.state.size))
@@ -140,6 +139,6 @@ def _check_bodies(agency: Agency, receipts: dict[bytes, bytes]) -> None:
         for entry_id in entry_ids:
             records = [record_hash for _, record_hash in opened.bodies.records_of(entry_id)]
             assert len(set(records)) == 3
-            assert all(opened.bodies.state(one) == "held" for one in records)
+            assert all(opened.bodies.state(record) == "held" for record in records)
     finally:
         opened.close()

@@ -1,7 +1,7 @@
-"""Awards that a node signed, before verifiers that others wrote.
+"""Tests the awards that a node signs with three foreign verifiers.
 
-npm and pip install these when the test runs; without Node.js or a network it is skipped. The verifiers fetch
-nothing: the test gives them what stands at the node's addresses.
+npm and pip install the verifiers when the test runs. The verifiers fetch nothing: the test gives them the
+files that the node serves.
 """
 
 from __future__ import annotations
@@ -45,12 +45,12 @@ except Exception as error:
 
 @dataclass
 class Verifiers:
-    """Three programs of others, in a folder of their own."""
+    """Three foreign verifiers, installed in a folder."""
 
     folder: Path
 
     def refusals(self, award: Json, files: dict[str, Json], now_ms: int) -> dict[str, str]:
-        """What each says against an award; "" if it accepts it."""
+        """Return each verifier's reason to refuse an award, or "" if it accepts the award."""
         asked = json.dumps({"award": award, "files": files, "now_ms": now_ms})
         found: dict[str, str] = json.loads(self._run(["node", "ask.mjs"], asked))
         return found | {"openbadgeslib": self._run([sys.executable, "-c", ASK_PYTHON], asked).strip()}
@@ -65,7 +65,7 @@ class Verifiers:
 
 @pytest.fixture(scope="module")
 def verifiers(tmp_path_factory: pytest.TempPathFactory) -> Verifiers:
-    """Installed from their registries."""
+    """Install the verifiers from their registries."""
     folder = tmp_path_factory.mktemp("verifiers")
     shutil.copytree(FILES, folder, dirs_exist_ok=True)
     if shutil.which("npm") is None:
@@ -79,15 +79,15 @@ def verifiers(tmp_path_factory: pytest.TempPathFactory) -> Verifiers:
 
 
 @dataclass
-class Checked:
-    """A node, and what verifiers say of its awards."""
+class AwardChecker:
+    """Asks the verifiers about the awards of a node."""
 
     school: School
     verifiers: Verifiers
     now_ms: int = NOW_MS
 
     def files(self) -> dict[str, Json]:
-        """What stands at the addresses that an award names."""
+        """Return the files at the addresses that an award names."""
         url, hour = self.school.agency.url, self.now_ms // HOUR_MS
         secure = url.replace("http:", "https:")  # did:web knows no other
         paths = {
@@ -100,47 +100,47 @@ class Checked:
         }
 
     def refused_by(self, award: Json) -> set[str]:
-        """The verifiers that refuse an award."""
+        """Return the verifiers that refuse an award."""
         found = self.verifiers.refusals(award, self.files(), self.now_ms)
         return {name for name, reason in found.items() if reason}
 
 
 ALL = {"digitalBazaar", "digitalCredentials", "openbadgeslib"}
 READ_LISTS = ALL - {"openbadgeslib"}
-"""Those that look whether an award was revoked."""
+"""The verifiers that check whether an award was revoked."""
 
 
 def test_others_accept_an_award_until_its_record_or_key_ends(
     school: School, parent: Parent, verifiers: Verifiers
 ) -> None:
-    """Refused: a changed value, a correction, a withdrawal, an erasure, a stolen node key."""
+    """The verifiers refuse a changed value, a correction, a withdrawal, an erasure and a stolen node key."""
     physics, paper = (
         mark("anna", "physics", number=4),
         record("certificate", number=80, **CERTIFICATE, date="2026-09-02"),
     )
     take(school.node, school.agency, school.agency.entry([physics, paper], number=4))
-    checked = Checked(school, verifiers)
+    checked = AwardChecker(school, verifiers)
 
     def award(name: bytes) -> Any:
         answer = parent.ask("award", record=name, lang="en")
         assert isinstance(answer, dict), answer
         return json.loads(answer["file"])
 
-    math, withdrawn, erased = (award(one.hash) for one in (ANNA[2], physics, paper))
-    assert [checked.refused_by(one) for one in (math, withdrawn, erased)] == [set()] * 3
+    math, withdrawn, erased = (award(awarded.hash) for awarded in (ANNA[2], physics, paper))
+    assert [checked.refused_by(document) for document in (math, withdrawn, erased)] == [set()] * 3
     changed = json.loads(json.dumps(math).replace("excellent", "good"))
     assert changed != math and checked.refused_by(changed) == ALL
     ends = [
         mark("anna", number=5, supersedes=ANNA[2].hash, value="4"),
         record(number=6, period=physics.period, supersedes=physics.hash, reason_code="decision_changed"),
     ]
-    for number, one in enumerate(ends, start=5):
-        take(school.node, school.agency, school.agency.entry([one], number=number))
+    for number, ending in enumerate(ends, start=5):
+        take(school.node, school.agency, school.agency.entry([ending], number=number))
     parent.ask("erase", kinds=["certificate"], period="")
     for _ in range(8 * 24):
         checked.now_ms += HOUR_MS
         school.node.enter_journal(checked.now_ms)
-    assert [checked.refused_by(one) for one in (math, withdrawn, erased)] == [READ_LISTS] * 3
+    assert [checked.refused_by(document) for document in (math, withdrawn, erased)] == [READ_LISTS] * 3
     school.node.close()
     key = school.node._desk.signer.public_key.hex()
     settings = school.agency.directory / "node.toml"

@@ -1,6 +1,6 @@
-"""Two machines are one agency's node, on one PostgreSQL server: whatever dies, the other goes on.
+"""Tests two machines that serve the same agency on a PostgreSQL server: if either dies, the other goes on.
 
-`KILLS` in the environment makes the walk longer: ``make kills`` takes a hundred, and a quarter of an hour.
+`KILLS` in the environment sets the number of kills; ``make kills`` takes a hundred.
 """
 
 from __future__ import annotations
@@ -32,13 +32,13 @@ pytestmark = pytest.mark.slow
 
 KILLS = int(os.environ.get("KILLS", "2"))
 FAILOVER_S_MAX = 10
-"""From a death to the next receipt."""
+"""The longest allowed time from a kill to the next receipt."""
 APPENDING_S_MAX = 0.5
 
 
 @dataclass(kw_only=True)
-class Pair:
-    """The machines by name, and a client who asks one after the other, as a proxy does."""
+class MachinePair:
+    """The two machines by name, and a client that asks them in turn, as a proxy does."""
 
     agency: Agency
     machines: dict[str, Agency]
@@ -46,7 +46,7 @@ class Pair:
     receipts: dict[bytes, bytes]
 
     def post(self, submission: Submission, *names: str) -> float:
-        """Send until one (of those named) takes it; return how long that took."""
+        """Send a submission until a machine takes it; return how long that took."""
         start = time.monotonic()
         for machine in itertools.cycle(self.machines[name] for name in names or self.machines):
             assert time.monotonic() - start < 3 * FAILOVER_S_MAX, "no machine takes it"
@@ -64,8 +64,8 @@ class Pair:
 
     @property
     def active(self) -> str:
-        """Which machine is the node now."""
-        found = [name for name, one in self.running.items() if _status(one).get("is_sequencing")]
+        """The name of the machine that sequences now, or ""."""
+        found = [name for name, node in self.running.items() if _status(node).get("is_sequencing")]
         return found[0] if found else ""
 
 
@@ -76,8 +76,8 @@ def _status(node: RunningNode) -> dict[str, object]:
 
 
 @pytest.fixture
-def pair(tmp_path: Path, nodes: Nodes, postgres: Server) -> Pair:
-    """Both run; the first is the node, the second stands by."""
+def pair(tmp_path: Path, nodes: Nodes, postgres: Server) -> MachinePair:
+    """Start both machines; the first sequences and the second stands by."""
     first = found_agencies(tmp_path)["district"]
     postgres.keep(first.directory)
     second = replace(first, directory=tmp_path / "second", port=free_ports(1)[0])
@@ -96,7 +96,7 @@ def pair(tmp_path: Path, nodes: Nodes, postgres: Server) -> Pair:
     (second.directory / "node.toml").write_text(text)
     machines = {"first": first, "second": second}
     running = {"first": nodes.start(first), "second": nodes.start(second, wait=False)}
-    made = Pair(agency=first, machines=machines, running=running, receipts={})
+    made = MachinePair(agency=first, machines=machines, running=running, receipts={})
     made.post(first.grant())
     wait_for(lambda: _answers(running["second"]), "the second to stand by")
     return made
@@ -109,8 +109,8 @@ def _answers(node: RunningNode) -> bool:
         return False
 
 
-def test_who_stands_by_shows_the_log_and_sends_writers_away(pair: Pair) -> None:
-    """Auditors may read from either; a proxy that gets 503 asks the other."""
+def test_the_standby_shows_the_log_and_refuses_writers(pair: MachinePair) -> None:
+    """Auditors may read from either machine; a proxy that gets 503 asks the other."""
     standby = pair.machines["second"]
     size = len(pair.receipts) + 1
 
@@ -127,8 +127,7 @@ def test_who_stands_by_shows_the_log_and_sends_writers_away(pair: Pair) -> None:
     assert pair.post(standby.enrol("anna")) < FAILOVER_S_MAX / 2  # it said goodbye
 
 
-def test_a_paused_process_that_wakes_writes_nothing_and_stands_by(pair: Pair) -> None:
-    """Another took over meanwhile: of the two no entry is lost, and none stands twice."""
+def test_a_paused_process_that_wakes_writes_nothing_and_stands_by(pair: MachinePair) -> None:
     pair.running["first"].process.send_signal(signal.SIGSTOP)
     assert pair.post(pair.agency.enrol("anna"), "second") < FAILOVER_S_MAX
     pair.running["first"].process.send_signal(signal.SIGCONT)
@@ -139,12 +138,11 @@ def test_a_paused_process_that_wakes_writes_nothing_and_stands_by(pair: Pair) ->
 
 
 def test_kills_of_node_and_server_lose_nothing_acknowledged_and_double_nothing(
-    pair: Pair, nodes: Nodes, postgres: Server
+    pair: MachinePair, nodes: Nodes, postgres: Server
 ) -> None:
-    """In the middle of appends; the next receipt comes within ten seconds."""
     chance, longest = random.Random(KILLS), dict[str, float]()
     for kill in range(KILLS):
-        appending = Appending(pair, f"pupil {kill}")
+        appending = AppendingThread(pair, f"pupil {kill}")
         appending.start()
         time.sleep(chance.uniform(0.05, APPENDING_S_MAX))
         active = pair.active
@@ -164,13 +162,13 @@ def test_kills_of_node_and_server_lose_nothing_acknowledged_and_double_nothing(
     assert max(longest.values()) < FAILOVER_S_MAX, longest
 
 
-class Appending(threading.Thread):
-    """Enrols one pupil after the other."""
+class AppendingThread(threading.Thread):
+    """Enrols pupils until it is told to stop."""
 
-    def __init__(self, pair: Pair, name: str) -> None:
+    def __init__(self, pair: MachinePair, name: str) -> None:
         super().__init__(daemon=True)
         self.waits: list[float] = []
-        """For each receipt."""
+        """The seconds waited for each receipt."""
         self.is_over = False
         self._pair, self._name = pair, name
 
@@ -180,8 +178,8 @@ class Appending(threading.Thread):
             self.waits.append(self._pair.post(enrolled))
 
 
-def _check(pair: Pair) -> None:
-    """The log has the opening and each acknowledged entry once, and their records beside them."""
+def _check(pair: MachinePair) -> None:
+    """Assert that the log holds each acknowledged entry once, and that its records are held."""
     active = pair.active
     for node in pair.running.values():
         assert node.stop() == 0
@@ -192,6 +190,6 @@ def _check(pair: Pair) -> None:
         assert sorted(entries) == sorted(pair.receipts)
         for entry_id in entries[1:]:
             records = [record_hash for _, record_hash in opened.bodies.records_of(entry_id)]
-            assert len(set(records)) == 3 and {opened.bodies.state(one) for one in records} == {"held"}
+            assert len(set(records)) == 3 and {opened.bodies.state(record) for record in records} == {"held"}
     finally:
         opened.close()

@@ -1,7 +1,6 @@
-"""Whatever reads bytes from outside does work and takes memory as these are long, whatever they claim or
-repeat.
+"""Tests that every reader of outside bytes needs time and memory only in proportion to its input.
 
-The readers are found by what they take: one that is added tomorrow is tried too.
+The readers are found by name and signature, so a new reader is tested too.
 """
 
 from __future__ import annotations
@@ -43,7 +42,7 @@ STEPS_OF_BYTE = 40
 MEMORY_OF_BYTE = 120
 """A list of one byte takes some 60 in memory, and lies there twice while it is compared."""
 STEPS_FREE, MEMORY_FREE = 60_000, 3_000_000
-"""What any input may cost."""
+"""The cost that is allowed for any input."""
 
 ARGUMENTS: dict[str, Any] = {
     "str": "file",
@@ -54,7 +53,7 @@ ARGUMENTS: dict[str, Any] = {
     "Sequence[bytes]": [seed("sealing")],
     "Path": Path("file"),
 }
-"""What else a reader is given, by its type."""
+"""The further arguments of a reader, by type."""
 
 
 def _repeated(part: bytes) -> bytes:
@@ -94,16 +93,20 @@ def _modules(package: ModuleType) -> Iterator[ModuleType]:
 
 
 def _readers() -> Iterator[tuple[str, Reader]]:
-    """Every public function that parses, opens or decodes bytes or a text, its other arguments filled in."""
-    for module in (one for package in (ledger, node, cli) for one in _modules(package)):
+    """Yield every public function that parses, opens or decodes, with further arguments filled in."""
+    for module in (found_module for package in (ledger, node, cli) for found_module in _modules(package)):
         for name, function in vars(module).items():
             is_own = getattr(function, "__module__", "") == module.__name__
             if is_own and re.match("(parse|open|decode)_", name):
                 first, *others = inspect.signature(function).parameters.values()
-                needed = {one.name: one.annotation for one in others if one.default is one.empty}
+                needed = {
+                    parameter.name: parameter.annotation
+                    for parameter in others
+                    if parameter.default is parameter.empty
+                }
                 needed.pop("sealing_seeds", None)
                 if first.annotation in ("bytes", "str") and ARGUMENTS.keys() >= set(needed.values()):
-                    given = {one: ARGUMENTS[kind] for one, kind in needed.items()}
+                    given = {argument: ARGUMENTS[kind] for argument, kind in needed.items()}
                     read = _reader(function, given, is_text=first.annotation == "str")
                     yield f"{module.__name__}.{name}", read
 
@@ -116,7 +119,7 @@ READERS = dict(_readers())
 
 
 def _check(read: Reader, data: bytes) -> None:
-    """Assert that reading costs no more than the input is long."""
+    """Assert that the steps and memory of reading stay within the bounds for the input's length."""
 
     def work() -> None:
         with contextlib.suppress(LedgerError):
@@ -128,7 +131,6 @@ def _check(read: Reader, data: bytes) -> None:
 
 
 def test_the_readers_are_found() -> None:
-    """A rule that finds nothing would try nothing."""
     wanted = {
         "ledger.log.leaf.parse_leaf",
         "node.protocol.submission.parse_entry",
@@ -139,7 +141,6 @@ def test_the_readers_are_found() -> None:
 
 @pytest.mark.parametrize("name", READERS)
 def test_a_reader_costs_no_more_than_its_input_is_long(name: str) -> None:
-    """Claims, repetitions, nesting and collisions buy nothing."""
     for data in INPUTS.values():
         _check(READERS[name], data)
 
@@ -150,7 +151,7 @@ def agency(tmp_path: Path) -> Agency:
 
 
 def test_a_route_costs_no_more_than_its_body_is_long(agency: Agency) -> None:
-    """The same through a node's doors, also for what is sealed to the node, which anybody can do."""
+    """Anybody can seal a request to the node, so sealed bodies are tried too."""
     opened: Node = agency.node()
     key = crypto.sealing_public_key(seed(f"{agency.name} sealing"))
 

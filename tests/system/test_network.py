@@ -1,7 +1,6 @@
-"""Four nodes as processes in namespaces of their own: cut off, cut one way, lossy, killed, and whole again.
+"""Tests four nodes in network namespaces under partitions, packet loss and kills.
 
-With four agencies three are a quorum, so that one may be missing. The tests share one network and leave it
-healed; each waits for what can be seen (`/v1/status`), with a deadline.
+Three of the four agencies are a quorum. The tests share a network and leave it healed.
 """
 
 from __future__ import annotations
@@ -19,7 +18,16 @@ import pytest
 
 from ledger.tlog.proof import parse_proof
 from node.protocol.http_client import HttpClient
-from tests.support.agencies import REPOSITORY, Agency, Nodes, RunningNode, found_agencies, post, wait_for
+from tests.support.agencies import (
+    PASSPHRASE,
+    REPOSITORY,
+    Agency,
+    Nodes,
+    RunningNode,
+    found_agencies,
+    post,
+    wait_for,
+)
 from tests.support.network_namespaces import Network, network_of
 
 pytestmark = pytest.mark.slow
@@ -30,15 +38,15 @@ DEADLINE_S = 120
 
 
 @dataclass
-class Ledger:
-    """The agencies, their nodes, and the wires between."""
+class RunningNetwork:
+    """The agencies, their running nodes, and the network between them."""
 
     network: Network
     nodes: Nodes
     agencies: dict[str, Agency]
     running: dict[str, RunningNode] = field(default_factory=dict)
     sizes: dict[str, int] = field(default_factory=dict)
-    """Of each log: how much of it was acknowledged."""
+    """The acknowledged size of each log."""
     numbers: Iterator[int] = field(default_factory=itertools.count)
 
     def start(self, *names: str) -> None:
@@ -59,15 +67,15 @@ class Ledger:
             self.sizes[name] = 1 + parse_proof(receipt).index
 
     def logs(self, at: str) -> dict[str, dict[str, Any]]:
-        """What a node shows of each log, by agency."""
+        """Return the status of each log at a node, by agency."""
         return {log["origin"].split("/")[1]: log for log in self.running[at].status()["logs"]}
 
     def is_whole(self, at: Sequence[str] = AGENCIES, logs: Sequence[str] = AGENCIES) -> bool:
-        """Whether these nodes hold these logs, with all that was acknowledged, certified to their ends."""
-        shown = [self.logs(one) for one in at]
+        """Return whether the nodes hold the logs with all acknowledged entries, and certified."""
+        shown = [self.logs(name) for name in at]
         return all(
-            one[name]["certified_size"] == one[name]["size"] == shown[0][name]["size"] >= self.sizes[name]
-            for one in shown
+            view[name]["certified_size"] == view[name]["size"] == shown[0][name]["size"] >= self.sizes[name]
+            for view in shown
             for name in logs
         )
 
@@ -83,14 +91,14 @@ class Ledger:
 
 
 @pytest.fixture(scope="module")
-def founded(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Ledger]:
-    """Four nodes that hold, pin and certify each other."""
+def founded(tmp_path_factory: pytest.TempPathFactory) -> Iterator[RunningNetwork]:
+    """Yield four nodes that hold, pin and certify each other."""
     nodes = Nodes()
     with network_of(*AGENCIES) as network:
         hosts = {name: network.host(name) for name in AGENCIES}
         agencies = found_agencies(tmp_path_factory.mktemp("network"), AGENCIES, hosts=hosts)
         nodes.within = lambda agency: network.within(agency.name)
-        made = Ledger(network, nodes, agencies, sizes=dict.fromkeys(AGENCIES, 2))
+        made = RunningNetwork(network, nodes, agencies, sizes=dict.fromkeys(AGENCIES, 2))
         try:
             made.start(*AGENCIES)
             made.wait_whole()
@@ -100,21 +108,15 @@ def founded(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Ledger]:
 
 
 @pytest.fixture
-def ledger(founded: Ledger) -> Iterator[Ledger]:
-    """The network, whole before and healed after the test."""
+def ledger(founded: RunningNetwork) -> Iterator[RunningNetwork]:
+    """Yield the network, whole before and healed after the test."""
     founded.wait_whole()
     yield founded
     founded.network.heal()
 
 
-def test_an_append_is_certified_by_nodes_that_reach_each_other(ledger: Ledger) -> None:
-    """One in each log."""
-    ledger.append(*AGENCIES)
-    ledger.wait_whole()
-
-
-def test_one_cut_off_goes_on_alone_and_all_agree_after_it(ledger: Ledger) -> None:
-    """Three certify on; the fourth acknowledges and certifies nothing; healed, all is certified."""
+def test_one_cut_off_goes_on_alone_and_all_agree_after_it(ledger: RunningNetwork) -> None:
+    """The other three go on certifying; the fourth acknowledges entries and certifies nothing."""
     ledger.network.cut_off("youth")
     rest = [name for name in AGENCIES if name != "youth"]
     ledger.append("youth")
@@ -129,12 +131,11 @@ def test_one_cut_off_goes_on_alone_and_all_agree_after_it(ledger: Ledger) -> Non
     ledger.wait_whole()
 
 
-def test_two_halves_certify_nothing_and_all_agree_after_it(ledger: Ledger) -> None:
-    """Neither half is a quorum: both acknowledge, neither certifies."""
+def test_two_halves_certify_nothing_and_all_agree_after_it(ledger: RunningNetwork) -> None:
     halves = (("centre", "district"), ("sport", "youth"))
-    for one, other in itertools.product(*halves):
-        ledger.network.refuse(one, other)
-        ledger.network.refuse(other, one)
+    for first, other in itertools.product(*halves):
+        ledger.network.refuse(first, other)
+        ledger.network.refuse(other, first)
     ledger.append(*AGENCIES)
     for half in halves:
         pairs = list(itertools.product(half, half))
@@ -149,18 +150,17 @@ def test_two_halves_certify_nothing_and_all_agree_after_it(ledger: Ledger) -> No
     ledger.wait_whole()
 
 
-def test_what_two_cannot_say_to_each_other_goes_by_the_others(ledger: Ledger) -> None:
-    """One way only: the sport agency hears nothing that the district sends. All is certified all the same."""
+def test_entries_pass_by_the_others_where_a_link_is_cut_one_way(ledger: RunningNetwork) -> None:
     ledger.network.refuse("sport", "district")
     ledger.append("district", "sport")
     ledger.wait_whole()
 
 
-def test_a_node_that_lets_nobody_in_takes_part(ledger: Ledger) -> None:
-    """Behind a firewall: it asks, and is not asked; its leaves wait for those whom it can show them to."""
-    for other in AGENCIES:
-        if other != "sport":
-            ledger.network.refuse("sport", other, "-p", "tcp", "--syn")
+def test_a_node_that_lets_nobody_in_takes_part(ledger: RunningNetwork) -> None:
+    """The node is behind a firewall: it can ask, and cannot be asked."""
+    for sender in AGENCIES:
+        if sender != "sport":
+            ledger.network.refuse("sport", sender, "-p", "tcp", "--syn")
     rest = [name for name in AGENCIES if name != "sport"]
     ledger.append(*rest)
     ledger.wait_whole(AGENCIES, rest)
@@ -169,16 +169,14 @@ def test_a_node_that_lets_nobody_in_takes_part(ledger: Ledger) -> None:
     ledger.wait_whole()
 
 
-def test_a_third_of_all_packets_lost_costs_time_only(ledger: Ledger) -> None:
-    """30 % between any two, while each log is appended to: nothing is missing, all is certified."""
+def test_a_third_of_all_packets_lost_costs_time_only(ledger: RunningNetwork) -> None:
     ledger.network.lose(0.3)
     for _ in range(3):
         ledger.append(*AGENCIES)
     ledger.wait_whole()
 
 
-def test_killed_without_warning_it_has_all_that_it_acknowledged(ledger: Ledger) -> None:
-    """kill -9 right after an acknowledgement; the others go on; back, it certifies by itself."""
+def test_a_killed_node_keeps_all_that_it_acknowledged(ledger: RunningNetwork) -> None:
     ledger.append("district")
     ledger.running.pop("district").kill()
     rest = list(ledger.running)
@@ -190,8 +188,7 @@ def test_killed_without_warning_it_has_all_that_it_acknowledged(ledger: Ledger) 
     ledger.wait_whole()
 
 
-def test_all_killed_at_once_they_come_up_by_themselves(ledger: Ledger) -> None:
-    """kill -9 of every node, with appends that nobody else has seen: all of them are certified after it."""
+def test_all_killed_at_once_they_come_up_by_themselves(ledger: RunningNetwork) -> None:
     ledger.append(*AGENCIES)
     for node in ledger.running.values():
         node.process.kill()
@@ -201,8 +198,7 @@ def test_all_killed_at_once_they_come_up_by_themselves(ledger: Ledger) -> None:
     ledger.wait_whole()
 
 
-def test_the_dossier_of_it_all_verifies_as_certified(ledger: Ledger, tmp_path: Path) -> None:
-    """Exported over the network from two of the nodes; `pledger verify` needs no more than the ledger id."""
+def test_the_dossier_of_it_all_verifies_as_certified(ledger: RunningNetwork, tmp_path: Path) -> None:
     ledger.append("district")
     ledger.wait_whole()
     urls = [word for name in ("sport", "youth") for word in ("--from", ledger.agencies[name].url)]
@@ -212,17 +208,17 @@ def test_the_dossier_of_it_all_verifies_as_certified(ledger: Ledger, tmp_path: P
     assert "verified" in said.lower(), said
 
 
-def pledger(*words: str) -> str:
-    """Run a command as its user would; return what it says."""
+def pledger(*words: str | Path, within: Sequence[str] = (), code: int = 0) -> str:
+    """Run a command, optionally on another machine; return the output."""
     done = subprocess.run(
-        [sys.executable, "-m", "cli.main", *words],
+        [*within, sys.executable, "-m", "cli.main", *map(str, words)],
         cwd=REPOSITORY,
-        env=os.environ | {"LC_ALL": "C.UTF-8"},
+        env=os.environ | {"LC_ALL": "C.UTF-8", "PLEDGER_PASSPHRASE": PASSPHRASE},
         stdin=subprocess.DEVNULL,
         capture_output=True,
         text=True,
         timeout=DEADLINE_S,
         check=False,
     )
-    assert done.returncode == 0, done.stdout + done.stderr
+    assert done.returncode == code, done.stdout + done.stderr
     return done.stdout

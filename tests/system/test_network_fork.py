@@ -1,17 +1,13 @@
-"""A fork on real machines: a node in a namespace of its own is split off, its disk cloned, and both go on.
+"""Tests a fork on real machines: a node is cut off, its disk is cloned, and both machines go on.
 
-Four agencies. The youth agency has a spare machine that the others know by its address. The line to the first
-one breaks; on the spare a clone of the disk is started by force; clerks reach the one or the other, and both
-acknowledge. Then the line is mended. What follows is the operator's: the commands that `pledger node doctor`
-and the answers of each command name.
+The youth agency has a spare machine. When the first machine is cut off, a clone is started there by force,
+and both machines acknowledge entries. After the network is healed, the operator repairs the log with the
+commands that `pledger node doctor` names.
 """
 
 from __future__ import annotations
 
-import os
 import shutil
-import subprocess
-import sys
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from pathlib import Path
@@ -24,10 +20,10 @@ from node.protocol.client import fetch_receipt
 from node.protocol.http_client import HttpClient
 from node.protocol.messages import ProblemAnswer
 from node.protocol.submission import Submission
-from tests.support.agencies import PASSPHRASE, REPOSITORY, Agency, Nodes, found_agencies, post, wait_for
+from tests.support.agencies import Agency, Nodes, found_agencies, post, wait_for
 from tests.support.network_namespaces import Network, network_of
 from tests.support.operator_commands import registrar, write_secret
-from tests.system.test_network import AGENCIES, DEADLINE_S, Ledger
+from tests.system.test_network import AGENCIES, DEADLINE_S, RunningNetwork, pledger
 
 pytestmark = pytest.mark.slow
 
@@ -38,8 +34,8 @@ ERA_1, ERA_2 = f"test/{OWNER}/1", f"test/{OWNER}/2"
 
 
 @pytest.fixture
-def ledger(tmp_path: Path) -> Iterator[Ledger]:
-    """Four nodes that certify each other, and a machine to spare."""
+def ledger(tmp_path: Path) -> Iterator[RunningNetwork]:
+    """Yield four nodes that certify each other, and a machine to spare."""
     nodes = Nodes()
     with network_of(*AGENCIES, SPARE) as network:
         hosts = {name: network.host(name) for name in AGENCIES}
@@ -50,7 +46,7 @@ def ledger(tmp_path: Path) -> Iterator[Ledger]:
             if agency.host == network.host(SPARE)
             else network.within(agency.name)
         )
-        made = Ledger(network, nodes, agencies, sizes=dict.fromkeys(AGENCIES, 2))
+        made = RunningNetwork(network, nodes, agencies, sizes=dict.fromkeys(AGENCIES, 2))
         for name in OTHERS:
             path, url = agencies[name].directory / "node.toml", agencies[OWNER].url
             text = path.read_text()
@@ -65,18 +61,18 @@ def ledger(tmp_path: Path) -> Iterator[Ledger]:
 
 
 def on_spare(network: Network, disk: Path, agency: Agency) -> tuple[str, ...]:
-    """Run something on the spare machine, where the cloned disk is mounted at the same path."""
+    """Return the words that run a command on the spare machine, with the cloned disk at the same path."""
     script = f'mount --bind {disk} {agency.directory} && exec "$@"'
     return (*network.within(SPARE), "unshare", "--mount", "sh", "-c", script, "sh")
 
 
-def spare_of(ledger: Ledger) -> Agency:
-    """The youth agency on its spare machine."""
+def spare_of(ledger: RunningNetwork) -> Agency:
+    """Return the youth agency on its spare machine."""
     return replace(ledger.agencies[OWNER], host=ledger.network.host(SPARE))
 
 
-def clone(ledger: Ledger, disk: Path) -> Agency:
-    """Copy the disk of the machine that nobody reaches, while it runs on, and give the copy its address."""
+def clone(ledger: RunningNetwork, disk: Path) -> Agency:
+    """Copy the disk of the running machine, and give the copy the spare machine's address."""
     own, spare = ledger.agencies[OWNER], spare_of(ledger)
     shutil.copytree(own.directory, disk)
     path = disk / "node.toml"
@@ -98,46 +94,31 @@ def receipt_of(agency: Agency, submission: Submission) -> TlogProof:
     return parse_proof(receipt)
 
 
-def log_of(ledger: Ledger, at: str, origin: str) -> dict[str, Any]:
+def log_of(ledger: RunningNetwork, at: str, origin: str) -> dict[str, Any]:
     logs = ledger.running[at].status()["logs"]
     return next((log for log in logs if log["origin"] == origin), {})
 
 
-def is_caught(ledger: Ledger, at: str) -> bool:
-    """Whether a node has evidence of the fork and both branches."""
+def is_caught(ledger: RunningNetwork, at: str) -> bool:
+    """Return whether a node has evidence of the fork and both branches."""
     fork = log_of(ledger, at, ERA_1).get("fork") or {}
     return bool(fork.get("is_proven") and fork.get("branches"))
 
 
-def is_mended(ledger: Ledger, at: str, size: int = 1) -> bool:
-    """Whether a node shows so much of the new era, its card pinned by all, and all that certified."""
+def is_mended(ledger: RunningNetwork, at: str, size: int = 1) -> bool:
+    """Return whether a node shows ``size`` entries of the new era, and all logs certified to their ends."""
     wanted = {ERA_2: size} | {f"test/{name}/1": ledger.sizes[name] + 1 for name in OTHERS}
-    logs = {one["origin"]: one for one in ledger.running[at].status()["logs"]}
+    logs = {log["origin"]: log for log in ledger.running[at].status()["logs"]}
     return all(
         origin in logs and least <= logs[origin]["size"] == logs[origin]["certified_size"]
         for origin, least in wanted.items()
     )
 
 
-def pledger(*words: str | Path, within: Sequence[str] = (), code: int = 0) -> str:
-    """Type a command on some machine; return what it says."""
-    done = subprocess.run(
-        [*within, sys.executable, "-m", "cli.main", *map(str, words)],
-        cwd=REPOSITORY,
-        env=os.environ | {"LC_ALL": "C.UTF-8", "PLEDGER_PASSPHRASE": PASSPHRASE},
-        stdin=subprocess.DEVNULL,
-        capture_output=True,
-        text=True,
-        timeout=DEADLINE_S,
-        check=False,
-    )
-    assert done.returncode == code, done.stdout + done.stderr
-    return done.stdout
-
-
 @pytest.mark.long
-def test_a_cloned_node_forks_its_log_and_the_repair_loses_nothing(ledger: Ledger, tmp_path: Path) -> None:
-    """Split, cloned, both acknowledged; healed: caught by all, mended, the root key offline, certified."""
+def test_a_cloned_node_forks_its_log_and_the_repair_loses_nothing(
+    ledger: RunningNetwork, tmp_path: Path
+) -> None:
     own = ledger.agencies[OWNER]
     before = take(own, own.grant("clerk"))
     ledger.sizes[OWNER] += 1
@@ -152,7 +133,9 @@ def test_a_cloned_node_forks_its_log_and_the_repair_loses_nothing(ledger: Ledger
         acknowledged.append(take(own, own.grant(f"left {number}")))
         acknowledged.append(take(spare, spare.grant(f"right {number}")))
     acknowledged += [take(own, enrolments[OWNER]), take(spare, enrolments[SPARE])]
-    ledger.wait(lambda: all(log_of(ledger, one, ERA_1)["size"] >= 7 for one in OTHERS), "the clone's entries")
+    ledger.wait(
+        lambda: all(log_of(ledger, name, ERA_1)["size"] >= 7 for name in OTHERS), "the clone's entries"
+    )
     ledger.network.heal()
     for name in AGENCIES:
         ledger.wait(lambda name=name: is_caught(ledger, name), f"{name} to have the evidence")
@@ -172,8 +155,8 @@ def test_a_cloned_node_forks_its_log_and_the_repair_loses_nothing(ledger: Ledger
     check_dossier(ledger, tmp_path)
 
 
-def mend(ledger: Ledger, tmp_path: Path) -> None:
-    """As the doctor says: plan beside the node, sign where there is no network, open, start again."""
+def mend(ledger: RunningNetwork, tmp_path: Path) -> None:
+    """Repair the log as the doctor says: plan, sign without a network, open, and start again."""
     own = ledger.agencies[OWNER]
     here = ledger.network.within(OWNER)
     seen = pledger("node", "doctor", "--dir", own.directory, within=here, code=3)
@@ -192,7 +175,7 @@ def mend(ledger: Ledger, tmp_path: Path) -> None:
 
 
 def check_nothing_lost(own: Agency, acknowledged: Sequence[bytes]) -> None:
-    """Each acknowledged entry has its place in the log, whichever machine took it."""
+    """Assert that each acknowledged entry stands in the log."""
     with HttpClient(own.url) as client:
         for entry_id in acknowledged:
             try:
@@ -201,8 +184,8 @@ def check_nothing_lost(own: Agency, acknowledged: Sequence[bytes]) -> None:
                 raise AssertionError(f"{entry_id.hex()} is lost: {answer.problem}") from None
 
 
-def check_dossier(ledger: Ledger, tmp_path: Path) -> None:
-    """Exported from two of the others: both branches, the evidence, both eras; it verifies as certified."""
+def check_dossier(ledger: RunningNetwork, tmp_path: Path) -> None:
+    """Assert that a dossier exported from two other agencies verifies as certified."""
     urls = [word for name in ("sport", "centre") for word in ("--from", ledger.agencies[name].url)]
     dossier = tmp_path / "dossier.zip"
     pledger("export", *urls, "-o", dossier)

@@ -1,7 +1,7 @@
-"""Nothing of a child stands in the clear in any file of any node, in what others mirror, or on the wire.
+"""Tests that no data of a child stands in the clear in a node's files, in a mirror, or on the wire.
 
-Two real nodes, a school's lists, refused ones, and a family that does all it can. What must stand nowhere is
-looked for in every usual encoding (`tests.support.canaries`), also where it is packed.
+Two real nodes get a school's lists, refused lists, and every request of a family. `tests.support.canaries`
+searches for the secret values in every usual encoding.
 """
 
 from __future__ import annotations
@@ -41,12 +41,7 @@ from node.store.record_compression import lengthen
 from tests.support.agencies import YEAR, Agency, Nodes, found_agencies, mark, post, records_of, wait_for
 from tests.support.canaries import found_in
 from tests.support.family_client import ask_family, family_key
-from tests.support.memory_ledger import (
-    key,
-    portfolio_of,
-    record,
-    seed,
-)
+from tests.support.memory_ledger import key, portfolio_of, record, seed
 
 SCHOOL = "canary-school-77"
 SUBJECT = "canarology"
@@ -89,7 +84,7 @@ WORDS: dict[str, str | bytes] = {
     "why": "wrong_child",
     "kind nobody knows": "canary_kind",
 }
-"""Stand in the statutory list for everyone to read, or in the answer to their author, and in no file."""
+"""Words that stand in the public record schema or in an answer, and must stand in no file of a node."""
 
 
 HIDING: Mapping[str, Callable[[bytes], bytes]] = {
@@ -111,7 +106,7 @@ WRITTEN: Mapping[str, Callable[[str], bytes]] = {
 
 
 def zipped(data: bytes) -> bytes:
-    """A ZIP with one packed file."""
+    """Return a ZIP with one packed file."""
     target = io.BytesIO()
     with zipfile.ZipFile(target, "w", zipfile.ZIP_DEFLATED) as archive:
         archive.writestr("a", data)
@@ -123,7 +118,6 @@ def zipped(data: bytes) -> bytes:
 def test_the_search_finds_what_is_hidden_in_every_form(
     hide: Callable[[bytes], bytes], written: Callable[[str], bytes]
 ) -> None:
-    """A search that finds nothing proves nothing unless it finds what is there."""
     for shift in range(4):
         hidden = os.urandom(50) + hide(b"before"[:shift] + written("Канарейкин") + b"behind") + os.urandom(50)
         assert found_in(hidden, CANARIES) == {"name"}
@@ -133,19 +127,19 @@ def test_the_search_finds_what_is_hidden_in_every_form(
 # The run.
 
 
-class Wire(HttpClient):
-    """A connection that somebody listens to."""
+class TappedClient(HttpClient):
+    """A client that records all requests and answers."""
 
     heard = b""
 
     async def _carry(self, url: str, request: Request) -> Response:
         response = await super()._carry(url, request)
-        Wire.heard += request.body + response.body + str((request.headers, response.headers)).encode()
+        TappedClient.heard += request.body + response.body + str((request.headers, response.headers)).encode()
         return response
 
 
 def _list_of_a_school() -> list[Record]:
-    """Notice, enrolment, a mark and a document, every part of them a canary, and the slip of the family."""
+    """Return notice, enrolment, a mark, a document and a slip, made of canaries."""
     notice, enrolment, _ = records_of(PUPIL, school=SCHOOL)
     plain = mark(PUPIL, SUBJECT, school=SCHOOL)
     told = make_record(
@@ -159,13 +153,13 @@ def _list_of_a_school() -> list[Record]:
 
 
 def _refused_ones(agency: Agency) -> list[ProblemDocument | bytes]:
-    """What the node refuses must not stay either: a mark again, an unknown kind, a stranger's list."""
+    """Post three lists that the node must refuse and must not keep; return the answers."""
     again = mark(PUPIL, SUBJECT, number=5, school=SCHOOL, value="2")
     unknown = make_record(
         subject=again.subject, kind="canary_kind", period=YEAR, fields={"x": SUBJECT},
         basis=Basis(act="none"), salts=(bytes(16), bytes(16)), source=SOURCE,
     )  # fmt: skip
-    with Wire(agency.url) as client:
+    with TappedClient(agency.url) as client:
         return [
             post(client, agency, agency.entry([again])),
             post(client, agency, agency.entry([unknown])),
@@ -189,8 +183,8 @@ def _asker(agency: Agency, signer: SigningKey) -> Asker:
 
 
 def _family_does_all_it_can(agency: Agency, records: list[Record]) -> None:
-    """It opens its slip, sees, disputes, allows, forbids, has erased, and takes back."""
-    with Wire(agency.url) as client:
+    """Let the family open its slip, read, dispute, erase, allow, restrict and withdraw."""
+    with TappedClient(agency.url) as client:
 
         def ask(name: str, signer: SigningKey = OWN, **arguments: Any) -> dict[str, Any]:
             return client.run(ask_family(name, arguments, _asker(agency, signer)))
@@ -208,18 +202,18 @@ def _family_does_all_it_can(agency: Agency, records: list[Record]) -> None:
         ask("erase", kinds=["certificate"], period="")
         given = ask("allow", **SHARED | {"until": _today().isoformat()})
         no = ask("restrict", scope="showing")
-        for one in (given, no):
-            ask("withdraw", record=one["record"])
+        for answer in (given, no):
+            ask("withdraw", record=answer["record"])
         read = client.run(ask_read(records[2].hash, _asker(agency, key("district clerk"))))
-        assert read == records[2] and [one["outcome"] for one in ask("see")["looks"]] == ["shown"]
+        assert read == records[2] and [look["outcome"] for look in ask("see")["looks"]] == ["shown"]
         for signer in (SigningKey(seed("nobody")), PRINTED):
             with pytest.raises(ProblemAnswer):
                 ask("see", signer)
 
 
 def _strangers_look(agency: Agency) -> None:
-    """Whatever can be asked without a key; the log itself is in the dossier."""
-    with Wire(agency.url) as client:
+    """Ask every route that needs no key, except the log, which the dossier covers."""
+    with TappedClient(agency.url) as client:
         for path in ("/v1/status", "/v1/cards", "/v1/heads", "/v1/lacking", "/healthz", "/no"):
             client.run(_get(path))
 
@@ -229,16 +223,16 @@ def _get(path: str) -> Procedure[Response]:
 
 
 def _files(agencies: Iterable[Agency]) -> dict[str, bytes]:
-    """All that nodes have written: databases with their write-ahead logs, and events."""
+    """Return all that nodes have written: databases with their write-ahead logs, and events."""
     found = {}
-    for one in agencies:
-        paths = [*(one.directory / "data").rglob("*"), one.directory / "node.log"]
-        found |= {f"{one.name} {path.name}": path.read_bytes() for path in paths if path.is_file()}
+    for agency in agencies:
+        paths = [*(agency.directory / "data").rglob("*"), agency.directory / "node.log"]
+        found |= {f"{agency.name} {path.name}": path.read_bytes() for path in paths if path.is_file()}
     return found
 
 
 def _cells(path: Path) -> Iterator[bytes]:
-    """What a database has that was compressed as records are, and not sealed: a search by bytes misses it."""
+    """Yield the database cells that are compressed and not sealed; a search by bytes would miss them."""
     with closing(sqlite3.connect(f"{path.as_uri()}?mode=ro", uri=True)) as database:
         tables = database.execute("SELECT name FROM sqlite_schema WHERE type = 'table'").fetchall()
         rows = [row for (name,) in tables for row in database.execute(f'SELECT * FROM "{name}"')]
@@ -247,27 +241,29 @@ def _cells(path: Path) -> Iterator[bytes]:
             yield lengthen(cell)
 
 
-def _standing(searched: Mapping[str, bytes], canaries: Mapping[str, str | bytes]) -> dict[str, set[str]]:
-    """What stands in which file."""
+def _canaries_by_file(
+    searched: Mapping[str, bytes], canaries: Mapping[str, str | bytes]
+) -> dict[str, set[str]]:
+    """Return the canaries that each file holds."""
     found = {name: found_in(data, canaries) for name, data in searched.items()}
-    return {name: some for name, some in found.items() if some}
+    return {name: canary_names for name, canary_names in found.items() if canary_names}
 
 
 @pytest.mark.slow
 def test_no_canary_stands_in_databases_events_or_the_static_tree(tmp_path: Path, nodes: Nodes) -> None:
-    """Of nodes that were killed, so that the write-ahead logs are still there to be searched."""
+    """The nodes are killed, so that their write-ahead logs are searched too."""
     agencies = found_agencies(tmp_path, ("district", "sport"))
     agency = agencies["district"]
-    running = [nodes.start(one, wait=False) for one in agencies.values()]
+    running = [nodes.start(agency, wait=False) for agency in agencies.values()]
     for node in running:
         nodes.wait_ready(node)
     wait_for(lambda: running[0].status()["is_sequencing"], "the district to sequence")
     records = _list_of_a_school()
     submission = agency.entry(records, number=7)
-    with Wire(agency.url) as client:
+    with TappedClient(agency.url) as client:
         assert isinstance(post(client, agency, agency.grant("clerk", unit=SCHOOL)), bytes)
         assert isinstance(post(client, agency, submission), bytes)
-    assert all(isinstance(one, ProblemDocument) for one in _refused_ones(agency))
+    assert all(isinstance(answer, ProblemDocument) for answer in _refused_ones(agency))
     _family_does_all_it_can(agency, records)
     _strangers_look(agency)
     wait_for(lambda: running[1].status()["logs"][1]["size"] >= 3, "a copy at the other node")
@@ -288,26 +284,32 @@ def test_no_canary_stands_in_databases_events_or_the_static_tree(tmp_path: Path,
         log = {name: archive.read(name) for name in archive.namelist() if not name.startswith("roster/")}
     for public in (log, {name: data for name, data in searched.items() if name.startswith("sport log.db")}):
         assert any(submission.entry.header.raw in data for data in public.values())
-    assert _standing(searched | log, CANARIES | WORDS) == {}
-    assert _standing({"the wire": Wire.heard, "the dossier": target.read_bytes()}, CANARIES) == {}
+    assert _canaries_by_file(searched | log, CANARIES | WORDS) == {}
+    assert (
+        _canaries_by_file({"the wire": TappedClient.heard, "the dossier": target.read_bytes()}, CANARIES)
+        == {}
+    )
     _let_a_week_pass(agency)
-    assert _standing(_files(agencies.values()), CANARIES | WORDS) == {}
+    assert _canaries_by_file(_files(agencies.values()), CANARIES | WORDS) == {}
     # Noise unpacks to words that the compression knows, so only what it does not know is looked for.
     assert (
-        _standing({one.name: b"\n".join(_cells(one.log_path)) for one in agencies.values()}, CANARIES) == {}
+        _canaries_by_file(
+            {agency.name: b"\n".join(_cells(agency.log_path)) for agency in agencies.values()}, CANARIES
+        )
+        == {}
     )
 
 
 def _let_a_week_pass(agency: Agency) -> None:
-    """What the family wants enters the log, and what it had erased is destroyed."""
+    """Let a week pass, so that the family's wishes enter the log and the erased record is destroyed."""
     node = agency.node(found=False)
     now_ms = int(time.time() * 1000)
     entered = [node.enter_journal(now_ms + hour * HOUR_MS) for hour in (1, 2, 3)]
-    assert sum(one.rows for one in entered if one) >= 8 and entered[-1] == HourlyEntryResult(
+    assert sum(result.rows for result in entered if result) >= 8 and entered[-1] == HourlyEntryResult(
         rows=0, kept_back=0
     )
     node.enter_journal(now_ms + 8 * 24 * HOUR_MS)
-    assert "erased" in {node.bodies.state(one.hash) for one in _list_of_a_school()}
+    assert "erased" in {node.bodies.state(record.hash) for record in _list_of_a_school()}
 
 
 PAPER = {"type": "diploma", "document_no": DOCUMENT, "date": "2024-09-02"}

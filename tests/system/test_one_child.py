@@ -1,7 +1,6 @@
-"""No route, no request and no command reads the records of more than one child.
+"""Tests that no route, request or command reads the records of more than one child.
 
-Each is judged here by name: a new one fails until somebody has thought about it. Routes and requests are
-asked by whoever has the most rights, and what comes back is searched for what is one child's alone.
+The tests list each route, request and command by name, so a new one fails until somebody has judged it.
 """
 
 from __future__ import annotations
@@ -52,9 +51,9 @@ RECORDS = {
 
 
 def children_in(data: bytes) -> set[str]:
-    """Whose pseudonym, salts or document number stands in an answer."""
+    """Return the pupils whose pseudonym, salts or document number stands in an answer."""
     marks = {f"{pupil} number": f"NO-{pupil}" for pupil in CLASS}
-    marks |= {f"{pupil} {at}": one.subject for pupil in CLASS for at, one in enumerate(RECORDS[pupil])}
+    marks |= {f"{pupil} {at}": record.subject for pupil in CLASS for at, record in enumerate(RECORDS[pupil])}
     marks |= {
         f"{pupil} {kind} {office}": seed(f"{office} {pupil} {kind} 0")[:16]
         for pupil in CLASS
@@ -66,14 +65,14 @@ def children_in(data: bytes) -> set[str]:
 
 @pytest.fixture
 def peer(tmp_path: Path) -> Iterator[Peer]:
-    """A node with a class, all of whose records its clerk may read."""
+    """Yield a node with a class, all of whose records its clerk may read."""
     with net_of(tmp_path, "district") as net:
         made = net.start("district")
         net.wait(2)
         agency = made.agency
         entries = [agency.entry(records, number=at) for at, records in enumerate(RECORDS.values())]
-        for one in (agency.grant("clerk"), *entries):
-            assert made.submit(one) == 200
+        for submission in (agency.grant("clerk"), *entries):
+            assert made.submit(submission) == 200
         net.wait(2)
         yield made
 
@@ -82,42 +81,42 @@ def peer(tmp_path: Path) -> Iterator[Peer]:
 
 
 def codes(code: CodeType) -> Iterator[CodeType]:
-    """The code of a function and of all that is written in it."""
+    """Yield the code of a function and of all that is written in it."""
     yield code
-    for one in code.co_consts:
-        if isinstance(one, CodeType):
-            yield from codes(one)
+    for constant in code.co_consts:
+        if isinstance(constant, CodeType):
+            yield from codes(constant)
 
 
 def functions(space: Any, module: str) -> Iterator[FunctionType]:
-    """The functions of a module and of its classes."""
-    for one in vars(space).values():
-        if isinstance(one, FunctionType) and one.__module__ == module:
-            yield one
-        elif inspect.isclass(one) and one.__module__ == module:
-            yield from functions(one, module)
+    """Yield the functions of a module and of its classes."""
+    for member in vars(space).values():
+        if isinstance(member, FunctionType) and member.__module__ == module:
+            yield member
+        elif inspect.isclass(member) and member.__module__ == module:
+            yield from functions(member, module)
 
 
 def constants(function: FunctionType) -> Iterator[object]:
-    """What a function names or says."""
+    """Yield the constants and global values that a function uses."""
     around = vars(inspect.getmodule(function))
-    spaces = [around, *(vars(one) for one in around.values() if isinstance(one, ModuleType))]
+    spaces = [around, *(vars(member) for member in around.values() if isinstance(member, ModuleType))]
     for code in codes(function.__code__):
         yield from code.co_consts
         yield from (space.get(name) for name in code.co_names for space in spaces)
 
 
 def routes_of_the_node() -> set[str]:
-    """Every path, or pattern of paths, that the code of the server knows."""
-    modules = [(one, one.__name__) for one in (routes, server, service)]
-    said = (value for one in modules for function in functions(*one) for value in constants(function))
+    """Return every path, or pattern of paths, that the code of the server knows."""
+    modules = [(module, module.__name__) for module in (routes, server, service)]
+    said = (value for module in modules for function in functions(*module) for value in constants(function))
     found = {value.pattern if isinstance(value, re.Pattern) else value for value in said if value.__hash__}
-    return {one for one in found if isinstance(one, str) and one.startswith("/")} | SCRIPTS.keys()
+    return {path for path in found if isinstance(path, str) and path.startswith("/")} | SCRIPTS.keys()
 
 
 def questions(peer: Peer) -> dict[str, list[Request]]:
-    """Each route, and requests that try it; none where it is no route by itself."""
-    agency, [entry, *_] = peer.agency, [peer.agency.entry(one) for one in RECORDS.values()]
+    """Return each route with requests that try it; a mere prefix has no requests."""
+    agency, [entry, *_] = peer.agency, [peer.agency.entry(records) for records in RECORDS.values()]
     again = [mark(pupil, number=9, value="2") for pupil in CLASS]
     posted = [agency.seal(agency.entry(again, number=7, by=who)) for who in ("clerk", "stranger")]
     shown = peer.node.tree.published(agency.origin)
@@ -149,34 +148,34 @@ def questions(peer: Peer) -> dict[str, list[Request]]:
         routes.ADD_CHECKPOINT_PATH: [b"old 0\n\n" + shown[0]],
         signed_request.REQUESTS_PATH: [],  # the rest of this file
     }
-    return {path: [Request(method="GET", path=one) for one in some] for path, some in asked.items()} | {
-        path: [Request(method="POST", path=path, body=one) for one in some] for path, some in sent.items()
+    return {path: [Request(method="GET", path=item) for item in items] for path, items in asked.items()} | {
+        path: [Request(method="POST", path=path, body=item) for item in items] for path, items in sent.items()
     }
 
 
 def answers(peer: Peer, asked: list[Request]) -> bytes:
-    """All that comes back."""
+    """Return the bodies of all answers."""
     doors = {METRICS_PATH: peer.service.answer_metrics}
-    return b"".join(peer.net.run(doors.get(one.path, peer.service.answer)(one)).body for one in asked)
+    return b"".join(
+        peer.net.run(doors.get(request.path, peer.service.answer)(request)).body for request in asked
+    )
 
 
 def test_no_route_shows_anything_of_a_child(peer: Peer) -> None:
-    """To whoever asks without a key that is somebody's."""
     asked = questions(peer)
     assert routes_of_the_node() == asked.keys(), "judge the new route: what does it show of whom?"
-    assert [path for path, some in asked.items() if children_in(answers(peer, some))] == []
+    assert [path for path, items in asked.items() if children_in(answers(peer, items))] == []
     assert answers(peer, asked["/((?:log|roster)/.+)"]).count(b"district") > 1
 
 
 def test_a_route_that_shows_a_class_is_caught(peer: Peer, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Somebody adds one for the school's convenience."""
     honest = routes.answer
 
     def answer(node: Any, request: Request, hour: int) -> Response:
         match request.path:
             case "/v1/classes/7a":
-                held = [node.requests.release.held(one[-1].hash) for one in RECORDS.values()]
-                return Response(status=200, body=str([one.fields for one in held]).encode())
+                held = [node.requests.release.held(records[-1].hash) for records in RECORDS.values()]
+                return Response(status=200, body=str([record.fields for record in held]).encode())
         return honest(node, request, hour)
 
     answer.__module__ = routes.__name__
@@ -189,10 +188,10 @@ def test_a_route_that_shows_a_class_is_caught(peer: Peer, monkeypatch: pytest.Mo
 
 
 def examples(peer: Peer) -> dict[str, dict[str, Any]]:
-    """What each action is asked with: about the first pupil, or all where it takes a list."""
+    """Return example arguments of each action: about the first pupil, or all pupils where a list fits."""
     first, subject = RECORDS["anna"][-1].hash, RECORDS["anna"][-1].subject
     number = {"agency": "district", "share": b"1" * 32, "scopes": [peer.agency.scope_opening("clerk")]}
-    question = Check(records=tuple(one for some in RECORDS.values() for one in some))
+    question = Check(records=tuple(item for records in RECORDS.values() for item in records))
     return {
         "check": signed_request._written(question)[1],
         "read": {"record": first},
@@ -241,7 +240,7 @@ def examples(peer: Peer) -> dict[str, dict[str, Any]]:
 
 
 def told(who: Person, action: str, arguments: Mapping[str, Any]) -> bytes:
-    """What the node answers, opened."""
+    """Ask for an action, and return the opened answer."""
     answer = who.post(who.sign(OfFamily(name=action, arguments=arguments)))
     if answer.status != 200:
         return answer.body
@@ -249,9 +248,9 @@ def told(who: Person, action: str, arguments: Mapping[str, Any]) -> bytes:
 
 
 def greedy(arguments: Mapping[str, Any]) -> Iterator[dict[str, Any]]:
-    """The same question, with all pupils' records, keys or pseudonyms where one belongs."""
-    hashes = [one[-1].hash for one in RECORDS.values()]
-    subjects = [one[-1].subject for one in RECORDS.values()]
+    """Yield the arguments with each value replaced by all pupils' records or pseudonyms, or a wildcard."""
+    hashes = [records[-1].hash for records in RECORDS.values()]
+    subjects = [records[-1].subject for records in RECORDS.values()]
     for name in (*arguments, "further"):
         for wish in (hashes, subjects, b"".join(hashes), b"".join(subjects), "*", "", b"", [], {}, None):
             yield {**arguments, name: wish}
@@ -259,25 +258,24 @@ def greedy(arguments: Mapping[str, Any]) -> Iterator[dict[str, Any]]:
 
 @pytest.mark.slow
 def test_no_request_shows_more_than_one_child(peer: Peer) -> None:
-    """Nor does one that asks for several at once, by whichever key, with whatever rights."""
+    """Requests that ask for several pupils at once are tried too, with a family's and a clerk's key."""
     mother = Parent(peer.agency, peer.node, seed=seed("slip")[:16])
     slip = record(KEY_KIND, subject="anna", printed=slip_key(mother.seed), **slip_fields(mother))
     assert peer.submit(peer.agency.entry([slip], number=50)) == 200 and mother.open() == {"opened": ""}
     clerk, asked = Person(peer.agency, peer.node), examples(peer)
     assert signed_request._ACTIONS.keys() == asked.keys(), "judge the new action: what does it show of whom?"
-    shown = {name: children_in(told(clerk, name, one)) for name, one in asked.items()}
+    shown = {name: children_in(told(clerk, name, arguments)) for name, arguments in asked.items()}
     assert shown.pop("read") == shown.pop("prove") == {"anna"} and not any(shown.values())
     assert children_in(told(mother, "see", {})) == {"anna"}
-    for name, one in asked.items():
+    for name, arguments in asked.items():
         for who in (mother, clerk):
-            for wish in greedy(one):
+            for wish in greedy(arguments):
                 assert len(children_in(told(who, name, wish))) < 2, (name, wish)
 
 
 def test_a_request_that_shows_a_class_is_caught(peer: Peer, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Somebody lets a reading answer with the whole class, and somebody adds an action for it."""
-    held = [one[-1] for one in RECORDS.values()]
-    monkeypatch.setattr(RequestRouter, "_act", lambda *_: {"parts": [one.shown_part for one in held]})
+    held = [records[-1] for records in RECORDS.values()]
+    monkeypatch.setattr(RequestRouter, "_act", lambda *_: {"parts": [record.shown_part for record in held]})
     clerk = Person(peer.agency, peer.node)
     assert children_in(told(clerk, "read", examples(peer)["read"])) == set(CLASS)
     monkeypatch.setitem(signed_request._ACTIONS, "class", lambda _: Newest())  # type: ignore[arg-type]
@@ -286,16 +284,8 @@ def test_a_request_that_shows_a_class_is_caught(peer: Peer, monkeypatch: pytest.
 
 # Commands.
 
-OPENS = {
-    "ask_read",
-    "ask_query",
-    "ask_staff",
-    "open_node",
-    "check_backup",
-    "BodyStore",
-    "Release",
-}
-"""What a command can get a record's body from that it did not sign itself."""
+OPENS = {"ask_read", "ask_query", "ask_staff", "open_node", "check_backup", "BodyStore", "Release"}
+"""The names by which a command can get the body of a record that it did not sign itself."""
 JUDGED = {
     "correct": "a record that is named by its whole hash; its family sees who read it",
     "withdraw": "as `correct`",
@@ -327,13 +317,13 @@ PAGES = {
     "confirm": "the child whose form or slip it is",
     "confirm/{waiting}": "as `confirm`",
 }
-"""The same for the pages of the office."""
+"""The pages of the office that read records, and which records they read."""
 TABLES = ("classes", "class/{class}", "pupils/{pupil}", "pupils/{pupil}/years", "pupils/{pupil}/after/{told}")
-"""Pages that show many records at once: whatever they show stands on this computer."""
+"""Pages that show many records at once; they show only records that are stored on this computer."""
 
 
 def commands(one: click.Command, name: str = "") -> Iterator[tuple[str, click.Command]]:
-    """Every command that can be typed."""
+    """Yield every command that can be typed."""
     if isinstance(one, click.Group):
         for word in one.commands:
             yield from commands(one.commands[word], f"{name} {word}".strip())
@@ -342,7 +332,7 @@ def commands(one: click.Command, name: str = "") -> Iterator[tuple[str, click.Co
 
 
 def reached(command: object) -> set[str]:
-    """Which of `OPENS` the code of a command or page can come to, through whatever it names in ``cli``."""
+    """Return the names of `OPENS` that a command or page can reach through code in ``cli``."""
     found, seen, rest = set[str](), set[FunctionType](), [*called(command)]
     while rest:
         if (function := rest.pop()) not in seen:
@@ -354,20 +344,20 @@ def reached(command: object) -> set[str]:
 
 @cache
 def named_in(function: FunctionType) -> tuple[set[str], list[FunctionType]]:
-    """Those of `OPENS` in a function's own code, and the functions of ours that it names."""
-    steps = [one for code in codes(function.__code__) for one in dis.get_instructions(code)]
-    names = {one.argval for one in steps if one.opname in ("LOAD_GLOBAL", "IMPORT_FROM")}
-    late = [one.argval for one in steps if one.opname == "IMPORT_NAME" and one.argval.startswith("cli.")]
+    """Return the names of `OPENS` in a function's own code, and the functions of ours that it names."""
+    steps = [step for code in codes(function.__code__) for step in dis.get_instructions(code)]
+    names = {step.argval for step in steps if step.opname in ("LOAD_GLOBAL", "IMPORT_FROM")}
+    late = [step.argval for step in steps if step.opname == "IMPORT_NAME" and step.argval.startswith("cli.")]
     spaces = [function.__globals__, *(vars(importlib.import_module(name)) for name in late)]
     inner = [cell.cell_contents for cell in function.__closure__ or ()]
     values = [*inner, *(space.get(name) for name in names for space in spaces)]
-    further = [one for value in values for one in called(value)]
-    opens = OPENS & {one.argval for one in steps if isinstance(one.argval, str)}
-    return opens, [one for one in further if one.__module__.startswith(("cli.", "tests."))]
+    further = [callee for value in values for callee in called(value)]
+    opens = OPENS & {step.argval for step in steps if isinstance(step.argval, str)}
+    return opens, [callee for callee in further if callee.__module__.startswith(("cli.", "tests."))]
 
 
 def called(value: object) -> Iterator[FunctionType]:
-    """The functions behind a name: a command's, or all of a class."""
+    """Yield the functions behind a name: a command's, or all of a class."""
     if isinstance(value, click.Command):
         value = value.callback
     if isinstance(value, property):
@@ -375,33 +365,32 @@ def called(value: object) -> Iterator[FunctionType]:
     if isinstance(value, FunctionType):
         yield value
     elif inspect.isclass(value) and value.__module__.startswith("cli."):
-        for one in vars(value).values():
-            yield from called(getattr(one, "__func__", one))
+        for member in vars(value).values():
+            yield from called(getattr(member, "__func__", member))
 
 
 def test_commands_that_read_records_are_known() -> None:
-    """And what each reads: the records of one child, or those that it is given by name."""
-    assert {name for name, one in commands(pledger) if reached(one)} == JUDGED.keys(), "judge the new command"
+    assert {name for name, command in commands(pledger) if reached(command)} == JUDGED.keys(), (
+        "judge the new command"
+    )
 
 
 def test_pages_that_read_records_are_known() -> None:
-    """A page is a command that is pressed."""
-    assert {one.path for one in ROUTES if reached(one.screen)} == PAGES.keys(), "judge the new page"
-    assert set(TABLES) <= {one.path for one in ROUTES}
-    assert not [one for one in PAGES if one in TABLES or one.startswith(("classes/", "class/"))]
+    assert {route.path for route in ROUTES if reached(route.screen)} == PAGES.keys(), "judge the new page"
+    assert set(TABLES) <= {route.path for route in ROUTES}
+    assert not [page for page in PAGES if page in TABLES or page.startswith(("classes/", "class/"))]
 
 
 def test_a_command_that_reads_a_class_is_caught() -> None:
-    """Though it is the workspace that asks for it."""
 
     @click.command()
     @with_session
     def marks(session: Session) -> None:
-        [read_mark(session, one.subject) for one in session.register.pupils]
+        [read_mark(session, record.subject) for record in session.register.pupils]
 
     assert reached(marks) == {"ask_read"}
 
 
 def read_mark(session: Session, name: bytes) -> Record:
-    """What the made-up command calls for each pupil."""
+    """Read a record, as the made-up command does for each pupil."""
     return session.ask(lambda asker: ask_read(name, asker))

@@ -1,4 +1,4 @@
-"""The files of ``docker/prometheus`` and ``docker/grafana``, tried with a real Prometheus and a real node."""
+"""Tests the files of ``docker/prometheus`` and ``docker/grafana`` with a real Prometheus and a real node."""
 
 from __future__ import annotations
 
@@ -14,20 +14,18 @@ from typing import Any
 
 import pytest
 
-from tests.support.agencies import REPOSITORY, Nodes, found_agencies, free_ports, nodes, wait_for
-
-__all__ = ["nodes"]
+from tests.support.agencies import REPOSITORY, Nodes, found_agencies, free_ports, wait_for
 
 DOCKER = REPOSITORY / "docker"
 CHANGES = {
     '"district:9700", "sport:9700", "centre:9700"': '"127.0.0.1:{port}"',
     "_interval: 30s": "_interval: 1s",
 }
-"""What this test has instead of containers and minutes."""
+"""Replacements for the container names and intervals of the configuration."""
 
 
 def ask(port: int, path: str, **query: str) -> Any:
-    """What Prometheus answers; raises for a query that it does not understand."""
+    """Return the answer of Prometheus; raise for a query that it does not understand."""
     address = f"http://127.0.0.1:{port}/api/v1/{path}?{urllib.parse.urlencode(query)}"
     with urllib.request.urlopen(address, timeout=10) as answer:
         return json.load(answer)["data"]
@@ -35,7 +33,7 @@ def ask(port: int, path: str, **query: str) -> Any:
 
 @contextmanager
 def prometheus(folder: Path, node_port: int) -> Iterator[int]:
-    """A running Prometheus that reads our files; yield its port."""
+    """Run Prometheus with our files; yield its port."""
     if shutil.which("prometheus") is None:
         pytest.skip("no prometheus on PATH (Debian: apt install prometheus)")
     [port] = free_ports(1)
@@ -59,7 +57,6 @@ def prometheus(folder: Path, node_port: int) -> Iterator[int]:
 
 @pytest.mark.slow
 def test_prometheus_reads_a_node_and_understands_alerts_and_dashboard(tmp_path: Path, nodes: Nodes) -> None:
-    """Each query of both; and it calls for the backup that was never made."""
     agency, [port] = found_agencies(tmp_path)["district"], free_ports(1)
     settings = agency.directory / "node.toml"
     settings.write_text(settings.read_text().replace('metrics = ""', f'metrics = "127.0.0.1:{port}"'))
@@ -79,7 +76,7 @@ def test_prometheus_reads_a_node_and_understands_alerts_and_dashboard(tmp_path: 
 
         def rules() -> dict[str, str]:
             [group] = ask(asked, "rules")["groups"]
-            return {one["name"]: one["state"] for one in group["rules"] if one["health"] == "ok"}
+            return {rule["name"]: rule["state"] for rule in group["rules"] if rule["health"] == "ok"}
 
         wait_for(lambda: rules().get("BackupOld") == "pending", "the alert about backups")
         assert set(rules().values()) <= {"inactive", "pending"} and len(rules()) > 9

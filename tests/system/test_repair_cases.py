@@ -1,7 +1,6 @@
-"""Named cases of a log mended by a new era: the operator types what doctor and commands say.
+"""Tests the repair of a log by a new era, where the operator types the commands that the program names.
 
-`Operator.mend` asks `pledger node doctor`, types the command that its answer names, word for word, and goes
-on with what each command prints as next, up to a node that runs in the new era.
+`RepairOperator.mend` asks `pledger node doctor`, and follows each printed command up to a running node.
 """
 
 from __future__ import annotations
@@ -30,7 +29,6 @@ from tests.support.agencies import (
     Agency,
     Nodes,
     RunningNode,
-    nodes,
     post,
     wait_for,
 )
@@ -38,14 +36,13 @@ from tests.support.operator_commands import ask, founded, public, say, write_sec
 
 pytestmark = [pytest.mark.slow, pytest.mark.long]
 
-__all__ = ["nodes"]
 NAMES = ("centre", "district", "sport", "youth")
 _NAMED = re.compile(r"pledger (era (?:plan|sign|open)[^;:(\n]*)")
 
 
 @dataclass
-class Operator:
-    """Agencies with their nodes, and the district's operator in a folder with the root key beside."""
+class RepairOperator:
+    """Agencies with their nodes, and the district's operator, who has the root key."""
 
     folder: Path
     agencies: dict[str, Agency]
@@ -79,12 +76,12 @@ class Operator:
         return next((log for log in logs if log["origin"] == f"test/district/{era}"), {})
 
     def size(self) -> int:
-        """How much the district has sequenced in its newest era, published or not."""
+        """Return the size of the district's newest era, published or not."""
         with open_files(self.own.config()) as files:
             return files.state.size
 
     def wait_certified(self, era: int) -> None:
-        """Until every node shows the whole era certified; of one agency alone, until it is there."""
+        """Wait until every node shows the whole era certified; a single agency only has to show it."""
 
         def is_whole(at: str) -> bool:
             log = self.log(at, era)
@@ -93,19 +90,19 @@ class Operator:
         wait_for(lambda: all(map(is_whole, self.running)), f"era {era} to be certified", 2 * DEADLINE_S)
 
     def witness_key(self) -> bytes:
-        """The witness key on the card in force."""
+        """Return the witness key on the card in force."""
         with open_files(self.own.config()) as files:
             card = files.state.authority.card
         assert card is not None
         return card.card.witness_key
 
     def seen(self) -> dict[str, dict[str, Any]]:
-        """What the doctor finds, by its name."""
+        """Return the doctor's findings by name."""
         found = ask("node", "doctor", "--dir", self.own.directory, code=None)["findings"]
-        return {one["state"]: one for one in found}
+        return {finding["state"]: finding for finding in found}
 
     def mend(self, state: str) -> str:
-        """Follow the doctor from a finding on; return what the plan said."""
+        """Follow the doctor's advice for a finding; return the output of the plan."""
         wait_for(lambda: state in self.seen(), state)
         plan = say(*named(self.seen()[state]["do"], "era plan"))
         signed = say(*named(plan, "era sign"))
@@ -118,12 +115,12 @@ class Operator:
         return plan
 
     def wait_rest(self) -> None:
-        """Until every log is certified to its end, in the same size at every node."""
+        """Wait until every log is certified to its end, with the same size at every node."""
 
         def is_at_rest() -> bool:
             shown = [node.status() for node in self.running.values()]
-            own = {one["origin"]: one["size"] for one in shown}
-            logs = [log for one in shown for log in one["logs"] if log["origin"] in own]
+            own = {log["origin"]: log["size"] for log in shown}
+            logs = [log for status in shown for log in status["logs"] if log["origin"] in own]
             return len(logs) == len(shown) ** 2 and all(
                 log["size"] == log["certified_size"] == own[log["origin"]] for log in logs
             )
@@ -131,7 +128,7 @@ class Operator:
         wait_for(is_at_rest, "all logs to be certified", 2 * DEADLINE_S)
 
     def verdict(self, *words: str) -> dict[str, Any]:
-        """What an auditor finds in a dossier that the others give, and at the node itself."""
+        """Return the report on an exported dossier, and assert that each node gives the same verdict."""
         if words:
             self.wait_rest()
         dossier = self.folder / "dossier.zip"
@@ -139,21 +136,21 @@ class Operator:
         say("export", *(f"--from={node.url}" for node in self.running.values()), "-o", dossier)
         ledger = ("--ledger", self.own.world.ledger_id.hex())
         by_file = ask("verify", dossier, *ledger, *words, code=None)
-        by_url = [ask("verify", one.url, *ledger, *words, code=None) for one in self.running.values()]
-        assert {one["verdict"] for one in by_url} == {by_file["verdict"]}, (by_file, by_url)
+        by_url = [ask("verify", node.url, *ledger, *words, code=None) for node in self.running.values()]
+        assert {report["verdict"] for report in by_url} == {by_file["verdict"]}, (by_file, by_url)
         return by_file
 
 
 def named(text: str, start: str) -> list[str]:
-    """The one command of that name in a text, as it is to be typed."""
-    [found] = {one.strip() for one in _NAMED.findall(text) if one.startswith(start)}
+    """Return the words of the only command in a text that begins with ``start``."""
+    [found] = {command.strip() for command in _NAMED.findall(text) if command.startswith(start)}
     return found.split()
 
 
 @pytest.fixture
-def operator(tmp_path: Path, nodes: Nodes, monkeypatch: pytest.MonkeyPatch) -> Operator:
-    """Four agencies that certify each other's logs."""
-    made = Operator(tmp_path, founded(tmp_path / "agencies", NAMES), nodes)
+def operator(tmp_path: Path, nodes: Nodes, monkeypatch: pytest.MonkeyPatch) -> RepairOperator:
+    """Return four agencies that certify each other's logs."""
+    made = RepairOperator(tmp_path, founded(tmp_path / "agencies", NAMES), nodes)
     write_secret(tmp_path / "root.key", "district root", "root")
     monkeypatch.chdir(tmp_path)
     made.start(*NAMES)
@@ -165,8 +162,8 @@ def operator(tmp_path: Path, nodes: Nodes, monkeypatch: pytest.MonkeyPatch) -> O
     return made
 
 
-def test_a_node_rebuilt_from_its_peers_goes_on_in_a_new_era(operator: Operator) -> None:
-    """The disk with both databases is gone: the log comes back from the others, and nothing of it is lost."""
+def test_a_node_rebuilt_from_its_peers_goes_on_in_a_new_era(operator: RepairOperator) -> None:
+    """Both databases are lost, and the log comes back from the other agencies."""
     size, witness_key = operator.log("sport", 1)["size"], operator.witness_key()
     operator.stop("district")
     shutil.rmtree(operator.own.config().data)
@@ -191,8 +188,8 @@ FAST_CLOCK = (
 def test_a_wrong_hour_is_left_behind_by_a_new_era(
     tmp_path: Path, nodes: Nodes, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The clerk's clock was ten hours ahead as well: their entry moves into an era of the true hour."""
-    operator = Operator(tmp_path, founded(tmp_path / "agencies"), nodes)
+    """The clerk's clock was ten hours ahead too; the clerk's entry moves into an era with the true hour."""
+    operator = RepairOperator(tmp_path, founded(tmp_path / "agencies"), nodes)
     write_secret(tmp_path / "root.key", "district root", "root")
     monkeypatch.chdir(tmp_path)
     operator.start("district")
@@ -220,8 +217,8 @@ def test_a_wrong_hour_is_left_behind_by_a_new_era(
     assert operator.seen() == {}
 
 
-def start_fast(operator: Operator) -> RunningNode:
-    """The district's node under a clock that is ahead."""
+def start_fast(operator: RepairOperator) -> RunningNode:
+    """Start the district's node with a clock that is ahead."""
     log = operator.own.directory / "node.log"
     with log.open("ab") as stderr:
         process = subprocess.Popen(
@@ -237,11 +234,10 @@ def start_fast(operator: Operator) -> RunningNode:
     return node
 
 
-def test_a_thief_of_the_root_key_is_shut_out_by_the_next_roster(operator: Operator, tmp_path: Path) -> None:
-    """He opens an era that everybody must believe; the others' roster ends the log before it; era 3 goes on.
-
-    Before, during and after it nodes, dossier and network say the same.
-    """
+def test_a_thief_of_the_root_key_is_shut_out_by_the_next_roster(
+    operator: RepairOperator, tmp_path: Path
+) -> None:
+    """The thief opens era 2, the next roster ends the log before it, and the agency goes on in era 3."""
     directory, sport = operator.own.directory, operator.agencies["sport"].directory
     size = operator.log("sport", 1)["size"]
     ask("era", "open", "--dir", directory, "--reason", "key_stolen", "--yes")

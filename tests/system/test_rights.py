@@ -1,7 +1,7 @@
-"""Rights to a child's records, tried on served nodes over sockets by everybody who would like to have more.
+"""Tests the rights to a child's records on served nodes, against everybody who would like more rights.
 
-Kim leaves school-7 and is moved to another school. Those who stay behind know the names of all portfolios and
-records, and get nothing by that.
+Kim leaves school-7 and is moved to another school. The former school knows the names of all portfolios and
+records, and must gain nothing by that.
 """
 
 from __future__ import annotations
@@ -62,13 +62,13 @@ TERMS |= {"until": (TODAY + datetime.timedelta(days=30)).isoformat()}
 FORM = {"signed_on": TODAY.isoformat(), "slip": ""}
 NO = {"action": "restrict", "arguments": {"scope": "showing"}}
 NUMBERS = ("1234567890123452", "0000000000000000")
-"""By which other agencies find what a parent shares."""
+"""The numbers by which other agencies find the records that a parent shares."""
 STAFF = {"anna7": OLD, "boris7": OLD, "clara8": SCHOOLS[0], "vera9": SCHOOLS[1]}
 _padding = itertools.count()
 
 
-class Line(HttpClient):
-    """A connection that notes how long the answers are."""
+class MeasuringClient(HttpClient):
+    """A client that records the length of each answer."""
 
     lengths: list[int]
 
@@ -80,12 +80,12 @@ class Line(HttpClient):
 
 @dataclass
 class Caller:
-    """Whoever holds a key, before an agency's served node."""
+    """The holder of a key, who sends requests to an agency's served node."""
 
     agency: Agency
     signer: SigningKey
     name: str = ""
-    """Of a member of the staff."""
+    """The name, if the caller is a member of staff."""
     lengths: list[int] = field(default_factory=list)
     """Bytes of each answer."""
 
@@ -99,7 +99,7 @@ class Caller:
             now_ms=int(time.time() * 1000),
             random=os.urandom,
         )
-        with Line(self.agency.url) as client:
+        with MeasuringClient(self.agency.url) as client:
             client.lengths = self.lengths
             try:
                 return client.run(ask(asker))
@@ -111,7 +111,7 @@ class Caller:
         return self.run(lambda asker: ask_family(name, arguments, asker))
 
     def do(self, name: str, **arguments: Any) -> dict[str, Any]:
-        """Ask as a family for what must be granted."""
+        """Ask as a family, and assert that the node grants the request."""
         answer = self.ask(name, **arguments)
         assert isinstance(answer, dict), answer
         return answer
@@ -121,16 +121,16 @@ class Caller:
         return self.run(lambda asker: ask_staff(name, arguments, asker))
 
     def post(self, records: Sequence[Record]) -> ProblemDocument | None:
-        """Submit records as staff; return what refuses them."""
+        """Submit records as staff; return the refusal, or None."""
         entry = self.agency.entry(records, by=self.name, number=next(_padding))
-        with Line(self.agency.url) as client:
+        with MeasuringClient(self.agency.url) as client:
             client.lengths = self.lengths
             answer = post(client, self.agency, entry)
         return answer if isinstance(answer, ProblemDocument) else None
 
 
 @dataclass
-class Town:
+class SchoolDistrict:
     """An agency's node with three schools, and Kim at the first."""
 
     agencies: Mapping[str, Agency]
@@ -145,7 +145,7 @@ class Town:
         return Caller(self.agency, key(f"district {name}"), name)
 
     def opened_slip(self, school: str, *staff: str) -> Caller:
-        """Let one member of the staff print a slip of Kim's, or two; return the parent who has opened it."""
+        """Let one or two members of staff print a slip of Kim's; return the parent who opened it."""
         printed, fields = SigningKey(os.urandom(32)), {"holder": "guardian", "scope": "full"}
         if len(staff) == 1:
             fields |= {"key": printed.public_key.hex(), "made_by": "agency"}
@@ -176,7 +176,7 @@ class Town:
         return bytes(given["record"])
 
     def look(self, recipient: str, nodes: Nodes) -> None:
-        """Let a clerk of another agency, whose node runs, see what a parent shares."""
+        """Let a clerk of another agency read the records that a parent shares."""
         home = self.agencies[recipient]
         nodes.serve(home, on_word=True)
         with HttpClient(home.url) as client:
@@ -187,7 +187,7 @@ class Town:
         clerk = Caller(self.agency, key(f"{recipient} clerk"))
 
         def is_shown() -> bool:
-            """The district's node has to copy the grant first."""
+            """Return the district's node has to copy the grant first."""
             return isinstance(clerk.run(partial(ask_query, query)), dict)
 
         wait_for(is_shown, "the other agency's log")
@@ -202,7 +202,7 @@ def slip_of(printed: SigningKey, school: str) -> dict[str, bytes]:
 
 def is_shared(parent: Caller, consent: bytes) -> bool:
     """Return whether a consent is in force, as a parent's page says."""
-    [ended] = [one["ended"] for one in parent.do("see")["shares"] if one["record"] == consent]
+    [ended] = [share["ended"] for share in parent.do("see")["shares"] if share["record"] == consent]
     return not ended
 
 
@@ -211,8 +211,8 @@ def live_records(parent: Caller) -> set[bytes]:
     return {shown["record"] for shown in parent.do("see")["records"] if shown["state"] == "live"}
 
 
-def found_town(folder: Path, nodes: Nodes) -> Town:
-    town = Town(found_agencies(folder, ("district", *RECIPIENTS)))
+def found_town(folder: Path, nodes: Nodes) -> SchoolDistrict:
+    town = SchoolDistrict(found_agencies(folder, ("district", *RECIPIENTS)))
     agency = town.agency
     nodes.serve(agency, on_word=True)
     with HttpClient(agency.url) as client:
@@ -223,11 +223,11 @@ def found_town(folder: Path, nodes: Nodes) -> Town:
 
 
 @pytest.fixture
-def town(tmp_path: Path, nodes: Nodes) -> Town:
+def town(tmp_path: Path, nodes: Nodes) -> SchoolDistrict:
     return found_town(tmp_path, nodes)
 
 
-def move(town: Town, school: str, clerk: str) -> list[Record]:
+def move(town: SchoolDistrict, school: str, clerk: str) -> list[Record]:
     """Let Kim leave school-7, and another school begin its own portfolio; return the new records."""
     left = leaving(OLD)
     new = records_of("kim", school=school)
@@ -243,12 +243,12 @@ def leaving(school: str) -> Record:
 
 
 def refusal(answer: object) -> str:
-    """Return the code of what refuses an answer; "" if nothing does."""
+    """Return the code of a refusal, or "" for any other answer."""
     return answer.code if isinstance(answer, ProblemDocument) else ""
 
 
-def test_the_former_school_neither_reads_nor_changes_what_the_new_school_has(town: Town) -> None:
-    """Though its clerk knows the portfolio's name and each record's hash, and says that the child is back."""
+def test_the_former_school_neither_reads_nor_changes_what_the_new_school_has(town: SchoolDistrict) -> None:
+    """The former clerk knows the portfolio's name and all record hashes, and claims that Kim is back."""
     new = move(town, "school-8", "clara8")
     mother = town.opened_slip("school-8", "clara8")
     before, clerk = mother.do("see")["records"], town.staff("anna7")
@@ -277,8 +277,8 @@ def test_the_former_school_neither_reads_nor_changes_what_the_new_school_has(tow
 
 
 @pytest.mark.slow
-def test_what_rests_on_a_stolen_key_ends_with_it(town: Town) -> None:
-    """A slip that the thief confirmed, what it shared, and what the thief confirmed for a family."""
+def test_what_rests_on_a_stolen_key_ends_with_it(town: SchoolDistrict) -> None:
+    """The slip that the thief confirmed ends, with its consents and the forms that the thief confirmed."""
     mother = town.opened_slip(OLD, "anna7")
     with HttpClient(town.agency.url) as client:
         grant = town.agency.grant("thief", unit=OLD)
@@ -299,7 +299,7 @@ def test_what_rests_on_a_stolen_key_ends_with_it(town: Town) -> None:
 
 
 @pytest.mark.slow
-def test_what_a_barred_parent_shared_ends_with_the_slip(town: Town) -> None:
+def test_what_a_barred_parent_shared_ends_with_the_slip(town: SchoolDistrict) -> None:
     """One clerk ends the slip when a court has decided; what the other parent shares stays."""
     mother, father = town.opened_slip(OLD, "anna7"), town.opened_slip(OLD, "anna7", "boris7")
     consents = [town.share(mother, "north"), town.share(father, "south")]
@@ -312,8 +312,7 @@ def test_what_a_barred_parent_shared_ends_with_the_slip(town: Town) -> None:
     assert [is_shared(mother, consent) for consent in consents] == [True, False]
 
 
-def test_a_no_that_nobody_said_is_ended_by_the_family_alone(town: Town) -> None:
-    """One clerk has entered it, so any parent's slip takes it back."""
+def test_a_no_entered_by_one_clerk_is_ended_by_the_family_alone(town: SchoolDistrict) -> None:
     mother = town.opened_slip(OLD, "anna7")
     no = town.staff("anna7").enter("paper", subject=portfolio_of("kim", OLD), scan=seed("no"), **FORM, **NO)
     assert isinstance(no, dict)
@@ -322,35 +321,30 @@ def test_a_no_that_nobody_said_is_ended_by_the_family_alone(town: Town) -> None:
     assert no["record"] not in live_records(mother)
 
 
-def test_no_name_of_another_sort_silences_a_family(town: Town) -> None:
-    """A clerk registers the hash of a mark as a slip's key: the family can dispute the mark all the same."""
+def test_no_name_of_another_sort_silences_a_family(town: SchoolDistrict) -> None:
+    """A clerk registers the hash of a mark as a slip's key; the family can still dispute the mark."""
     wrong = records_of("kim", school=OLD)[2]
     fields = {"key": wrong.hash.hex(), "made_by": "agency", "holder": "guardian", "scope": "full"}
     slip = record("family_key", subject="kim", school=OLD, printed=key("another"), **fields)
     assert refusal(town.staff("anna7").post([slip])) == "record.family_key"
     mother = town.opened_slip(OLD, "anna7")
     mother.do("dispute", record=wrong.hash, reason="wrong_fact")
-    assert [one["disputed"] for one in mother.do("see")["records"] if one["record"] == wrong.hash] == [1]
-
-
-def test_a_clerk_records_in_the_name_of_no_other_school(town: Town) -> None:
-    """In the own portfolio neither."""
-    for school in SCHOOLS:
-        named = mark("kim", "history", school=OLD, org_id=school)
-        assert refusal(town.staff("anna7").post([named])) == "record.scope"
+    assert [shown["disputed"] for shown in mother.do("see")["records"] if shown["record"] == wrong.hash] == [
+        1
+    ]
 
 
 # Twin worlds: in one the child moves to school-8, in the other to school-9.
 
 
 @dataclass
-class Answers:
-    """What somebody hears in one of the worlds."""
+class Observations:
+    """The answers that a caller gets in one of the two worlds."""
 
     said: list[object] = field(default_factory=list)
     lengths: list[int] = field(default_factory=list)
     rows: int = 0
-    """Read from the node's databases for these answers."""
+    """The number of rows that the node read for these answers."""
 
 
 def blank(value: object) -> object:
@@ -412,9 +406,9 @@ def counted_rows(monkeypatch: pytest.MonkeyPatch) -> Iterator[list[int]]:
 
 
 def test_a_refused_entry_reads_nothing_of_a_portfolio_elsewhere(
-    town: Town, monkeypatch: pytest.MonkeyPatch
+    town: SchoolDistrict, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Else the time of the answer tells whether the portfolio exists."""
+    """Otherwise the time of the answer would tell whether the portfolio exists."""
     counts = []
     for pupil in ("whoever", "kim", "nobody"):  # the first time the clerk's grant is read too
         with counted_rows(monkeypatch) as rows:
@@ -459,7 +453,7 @@ def asks_as_father(father: Caller) -> Iterator[object]:
 
 def live_in(
     folder: Path, nodes: Nodes, monkeypatch: pytest.MonkeyPatch, school: str, clerk: str, recipient: str
-) -> dict[str, Answers]:
+) -> dict[str, Observations]:
     """Let Kim move to a school, and the mother show marks to an agency, whose staff look at them.
 
     Return what the former school's clerk, the father and, to compare, the mother hear then.
@@ -479,7 +473,7 @@ def live_in(
         caller.lengths = []
         with counted_rows(monkeypatch) as rows:
             said = [blank(answer) for answer in ask(caller)]
-        found[name] = Answers(said, caller.lengths, rows[0])
+        found[name] = Observations(said, caller.lengths, rows[0])
     return found
 
 

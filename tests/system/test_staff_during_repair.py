@@ -1,7 +1,7 @@
-"""Staff at work across an era of their agency's log, through the command line, with real nodes.
+"""Tests that staff work on across a new era, with the command line and real nodes.
 
-The district's node is restored from a backup and forced to go on, so its log forks; or its log key is lost.
-The operator opens a new era, and the clerk types what a clerk types on any day.
+The district's log forks after a restored backup, or its log key is lost. The operator opens a new era, and
+the clerk types the usual commands.
 """
 
 from __future__ import annotations
@@ -19,24 +19,13 @@ from tests.support.operator_commands import ask, write_secret
 
 pytestmark = [pytest.mark.slow, pytest.mark.long]
 
-__all__ = ["nodes"]
 DEADLINE_S = 120
 SECOND = "test/district/2"
 
 
 @pytest.fixture
-def nodes() -> Any:
-    """As in `tests.support.agencies`."""
-    made = Nodes()
-    try:
-        yield made
-    finally:
-        made.end()
-
-
-@pytest.fixture
 def town(tmp_path: Path, nodes: Nodes) -> Town:
-    """Three agencies that certify each other's logs, and a clerk of the district."""
+    """Return three agencies that certify each other's logs, and a clerk of the district."""
     made = Town(tmp_path, found_agencies(tmp_path / "agencies", NAMES), nodes)
     write_secret(made.district.directory / "keys" / "root.key", "district root", "root")
     made.start(*NAMES)
@@ -53,7 +42,7 @@ def clerk_in(town: Town) -> Clerk:
 
 def append(clerk: Clerk, day: int, *words: str) -> str:
     """Sign one award; return the entry's id."""
-    fields = [f"date=2024-11-{day}" if one.startswith("date=") else one for one in AWARD]
+    fields = [f"date=2024-11-{day}" if word.startswith("date=") else word for word in AWARD]
     value = clerk.ask("append", *fields, "--pupil", "7a-01", *words)
     return str(value["entries"][-1]["entry_id"])
 
@@ -64,7 +53,7 @@ def log_at(town: Town, at: str, origin: str) -> dict[str, Any]:
 
 
 def wait_era(town: Town, at: Iterable[str] = NAMES) -> None:
-    """Until the second era is certified to its end at these nodes."""
+    """Wait until the second era is certified to its end at the given nodes."""
 
     def is_whole(one: str) -> bool:
         log = log_at(town, one, SECOND)
@@ -75,7 +64,7 @@ def wait_era(town: Town, at: Iterable[str] = NAMES) -> None:
 
 
 def fork(town: Town) -> tuple[str, str]:
-    """Fork the district's log by a restored backup; return the entry that others hold, and the other one."""
+    """Fork the district's log by a restored backup; return the ids of an entry of each branch."""
     clerk, colleague = clerk_in(town), town.clerk("colleague")
     exchange(clerk, colleague)
     town.stop("district")
@@ -92,7 +81,7 @@ def fork(town: Town) -> tuple[str, str]:
     town.start("centre", "sport")
     wait_for(
         lambda: all(
-            (log_at(town, one, "test/district/1").get("fork") or {}).get("branches") for one in NAMES
+            (log_at(town, name, "test/district/1").get("fork") or {}).get("branches") for name in NAMES
         ),
         "evidence everywhere",
         DEADLINE_S,
@@ -101,7 +90,7 @@ def fork(town: Town) -> tuple[str, str]:
 
 
 def open_era(town: Town, *words: str) -> dict[str, Any]:
-    """The operator's one command, with the root key at hand, and the node started again."""
+    """Open a new era with the root key at hand, and start the node again."""
     value = ask("era", "open", "--dir", town.district.directory, "--yes", *words)
     if "district" in town.running:
         town.stop("district")
@@ -112,11 +101,11 @@ def open_era(town: Town, *words: str) -> dict[str, Any]:
 
 
 def listed(clerk: Clerk) -> dict[str, dict[str, Any]]:
-    return {one["entry_id"]: one for one in clerk.ask("outbox", "list")["entries"]}
+    return {row["entry_id"]: row for row in clerk.ask("outbox", "list")["entries"]}
 
 
 def test_a_clerk_works_on_in_the_new_era_and_sees_nothing_but_a_note(town: Town, tmp_path: Path) -> None:
-    """Before the fork, on both its branches, offline in between, after it: each stands once, certified."""
+    """Entries from before the fork, from both branches, made offline and made later each stand once."""
     held, lone = fork(town)
     clerk, colleague = clerk_in(town), Clerk(town.district, "colleague", town.folder / "colleague")
     waiting = append(clerk, 16, "--offline")
@@ -125,15 +114,15 @@ def test_a_clerk_works_on_in_the_new_era_and_sees_nothing_but_a_note(town: Town,
     wait_era(town)
     said = clerk.type("append", *AWARD[:-1], "date=2024-11-17", "--pupil", "7a-01")
     assert f"goes on in {SECOND}" in said.stderr and "another history" not in said.stderr
-    assert {one["state"] for one in listed(clerk).values()} == {"accepted"}
+    assert {row["state"] for row in listed(clerk).values()} == {"accepted"}
     wait_era(town)
     assert clerk.type("outbox", "send").stderr.count("proves nothing") == 0
     entries = listed(clerk)
-    assert len(entries) == 4 and all(one["certified"] for one in entries.values()), entries
+    assert len(entries) == 4 and all(row["certified"] for row in entries.values()), entries
     rows = clerk.ask("log", "--last", "1000")["entries"]
     assert len([row for row in rows if row["author"] in (clerk.key, colleague.key)]) == 5
     assert {row["era"] for row in rows} == {1, 2}
-    origins = {one: clerk.ask("show", one)["receipt"]["origin"] for one in entries}
+    origins = {entry_id: clerk.ask("show", entry_id)["receipt"]["origin"] for entry_id in entries}
     assert (origins[held], origins[waiting]) == ("test/district/1", SECOND)
     assert clerk.type("outbox", "send").stderr == ""
     verify_proofs(town, clerk, tmp_path, [held, waiting])
@@ -144,9 +133,9 @@ def test_a_clerk_works_on_in_the_new_era_and_sees_nothing_but_a_note(town: Town,
 
 
 def verify_proofs(town: Town, clerk: Clerk, tmp_path: Path, entries: list[str]) -> None:
-    """What is proven of a record in either era holds at the certified level, by file and over the network."""
+    """Assert that proofs of the entries hold at the level certified, by file and over the network."""
     ledger = ("--ledger", town.district.world.ledger_id.hex())
-    sources = [f"--from={one.url}" for one in town.agencies.values()]
+    sources = [f"--from={agency.url}" for agency in town.agencies.values()]
     tmp_path.mkdir(exist_ok=True)
     dossier = tmp_path / "dossier.zip"
     checked = ("verify", town.agencies["sport"].url, *ledger, "--level", "certified")
@@ -165,7 +154,7 @@ def verify_proofs(town: Town, clerk: Clerk, tmp_path: Path, entries: list[str]) 
 
 
 def test_what_no_quorum_had_cosigned_is_certified_by_the_era_that_keeps_it(town: Town) -> None:
-    """The log key is lost before the others answer: era 1 gets no more cosignatures, and needs none."""
+    """The log key is lost before the witnesses answer, so era 1 gets no more cosignatures."""
     clerk = clerk_in(town)
     town.stop("centre", "sport")
     entry = append(clerk, 14)
@@ -184,7 +173,6 @@ def test_what_no_quorum_had_cosigned_is_certified_by_the_era_that_keeps_it(town:
 
 
 def test_a_new_clerk_and_the_registrar_work_in_the_new_era(town: Town) -> None:
-    """A key made, granted, listed and revoked when era 1 is history: everybody reads all eras as one log."""
     open_era(town, "--reason", "key_stolen", "--rotate", "sealing")
     wait_era(town)
     directory = town.district.directory
@@ -211,12 +199,12 @@ def test_a_new_clerk_and_the_registrar_work_in_the_new_era(town: Town) -> None:
     assert rows()[made["key"]]["revoked_at"].startswith("2:")
     clerk = clerk_in(town)
     assert append(clerk, 18) in {
-        one["entry_id"] for one in listed(clerk).values() if one["state"] == "accepted"
+        row["entry_id"] for row in listed(clerk).values() if row["state"] == "accepted"
     }
 
 
 def test_what_a_restored_node_lacks_comes_back_from_the_outbox(town: Town) -> None:
-    """Its leaf came back from the others, its content from nobody but the author; nothing doubles."""
+    """The leaf comes back from the other agencies, and the content from its author."""
     clerk = clerk_in(town)
     town.stop("district")
     town.back_up()
@@ -247,7 +235,7 @@ def test_what_a_restored_node_lacks_comes_back_from_the_outbox(town: Town) -> No
 
 
 def test_a_clerk_is_not_led_back_to_an_era_that_is_over(town: Town, tmp_path: Path) -> None:
-    """A copy of the node as it was, at its address: nothing of it is believed, nothing is sent."""
+    """An old copy of the node answers at the node's address; the clerk believes and sends nothing."""
     clerk = clerk_in(town)
     town.stop("district")
     town.back_up()
@@ -265,11 +253,10 @@ def test_a_clerk_is_not_led_back_to_an_era_that_is_over(town: Town, tmp_path: Pa
     said = clerk.type("append", *AWARD[:-1], "date=2024-11-20", "--pupil", "7a-01", code=None)
     assert "was in test/district/2 already" in said.stderr
     assert clerk.entries()[: len(before)] == before
-    assert [one.state for one in clerk.entries()[len(before) :]] in ([], ["waiting"])
+    assert [entry.state for entry in clerk.entries()[len(before) :]] in ([], ["waiting"])
 
 
 def test_clerks_of_one_agency_alone_follow_too(tmp_path: Path, nodes: Nodes) -> None:
-    """Nobody certifies there; a new era is followed all the same."""
     agency = found_agencies(tmp_path / "agencies")["district"]
     write_secret(agency.directory / "keys" / "root.key", "district root", "root")
     town = Town(tmp_path, {"district": agency}, nodes)

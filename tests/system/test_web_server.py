@@ -1,4 +1,4 @@
-"""The configuration of nginx in docs/OPERATOR.md, tried with a real nginx before the node's own HTTP edge."""
+"""Tests the nginx configuration of docs/OPERATOR.md with a real nginx before the node's HTTP server."""
 
 from __future__ import annotations
 
@@ -41,11 +41,11 @@ http {{
 {server}
 }}
 """
-"""What an operator's nginx has anyway, with both logs on."""
+"""The rest of an operator's configuration, with both logs switched on."""
 
 
 async def _who(request: Request) -> Response:
-    """Say who asks, as the node sees it, and how much; or give the page."""
+    """Answer with the client's address, the path and the body's length; or with the family's page."""
     if request.path == "/page":
         return Response(status=200, body=page_at("/family"), content_type=PAGE_TYPE)
     return Response(status=200, body=f"{request.address} {request.path} {len(request.body)}".encode())
@@ -53,7 +53,7 @@ async def _who(request: Request) -> Response:
 
 @contextmanager
 def edge() -> Iterator[int]:
-    """The node's HTTP edge, which believes the web server on this machine; yield its port."""
+    """Run the node's HTTP server, which trusts a proxy on this machine; yield its port."""
     loop, listening = asyncio.new_event_loop(), bind("127.0.0.1", 0)
     application = server.make_application(_who, lambda _: None, [ip_network("127.0.0.1")])  # type: ignore[arg-type,return-value]
     runner = loop.run_until_complete(server.start_server(application, listening))
@@ -69,7 +69,7 @@ def edge() -> Iterator[int]:
 
 
 def written(folder: Path, node_port: int, port: int) -> str:
-    """The document's own lines, with the ports and the certificate of this test."""
+    """Return the document's own lines, with the ports and the certificate of this test."""
     halves = [REPOSITORY / "docs" / name for name in ("OPERATOR.md", "OPERATOR.ru.md")]
     blocks = [block for half in halves for block in BLOCK.findall(half.read_text())]
     assert len(blocks) == 2 and blocks[0] == blocks[1], "in Russian and in English"
@@ -82,7 +82,7 @@ def written(folder: Path, node_port: int, port: int) -> str:
 
 @contextmanager
 def nginx(folder: Path, node_port: int) -> Iterator[int]:
-    """A running nginx with a certificate of its own; yield its port."""
+    """Run nginx with a new certificate; yield its port."""
     if shutil.which("nginx") is None or shutil.which("openssl") is None:
         pytest.skip("no nginx and openssl on PATH (Debian: apt install nginx-light openssl)")
     [port] = free_ports(1)
@@ -110,7 +110,7 @@ def _answers(port: int) -> bool:
 
 
 def ask(port: int, head: str, body: bytes = b"") -> str:
-    """What a browser gets that sits at the address `ASKER`."""
+    """Send a request from the address `ASKER`; return the answer."""
     context = ssl.create_default_context()
     context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
     with (
@@ -124,7 +124,7 @@ def ask(port: int, head: str, body: bytes = b"") -> str:
 
 @pytest.mark.slow
 def test_the_web_server_tells_the_node_who_asks_and_nobody_else(tmp_path: Path) -> None:
-    """Not what the asker claims; and no log has a family's address, not even when the node is down."""
+    """A forged header is ignored, and no log holds a family's address, even when the node is down."""
     with edge() as node_port, nginx(tmp_path, node_port) as port:
         forged = "X-Forwarded-For: 203.0.113.1"
         page = ask(port, f"GET /family HTTP/1.1\r\n{forged}")
@@ -135,5 +135,5 @@ def test_the_web_server_tells_the_node_who_asks_and_nobody_else(tmp_path: Path) 
         assert ask(port, "POST /v1/requests HTTP/1.1", large).endswith(f"{ASKER} /v1/requests 100000")
     with nginx(tmp_path, node_port) as port:
         assert " 502 " in ask(port, "POST /v1/requests HTTP/1.1", b"x").splitlines()[0]
-    logs = "".join(one.read_text() for one in tmp_path.glob("*.log"))
+    logs = "".join(path.read_text() for path in tmp_path.glob("*.log"))
     assert ASKER not in logs and "/family" not in logs and "/v1/requests" not in logs

@@ -1,4 +1,4 @@
-"""ledger.forks.evidence: who stands on both sides of a fork is named, and nobody else."""
+"""Tests of `ledger.forks.evidence`: exactly the witnesses that cosigned both branches are named."""
 
 from __future__ import annotations
 
@@ -31,29 +31,30 @@ class Side:
 
 def keys_of(names: tuple[str, ...]) -> dict[KeyName, NoteVerifier]:
     return named(
-        verifier_of(witness_key_name("test", one), key(f"{one} witness").public_key, TYPE_COSIGNATURE)
-        for one in names
+        verifier_of(witness_key_name("test", name), key(f"{name} witness").public_key, TYPE_COSIGNATURE)
+        for name in names
     )
 
 
 @pytest.mark.parametrize("count", [3, 4, 5, 7])
 def test_two_certificates_convict_as_many_as_two_quorums_share(count: int) -> None:
-    """2q - n at least, whatever the quorums; by two notes of one size and the keys alone."""
+    """Two notes of equal size and the keys are enough to name at least 2q - n witnesses."""
     one, two = pinned([1, 1])
     names = tuple(f"agency-{number}" for number in range(count))
     quorum = quorum_of(count)
-    for other in combinations(names, quorum):
+    for second_quorum in combinations(names, quorum):
         sides = [
-            Side(log, [parse_note(log.cosigned(some))]) for log, some in ((one, names[:quorum]), (two, other))
+            Side(log, [parse_note(log.cosigned(witnesses))])
+            for log, witnesses in ((one, names[:quorum]), (two, second_quorum))
         ]
         found = false_witnesses(sides, keys_of(names))
-        shared = sorted({*names[:quorum]} & {*other})
+        shared = sorted({*names[:quorum]} & {*second_quorum})
         assert sorted(found) == [witness_key_name("test", name) for name in shared]
         assert len(found) >= 2 * quorum - count
 
 
 def convicted(one: Log, two: Log, first: bytes, second: bytes) -> list[str]:
-    """Whom the auditor names, where these notes lie beside the main branch and the other one."""
+    """Return the agencies that the auditor names if the two branches have the given certified notes."""
     files = tree(one, two, shared=3)
     branch = next(name for name in files if "/branch/" in name).split("/branch/")[1].split("/")[0]
     files |= {f"{one.origin.path}/checkpoint.certified": first}
@@ -62,8 +63,8 @@ def convicted(one: Log, two: Log, first: bytes, second: bytes) -> list[str]:
     return [text.split()[1].split("/")[1] for text in texts]
 
 
-def test_the_auditor_names_them_and_only_them() -> None:
-    """Of two sizes too; not for what both branches share, nor for a key that took another's place."""
+def test_the_auditor_names_exactly_the_double_cosigners() -> None:
+    """A cosignature of the shared part, or by a replaced key, convicts nobody."""
     kept, closed = pinned([3, 2])
     assert sorted(convicted(kept, closed, kept.cosigned(ALL), closed.cosigned(ALL))) == [*ALL]
     assert convicted(kept, closed, kept.cosigned(ALL[:2]), closed.cosigned(ALL[1:])) == ["district"]

@@ -1,5 +1,4 @@
-"""ledger.forks.evidence: evidence exists exactly where two histories part, convicts a key by itself, stays
-small."""
+"""Tests of `ledger.forks.evidence`: evidence exists exactly for a fork, is small, and needs no log."""
 
 from __future__ import annotations
 
@@ -19,6 +18,7 @@ from ledger.log.leaf import parse_leaf
 from ledger.tlog import note
 from ledger.tlog.checkpoint import Checkpoint, sign_checkpoint
 from ledger.tlog.merkle import HashReader, node_hash, root_at, root_of
+from tests.simulator.remembered import worked_out_once
 from tests.support.damaged_bytes import flipped
 from tests.support.forked_logs import Branch, cut, forked, work
 from tests.support.memory_ledger import World, key
@@ -30,36 +30,36 @@ ORIGIN = "test/district/1"
 
 
 @dataclass(frozen=True)
-class Side:
-    """A history made of leaf hashes alone."""
+class SignedHistory:
+    """A signed checkpoint with the leaf hashes below it."""
 
     note: bytes
     reader: HashReader
 
 
 def signed(size: int, root: bytes, *, origin: str = ORIGIN, by: str = "log", more: str = "") -> bytes:
-    """A checkpoint by a key of that name."""
+    """Return a checkpoint by a key of that name."""
     extensions = (more,) if more else ()
     checkpoint = Checkpoint(origin=origin, size=size, root=root, extensions=extensions)
     return sign_checkpoint(checkpoint, key(by))
 
 
-def side(leaves: list[bytes], origin: str = ORIGIN) -> Side:
-    """A signed history."""
-    return Side(signed(len(leaves), root_of(leaves), origin=origin), MemoryTree(leaves))
+def side(leaves: list[bytes], origin: str = ORIGIN) -> SignedHistory:
+    """Return a signed history."""
+    return SignedHistory(signed(len(leaves), root_of(leaves), origin=origin), MemoryTree(leaves))
 
 
 def suspects(*, log: str = "log", ledger_id: bytes = bytes(32)) -> Suspects:
-    """The keys known of the log."""
+    """Return the keys known of the log."""
     return Suspects(ledger_id=ledger_id, log_keys=[key(log).public_key], root_keys=[ROOT_KEY.public_key])
 
 
-def prove(ours: Side, theirs: Side) -> bytes | None:
+def prove(ours: SignedHistory, theirs: SignedHistory) -> bytes | None:
     return evidence.prove_fork(ours, theirs, LOG_KEY.public_key)
 
 
-def proved(ours: Side, theirs: Side) -> bytes:
-    """Evidence that must exist, the same whoever compares."""
+def proved(ours: SignedHistory, theirs: SignedHistory) -> bytes:
+    """Return the evidence of a fork, and assert that it is the same in both directions."""
     raw = prove(ours, theirs)
     assert raw is not None
     assert raw == prove(theirs, ours)
@@ -71,7 +71,7 @@ def proved(ours: Side, theirs: Side) -> bytes:
 def test_evidence_exists_exactly_where_histories_part(
     shared: int, ours: int, theirs: int, at: int, is_false: bool
 ) -> None:
-    """One is the beginning of the other: none. They part: one piece, naming the first leaf that differs."""
+    """The evidence names the first leaf that differs; a prefix of a history is no fork."""
     common = leaf_hashes(shared)
     one = side([*common, *leaf_hashes(ours, b"one")])
     two = side([*common, *leaf_hashes(theirs, b"two")])
@@ -87,7 +87,6 @@ def test_evidence_exists_exactly_where_histories_part(
 
 @pytest.mark.parametrize("sizes", [(5, 5), (0, 7), (300, 70_000)])
 def test_no_evidence_of_one_history(sizes: tuple[int, int]) -> None:
-    """A log that only grew accuses nobody."""
     leaves = leaf_hashes(max(sizes))
     one, two = (side(leaves[:size]) for size in sizes)
     assert prove(one, two) is None and prove(two, one) is None
@@ -95,8 +94,8 @@ def test_no_evidence_of_one_history(sizes: tuple[int, int]) -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("shared", "ours", "theirs"), [(0, 1, 1), (0, 1, 5), (3, 4, 9), (300, 2, 600)])
+@worked_out_once()
 def test_every_byte_flipped_is_refused(shared: int, ours: int, theirs: int) -> None:
-    """No altered piece convicts anybody, and no byte of it is free."""
     common = leaf_hashes(shared)
     raw = proved(side(common + leaf_hashes(ours, b"1")), side(common + leaf_hashes(theirs, b"2")))
     for spoiled in flipped(raw):
@@ -105,29 +104,28 @@ def test_every_byte_flipped_is_refused(shared: int, ours: int, theirs: int) -> N
 
 
 def test_a_fork_at_index_0() -> None:
-    """Two histories that share nothing, sizes 1 and 2: the first leaf already convicts."""
     found = check_evidence(proved(side(leaf_hashes(1, b"1")), side(leaf_hashes(2, b"2"))), suspects())
     assert (found.kind, found.index) == ("leaf", 0)
 
 
 @pytest.mark.slow
 def test_a_fork_at_depth_100_000() -> None:
-    """One tile a level of either tree is read, and the piece stays small."""
+    """The prover reads only a few tiles of each level, and the evidence stays small."""
     leaves = leaf_hashes(100_001)
     ours, theirs = side([*leaves[:-1], *leaf_hashes(1, b"1")]), side([*leaves[:-1], *leaf_hashes(2, b"2")])
-    for one in (ours, theirs):
-        assert isinstance(one.reader, MemoryTree)
-        one.reader.reads.clear()
+    for history in (ours, theirs):
+        assert isinstance(history.reader, MemoryTree)
+        history.reader.reads.clear()
     raw = evidence.prove_fork(ours, theirs, LOG_KEY.public_key)
     assert raw is not None and len(raw) <= EVIDENCE_BYTES_MAX
     assert check_evidence(raw, suspects()).index == 100_000
-    for one in (ours, theirs):
-        assert isinstance(one.reader, MemoryTree)
-        assert one.reader.reads_at_most() <= 4
+    for history in (ours, theirs):
+        assert isinstance(history.reader, MemoryTree)
+        assert history.reader.reads_at_most() <= 4
 
 
 class HugeTree:
-    """A tree of equal leaves of any size, but for one leaf: nothing of it is stored."""
+    """A tree of any size whose leaves are all equal except for the leaf at index ``odd``."""
 
     level_bits = 8
 
@@ -152,13 +150,13 @@ class HugeTree:
 
 @pytest.mark.parametrize("odd", [0, 2**39 - 1, 2**40 - 2])
 def test_evidence_of_histories_of_2_to_the_40(odd: int) -> None:
-    """Names as long as names may be, the deepest paths: still under 4 KiB."""
+    """Evidence with the longest names and the deepest paths still fits into 4 KiB."""
     name = "a" * 60
     origin = f"{name}/{name}/9999"
     readers = HugeTree(odd), HugeTree(2**50)
     sizes = 2**40 - 1, 2**40
     sides = [
-        Side(signed(size, root_at(reader, size), origin=origin), reader)
+        SignedHistory(signed(size, root_at(reader, size), origin=origin), reader)
         for reader, size in zip(readers, sizes, strict=True)
     ]
     raw = evidence.prove_fork(*sides, LOG_KEY.public_key)
@@ -167,29 +165,30 @@ def test_evidence_of_histories_of_2_to_the_40(odd: int) -> None:
 
 
 def test_an_index_beyond_the_first_difference_is_no_evidence() -> None:
-    """Or one fork would give as many pieces as it has leaves behind it."""
+    """Otherwise a single fork would give as many pieces of evidence as it has later leaves."""
     ours, theirs = leaf_hashes(6, b"1"), leaf_hashes(9, b"2")
     one, two = side(ours), side(theirs)
     value = codec.decode(proved(one, two))
     for index in range(1, 6):
         sides = [
-            evidence._leaf_side(each.reader, index, evidence._checkpoint(each.note)) for each in (one, two)
+            evidence._leaf_side(history.reader, index, evidence._checkpoint(history.note))
+            for history in (one, two)
         ]
         with pytest.raises(Unproven, match="before index"):
             check_evidence(codec.encode([*value[:4], index, *sides]), suspects())
 
 
 def test_the_same_leaf_under_two_roots_is_no_evidence() -> None:
-    """A log that grew has two roots, and the same leaf at each index."""
     leaves = leaf_hashes(9)
     one, two = side(leaves[:6]), side(leaves)
-    sides = [evidence._leaf_side(each.reader, 3, evidence._checkpoint(each.note)) for each in (one, two)]
+    sides = [
+        evidence._leaf_side(history.reader, 3, evidence._checkpoint(history.note)) for history in (one, two)
+    ]
     with pytest.raises(Unproven, match="the same leaf"):
         check_evidence(codec.encode([1, "leaf", one.note, two.note, 3, *sides]), suspects())
 
 
 def test_notes_of_another_key_accuse_nobody() -> None:
-    """Whoever makes a key can sign what he likes with it."""
     notes = [signed(4, bytes([number]) * 32, by="thief") for number in (1, 2)]
     raw = evidence.prove_notes(*notes, key("thief").public_key)
     assert raw is not None
@@ -201,42 +200,41 @@ def test_notes_of_another_key_accuse_nobody() -> None:
 
 
 def test_two_logs_are_no_fork() -> None:
-    """Different origins may differ as they like, two eras of one agency too."""
     one, two = side(leaf_hashes(2, b"1")), side(leaf_hashes(2, b"2"), "test/district/2")
     with pytest.raises(Malformed, match="no two histories"):
         prove(one, two)
 
 
-def test_what_else_stands_on_a_note_is_left_out() -> None:
-    """Cosignatures, noise, a second line of the owner's: none can make evidence too large or impossible."""
+def test_further_lines_of_a_note_are_left_out() -> None:
+    """Further lines must not make the evidence too large or impossible."""
     log, other = forked([2, 1])
     text = note.parse_note(log.checkpoint()).text
     own = note.sign_note(text, str(log.origin), log.key("log"))
     noise = [note.sign_note(text, str(log.origin), key(f"noise {number}")) for number in range(40)]
     full = note.format_note(text, [*noise, own, own])
-    ours = Side(full, Branch(log).reader)
-    theirs = Side(other.cosigned(["centre", "sport"]), Branch(other).reader)
+    ours = SignedHistory(full, Branch(log).reader)
+    theirs = SignedHistory(other.cosigned(["centre", "sport"]), Branch(other).reader)
     raw = evidence.prove_fork(ours, theirs, log.key("log").public_key)
     assert raw == evidence.prove_fork(Branch(log), Branch(other), log.key("log").public_key)
 
 
 def test_extension_lines_make_no_evidence() -> None:
-    """They could be as long as a note may be: a log's checkpoint has none."""
+    """Extension lines could make evidence as large as a note, so a log's checkpoint has none."""
     notes = [signed(4, bytes([number]) * 32, more="x" * 3000) for number in (1, 2)]
     with pytest.raises(Malformed, match="extension"):
         evidence.prove_notes(*notes, LOG_KEY.public_key)
 
 
 def test_a_reader_that_lies_makes_no_evidence() -> None:
-    """The hashes of another log under an honest note would accuse the honest."""
+    """Hashes of another log under an honest note must not accuse the honest log."""
     honest = side(leaf_hashes(300))
-    liar = Side(side(leaf_hashes(400)).note, MemoryTree(leaf_hashes(400, b"lie")))
+    liar = SignedHistory(side(leaf_hashes(400)).note, MemoryTree(leaf_hashes(400, b"lie")))
     with pytest.raises(Unproven, match="do not lead"):
         prove(honest, liar)
 
 
 def openings(**second: object) -> tuple[World, list[bytes]]:
-    """Two openings of one agency's era 1, the second with other keys."""
+    """Return two openings of one agency's era 1, the second with other keys."""
     world = World(opened=False)
     log = world.logs["district"]
     cards = log.card(), replace(log.card(), **second)  # type: ignore[arg-type]
@@ -244,8 +242,8 @@ def openings(**second: object) -> tuple[World, list[bytes]]:
 
 
 @pytest.mark.slow
+@worked_out_once()
 def test_two_openings_with_two_log_keys_convict_the_root_key() -> None:
-    """With the root key alone: no checkpoint is needed; each byte counts."""
     world, raws = openings(log_key=key("another log").public_key)
     one, two = map(parse_leaf, raws)
     raw = evidence.prove_openings(one, two)
@@ -260,7 +258,7 @@ def test_two_openings_with_two_log_keys_convict_the_root_key() -> None:
 
 
 def test_an_opening_signed_twice_with_one_log_key_convicts_nobody() -> None:
-    """What could differ are that key's checkpoints, which then are the evidence."""
+    """The two histories would differ in their checkpoints, and then the checkpoints are the evidence."""
     _, raws = openings(urls=())
     assert evidence.prove_openings(*map(parse_leaf, raws)) is None
 
@@ -277,7 +275,6 @@ def test_openings_by_another_key_than_the_root_convict_nobody() -> None:
 
 
 def test_openings_with_the_largest_cards_fit() -> None:
-    """As many keys as a card may name and its bytes allow."""
     many = tuple(key(f"many {number}").public_key for number in range(2 * KEYS_MAX))
     url = "http://" + "a" * 6
     sizes = {"desk_keys": many[:KEYS_MAX], "registrar_keys": many[KEYS_MAX:], "urls": (url,) * URLS_MAX}
@@ -292,7 +289,6 @@ def test_openings_with_the_largest_cards_fit() -> None:
 
 @pytest.mark.slow
 def test_a_thousand_way_fork_keeps_64_pieces_and_the_same_ones_whatever_came_first() -> None:
-    """The smallest by (index, bytes), each once."""
     pieces = []
     for number in range(1_000):
         notes = signed(9, bytes(32)), signed(9, number.to_bytes(32) if number else b"\xff" * 32)
@@ -302,11 +298,10 @@ def test_a_thousand_way_fork_keeps_64_pieces_and_the_same_ones_whatever_came_fir
     kept = kept_evidence(pieces)
     assert kept == kept_evidence(pieces[::-1]) == kept_evidence(kept_evidence(pieces[500:]) + pieces[:500])
     assert len(kept) == evidence.EVIDENCE_OF_ERA_MAX
-    assert [one.evidence for one in kept] == sorted(one.evidence for one in pieces)[:64]
+    assert [piece.evidence for piece in kept] == sorted(piece.evidence for piece in pieces)[:64]
 
 
 def test_a_fork_of_each_entry() -> None:
-    """A second history from every index on: each piece names its own index."""
     log = World().logs["district"]
     work(log, 4)
     own = log.key("log").public_key
@@ -323,13 +318,11 @@ def test_a_fork_of_each_entry() -> None:
 
 @given(st.binary(max_size=200) | st.lists(st.integers(0, 3) | st.binary(max_size=4)).map(codec.encode))
 def test_noise_is_malformed(noise: bytes) -> None:
-    """Nothing but the three forms is read, and nothing else is raised."""
     with pytest.raises(LedgerError):
         parse_evidence(noise)
 
 
 def test_a_piece_of_two_equal_roots_is_malformed() -> None:
-    """One history signed twice is no fork."""
     notes = [signed(4, bytes(32))] * 2
     assert evidence.prove_notes(*notes, LOG_KEY.public_key) is None
     with pytest.raises(Malformed):
@@ -337,7 +330,7 @@ def test_a_piece_of_two_equal_roots_is_malformed() -> None:
 
 
 def false_pieces() -> dict[str, bytes]:
-    """Evidence that an honest node never makes, each false in one way, however true its signatures are."""
+    """Return pieces of evidence with true signatures that are each malformed in a single way."""
     one, two = sorted(signed(4, bytes([number]) * 32) for number in (1, 2))
     text = note.parse_note(one).text
     line = note.sign_note(text, "stranger", key("stranger"))
@@ -360,13 +353,12 @@ def false_pieces() -> dict[str, bytes]:
 
 @pytest.mark.parametrize("name", false_pieces())
 def test_a_piece_of_another_form_is_malformed(name: str) -> None:
-    """A fork has one piece of evidence, and it is small."""
     with pytest.raises(Malformed):
         parse_evidence(false_pieces()[name])
 
 
 def test_two_keys_that_signed_once_each_are_not_convicted() -> None:
-    """Each era has its log key: two keys that were ever the log's are two suspects, not one."""
+    """Each era has its own log key, and evidence must convict a single key."""
     notes = sorted([signed(4, bytes([1]) * 32), signed(4, bytes([2]) * 32, by="log 2")])
     both = replace(suspects(), log_keys={LOG_KEY.public_key, key("log 2").public_key})
     with pytest.raises(Unproven, match="one log key"):
@@ -374,7 +366,6 @@ def test_two_keys_that_signed_once_each_are_not_convicted() -> None:
 
 
 def test_a_piece_of_two_openings_with_one_log_key_is_refused() -> None:
-    """Also where somebody else than `prove_openings` makes it."""
     world, raws = openings(urls=())
     sides = sorted(evidence._opening_side(parse_leaf(raw)) for raw in raws)
     with pytest.raises(Unproven, match="one log key"):

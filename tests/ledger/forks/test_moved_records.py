@@ -1,5 +1,4 @@
-"""ledger.forks.repair: what a move breaks is nobody's fault, and what told the agency to stop still
-does."""
+"""Tests of `ledger.forks.repair`: a move is no author's fault, and a family's no stays in force."""
 
 from __future__ import annotations
 
@@ -32,40 +31,39 @@ from tests.support.memory_ledger import asked_by, family, key, record
 
 
 def two_branches(*shared: Record) -> tuple[Pupil, Pupil]:
-    """One pupil in the branch that is kept and in the one that is closed, with what both have."""
+    """Return the same pupil in the kept and in the closed branch, both with the ``shared`` records."""
     kept = pupil()
-    for one in shared:
-        kept.take(one)
+    for common in shared:
+        kept.take(common)
     return kept, Pupil(kept.portfolio)
 
 
 def first(of: Pupil, author: object = CLERK, day: int = DAY) -> FirstPlace:
-    """The place where a branch goes on."""
+    """Return the place of the next record in a branch."""
     return FirstPlace(portfolio=of.portfolio, author=author, day=day)  # type: ignore[arg-type]
 
 
 def moved(kept: Pupil, one: Record, place: FirstPlace, author: object = CLERK) -> list[str]:
-    """What a moved record breaks; the kept portfolio goes on with it."""
+    """Move a record into the kept portfolio; return the names of the rules that it breaks."""
     found = judge_moved(kept.portfolio, one, author, day=DAY + 1, first=place)  # type: ignore[arg-type]
     kept.portfolio = add_moved(kept.portfolio, one, found)
-    return [each.rule.name for each in found]
+    return [violation.rule.name for violation in found]
 
 
 @covers("record.displaced")
 def test_the_same_fact_in_two_branches_is_displaced() -> None:
-    """The second is no conflict of its author's, and the first stays what is live."""
+    """The author of the second record is not at fault, and the first record stays live."""
     kept, closed = two_branches()
     stands = kept.take(record(number=1, value="4"))
     one, place = record(number=2, value="5"), first(closed)
     found = judge_moved(kept.portfolio, one, CLERK, day=DAY + 1, first=place)
     assert is_displaced(found)
-    assert [(each.existing, each.is_equal) for each in found] == [(stands.hash, False)]
+    assert [(violation.existing, violation.is_equal) for violation in found] == [(stands.hash, False)]
     assert "record.identity" in found[0].detail
     assert add_moved(kept.portfolio, one, found) == kept.portfolio
 
 
 def test_a_correction_of_what_the_kept_branch_corrected_is_displaced() -> None:
-    """Both colleagues corrected what they saw."""
     wrong = record(number=1, value="4")
     kept, closed = two_branches(wrong)
     right = kept.take(record(number=2, value="5", supersedes=wrong.hash))
@@ -75,14 +73,12 @@ def test_a_correction_of_what_the_kept_branch_corrected_is_displaced() -> None:
 
 
 def test_a_record_that_the_move_does_not_touch_stands() -> None:
-    """Most are such."""
     kept, closed = two_branches()
     one = record(number=4, subject_code="physics")
     assert moved(kept, one, first(closed)) == [] and one.hash in kept.portfolio.live
 
 
-def test_what_was_wrong_at_its_first_place_is_its_authors_fault() -> None:
-    """A move excuses nobody."""
+def test_a_record_invalid_in_its_branch_is_its_authors_fault() -> None:
     kept, closed = two_branches()
     stranger = staff(unit="school-9")
     names = moved(kept, record(number=5), first(closed, stranger), stranger)
@@ -92,20 +88,18 @@ def test_what_was_wrong_at_its_first_place_is_its_authors_fault() -> None:
 
 
 def test_a_grant_that_ended_before_the_move_displaces() -> None:
-    """At the hour of the opening the author's scopes may be gone."""
     kept, closed = two_branches()
     names = moved(kept, record(number=7), first(closed), replace(CLERK, scopes=()))
     assert names == ["record.displaced"]
 
 
-def test_what_stands_only_after_the_move_stands() -> None:
-    """The verdict is that of the place where the log has it."""
+def test_a_record_that_is_valid_only_after_the_move_stands() -> None:
     kept, closed = pupil(), newcomer()
     assert moved(kept, record(number=8), first(closed)) == []
 
 
 def test_a_request_of_another_form_is_refused_wherever_it_stands() -> None:
-    """A thief of a node's keys wrote it on a branch of his own: the portfolio stays readable."""
+    """A thief of a node's keys wrote the request on a branch; the portfolio must stay readable."""
     fields = {"type": "erase", "received_on": "2026-10-01", "deadline": "2026-10-08", "state": "open"}
     kept, closed = two_branches()
     one = record("request", number=5, **fields, kinds=["subject_result"])
@@ -124,7 +118,6 @@ def test_a_request_of_another_form_is_refused_wherever_it_stands() -> None:
 
 
 def test_a_withdrawn_consent_stays_withdrawn_whatever_becomes_of_the_entry() -> None:
-    """Displaced or rejected: what rests on the consent is refused from there on."""
     given = consent()
     for aside in (False, True):
         kept, closed = two_branches(given)
@@ -133,12 +126,11 @@ def test_a_withdrawn_consent_stays_withdrawn_whatever_becomes_of_the_entry() -> 
             kept.portfolio = add_rejected(kept.portfolio, stop, first(closed, DESK))
         else:
             assert moved(kept, stop, first(closed, DESK), replace(CLERK, scopes=())) == ["record.displaced"]
-        names = [one.rule.name for one in kept.judge(under(given, number=9))]
+        names = [violation.rule.name for violation in kept.judge(under(given, number=9))]
         assert names == ["record.basis"]
 
 
-def test_a_withdrawal_ends_its_record_even_when_its_entry_is_set_aside() -> None:
-    """A record entered in error is not live again because the log was repaired."""
+def test_a_withdrawal_ends_its_record_even_if_its_entry_is_rejected() -> None:
     wrong = record(number=10)
     kept, closed = two_branches(wrong)
     kept.portfolio = add_rejected(kept.portfolio, withdrawal(wrong), first(closed))
@@ -153,8 +145,7 @@ ERASURE = {"type": "erase", "received_on": "2026-09-04", "deadline": "2026-09-11
 @pytest.mark.parametrize(
     ("kind", "fields"), [("restriction", RESTRICTION), ("request", {**ERASURE, "kinds": ["project"]})]
 )
-def test_what_a_family_forbade_is_in_force_though_set_aside(kind: str, fields: dict[str, Any]) -> None:
-    """And counts once, if it is moved later after all."""
+def test_a_familys_prohibition_is_in_force_though_rejected(kind: str, fields: dict[str, Any]) -> None:
     kept, closed = two_branches()
     stop = record(kind, **fields)
     place = first(closed, DESK)
@@ -165,27 +156,27 @@ def test_what_a_family_forbade_is_in_force_though_set_aside(kind: str, fields: d
         assert stop.hash in kept.portfolio.live
 
 
-def test_an_opened_slip_stays_opened_though_that_was_set_aside() -> None:
-    """Whoever finds the printed slip could open it again."""
+def test_an_opened_slip_stays_opened_though_the_entry_is_rejected() -> None:
+    """Otherwise a finder of the printed slip could open it again."""
     slip, opened = family()
     kept = newcomer()
-    for one in (record("notice"), record("enrolment"), slip):
-        kept.take(one)
+    for added in (record("notice"), record("enrolment"), slip):
+        kept.take(added)
     kept.portfolio = add_rejected(kept.portfolio, opened, first(Pupil(kept.portfolio), DESK))
     assert slip.hash not in kept.portfolio.live and opened.hash in kept.portfolio.live
 
 
-def test_who_came_of_age_in_a_branch_that_was_set_aside_still_did() -> None:
-    """The parents' slips would else open again what is no longer theirs."""
+def test_a_pupil_stays_of_age_though_the_entry_is_rejected() -> None:
+    """Otherwise the parents' slips would open the portfolio again."""
     slip, opened = family()
     kept = newcomer()
-    for one, author in (
+    for added, author in (
         (record("notice"), CLERK),
         (record("enrolment"), CLERK),
         (slip, CLERK),
         (opened, DESK),
     ):
-        kept.take(one, author)
+        kept.take(added, author)
     own = {"key": key("own").public_key, "holder": "pupil", "scope": "full", "who": bytes(32)}
     proof = key("own").sign(SLIP_DOMAIN + slip.subject)
     asked = asked_by(key("clerk"), "slip", {"subject": slip.subject, "proof": proof, **own})
@@ -204,7 +195,7 @@ def test_who_came_of_age_in_a_branch_that_was_set_aside_still_did() -> None:
 
 
 def test_a_slip_that_staff_ended_stays_ended_though_it_had_new_digits() -> None:
-    """A parent whom a court has barred chose them on the branch that is kept."""
+    """A parent whom a court has barred chose new digits on the kept branch."""
     slip, opened = family()
     (kept, closed), own = two_branches(), key("new digits")
     proof = own.sign(OPEN_DOMAIN + key("anna family").public_key)
@@ -232,8 +223,7 @@ def test_a_slip_that_staff_ended_stays_ended_though_it_had_new_digits() -> None:
     assert not portfolio_records(kept.portfolio).keys()
 
 
-def test_what_was_false_at_its_first_place_acts_nowhere() -> None:
-    """Somebody without the right could not stop anything in the branch either."""
+def test_a_rejected_record_that_was_invalid_in_its_branch_has_no_effect() -> None:
     wrong = record(number=12)
     kept, closed = two_branches(wrong)
     before = kept.portfolio
@@ -242,18 +232,17 @@ def test_what_was_false_at_its_first_place_acts_nowhere() -> None:
 
 
 def test_nothing_is_loosened_from_a_branch_that_is_closed() -> None:
-    """The withdrawal of a withdrawal, rejected, would give a consent back that the family took."""
+    """A rejected withdrawal of a withdrawal must not give a consent back."""
     given = consent()
     stop = consent_withdrawal(given)
     kept, closed = two_branches(given, stop)
     before = kept.portfolio
     again = withdrawal(stop)
-    assert [one.rule.name for one in closed.judge(again)] == ["record.request"]
+    assert [violation.rule.name for violation in closed.judge(again)] == ["record.request"]
     assert add_rejected(before, again, first(closed, DESK)) == before
 
 
-def test_an_ordinary_record_that_was_set_aside_is_not_live() -> None:
-    """It may be appended later, like any other."""
+def test_an_ordinary_rejected_record_is_not_live() -> None:
     kept, closed = two_branches()
     before = kept.portfolio
     assert add_rejected(before, record(number=13), first(closed)) == before

@@ -1,5 +1,4 @@
-"""ledger.log.state and ledger.forks.repair in later eras: what an opening may say, and what stands
-behind it."""
+"""Tests of later eras: which openings are valid, and which leaves may follow an opening."""
 
 from __future__ import annotations
 
@@ -22,6 +21,7 @@ from tests.support.forked_logs import (
     branches_of,
     cut,
     era_after,
+    era_card,
     forked,
     nothing,
     plan_for,
@@ -38,13 +38,13 @@ attack = collector(ATTACKS)
 
 
 def two_branches(era: int = 2) -> tuple[Log, Log, Log]:
-    """A fork of the district's log, the branch to keep, the one to close, and the empty new era."""
+    """Return the kept branch, the closed branch and the empty new era of a fork of the district's log."""
     kept, closed = forked([3, 2], shared=2)
     return kept, closed, era_after([kept], Branch(kept).head, era)
 
 
 def honest_reconcile(new: Log, *logs: Log, **changes: Any) -> Reconcile:
-    """What the plan says, with changes."""
+    """Return the reconcile of an honest plan, with changes."""
     closes = choose_closes(branches_of(logs), new.state.kept or Branch(logs[0]).head)
     return replace(plan_for(new, logs, closes).reconcile, **changes)
 
@@ -54,7 +54,6 @@ def entries_of(log: Log, start: int) -> list[Any]:
 
 
 def test_an_honest_era_moves_every_entry_and_the_log_goes_on() -> None:
-    """Same entries, same signatures, new leaves at the hour of the opening; then work as ever."""
     kept, closed, _ = two_branches()
     new = reopened([kept, closed])
     assert rules_of(new) == []
@@ -66,8 +65,7 @@ def test_an_honest_era_moves_every_entry_and_the_log_goes_on() -> None:
     assert rules_of(new) == []
 
 
-def test_authority_goes_on_from_what_is_kept() -> None:
-    """Cards, grants and revocations of era 1 hold in era 2, at their places."""
+def test_cards_grants_and_revocations_of_the_kept_log_hold_in_the_new_era() -> None:
     kept, closed, _ = two_branches()
     kept.take(kept.leaf(kept.entry([Revoke(key=kept.key("clerk").public_key, suspect_from=None)])))
     new = reopened([kept, closed])
@@ -75,20 +73,18 @@ def test_authority_goes_on_from_what_is_kept() -> None:
     assert [placed.place for placed in known.cards] == [Place(1, 0), Place(2, 0)]
     assert known.cards[1].card.number == 2 and known.cards[1].card.before == known.cards[0].hash
     [judged] = new.judge(new.leaf(new.private([record(number=5)], number=5), hour=LATER))
-    assert [one.rule.name for one in judged.violations] == ["author.revoked"]
+    assert [violation.rule.name for violation in judged.violations] == ["author.revoked"]
 
 
 def test_an_entry_of_the_kept_log_is_not_written_again() -> None:
-    """Entry ids are unique over all eras of a log."""
     kept, closed, _ = two_branches()
     new = reopened([kept, closed])
     for old in (entries_of(kept, 3)[0], entries_of(closed, 4)[0]):
         [judged] = new.judge(new.leaf(old, hour=LATER))
-        assert [one.rule.name for one in judged.violations] == ["entry.repeated"]
+        assert [violation.rule.name for violation in judged.violations] == ["entry.repeated"]
 
 
 def test_an_era_of_a_lost_key_closes_nothing() -> None:
-    """A log key lost, a node rebuilt: the same opening, with no branch at all."""
     log = World().logs["district"]
     work(log, 2)
     new = reopened([log], reason_code="key_lost")
@@ -97,7 +93,6 @@ def test_an_era_of_a_lost_key_closes_nothing() -> None:
 
 
 def test_an_era_on_an_empty_log_replaces_a_spoiled_opening() -> None:
-    """Nothing of era 1 stands: the next era begins with card 1 and the ledger id."""
     log = World(opened=False).logs["district"]
     log.append(log.leaf(log.entry([log.card(), log.adopt()], by="registrar")))
     start = open_era(log.first, 2)
@@ -110,7 +105,7 @@ def test_an_era_on_an_empty_log_replaces_a_spoiled_opening() -> None:
 
 @pytest.mark.parametrize("era", [1, 2])
 def test_an_era_keeps_only_earlier_ones_with_leaves(era: int) -> None:
-    """An empty era 2 is era 1 under another name; an era is never kept by an earlier one."""
+    """An empty era cannot be kept, and an era cannot keep itself or a later era."""
     kept, closed, new = two_branches()
     with pytest.raises(Malformed):
         open_era(new.state, 3)
@@ -120,8 +115,8 @@ def test_an_era_keeps_only_earlier_ones_with_leaves(era: int) -> None:
 
 @attack("opening.form")
 def an_era_opened_without_a_reconcile(kept: Log, closed: Log, new: Log) -> list[bytes]:
-    """What it keeps and closes would be anybody's guess."""
-    card = new.next_card(origin=str(new.origin), log_key=new.key("log 2").public_key)
+    """Nobody could know which branch the era keeps."""
+    card = era_card(new)
     return opening_leaves(new.state, new.entry([card, new.adopt()]), [], LATER)
 
 
@@ -133,14 +128,13 @@ def an_opening_that_also_grants(kept: Log, closed: Log, new: Log) -> list[bytes]
 
 @attack("leaf.prev")
 def an_opening_that_hangs_on_another_leaf(kept: Log, closed: Log, new: Log) -> list[bytes]:
-    """The chain goes on from the kept head."""
     other = replace(new.state, head=closed.state.head)
     return opening_leaves(other, opening(new, honest_reconcile(new, kept, closed)), [], LATER)
 
 
 @attack("leaf.hour", also=("reconcile.hour",))
 def an_opening_dated_before_the_kept_head(kept: Log, closed: Log, new: Log) -> list[bytes]:
-    """Hours never fall, over eras neither."""
+    """Hours never fall, not even between eras."""
     reconcile = honest_reconcile(new, kept, closed, hour=HOUR - 1)
     return opening_leaves(new.state, opening(new, reconcile), [], HOUR - 1)
 
@@ -153,20 +147,20 @@ def an_opening_signed_by_the_registrar(kept: Log, closed: Log, new: Log) -> list
 
 @attack("author.unknown")
 def an_opening_signed_by_a_stolen_log_key(kept: Log, closed: Log, new: Log) -> list[bytes]:
-    """Whoever forked the log must not be able to repair it his way."""
+    """A thief who forked the log must not be able to repair it."""
     return opened(new, honest_reconcile(new, kept, closed), by="log")
 
 
 @attack("card.keys")
 def an_era_under_the_old_log_key(kept: Log, closed: Log, new: Log) -> list[bytes]:
-    """One log key for one era, for ever."""
+    """A log key belongs to a single era."""
     card = new.next_card(origin=str(new.origin))
     return opened(new, honest_reconcile(new, kept, closed), card=card)
 
 
 @attack("card.chain")
 def an_era_with_a_card_of_the_one_before(kept: Log, closed: Log, new: Log) -> list[bytes]:
-    """The card names the era whose log key it has."""
+    """The card must name the era of its log key."""
     card = new.next_card(log_key=new.key("log 2").public_key)
     return opened(new, honest_reconcile(new, kept, closed), card=card)
 
@@ -177,36 +171,31 @@ def an_opening_that_revives_a_revoked_key(kept: Log, closed: Log, new: Log) -> l
     kept.take(kept.leaf(kept.entry([Revoke(key=kept.key("clerk").public_key, suspect_from=None)])))
     fresh = era_after([kept], Branch(kept).head, 2)
     new.state, new.start, new.before = fresh.state, fresh.start, fresh.before
-    card = new.next_card(
-        origin=str(new.origin),
-        log_key=new.key("log 2").public_key,
-        registrar_keys=(new.key("clerk").public_key,),
-    )
+    card = era_card(new, registrar_keys=(new.key("clerk").public_key,))
     return opened(new, honest_reconcile(new, kept, closed), card=card)
 
 
 @attack("reconcile.heads")
 def an_opening_that_names_another_state_than_it_continues(kept: Log, closed: Log, new: Log) -> list[bytes]:
-    """It hangs on one branch, and says that it keeps the other."""
+    """The opening continues the kept branch, and claims to keep the closed branch."""
     return opened(new, honest_reconcile(new, kept, closed, kept=Branch(closed).head))
 
 
 @attack("reconcile.heads")
 def an_opening_that_closes_its_own_era(kept: Log, closed: Log, new: Log) -> list[bytes]:
-    """Only earlier eras are closed."""
     return opened(new, honest_reconcile(new, kept, closed, closes=(Head(2, 4, bytes(32)),)))
 
 
 @attack("reconcile.hour")
 def an_opening_at_another_hour_than_it_states(kept: Log, closed: Log, new: Log) -> list[bytes]:
-    """Whoever holds the branches judges the moved entries at the stated hour."""
+    """Verifiers judge the moved entries at the stated hour."""
     reconcile = honest_reconcile(new, kept, closed)
     return opening_leaves(new.state, opening(new, reconcile), [], LATER + 1)
 
 
 @attack("reconcile.moved")
 def an_opening_that_carries_nothing_with_a_root(kept: Log, closed: Log, new: Log) -> list[bytes]:
-    """One form for one fact."""
+    """An empty list of moved entries has the empty root."""
     return opened(new, honest_reconcile(new, kept, closed, moved=(0, bytes(32))))
 
 
@@ -221,20 +210,18 @@ def a_moved_entry_at_another_hour(kept: Log, closed: Log, new: Log) -> list[byte
 
 @attack("reconcile.moved")
 def other_entries_than_announced(kept: Log, closed: Log, new: Log) -> list[bytes]:
-    """The same number, in another order."""
+    """The moved entries stand in another order."""
     return opened(new, honest_reconcile(new, kept, closed), moved=entries_of(closed, 4)[::-1])
 
 
 @attack("reconcile.moved")
 def an_entry_slipped_in_among_the_moved(kept: Log, closed: Log, new: Log) -> list[bytes]:
-    """A new entry of the clerk's in place of a moved one."""
     fresh = new.private([record(number=4711)], number=4711)
     return opened(new, honest_reconcile(new, kept, closed), moved=[entries_of(closed, 4)[0], fresh])
 
 
 @attack("reconcile.moved", also=("leaf.form",))
 def noise_in_place_of_the_last_moved_entry(kept: Log, closed: Log, new: Log) -> list[bytes]:
-    """What is no leaf is no entry."""
     raws = opened(new, honest_reconcile(new, kept, closed), moved=entries_of(closed, 4)[:1])
     return [*raws, b"noise"]
 
@@ -249,7 +236,7 @@ def a_moved_card(kept: Log, closed: Log, new: Log) -> list[bytes]:
 
 @attack("reconcile.era")
 def a_reconcile_behind_the_opening(kept: Log, closed: Log, new: Log) -> list[bytes]:
-    """A second one would announce other entries than the opening did."""
+    """A second reconcile could announce different entries."""
     raws = opened(new, honest_reconcile(new, kept, closed), moved=entries_of(closed, 4))
     again = new.entry([honest_reconcile(new, kept, closed)], by="root")
     return [*raws, new.leaf(again, hour=LATER, prev=parse_leaf(raws[-1]).hash)]
@@ -262,32 +249,32 @@ def an_opening_by_a_new_root_key_past_what_the_roster_ends(kept: Log, closed: Lo
     agencies = dict(world.roster.agencies) | {"district": new.key("root 2").public_key}
     short = cut(kept, 3)
     roster = later_roster(world, agencies=agencies, ends={"district": short.end()})
-    card = new.next_card(origin=str(new.origin), log_key=new.key("log 2").public_key)
+    card = era_card(new)
     adopt = new.adopt(version=2, hash=roster.hash)
     reconcile = honest_reconcile(new, kept, closed)
     return opening_leaves(new.state, new.entry([card, adopt, reconcile], by="root 2"), [], LATER)
 
 
 def opening(new: Log, reconcile: Reconcile, *, by: str = "root", card: Any = None, more: Any = ()) -> Any:
-    """An opening entry."""
-    card = card or new.next_card(origin=str(new.origin), log_key=new.key("log 2").public_key)
+    """Return an opening entry."""
+    card = card or era_card(new)
     return new.entry([card, new.adopt(), reconcile, *more], by=by)
 
 
 def opened(new: Log, reconcile: Reconcile, *, moved: Any = (), **options: Any) -> list[bytes]:
-    """The leaves of an era opened so."""
+    """Return the leaves of an era that is opened with this reconcile."""
     return opening_leaves(new.state, opening(new, reconcile, **options), moved, reconcile.hour)
 
 
 @pytest.mark.parametrize("case", ATTACKS, ids=str)
 def test_the_attack_is_named_at_its_leaf(case: Attack) -> None:
-    """The last leaf breaks exactly the rules expected, and no leaf before it any."""
+    """The last leaf breaks exactly the expected rules, and the leaves before it break none."""
     kept, closed, new = two_branches()
     raws = case.make(kept, closed, new)
     before = snapshot(new.state)
     *others, last = new.judge(*raws)
-    assert all(not one.violations for one in others)
-    names = {one.rule.name for one in last.violations}
+    assert all(not verdict.violations for verdict in others)
+    names = {violation.rule.name for violation in last.violations}
     assert case.rule in names and names <= {case.rule} | case.also
     assert snapshot(new.state) == before
     for raw in raws[:-1]:
@@ -298,7 +285,6 @@ def test_the_attack_is_named_at_its_leaf(case: Attack) -> None:
 
 
 def test_the_new_root_key_opens_where_the_roster_ends_the_log() -> None:
-    """The other side of the attack above: kept is the ``ends``, the era is its next one."""
     kept, closed, _ = two_branches()
     world = kept.world
     short = cut(kept, 3)
@@ -316,56 +302,52 @@ def test_the_new_root_key_opens_where_the_roster_ends_the_log() -> None:
 
 
 def test_a_plan_needs_no_secret_and_is_signed_elsewhere() -> None:
-    """The draft is judged by the opening's own rules: a plan that exists stands."""
+    """The draft is judged by the rules for openings, so a signed plan is valid."""
     kept, closed, new = two_branches()
     plan = plan_for(new, [kept, closed], [Branch(closed).head])
     new.take(*opening_leaves(new.state, sign_opening(new.state, plan, new.key("root")), [], LATER))
     with pytest.raises(Refused) as caught:
         plan_for(era_after([kept], Branch(kept).head, 2), [kept, closed], [], card=new.card())
-    assert [one.rule.name for one in caught.value.violations] == ["card.chain"]
+    assert [violation.rule.name for violation in caught.value.violations] == ["card.chain"]
 
 
 @pytest.mark.parametrize("restated", [False, True])
 def test_a_revocation_by_a_dropped_registrar_stands_when_moved(restated: bool) -> None:
-    """A thief who has a registrar dropped must not undo what that registrar revoked."""
+    """A thief who has a registrar dropped must not undo that registrar's revocations."""
     kept, closed, _ = two_branches()
     revoke = Revoke(key=closed.key("clerk").public_key, suspect_from=None)
     closed.take(closed.leaf(closed.entry([revoke], by="registrar")))
     new = era_after([kept], Branch(kept).head, 2)
-    card = new.next_card(
-        origin=str(new.origin),
-        log_key=new.key("log 2").public_key,
-        registrar_keys=(new.key("registrar 2").public_key,),
-    )
+    card = era_card(new, registrar_keys=(new.key("registrar 2").public_key,))
     closes = [Branch(closed).head]
     plan = plan_for(new, [kept, closed], closes, card=card, revokes=[revoke] if restated else [])
-    assert [one.rule for one in plan.lists.rejected] == (["author.revoked"] * 2 if restated else [])
+    assert [rejection.rule for rejection in plan.lists.rejected] == (
+        ["author.revoked"] * 2 if restated else []
+    )
     assert len(plan.lists.moved) == (1 if restated else 3)
     assert plan.lost_revokes() == []
 
 
-def test_other_offices_of_a_dropped_registrar_end() -> None:
-    """A grant of his that only the closed branch holds is rejected, and so is what it would allow."""
+def test_a_grant_by_a_dropped_registrar_is_rejected_with_its_entries() -> None:
     kept, closed, _ = two_branches()
     closed.take(closed.leaf(closed.entry([closed.grant("friend")], by="registrar")))
     work(closed, 1, by="friend")
     new = era_after([kept], Branch(kept).head, 2)
-    fields = {"log_key": new.key("log 2").public_key, "registrar_keys": (new.key("registrar 2").public_key,)}
-    card = new.next_card(origin=str(new.origin), **fields)
+    card = era_card(new, registrar_keys=(new.key("registrar 2").public_key,))
     plan = plan_for(new, [kept, closed], [Branch(closed).head], card=card)
-    assert [one.rule for one in plan.lists.rejected] == ["author.unknown", "author.unknown"]
+    assert [rejection.rule for rejection in plan.lists.rejected] == ["author.unknown", "author.unknown"]
 
 
 def test_a_further_desk_key_lets_moved_entries_stand_and_writes_no_new_ones() -> None:
-    """The old node's key after the old node was stolen."""
+    """The second desk key is the key of a node that was stolen."""
     kept, closed, _ = two_branches()
     work(closed, 1, by="desk")
     new = era_after([kept], Branch(kept).head, 2)
     desks = new.key("desk 2").public_key, new.key("desk").public_key
-    card = new.next_card(origin=str(new.origin), log_key=new.key("log 2").public_key, desk_keys=desks)
+    card = era_card(new, desk_keys=desks)
     plan = plan_for(new, [kept, closed], [Branch(closed).head], card=card)
     assert plan.lists.rejected == () and len(plan.lists.moved) == 3
     moved = [leaf.entry for leaf in plan.lists.moved]
     new.take(*opening_leaves(new.state, sign_opening(new.state, plan, new.key("root")), moved, LATER))
     [judged] = new.judge(new.leaf(new.private([record(number=6)], by="desk", number=6), hour=LATER))
-    assert [one.rule.name for one in judged.violations] == ["author.unknown"]
+    assert [violation.rule.name for violation in judged.violations] == ["author.unknown"]

@@ -1,5 +1,4 @@
-"""ledger.forks.repair, branches and reading: what belongs to a log, and that no entry of any branch is
-lost."""
+"""Tests of the repair of a fork: which branch is kept, and that no entry of any branch is lost."""
 
 from __future__ import annotations
 
@@ -52,7 +51,7 @@ def heads(*logs: Log) -> list[Head]:
 
 
 def ids(log: Log, start: int = 0) -> list[bytes]:
-    """The entry ids of a log's own era, in order."""
+    """Return the entry ids of a log's own era, in order."""
     return [parse_leaf(raw).header.entry_id for raw in log.leaves[start:]]
 
 
@@ -63,17 +62,16 @@ def opening_of(log: Log) -> Reconcile:
 
 
 def judge_lists(new: Log, logs: list[Log]) -> list[str]:
-    """What whoever holds ``logs`` says of the lists of an opening."""
+    """Return the rules that the lists of an opening break for a verifier that holds ``logs``."""
     seen = new.before | {parse_leaf(new.leaves[0]).header.entry_id}
     found, _ = check_lists(cut(new, 1).state, opening_of(new), branches_of(logs), seen.__contains__)
-    return [one.rule.name for one in found]
+    return [violation.rule.name for violation in found]
 
 
 # what is kept
 
 
-def test_what_is_certified_is_kept_even_if_the_other_branch_is_longer() -> None:
-    """And from there on whatever continues it."""
+def test_a_certified_branch_is_kept_even_if_another_is_longer() -> None:
     short, long = forked([2, 9], shared=1)
     branches = branches_of([short, long])
     assert choose_kept(branches, Facts()) == Branch(long).head
@@ -82,7 +80,7 @@ def test_what_is_certified_is_kept_even_if_the_other_branch_is_longer() -> None:
 
 
 def test_at_every_parting_the_branch_with_most_last_cosignatures_is_followed() -> None:
-    """A thousandth entry does not outweigh one witness; further partings are decided in turn."""
+    """A single cosignature outweighs any number of entries."""
     one, two = forked([2, 9], shared=1)
     three = cut(one)
     work(one, 1)
@@ -97,7 +95,7 @@ def test_at_every_parting_the_branch_with_most_last_cosignatures_is_followed() -
 
 
 def test_an_unsound_tail_is_cut_at_a_signed_checkpoint() -> None:
-    """A wrong hour, an invalid leaf: kept is the newest checkpoint below it, and the tail is closed."""
+    """The newest checkpoint below an invalid leaf is kept, and the tail is closed."""
     [log] = forked([6])
     whole = Branch(log).head
     facts = Facts(sound={whole: 6}, signed={whole: [3, 5, 7]})
@@ -109,7 +107,7 @@ def test_an_unsound_tail_is_cut_at_a_signed_checkpoint() -> None:
 
 
 def test_an_era_can_be_passed_over_and_is_closed_like_a_branch() -> None:
-    """An opening that keeps too little: the next era goes back to era 1 and takes its work along."""
+    """Era 2 keeps too little, so era 3 continues era 1 and moves the entries of era 2."""
     [log] = forked([5])
     early = branches_of([log]).head_at(Branch(log), 4)
     wrong = era_after([log], early, 2)
@@ -122,15 +120,13 @@ def test_an_era_can_be_passed_over_and_is_closed_like_a_branch() -> None:
     assert ids(new, 1) == ids(wrong, 1)
 
 
-def test_what_the_roster_ends_is_kept_whatever_else_there_is() -> None:
-    """The new root key goes on there."""
+def test_the_end_that_the_roster_states_is_always_kept() -> None:
     log, other = forked([5, 1])
     end = Ends(head=branches_of([log]).head_at(Branch(log), 3), next_era=2)
     assert choose_kept(branches_of([log, other]), Facts(ends=end)) == end.head
 
 
 def test_a_certified_checkpoint_without_its_leaves_decides_nothing() -> None:
-    """Nobody plans past what a quorum holds."""
     log, other = forked([2, 1])
     later = reopened([log, other])
     with pytest.raises(Undecided):
@@ -148,7 +144,6 @@ def test_a_certified_checkpoint_without_its_leaves_decides_nothing() -> None:
 def test_every_entry_of_every_branch_is_in_the_log_exactly_once(
     parts: list[int], shared: int, order: random.Random
 ) -> None:
-    """Whatever arrived first: the same era, every entry kept or moved, none twice."""
     logs = forked(parts, shared=shared)
     for log in logs[1:]:  # some entries stand on two branches
         entry = parse_leaf(logs[0].leaves[-1]).entry
@@ -170,25 +165,24 @@ def test_every_entry_of_every_branch_is_in_the_log_exactly_once(
 
 @covers("reconcile.lists")
 def test_an_opening_that_drops_an_entry_is_found_by_whoever_holds_the_branch() -> None:
-    """From the log alone nothing is wrong: what is announced is what stands."""
+    """The log alone looks valid, because it holds the entries that it announces."""
     kept, closed = forked([3, 2])
     new = era_after([kept], Branch(kept).head, 2)
     plan = plan_for(new, [kept, closed], heads(closed))
     one = [leaf.entry for leaf in plan.lists.moved[:1]]
-    dropped = replace(plan.reconcile, moved=replace_lists(plan.lists.moved[:1]))
+    dropped = replace(plan.reconcile, moved=commitment_of(plan.lists.moved[:1]))
     dishonest(new, dropped, one)
-    assert [each.violations for each in new.judged()] == [(), ()]
+    assert [verdict.violations for verdict in new.judged()] == [(), ()]
     assert judge_lists(new, [kept, closed]) == ["reconcile.lists"]
 
 
-def replace_lists(leaves: tuple[Leaf, ...]) -> tuple[int, bytes]:
-    """What a reconcile states of these moved entries."""
+def commitment_of(leaves: tuple[Leaf, ...]) -> tuple[int, bytes]:
+    """Return the count and root that a reconcile states for the moved leaves."""
     return Lists(moved=leaves, rejected=()).commitments()[0]
 
 
 @covers("reconcile.lists")
-def test_an_opening_that_sets_aside_what_stands_is_found() -> None:
-    """A valid entry called invalid, or invalid under another name."""
+def test_an_opening_that_rejects_a_valid_entry_is_found() -> None:
     kept, closed = forked([3, 1])
     new = era_after([kept], Branch(kept).head, 2)
     honest = plan_for(new, [kept, closed], heads(closed)).reconcile
@@ -198,7 +192,7 @@ def test_an_opening_that_sets_aside_what_stands_is_found() -> None:
 
 @covers("reconcile.missing")
 def test_an_opening_that_closes_a_branch_nobody_has_stays_undecided() -> None:
-    """Never invalid: the branch may come. Never fine either."""
+    """The branch may still arrive, so the opening is neither valid nor invalid."""
     kept, closed = forked([3, 2])
     new = reopened([kept, closed])
     assert judge_lists(new, [kept]) == ["reconcile.missing"]
@@ -209,8 +203,7 @@ def test_an_opening_that_closes_a_branch_nobody_has_stays_undecided() -> None:
     assert judge_lists(invented, [kept, closed]) == ["reconcile.missing"]
 
 
-def test_an_entry_moved_past_its_authors_revocation_is_set_aside() -> None:
-    """The clerk was revoked on the branch that is kept, and wrote on the other one."""
+def test_an_entry_moved_past_its_authors_revocation_is_rejected() -> None:
     kept, closed = forked([3, 2])
     kept.take(kept.leaf(kept.entry([Revoke(key=kept.key("clerk").public_key, suspect_from=None)])))
     new = reopened([kept, closed])
@@ -247,8 +240,7 @@ def test_a_false_copy_shuts_out_no_true_entry() -> None:
     assert true.header.entry_id in ids(new) and judge_lists(new, logs) == []
 
 
-def test_cards_adopts_and_reconciles_are_in_neither_list() -> None:
-    """Bound to their place: the operator makes them again where they are needed."""
+def test_cards_adopts_and_reconciles_are_neither_moved_nor_rejected() -> None:
     kept, closed = forked([4, 1])
     closed.take(closed.leaf(closed.entry([closed.next_card(urls=())])))
     closed.take(closed.leaf(closed.entry([closed.adopt()], by="desk")))
@@ -257,7 +249,6 @@ def test_cards_adopts_and_reconciles_are_in_neither_list() -> None:
 
 
 def test_branches_closed_once_are_not_closed_again_and_late_ones_are() -> None:
-    """Era 3 takes up what surfaced after era 2, and nothing of what era 2 settled."""
     kept, closed, hidden = forked([4, 1, 2])
     second = reopened([kept, closed])
     fork_of_second = cut(second)
@@ -272,7 +263,7 @@ def test_branches_closed_once_are_not_closed_again_and_late_ones_are() -> None:
 
 @pytest.mark.slow
 def test_a_thousand_way_fork_is_planned_and_closes_what_one_opening_can() -> None:
-    """64 branches, the longest first; the rest stay late, and their entries, until the next opening."""
+    """An opening closes 64 branches; the remaining branches wait for the next opening."""
     log = World().logs["district"]
     many = []
     for number in range(1_000):
@@ -293,7 +284,6 @@ def test_a_thousand_way_fork_is_planned_and_closes_what_one_opening_can() -> Non
 
 
 def test_a_branch_is_open_then_closed_or_late_then_its_entries_are_late_until_appended() -> None:
-    """A branch surfacing after the repair stops nobody and is not forgotten."""
     kept, closed, hidden = forked([4, 1, 2])
     new = reopened([kept, closed])
     branches = branches_of([kept, closed, hidden, new])
@@ -328,7 +318,8 @@ def test_leaves_beyond_an_end_are_ended_and_no_opening_of_a_thief_counts() -> No
     log = branches.history(end.head)
     none = Branches([])
     words = [
-        branch_status(branches, one, log, settled=[], closed=none, ends=[end]) for one in heads(kept, stolen)
+        branch_status(branches, head, log, settled=[], closed=none, ends=[end])
+        for head in heads(kept, stolen)
     ]
     assert words == ["ended", "ended"]
     assert branch_status(branches, end.head, log, settled=[], closed=none, ends=[end]) == "part"
@@ -341,12 +332,11 @@ def test_leaves_beyond_an_end_are_ended_and_no_opening_of_a_thief_counts() -> No
 
 
 def test_two_checkpoints_contradict_exactly_when_neither_history_contains_the_other() -> None:
-    """Within an era, across eras, through what openings keep."""
     kept, closed = forked([4, 1])
     new = reopened([kept, closed])
     branches = branches_of([kept, closed, new])
     early = branches.head_at(Branch(kept), 3)
-    for one, two, expected in (
+    for first_head, two, expected in (
         (early, Branch(kept).head, False),
         (Branch(kept).head, Branch(closed).head, True),
         (Branch(new).head, Branch(kept).head, False),
@@ -355,7 +345,7 @@ def test_two_checkpoints_contradict_exactly_when_neither_history_contains_the_ot
         (Branch(new).head, branches.head_at(Branch(closed), 2), False),
         (START, Branch(new).head, False),
     ):
-        assert branches.contradict(one, two) == branches.contradict(two, one) == expected
+        assert branches.contradict(first_head, two) == branches.contradict(two, first_head) == expected
 
 
 @given(
@@ -366,28 +356,30 @@ def test_two_checkpoints_contradict_exactly_when_neither_history_contains_the_ot
 def test_the_reading_order_is_the_same_whatever_arrived_first(
     tails: list[list[int]], shared: int, order: random.Random
 ) -> None:
-    """Every entry once: what all share in order, then by (smallest index, entry id), marked contested."""
+    """Shared entries come first, then the contested entries by smallest index and entry id."""
     head = [(bytes([1, number]), bytes([200 + number])) for number in range(shared)]
     branches = []
     for number, tail in enumerate(tails):
-        own = [(bytes([2, number, at]), bytes([one])) for at, one in enumerate(dict.fromkeys(tail))]
+        own = [
+            (bytes([2, number, at]), bytes([entry_number]))
+            for at, entry_number in enumerate(dict.fromkeys(tail))
+        ]
         branches.append(head + own)
     shuffled = branches.copy()
     order.shuffle(shuffled)
     read = reading_order(branches)
     assert read == reading_order(shuffled)
     everything = {entry for branch in branches for _, entry in branch}
-    assert len(read) == len(everything) and {one.entry_id for one in read} == everything
-    contested = [one for one in read if one.is_contested]
+    assert len(read) == len(everything) and {item.entry_id for item in read} == everything
+    contested = [item for item in read if item.is_contested]
     assert contested == sorted(contested) and read[: len(read) - len(contested)] == [
-        one for one in read if not one.is_contested
+        item for item in read if not item.is_contested
     ]
     if len(branches) > 1 and all(tails):
-        assert [one.entry_id for one in read if not one.is_contested] == [entry for _, entry in head]
+        assert [item.entry_id for item in read if not item.is_contested] == [entry for _, entry in head]
 
 
-def test_a_leaf_that_is_none_has_nothing_to_read() -> None:
-    """It stands on a branch and shows no entry."""
+def test_the_reading_order_skips_a_leaf_without_an_entry() -> None:
     assert reading_order([[(b"a", b"1"), (b"b", None)], [(b"a", b"1"), (b"c", b"2")]]) == [
         Read(0, b"1"),
         Read(1, b"2", True),
@@ -395,8 +387,7 @@ def test_a_leaf_that_is_none_has_nothing_to_read() -> None:
     assert reading_order([]) == []
 
 
-def test_lists_of_a_closed_branch_are_judged_by_as_many_cores_as_there_are() -> None:
-    """Signatures go out in batches, and only those of entries that the kept history lacks."""
+def test_signatures_of_a_closed_branch_are_checked_in_one_batch() -> None:
     kept, closed = forked([3, 2])
     batches = []
 

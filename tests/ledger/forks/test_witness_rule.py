@@ -1,5 +1,4 @@
-"""ledger.forks.witness_rule: what a witness must not cosign, when it is freed, and what the thresholds rest
-on."""
+"""Tests of the witness rule: when a witness must not cosign, and why the thresholds are safe."""
 
 from __future__ import annotations
 
@@ -23,7 +22,7 @@ def head(log: Log) -> Head:
 
 
 def why_not(candidate: Log, logs: list[Log], **changes: Any) -> str | None:
-    """What the rule says of the head of ``candidate``; by default nothing was cosigned, nothing forked."""
+    """Return why the head of ``candidate`` is not cosigned, or None; by default nothing was cosigned."""
     fields: dict[str, Any] = {
         "branches": branches_of(logs),
         "newest_era": max(log.origin.era for log in logs),
@@ -34,7 +33,6 @@ def why_not(candidate: Log, logs: list[Log], **changes: Any) -> str | None:
 
 
 def test_a_forked_era_is_not_cosigned_and_stops_no_other() -> None:
-    """Once an opening is in hand nothing of earlier eras stops the new one."""
     kept, closed = forked([3, 2])
     assert why_not(kept, [kept, closed]) is None
     assert "forked" in (why_not(kept, [kept, closed], forked_eras={1}) or "")
@@ -45,7 +43,7 @@ def test_a_forked_era_is_not_cosigned_and_stops_no_other() -> None:
 
 
 def test_an_opening_that_keeps_less_than_was_cosigned_is_not_cosigned_until_that_is_given_up() -> None:
-    """Each checkpoint that this node cosigned is in ``kept``, or given up."""
+    """Each checkpoint that the witness cosigned must be kept by the opening, or given up."""
     kept, closed = forked([3, 2])
     new = reopened([kept, closed])
     logs = [kept, closed, new]
@@ -59,7 +57,6 @@ def test_an_opening_that_keeps_less_than_was_cosigned_is_not_cosigned_until_that
 
 
 def test_two_openings_of_one_era_are_not_both_cosigned() -> None:
-    """Whichever came first to this node; and evidence of the two stops the era."""
     kept, closed = forked([3, 2])
     one = reopened([kept, closed])
     other = reopened([kept, closed], log_office="log two", hour=one.state.hour + 1)
@@ -70,7 +67,7 @@ def test_two_openings_of_one_era_are_not_both_cosigned() -> None:
 
 
 def test_a_root_key_thief_is_cut_off_by_the_roster_and_binds_no_witness() -> None:
-    """The roster ends the log before the thief's era; who cosigned that era is free for the new root key."""
+    """A witness that cosigned the thief's era is free again once the roster ends the log before that era."""
     kept, closed = forked([4, 2])
     stolen = reopened([kept, closed])
     end = Ends(head=branches_of([kept]).head_at(Branch(kept), 3), next_era=3)
@@ -83,7 +80,6 @@ def test_a_root_key_thief_is_cut_off_by_the_roster_and_binds_no_witness() -> Non
 
 
 def test_without_the_leaves_of_what_was_cosigned_there_is_no_cosignature() -> None:
-    """Undecided is no yes."""
     kept, closed = forked([3, 2])
     new = reopened([kept, closed])
     with pytest.raises(Undecided):
@@ -91,13 +87,13 @@ def test_without_the_leaves_of_what_was_cosigned_there_is_no_cosignature() -> No
 
 
 def given_up(logs: list[Log], own: Log, others: dict[str, list[Log]], count: int = 7) -> bool:
-    """Whether agency a gave up its checkpoint of b's log."""
+    """Return whether agency a has given up the checkpoint that it cosigned of agency b's log."""
     cosigned = {name: [head(log) for log in theirs] for name, theirs in others.items()}
     return is_given_up(head(own), cosigned, branches_of(logs), agencies=NAMES[:count], node="a", owner="b")
 
 
 def test_a_checkpoint_is_given_up_once_enough_others_cosigned_a_contradicting_one() -> None:
-    """n = 7, q = 5: three others. Neither this node, nor the owner, nor a stranger counts."""
+    """Of seven agencies three are needed; the witness itself, the owner and strangers do not count."""
     kept, closed = forked([3, 2])
     logs = [kept, closed]
     assert contradicting_needed(7) == 3
@@ -119,27 +115,26 @@ def test_only_the_same_or_a_later_era_frees_from_a_checkpoint() -> None:
 
 @pytest.mark.parametrize("count", range(2, 8))
 def test_two_contradicting_certificates_prove_2q_minus_n_agencies_false(count: int) -> None:
-    """Every way in which n agencies can cosign one side, the other, both or neither (the owner is one)."""
+    """The test tries every way in which n agencies can cosign the first side, the second, both or neither."""
     quorum = quorum_of(count)
     fewest = count
     for choice in product(range(4), repeat=count):
-        one, two = (sum(bool(each & side) for each in choice) for side in (1, 2))
+        one, two = (sum(bool(cosigned & side) for cosigned in choice) for side in (1, 2))
         if one >= quorum and two >= quorum:
-            fewest = min(fewest, sum(each == 3 for each in choice))
+            fewest = min(fewest, sum(cosigned == 3 for cosigned in choice))
     assert fewest == 2 * quorum - count >= 1
 
 
 @pytest.mark.parametrize("count", range(3, 8))
 def test_giving_up_leaves_a_certificate_only_over_a_false_witness(count: int) -> None:
-    """If the given-up side is certified all the same, an agency beside the owner cosigned both sides.
+    """If the side that was given up is certified, an agency besides the owner has cosigned both sides.
 
-    Agency 0 is the node that gives up and cosigned side 1, agency 1 the owner. With honest witnesses no
-    certified checkpoint is ever given up.
+    Agency 0 cosigned side 1 and gives up; agency 1 owns the log.
     """
     needed, quorum = contradicting_needed(count), quorum_of(count)
     for choice in product(range(4), repeat=count - 1):
         sides = (1, *choice)
-        against = sum(bool(each & 2) for each in sides[2:])
-        certified = sum(bool(each & 1) for each in sides) >= quorum
+        against = sum(bool(cosigned & 2) for cosigned in sides[2:])
+        certified = sum(bool(cosigned & 1) for cosigned in sides) >= quorum
         if against >= needed and certified:
-            assert any(each == 3 for each in sides[2:])
+            assert any(cosigned == 3 for cosigned in sides[2:])

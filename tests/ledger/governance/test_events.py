@@ -1,4 +1,4 @@
-"""ledger.governance.events: closed public records, and scopes that are committed to."""
+"""Tests of `ledger.governance.events`: the form of public records and of scopes."""
 
 from __future__ import annotations
 
@@ -110,7 +110,7 @@ reconciles = st.builds(
 
 @st.composite
 def cards(draw: Any) -> Card:
-    """A card of distinct keys."""
+    """Return a card of distinct keys."""
     distinct = draw(st.lists(keys, min_size=6, max_size=9, unique=True))
     number = draw(st.integers(1, events.CARDS_MAX))
     return Card(
@@ -132,8 +132,7 @@ public = cards() | adopts | grants | revokes | reconciles | st.builds(Erasure, r
 
 
 @given(public)
-def test_what_is_formatted_parses_to_itself(record: Governance) -> None:
-    """format, then parse: every public kind."""
+def test_a_formatted_record_parses_to_itself(record: Governance) -> None:
     body = format_governance(record)
     assert parse_governance(body) == record
     assert body == pack(codec.decode(body))
@@ -141,14 +140,12 @@ def test_what_is_formatted_parses_to_itself(record: Governance) -> None:
 
 @pytest.mark.parametrize("record", SAMPLES)
 def test_a_spoiled_public_record_is_refused_or_another(record: Governance) -> None:
-    """Cut, lengthened, each bit flipped: never the same record, never a crash."""
     body = format_governance(record)
     assert parse_governance(body) == record
-    assert all(other != record for other in accepted(parse_governance, spoiled(body)))
+    assert all(parsed != record for parsed in accepted(parse_governance, spoiled(body)))
 
 
 def test_a_grant_and_a_scope_have_these_bytes() -> None:
-    """The formats, by example."""
     grant = {
         "kind": "staff.grant",
         "key": b"\x55" * 32,
@@ -168,7 +165,6 @@ def test_a_grant_and_a_scope_have_these_bytes() -> None:
 
 
 def test_a_spoiled_scope_is_refused_or_opens_nothing() -> None:
-    """An opening that was changed never gives the commitment again."""
     opening = pack(OPENING)
 
     def open_scope(data: bytes) -> bytes:
@@ -180,7 +176,6 @@ def test_a_spoiled_scope_is_refused_or_opens_nothing() -> None:
 
 @given(st.text(min_size=1, max_size=12), st.sets(st.sampled_from(["a", "b", "c", "я"])), st.booleans())
 def test_scopes_parse_to_themselves(unit: str, kinds: set[str], is_office: bool) -> None:
-    """make, then parse; the order in which kinds were named leaves no trace."""
     scope = Scope(role="clerk", unit=unit, kinds=tuple(kinds), is_office=is_office)
     try:
         opening = make_scope(scope, bytes(16))
@@ -192,76 +187,34 @@ def test_scopes_parse_to_themselves(unit: str, kinds: set[str], is_office: bool)
 @pytest.mark.parametrize(
     "changes",
     [
-        {"salt": bytes(15)},
-        {"salt": "x" * 16},
-        {"role": ""},
-        {"role": "x" * 41},
-        {"role": None},
-        {"school": ""},
-        {"school": 1},
-        {"office": "exams"},
-        {"kinds": ["b", "a"]},
-        {"kinds": ["a", "a"]},
-        {"kinds": [1]},
-        {"kinds": [["a"]]},
-        {"kinds": "a"},
-        {"kinds": [f"k{n:03}" for n in range(101)]},
+        {"salt": bytes(15)}, {"salt": "x" * 16}, {"role": ""}, {"role": "x" * 41}, {"role": None},
+        {"school": ""}, {"school": 1}, {"office": "exams"}, {"kinds": ["b", "a"]}, {"kinds": ["a", "a"]},
+        {"kinds": [1]}, {"kinds": [["a"]]}, {"kinds": "a"}, {"kinds": [f"k{n:03}" for n in range(101)]},
         {"note": "x"},
     ],
-)
+)  # fmt: skip
 def test_scopes_of_any_other_form_are_refused(changes: dict[str, Any]) -> None:
-    """Two openings of one scope would be two commitments."""
     with pytest.raises(Malformed):
         parse_scope(codec.encode(OPENING | changes))
 
 
 KEY = bytes(32)
 CARD_CHANGES: list[dict[str, Any]] = [
-    {"origin": "test/sport"},
-    {"origin": "test/sport/01"},
-    {"origin": "test/sport/0"},
-    {"origin": "test/sport/10000"},
-    {"origin": "Test/sport/1"},
-    {"origin": 1},
-    {"number": 0},
-    {"number": 1},
-    {"number": events.CARDS_MAX + 1},
-    {"number": "2"},
-    {"before": None},
-    {"before": bytes(31)},
-    {"log_key": bytes(31)},
-    {"log_key": None},
-    {"log_key": "x" * 32},
-    {"sealing_key": bytes(33)},
-    {"desk_keys": []},
-    {"desk_keys": None},
-    {"desk_keys": [KEY, KEY]},
-    {"desk_keys": [seed(str(n)) for n in range(17)]},
-    {"registrar_keys": []},
-    {"registrar_keys": [seed("log")]},
-    {"registrar_keys": [1]},
-    {"witness_key": seed("node")},
-    {"urls": None},
-    {"urls": ["ftp://a"]},
-    {"urls": ["http://a b"]},
-    {"urls": ["http://a\n"]},
-    {"urls": ["http://user@host/"]},
-    {"urls": ["http://a/?q=1"]},
-    {"urls": ["http://a/admin"]},
-    {"urls": ["http://" + "a" * 200]},
-    {"urls": ["http://a"] * 9},
-    {"urls": [1]},
-    {"void_from": None},
-    {"void_from": {}},
-    {"void_from": [[KEY, 1]]},
-    {"void_from": [[KEY, 0, 1]]},
-    {"void_from": [[KEY, 1, None]]},
-    {"void_from": [[bytes(31), 1, 1]]},
-    {"void_from": [[KEY, 1, 1], [KEY, 1, 2]]},
-    {"void_from": [[b"\x01" * 32, 1, 1], [KEY, 1, 2]]},
-    {"void_from": [[seed(str(n)), 1, 1] for n in range(17)]},
-    {"note": "x"},
-]
+    {"origin": "test/sport"}, {"origin": "test/sport/01"}, {"origin": "test/sport/0"},
+    {"origin": "test/sport/10000"}, {"origin": "Test/sport/1"}, {"origin": 1}, {"number": 0}, {"number": 1},
+    {"number": events.CARDS_MAX + 1}, {"number": "2"}, {"before": None}, {"before": bytes(31)},
+    {"log_key": bytes(31)}, {"log_key": None}, {"log_key": "x" * 32}, {"sealing_key": bytes(33)},
+    {"desk_keys": []}, {"desk_keys": None}, {"desk_keys": [KEY, KEY]},
+    {"desk_keys": [seed(str(n)) for n in range(17)]}, {"registrar_keys": []},
+    {"registrar_keys": [seed("log")]}, {"registrar_keys": [1]}, {"witness_key": seed("node")}, {"urls": None},
+    {"urls": ["ftp://a"]}, {"urls": ["http://a b"]}, {"urls": ["http://a\n"]},
+    {"urls": ["http://user@host/"]}, {"urls": ["http://a/?q=1"]}, {"urls": ["http://a/admin"]},
+    {"urls": ["http://" + "a" * 200]}, {"urls": ["http://a"] * 9}, {"urls": [1]}, {"void_from": None},
+    {"void_from": {}}, {"void_from": [[KEY, 1]]}, {"void_from": [[KEY, 0, 1]]},
+    {"void_from": [[KEY, 1, None]]}, {"void_from": [[bytes(31), 1, 1]]},
+    {"void_from": [[KEY, 1, 1], [KEY, 1, 2]]}, {"void_from": [[b"\x01" * 32, 1, 1], [KEY, 1, 2]]},
+    {"void_from": [[seed(str(n)), 1, 1] for n in range(17)]}, {"note": "x"},
+]  # fmt: skip
 OTHER_CHANGES: list[tuple[Governance, dict[str, Any]]] = [
     (SAMPLES[2], {"version": 0}),
     (SAMPLES[2], {"version": None}),
@@ -299,9 +252,11 @@ OTHER_CHANGES: list[tuple[Governance, dict[str, Any]]] = [
 ]
 
 
-@pytest.mark.parametrize(("record", "changes"), [*((CARD, one) for one in CARD_CHANGES), *OTHER_CHANGES])
+@pytest.mark.parametrize(
+    ("record", "changes"), [*((CARD, changes) for changes in CARD_CHANGES), *OTHER_CHANGES]
+)
 def test_public_records_of_any_other_form_are_refused(record: Governance, changes: dict[str, Any]) -> None:
-    """Closed maps, exact lengths; the refusal is short and safe to print on a terminal."""
+    """The refusal is also short and safe to print on a terminal."""
     value = codec.decode(format_governance(record)) | changes
     with pytest.raises(Malformed) as caught:
         parse_governance(codec.encode(value))
@@ -311,7 +266,6 @@ def test_public_records_of_any_other_form_are_refused(record: Governance, change
 
 @pytest.mark.parametrize("record", SAMPLES)
 def test_a_public_record_that_lacks_a_key_is_refused(record: Governance) -> None:
-    """Nothing has a default."""
     value = codec.decode(format_governance(record))
     for key in value:
         with pytest.raises(Malformed):
@@ -320,13 +274,11 @@ def test_a_public_record_that_lacks_a_key_is_refused(record: Governance) -> None
 
 @pytest.mark.parametrize("value", [None, 5, "card", [], {}, {"kind": 1}, {"kind": ""}, {"kind": "padding"}])
 def test_other_values_are_no_public_records(value: Any) -> None:
-    """The public kinds are closed in code."""
     with pytest.raises(Malformed):
         parse_governance(codec.encode(value))
 
 
 def test_a_record_that_could_not_be_parsed_cannot_be_made() -> None:
-    """format checks by parsing: nobody signs what everybody refuses."""
     for wrong in (replace(CARD, log_key=seed("node")), replace(CARD, urls=("javascript:x",))):
         with pytest.raises(Malformed):
             format_governance(wrong)

@@ -1,7 +1,4 @@
-"""ledger.governance.quorum: whose cosignatures count at a checkpoint's size, and through roster changes.
-
-The ledgers have the small record schema. `Log.cosigned` makes the notes, and `certified` judges them.
-"""
+"""Tests of `ledger.governance.quorum`: which cosignatures count, also across roster changes."""
 
 from __future__ import annotations
 
@@ -27,21 +24,23 @@ from node.protocol import archive
 from node.protocol.sources import open_path
 from tests.independent_verifier.test_verifier import agreed
 from tests.ledger.governance.test_roster import small_schema
+from tests.simulator.remembered import worked_out_once
 from tests.support.memory_ledger import AGENCIES, Log, MemorySource, World, record
 
 FOUR = ("centre", "district", "port", "sport")
 """The quorum of four is three."""
+NEW = ("new0", "new1", "new2", "new3")
 
 
 def world_of(agencies: Iterable[str] = FOUR) -> World:
-    """A world whose logs have adopted again, with each other's first cards pinned at index 2."""
+    """Return a world whose logs have adopted again, with each other's first cards pinned at index 2."""
     world = World(agencies, record_schema=small_schema())
     pin_all(world)
     return world
 
 
 def pin_all(world: World) -> None:
-    """Each log of the newest roster adopts it, with the newest cards of the others."""
+    """Let each log of the newest roster adopt that roster and pin the newest cards."""
     pins = {name: world.logs[name].pins() for name in world.roster.agencies}
     for name, cards in pins.items():
         adopt(world.logs[name], cards=cards)
@@ -52,53 +51,52 @@ def adopt(log: Log, **changes: Any) -> None:
 
 
 def adopting(log: Log, **changes: Any) -> Entry:
-    """An adopt by the desk, never twice the same entry."""
+    """Return an adopt signed by the desk key; no two of these entries are equal."""
     record = log.adopt(**({"cards": log.pins()} | changes))
     return log.entry([record], by="desk", created_day=len(log.leaves))
 
 
 def write(log: Log) -> None:
-    """One private entry."""
+    """Append a private entry."""
     number = len(log.leaves)
     log.take(log.leaf(log.private([record("notice", number=number)], number=number)))
 
 
 def cards(world: World) -> dict[bytes, Any]:
-    return {one.hash: one for log in world.logs.values() for one in log.state.authority.cards}
+    return {placed.hash: placed for log in world.logs.values() for placed in log.state.authority.cards}
 
 
 def is_certified(log: Log, witnesses: Iterable[str], *, size: int | None = None, **options: Any) -> bool:
-    """Whether the checkpoint with these lines is, under the newest state in hand."""
+    """Return whether the log's checkpoint is certified by these witnesses."""
     keys = options.pop("keys", None)
     signed = parse_note(log.cosigned(witnesses, size, keys))
     return quorum.is_certified(signed, log.state.authority, cards(log.world), **options)
 
 
 def certified(log: Log, notes: Mapping[str, bytes]) -> tuple[int, set[int]]:
-    """Size and versions with a transition, by the module; both verifiers must find the same size."""
+    """Return the certified size and the versions with a transition; both verifiers must agree."""
     parsed = [parse_note(data) for data in notes.values()]
     found = quorum.certify(parsed, log.state.authority, cards(log.world))
     log.kept = dict(notes)
-    line = {one.agency: one for one in judge(log.world).logs}[log.agency]
+    line = {log.agency: log for log in judge(log.world).logs}[log.agency]
     log.kept = {}
     assert line.certified_size == found.size
     return found.size, set(found.transitions)
 
 
 def judge(world: World, level: Level = "leaf") -> Report:
-    """Our report, which the stranger's verifier gives too."""
+    """Return our report, and assert that the independent verifier agrees."""
     files = world.tree()
     agreed(files, world.ledger_id, level)
     return verify(MemorySource(files), world.ledger_id, level=level)
 
 
-def joined(pins: bool = True) -> World:
-    """Four agencies become five: each log adopts version 2, without a card of the newcomer yet."""
+def joined() -> World:
+    """Return a world in which a fifth agency has joined; no log pins its card yet."""
     world = world_of()
     world.next_roster({**world.root_names, "union": "union root"})
-    if pins:
-        for name in FOUR:
-            adopt(world.logs[name])
+    for name in FOUR:
+        adopt(world.logs[name])
     return world
 
 
@@ -107,21 +105,19 @@ def joined(pins: bool = True) -> World:
 
 @pytest.mark.parametrize("count", [0, 1, 2, 3, 4])
 def test_a_quorum_certifies_and_one_less_does_not(count: int) -> None:
-    """Three of four, whichever they are, the owner's own counted or not."""
     log = world_of().logs["sport"]
     for witnesses in itertools.combinations(FOUR, count):
         assert is_certified(log, witnesses) == (count >= 3)
 
 
 def test_the_owner_counts_once() -> None:
-    """Its line twice, and its key under another agency's name, are no second cosignature."""
     log = world_of().logs["sport"]
     assert not is_certified(log, ["sport", "sport", "centre"])
     assert not is_certified(log, ["sport", "district", "centre"], keys={"district": "sport witness"})
 
 
 def test_a_key_that_two_agencies_name_counts_once() -> None:
-    """The thief of a witness key founds a card of it elsewhere: one key is still one witness."""
+    """A thief of a witness key puts the key on a second agency's card."""
     world = World(FOUR, record_schema=small_schema(), opened=False)
     for name, log in world.logs.items():
         shared = world.logs["centre"].key("witness").public_key
@@ -134,14 +130,12 @@ def test_a_key_that_two_agencies_name_counts_once() -> None:
 
 
 def test_an_outside_witness_does_not_count() -> None:
-    """Shown, not counted: neither a stranger nor another ledger's agency."""
     log = world_of().logs["sport"]
     assert not is_certified(log, ["sport", "centre", "stranger"])
     assert is_certified(log, ["sport", "centre", "stranger", "port"])
 
 
 def test_an_agency_without_a_pin_does_not_count() -> None:
-    """Until a later adopt pins its card."""
     world = World(FOUR, record_schema=small_schema())
     log = world.logs["sport"]
     adopt(log, cards=log.pins() | {"centre": None})
@@ -152,7 +146,6 @@ def test_an_agency_without_a_pin_does_not_count() -> None:
 
 
 def test_a_note_of_another_log_is_never_certified() -> None:
-    """Cosigned by everyone, under its own state."""
     world = world_of()
     signed = parse_note(world.logs["centre"].cosigned(FOUR))
     assert quorum.is_certified(signed, world.logs["centre"].state.authority, cards(world))
@@ -160,15 +153,15 @@ def test_a_note_of_another_log_is_never_certified() -> None:
 
 
 def test_a_card_in_an_entry_of_a_key_that_is_not_the_root_key_is_not_believed() -> None:
-    """The body is public: whoever wraps it in an entry of his own proves nothing."""
+    """The body of a card is public, so anybody can sign an entry around it."""
     world = world_of()
     log, known = world.logs["sport"], cards(world)
     signed = parse_note(log.cosigned(["sport", "centre", "district"]))
     forged = {
-        name: replace(one, author=world.logs["port"].key("root").public_key)
-        if "/centre/" in one.card.origin
-        else one
-        for name, one in known.items()
+        name: replace(entry, author=world.logs["port"].key("root").public_key)
+        if "/centre/" in entry.card.origin
+        else entry
+        for name, entry in known.items()
     }
     assert quorum.is_certified(signed, log.state.authority, known)
     assert not quorum.is_certified(signed, log.state.authority, forged)
@@ -178,7 +171,7 @@ def test_a_card_in_an_entry_of_a_key_that_is_not_the_root_key_is_not_believed() 
 
 
 def test_a_retired_key_counts_below_the_adopt_that_pins_its_successor_and_nowhere_else() -> None:
-    """However its stamp is dated: the log's own places say which key was whose."""
+    """The position in the log decides which key counts, and the cosignature's time does not."""
     world = world_of()
     log, centre = world.logs["sport"], world.logs["centre"]
     sizes = [log.state.size]
@@ -194,7 +187,6 @@ def test_a_retired_key_counts_below_the_adopt_that_pins_its_successor_and_nowher
 
 
 def test_the_owners_key_is_that_of_its_last_card_below() -> None:
-    """A rotation by card needs no pin in the own log."""
     world = world_of()
     log = world.logs["sport"]
     before = log.state.size
@@ -207,7 +199,7 @@ def test_the_owners_key_is_that_of_its_last_card_below() -> None:
 
 
 def test_a_note_certified_under_pins_that_a_later_adopt_lowers_stays_certified() -> None:
-    """The adopt that goes back is refused, and so has no effect on what counts after it."""
+    """An adopt that lowers a pin is refused, so it has no effect."""
     world = world_of()
     log, centre = world.logs["sport"], world.logs["centre"]
     centre.take(centre.leaf(centre.entry([centre.next_card(witness_key=centre.key("new").public_key)])))
@@ -215,7 +207,7 @@ def test_a_note_certified_under_pins_that_a_later_adopt_lowers_stays_certified()
     adopt(log)
     certified_at = log.state.size
     lowered = log.leaf(adopting(log, cards=old))
-    assert [one.rule.name for one in log.judge(lowered)[0].violations] == ["adopt.cards"]
+    assert [violation.rule.name for violation in log.judge(lowered)[0].violations] == ["adopt.cards"]
     log.append(lowered)
     witnesses = ["sport", "centre", "district"]
     for size in (certified_at, certified_at + 1):
@@ -223,8 +215,7 @@ def test_a_note_certified_under_pins_that_a_later_adopt_lowers_stays_certified()
         assert not is_certified(log, witnesses, size=size)
 
 
-def test_the_state_at_any_size_is_had_from_any_later_one() -> None:
-    """`adopted_at` is what folding the leaves below gives: nothing is kept as current."""
+def test_adopted_at_equals_the_state_folded_up_to_that_size() -> None:
     world = joined()
     log = world.logs["sport"]
     log.take(log.leaf(log.entry([log.next_card(urls=())])))
@@ -235,8 +226,8 @@ def test_the_state_at_any_size_is_had_from_any_later_one() -> None:
         assert list(adopted.adopts) == list(folded.adopts)
         assert adopted.card == (folded.cards[-1] if folded.cards else None)
         assert list(adopted.terms()) == list(folded.adopted_at(size).terms())
-    assert [one.roster.version for one in adopted.terms()] == [2, 1]
-    assert [one.place for one in adopted.terms()] == [Place(1, 5), Place(1, 2)]
+    assert [term.roster.version for term in adopted.terms()] == [2, 1]
+    assert [term.place for term in adopted.terms()] == [Place(1, 5), Place(1, 2)]
 
 
 def fold(log: Log, size: int) -> Authority:
@@ -248,7 +239,6 @@ def fold(log: Log, size: int) -> Authority:
 
 
 def test_the_first_note_under_a_new_version_needs_the_old_quorum_too() -> None:
-    """Four of the five are version 2's quorum; three of them must be of version 1."""
     world = joined()
     union = world.logs["union"]
     union.take(union.leaf(union.opening()))
@@ -260,14 +250,13 @@ def test_the_first_note_under_a_new_version_needs_the_old_quorum_too() -> None:
     assert certified(log, {"checkpoint.certified": log.cosigned(FOUR)}) == (log.state.size, {2})
 
 
-def replaced(count: int) -> World:
-    """Six agencies of which ``count`` were in version 1: the quorum of six is five, that of four three."""
+def replaced() -> World:
+    """Return a world of six agencies (quorum five), of which two were in version 1."""
     world = world_of()
-    stay = FOUR[:count]
-    new = [f"new{number}" for number in range(6 - count)]
+    stay = FOUR[:2]
     ends = {name: world.logs[name].end() for name in FOUR if name not in stay}
-    world.next_roster({name: f"{name} root" for name in (*stay, *new)}, ends=ends)
-    for name in new:
+    world.next_roster({name: f"{name} root" for name in (*stay, *NEW)}, ends=ends)
+    for name in NEW:
         log = world.logs[name]
         log.take(log.leaf(log.opening()))
     for name in stay:
@@ -276,48 +265,42 @@ def replaced(count: int) -> World:
 
 
 def test_a_new_quorum_that_the_old_version_does_not_confirm_certifies_nothing() -> None:
-    """Whoever rules the new version alone cannot take a log over; those who left count by their last pins."""
-    world = replaced(2)
+    """The agencies of a new version cannot take a log over; agencies that left count by their last pins."""
+    world = replaced()
     log = world.logs["centre"]
-    new = [name for name in world.roster.agencies if name not in FOUR]
-    assert len(new) == 4
-    assert not is_certified(log, [*new, "centre"])
-    assert not is_certified(log, [*new, "centre", "district"])
-    assert is_certified(log, [*new, "centre", "sport", "district"])
-    assert is_certified(log, [*new, "centre", "sport", "port"])
+    assert not is_certified(log, [*NEW, "centre"])
+    assert not is_certified(log, [*NEW, "centre", "district"])
+    assert is_certified(log, [*NEW, "centre", "sport", "district"])
+    assert is_certified(log, [*NEW, "centre", "sport", "port"])
     assert not is_certified(log, ["centre", "district", "sport", "port"])
 
 
 def test_without_the_transition_in_hand_nothing_later_is_certified() -> None:
-    """It is kept and travels: later notes then need the new quorum only."""
-    world = replaced(2)
+    world = replaced()
     log = world.logs["centre"]
-    new = [name for name in world.roster.agencies if name not in FOUR]
-    transition = log.cosigned([*new, "centre", "sport", "district"])
+    transition = log.cosigned([*NEW, "centre", "sport", "district"])
     at = log.state.size
     write(log)
-    later = log.cosigned([*new, "centre"])
+    later = log.cosigned([*NEW, "centre"])
     assert certified(log, {"checkpoint.certified": later}) == (0, set())
     assert certified(log, {"checkpoint.certified": later, "certified/2": transition}) == (at + 1, {2})
-    spoiled = log.cosigned([*new, "centre", "district"], at)
+    spoiled = log.cosigned([*NEW, "centre", "district"], at)
     assert certified(log, {"checkpoint.certified": later, "certified/2": spoiled}) == (0, set())
 
 
 def test_a_note_below_the_transition_is_not_certified_by_it() -> None:
-    """The transition is the first: what lies before it under the new version needs both quorums itself."""
-    world = replaced(2)
+    """A note before the transition needs both quorums itself."""
+    world = replaced()
     log = world.logs["centre"]
-    new = [name for name in world.roster.agencies if name not in FOUR]
     size = log.state.size
     write(log)
-    transition = parse_note(log.cosigned([*new, "centre", "sport", "district"]))
-    assert not is_certified(log, [*new, "centre"], size=size, transitions={2: transition})
+    transition = parse_note(log.cosigned([*NEW, "centre", "sport", "district"]))
+    assert not is_certified(log, [*NEW, "centre"], size=size, transitions={2: transition})
     write(log)
-    assert is_certified(log, [*new, "centre"], transitions={2: transition})
+    assert is_certified(log, [*NEW, "centre"], transitions={2: transition})
 
 
 def test_a_version_that_only_drops_agencies_needs_no_old_quorum() -> None:
-    """After two of four left, the two others are enough, and those who left count no more."""
     world = world_of()
     stay = ("centre", "sport")
     ends = {name: world.logs[name].end() for name in FOUR if name not in stay}
@@ -330,7 +313,7 @@ def test_a_version_that_only_drops_agencies_needs_no_old_quorum() -> None:
 
 
 def test_an_agency_with_a_new_root_key_counts_only_by_a_card_of_that_key() -> None:
-    """The old card was the thief's to replace: it counts in no quorum of a note under the new version."""
+    """A thief of the old root key could have replaced the old card."""
     world = world_of()
     roots = world.root_names | {"port": "port root 2"}
     world.next_roster(roots, ends={"port": world.logs["port"].end()})
@@ -343,7 +326,6 @@ def test_an_agency_with_a_new_root_key_counts_only_by_a_card_of_that_key() -> No
 
 
 def test_a_version_that_drops_agencies_and_changes_a_root_key_needs_the_old_quorum() -> None:
-    """Two of the new version, one of them under a key that the old one did not know, are not enough."""
     world = world_of()
     stay = {"sport": "sport root", "port": "port root 2"}
     world.next_roster(stay, ends={name: world.logs[name].end() for name in FOUR if name != "sport"})
@@ -360,7 +342,7 @@ def test_a_version_that_drops_agencies_and_changes_a_root_key_needs_the_old_quor
 
 
 def test_a_version_cannot_be_skipped_by_adopting_once_more() -> None:
-    """With no certified note between, the quorum of each version since the last certified one is needed."""
+    """Without a certified note in between, the quorum of every version since the last such note is needed."""
     world = world_of()
     log = world.logs["centre"]
     second = {**world.root_names, **{name: f"{name} root" for name in ("new0", "new1", "new2")}}
@@ -389,7 +371,6 @@ def test_a_version_cannot_be_skipped_by_adopting_once_more() -> None:
 
 
 def test_the_log_of_a_newcomer_needs_no_transition() -> None:
-    """Its first version is its first: nothing was certified before."""
     world = joined()
     union = world.logs["union"]
     union.take(union.leaf(union.opening()))
@@ -400,7 +381,6 @@ def test_the_log_of_a_newcomer_needs_no_transition() -> None:
 
 
 def test_a_version_of_one_agency_certifies_nothing_and_the_one_after_needs_it() -> None:
-    """At n = 1 nobody else holds it; when others join, the first alone speaks for the version before."""
     world = world_of(("sport",))
     log = world.logs["sport"]
     assert not is_certified(log, ["sport"])
@@ -413,16 +393,14 @@ def test_a_version_of_one_agency_certifies_nothing_and_the_one_after_needs_it() 
 
 
 def test_whatever_order_the_notes_come_in_they_certify_the_same() -> None:
-    """Certification is of a set of notes."""
-    world = replaced(2)
+    world = replaced()
     log = world.logs["centre"]
-    new = [name for name in world.roster.agencies if name not in FOUR]
     sizes = [3, log.state.size]
     write(log)
     raws = [
         log.cosigned(FOUR, sizes[0]),
-        log.cosigned([*new, *FOUR], sizes[1]),
-        log.cosigned([*new, "centre"]),
+        log.cosigned([*NEW, *FOUR], sizes[1]),
+        log.cosigned([*NEW, "centre"]),
     ]
     expected = quorum.certify(map(parse_note, raws), log.state.authority, cards(world))
     assert (expected.size, set(expected.transitions)) == (log.state.size, {2})
@@ -434,77 +412,71 @@ def test_whatever_order_the_notes_come_in_they_certify_the_same() -> None:
 
 
 def test_a_missing_transition_is_named_by_the_verifier() -> None:
-    """At level certified the report says which one is not in hand, and with it the log is certified."""
-    world = replaced(2)
+    world = replaced()
     log = world.logs["centre"]
-    new = [name for name in world.roster.agencies if name not in FOUR]
-    transition, spoiled = (log.cosigned([*new, "centre", "sport", *more]) for more in (["port"], []))
+    transition, spoiled = (log.cosigned([*NEW, "centre", "sport", *more]) for more in (["port"], []))
     write(log)
-    log.kept["checkpoint.certified"] = log.cosigned([*new, "centre"])
+    log.kept["checkpoint.certified"] = log.cosigned([*NEW, "centre"])
     for files, warnings in (({}, 0), ({"certified/2": spoiled}, 1)):
         log.kept = {"checkpoint.certified": log.kept["checkpoint.certified"]} | files
         report = judge(world, level="certified")
-        [problem] = [one for one in report.problems if one.log == "test/centre/1"]
+        [problem] = [problem for problem in report.problems if problem.log == "test/centre/1"]
         assert "none under roster version 2" in problem.violation.detail
-        assert len([one for one in report.warnings if "certified/2" in one]) == warnings
+        assert len([warning for warning in report.warnings if "certified/2" in warning]) == warnings
     log.kept["certified/2"] = transition
     report = judge(world, level="certified")
-    assert not [one for one in report.problems if one.log == "test/centre/1"]
-    assert not [one for one in report.warnings if "was not read" in one or "certified/2" in one]
+    assert not [problem for problem in report.problems if problem.log == "test/centre/1"]
+    assert not [
+        warning for warning in report.warnings if "was not read" in warning or "certified/2" in warning
+    ]
 
 
 @pytest.mark.slow
+@worked_out_once()
 def test_a_bit_flipped_in_a_note_never_certifies_more() -> None:
-    """In any line of any kept note: both verifiers say the same, and never that more is certified."""
-    world = replaced(2)
+    world = replaced()
     log = world.logs["centre"]
-    new = [name for name in world.roster.agencies if name not in FOUR]
-    log.kept["certified/2"] = log.cosigned([*new, "centre", "sport", "port"])
+    log.kept["certified/2"] = log.cosigned([*NEW, "centre", "sport", "port"])
     write(log)
-    log.kept["checkpoint.certified"] = log.cosigned([*new, "centre"])
+    log.kept["checkpoint.certified"] = log.cosigned([*NEW, "centre"])
     files, dice = world.tree(), random.Random(6)
     whole = agreed(files, world.ledger_id, "certified")
-    sizes = {one["origin"]: one["certified_size"] for one in whole["logs"]}
+    sizes = {log["origin"]: log["certified_size"] for log in whole["logs"]}
     assert sizes["test/centre/1"] == log.state.size
     for _ in range(60):
         name = f"log/centre/1/{dice.choice(sorted(log.kept))}"
         spoiled = bytearray(files[name])
         spoiled[dice.randrange(len(spoiled))] ^= 1 << dice.randrange(8)
         report = agreed(files | {name: bytes(spoiled)}, world.ledger_id, "certified")
-        assert all(one["certified_size"] <= sizes[one["origin"]] for one in report["logs"])
+        assert all(log["certified_size"] <= sizes[log["origin"]] for log in report["logs"])
 
 
 def test_a_note_under_another_version_is_no_transition_whatever_its_file_is_called() -> None:
-    """A certified note of version 1 in the file of version 2 certifies what it certifies, and no more."""
-    world = replaced(2)
+    world = replaced()
     log = world.logs["centre"]
-    new = [name for name in world.roster.agencies if name not in FOUR]
     early = log.cosigned(FOUR, 3)
     write(log)
-    log.kept = {"certified/2": early, "checkpoint.certified": log.cosigned([*new, "centre"])}
+    log.kept = {"certified/2": early, "checkpoint.certified": log.cosigned([*NEW, "centre"])}
     report = judge(world)
-    assert {one.agency: one.certified_size for one in report.logs}["centre"] == 3
-    assert any("certified/2 is not the first certified" in one for one in report.warnings)
+    assert {log.agency: log.certified_size for log in report.logs}["centre"] == 3
+    assert any("certified/2 is not the first certified" in warning for warning in report.warnings)
 
 
 def test_a_dossier_carries_what_certifies_its_logs(tmp_path: Path) -> None:
-    """Kept notes are members like all others, in order of name, and each is read."""
-    world = replaced(2)
+    world = replaced()
     log = world.logs["centre"]
-    new = [name for name in world.roster.agencies if name not in FOUR]
-    log.kept["certified/2"] = log.cosigned([*new, "centre", "sport", "port"])
+    log.kept["certified/2"] = log.cosigned([*NEW, "centre", "sport", "port"])
     write(log)
-    log.kept["checkpoint.certified"] = log.cosigned([*new, "centre"])
+    log.kept["checkpoint.certified"] = log.cosigned([*NEW, "centre"])
     members = dict(archive.members_of(MemorySource(world.tree()), world.ledger_id))
     assert members == world.tree()
     archive.write(tmp_path / "d.zip", members.items())
     report = verify(open_path(tmp_path / "d.zip"), world.ledger_id)
-    assert {one.agency: one.certified_size for one in report.logs}["centre"] == log.state.size
-    assert not [one for one in report.warnings if "certified" in one]
+    assert {log.agency: log.certified_size for log in report.logs}["centre"] == log.state.size
+    assert not [warning for warning in report.warnings if "certified" in warning]
 
 
-def test_behind_an_adopt_that_is_not_in_hand_nothing_is_certified() -> None:
-    """Nobody knows whose quorum would count there; what lies before it stays certified."""
+def test_nothing_is_certified_behind_an_adopt_of_an_unknown_roster() -> None:
     world = world_of()
     log = world.logs["sport"]
     log.kept["checkpoint.certified"] = log.cosigned(FOUR)
@@ -513,15 +485,14 @@ def test_behind_an_adopt_that_is_not_in_hand_nothing_is_certified() -> None:
     adopt(log)
     del world.versions[1:]
     world.logs.pop("union")
-    lines = {one.agency: one for one in judge(world).logs}
+    lines = {log.agency: log for log in judge(world).logs}
     assert lines["sport"].certified_size == before
     log.kept["checkpoint.certified"] = log.cosigned(FOUR)
-    lines = {one.agency: one for one in judge(world).logs}
+    lines = {log.agency: log for log in judge(world).logs}
     assert lines["sport"].certified_size == 0
 
 
 def test_an_ended_log_is_certified_up_to_its_end() -> None:
-    """What its agency writes beyond is no part of it, so level certified does not ask for it."""
     world = world_of()
     log = world.logs["port"]
     end = log.end()
@@ -535,7 +506,7 @@ def test_an_ended_log_is_certified_up_to_its_end() -> None:
         log.kept["checkpoint.certified"] = log.cosigned(FOUR, size)
         report = judge(world, level="certified")
         assert report.verdict == "verified"
-        line = {one.agency: one for one in report.logs}["port"]
+        line = {log.agency: log for log in report.logs}["port"]
         assert (line.size, line.certified_size) == (end.head.size + 1, end.head.size)
     log.kept["checkpoint.certified"] = log.cosigned(FOUR, end.head.size - 1)
     assert judge(world, level="certified").verdict == "incomplete"
@@ -554,11 +525,10 @@ def test_thousands_of_adopts_are_folded_in_linear_time_and_found_at_once() -> No
     authority = log.state.authority
     assert len(authority.adopts) == 3002
     assert authority.adopted_at(1000).adopts[-1].place == Place(1, 999)
-    assert [one.place for one in authority.adopted_at(2000).terms()] == [Place(1, 1999)]
+    assert [term.place for term in authority.adopted_at(2000).terms()] == [Place(1, 1999)]
 
 
-def test_notes_are_found_by_their_text_alone() -> None:
-    """`uncounted` names every line that no rule counts."""
+def test_uncounted_names_each_line_that_does_not_count() -> None:
     world = world_of()
     log = world.logs["sport"]
     signed: Note = parse_note(log.cosigned(["sport", "centre", "stranger"], keys={"centre": "centre log"}))

@@ -1,4 +1,4 @@
-"""ledger.governance.roster: one form of a version, and who must sign the next one."""
+"""Tests of `ledger.governance.roster`: the form of a version, and who must sign the next version."""
 
 from __future__ import annotations
 
@@ -39,19 +39,19 @@ END = Ends(head=Head(1, 7, seed("root")), next_era=2)
 
 
 def small_schema() -> dict[str, Any]:
-    """One kind of the default list: a roster of 3 kB."""
+    """Return a record schema with a single kind, which makes a roster of 3 kB."""
     record_schema = default_schema_json()
     record_schema["kinds"] = {"notice": record_schema["kinds"]["notice"]}
     return record_schema
 
 
 def names(count: int) -> list[str]:
-    """Agencies a1, a2, ..."""
+    """Return the agency ids a1, a2, and so on."""
     return [f"a{number}" for number in range(1, count + 1)]
 
 
 def roster(ids: list[str], *, follows: Roster | None = None, **changes: Any) -> Roster:
-    """A version with these agencies after ``follows``."""
+    """Return a version with these agencies after ``follows``."""
     fields: dict[str, Any] = {
         "ledger": "test",
         "agencies": {name: key(f"{name} root").public_key for name in ids},
@@ -64,7 +64,7 @@ def roster(ids: list[str], *, follows: Roster | None = None, **changes: Any) -> 
 
 
 def sign(version: Roster, signers: list[str], text: str | None = None) -> bytes:
-    """A signed note over a version by root keys (a1, ...) and ``recovery``."""
+    """Return a signed note over a version by root keys (a1, ...) and ``recovery``."""
     text = text or signing_text(version)
     lines = []
     for signer in signers:
@@ -76,7 +76,7 @@ def sign(version: Roster, signers: list[str], text: str | None = None) -> bytes:
 
 
 def is_enough(before: Roster, after: Roster, signers: list[str]) -> bool:
-    """Whether these signatures make ``after`` the next version."""
+    """Return whether these signatures make ``after`` the next version."""
     try:
         check_next(before, after, sign(after, signers))
     except Unproven:
@@ -85,19 +85,19 @@ def is_enough(before: Roster, after: Roster, signers: list[str]) -> bool:
 
 
 def sunset(count: int) -> tuple[Roster, Roster]:
-    """Any change that is neither a drop nor a change of one key."""
+    """Return two versions that differ in the sunset: neither a drop nor a change of a key."""
     first = roster(names(count))
     return first, roster(names(count), follows=first, sunset=30_000)
 
 
 def drop(count: int) -> tuple[Roster, Roster]:
-    """A version that only drops the last agency."""
+    """Return a version that only drops the last agency."""
     first = roster(names(count))
     return first, roster(names(count - 1), follows=first, ends={f"a{count}": END})
 
 
 def rekey(count: int, **changes: Any) -> tuple[Roster, Roster]:
-    """A version that only changes the last agency's root key."""
+    """Return a version that only changes the last agency's root key."""
     first = roster(names(count))
     agencies = {name: key(f"{name} root").public_key for name in names(count)}
     agencies[f"a{count}"] = key("new root").public_key
@@ -105,7 +105,7 @@ def rekey(count: int, **changes: Any) -> tuple[Roster, Roster]:
 
 
 def rekey_and_sunset(count: int) -> tuple[Roster, Roster]:
-    """A key change with something else beside it: no exception any more."""
+    """Return two versions that differ in a root key and in the sunset, so the ordinary quorum applies."""
     return rekey(count, sunset=30_000)
 
 
@@ -159,18 +159,15 @@ VECTORS: list[tuple[Change, int, list[str], bool]] = [
 
 @pytest.mark.parametrize(("change", "count", "signers", "expected"), VECTORS)
 def test_who_must_sign(change: Change, count: int, signers: list[str], expected: bool) -> None:
-    """The table of DESIGN's quorums, line by line."""
     before, after = change(count)
     assert is_enough(before, after, signers) is expected
 
 
 def test_quorums() -> None:
-    """floor(2n/3)+1."""
     assert [quorum_of(n) for n in (1, 2, 3, 4, 5, 6, 7, 89)] == [1, 2, 3, 3, 4, 5, 5, 60]
 
 
-def test_a_drop_with_a_key_change_is_no_exception() -> None:
-    """Two agencies changed at once need the ordinary quorum."""
+def test_a_drop_with_a_key_change_needs_the_ordinary_quorum() -> None:
     first = roster(names(4))
     agencies = {"a1": key("a1 root").public_key, "a2": key("a2 root").public_key}
     agencies["a3"] = key("new").public_key
@@ -181,13 +178,11 @@ def test_a_drop_with_a_key_change_is_no_exception() -> None:
 
 
 def test_one_key_signing_twice_counts_once() -> None:
-    """Copies of a line make no quorum."""
     before, after = sunset(3)
     assert not is_enough(before, after, ["a1", "a1", "a2", "a2"])
 
 
 def test_a_newcomer_does_not_vote_on_itself() -> None:
-    """Only keys of the version before count."""
     first = roster(names(3))
     after = roster(names(4), follows=first)
     assert not is_enough(first, after, ["a1", "a2", "a4"])
@@ -195,7 +190,6 @@ def test_a_newcomer_does_not_vote_on_itself() -> None:
 
 
 def test_a_ledger_is_founded_by_all_its_root_keys() -> None:
-    """Version 1 has no one before it to trust."""
     for count in (1, 2, 3, 4):
         first = roster(names(count))
         check_first(first, sign(first, names(count)))
@@ -205,7 +199,6 @@ def test_a_ledger_is_founded_by_all_its_root_keys() -> None:
 
 
 def test_a_later_version_founds_nothing() -> None:
-    """Its hash is no ledger id."""
     _, after = sunset(3)
     with pytest.raises(Unproven):
         check_first(after, sign(after, names(3)))
@@ -221,8 +214,7 @@ def test_a_later_version_founds_nothing() -> None:
         "test/roster\n2\n{hash}\nand more\n",
     ],
 )
-def test_a_version_signed_over_other_bytes(text: str) -> None:
-    """Signatures count for exactly the text of this version."""
+def test_signatures_over_another_text_do_not_count(text: str) -> None:
     before, after = sunset(3)
     signed = text.format(
         hash=base64.b64encode(after.hash).decode(), other=base64.b64encode(before.hash).decode()
@@ -232,7 +224,6 @@ def test_a_version_signed_over_other_bytes(text: str) -> None:
 
 
 def test_signatures_of_another_version_do_not_count() -> None:
-    """A signed sunset is no signature under a drop."""
     before, later = sunset(4)
     _, after = drop(4)
     with pytest.raises(Unproven):
@@ -248,8 +239,7 @@ def test_signatures_of_another_version_do_not_count() -> None:
         {"ledger": "other"},
     ],
 )
-def test_a_version_that_does_not_follow(changes: dict[str, Any]) -> None:
-    """No version is skipped, no other history or ledger grafted on."""
+def test_a_version_that_does_not_follow_is_refused(changes: dict[str, Any]) -> None:
     first = roster(names(3))
     after = roster(names(3), follows=first, **changes)
     text = sign(after, names(3))
@@ -259,7 +249,7 @@ def test_a_version_that_does_not_follow(changes: dict[str, Any]) -> None:
 
 @pytest.mark.parametrize("ends", [{}, {"a2": END}, {"a4": END, "a1": END}, {"a4": END, "a9": END}])
 def test_ends_are_stated_for_exactly_those_that_end(ends: dict[str, Ends]) -> None:
-    """An agency left without an end could go on; one ended in passing could not."""
+    """An agency that is dropped without an end could go on writing."""
     first = roster(names(4))
     after = roster(names(3), follows=first, ends=ends)
     with pytest.raises(Unproven, match="ends must be stated"):
@@ -276,7 +266,7 @@ def test_an_agency_id_is_never_given_out_again() -> None:
 
 
 def test_no_version_drops_a_kind() -> None:
-    """Of the badges that are held no rule would say who sees them, and when they are destroyed."""
+    """No rule would say who may read the records of that kind, or when they are destroyed."""
     first = roster(names(3), record_schema=default_schema_json())
     with pytest.raises(Unproven, match="gto_badge"):
         check_successor([first], roster(names(3), follows=first))
@@ -289,7 +279,7 @@ FIRST = roster(names(3))
 
 
 def changed(**members: Any) -> bytes:
-    """The roster's JSON with other members."""
+    """Return the roster's JSON with other members."""
     return json.dumps(json.loads(FIRST.raw) | members).encode()
 
 
@@ -350,8 +340,7 @@ def changed(**members: Any) -> bytes:
         changed(record_schema=None),
     ],
 )
-def test_a_roster_that_is_not_one(raw: bytes) -> None:
-    """Duplicate keys, floats, NaN, other encodings, wrong types: refused with a short text, never a crash."""
+def test_a_malformed_roster_is_refused_with_a_short_text(raw: bytes) -> None:
     assert raw != FIRST.raw
     with pytest.raises(Malformed) as caught:
         parse_roster(raw)
@@ -360,13 +349,11 @@ def test_a_roster_that_is_not_one(raw: bytes) -> None:
 
 
 def test_a_roster_too_large_is_not_parsed() -> None:
-    """Nothing is believed for its length."""
     with pytest.raises(Malformed):
         parse_roster(FIRST.raw + b" " * ROSTER_BYTES_MAX)
 
 
 def test_every_other_spelling_is_another_version() -> None:
-    """A roster is its exact bytes: a space more is another hash, and other signatures."""
     spaced = parse_roster(FIRST.raw + b"\n")
     assert spaced.hash == roster_hash(spaced.raw) != FIRST.hash
     with pytest.raises(Unproven):
@@ -374,7 +361,6 @@ def test_every_other_spelling_is_another_version() -> None:
 
 
 def test_truncated_and_lengthened_rosters_are_never_the_same() -> None:
-    """Every prefix is refused, every longer one is refused or another version."""
     for raw in truncated(FIRST.raw.rstrip()):
         with pytest.raises(Malformed):
             parse_roster(raw)
@@ -387,7 +373,6 @@ def test_truncated_and_lengthened_rosters_are_never_the_same() -> None:
 
 @given(st.integers(0, len(FIRST.raw) - 1), st.integers(1, 255))
 def test_a_changed_byte_is_refused_or_another_version(at: int, change: int) -> None:
-    """No byte of a roster is without meaning: the hash is over all of them."""
     raw = FIRST.raw[:at] + bytes([FIRST.raw[at] ^ change]) + FIRST.raw[at + 1 :]
     try:
         other = parse_roster(raw)
@@ -398,7 +383,6 @@ def test_a_changed_byte_is_refused_or_another_version(at: int, change: int) -> N
 
 
 def test_a_roster_comes_back_as_it_was_written() -> None:
-    """format, then parse: every member of a later version."""
     first = roster(names(3))
     second = roster(
         names(2), follows=first, sunset=30_000, ends={"a3": Ends(head=Head(3, 9, seed("r")), next_era=5)}
@@ -412,15 +396,14 @@ def test_a_roster_comes_back_as_it_was_written() -> None:
     assert second.record_schema == first.record_schema
 
 
-def test_the_signed_text_is_this() -> None:
-    """By example, from the file's bytes with a hash of our own."""
+def test_the_signed_text_names_ledger_version_and_hash() -> None:
     first = World().roster
     encoded = base64.b64encode(hashlib.sha256(first.raw).digest()).decode()
     assert signing_text(first) == f"test/roster\n1\n{encoded}\n"
 
 
 def test_a_version_without_a_list_of_kinds_is_signed_by_nobody() -> None:
-    """No leaf verdict rests on the list, so auditors take the version: those who sign it do not."""
+    """Auditors accept such a version, because no leaf verdict needs the schema; signers refuse it."""
     assert parse_roster(changed(statute={})).agencies == FIRST.agencies
     with pytest.raises(Malformed, match="schema_dialect"):
         check_usable(parse_roster(changed(statute={})))

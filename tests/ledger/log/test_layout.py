@@ -1,4 +1,4 @@
-"""ledger.log.layout: the path grammar; tests.support.hash_tiles: the tiles of a growing log."""
+"""Tests of `ledger.log.layout`: the paths of the static tree, and the tiles of a growing log."""
 
 from __future__ import annotations
 
@@ -35,7 +35,6 @@ PATHS = {
 
 @pytest.mark.parametrize(("path", "parsed"), PATHS.items())
 def test_a_path_names_one_file(path: str, parsed: RosterPath | LogPath) -> None:
-    """parse and format are each other's inverse."""
     assert parse_tree_path(path) == parsed
     assert format_tree_path(parsed) == path
     assert layout.bytes_max(parsed) > 0
@@ -43,7 +42,6 @@ def test_a_path_names_one_file(path: str, parsed: RosterPath | LogPath) -> None:
 
 @pytest.mark.parametrize("path", PATHS)
 def test_a_spoiled_path_is_refused_or_names_another_file(path: str) -> None:
-    """Two names of one file would be two files of one fact."""
     others = accepted(lambda data: parse_tree_path(data.decode("latin-1")), spoiled(path.encode()))
     assert PATHS[path] not in others
 
@@ -51,74 +49,32 @@ def test_a_spoiled_path_is_refused_or_names_another_file(path: str) -> None:
 @pytest.mark.parametrize(
     "path",
     [
-        "",
-        "/",
-        "roster",
-        "roster/",
-        "roster/0.json",
-        "roster/01.json",
-        "roster/10000.json",
-        "roster/1.JSON",
-        "roster/1.json/",
-        "roster/1.txt",
-        "roster/.json",
-        "roster/-1.json",
-        "roster/١.json",
-        "roster/1.json\n",
-        "roster/../roster/1.json",
-        "/roster/1.json",
-        "log",
-        "log/sport",
-        "log/sport/1",
-        "log/sport/1/",
-        "log/sport/0/checkpoint",
-        "log/sport/01/checkpoint",
-        "log/sport/10000/checkpoint",
-        "log/sport/١/checkpoint",
-        "log/Sport/1/checkpoint",
-        "log/../1/checkpoint",
-        "log/./1/checkpoint",
-        "log//1/checkpoint",
-        "log/sport//checkpoint",
-        "log/sport/1/checkpoint.bak",
-        "log/sport/1/../1/checkpoint",
-        "log/sport/1/certified",
-        "log/sport/1/certified/",
-        "log/sport/1/certified/0",
-        "log/sport/1/certified/1",
-        "log/sport/1/certified/02",
-        "log/sport/1/certified/10000",
-        "log/sport/1/certified/2/x",
-        "log/sport/1/certified/2\n",
-        "log/sport/1/tile/0/0",
-        "log/sport/1/tile/0/000.p/0",
-        "log/sport/1/tile/0/000.p/256",
-        "log/sport/1/tile/0/000.p/05",
-        "log/sport/1/tile/64/000",
-        "log/sport/1/tile/00/000",
-        "log/sport/1/tile/0/x000/001",
-        "log/sport/1/tile/entries/../../../../roster/1.json",
-        "log/sport/1/branch",
-        "log/sport/1/branch/",
-        f"log/sport/1/branch/{BRANCH}",
-        f"log/sport/1/branch/{BRANCH.upper()}/checkpoint",
-        f"log/sport/1/branch/{BRANCH[:62]}/checkpoint",
-        f"log/sport/1/branch/{BRANCH}/branch/{BRANCH}/checkpoint",
-        "log\\sport\\1\\checkpoint",
-        "LOG/sport/1/checkpoint",
-        "a/" * 10_000,
+        "", "/", "roster", "roster/", "roster/0.json", "roster/01.json", "roster/10000.json", "roster/1.JSON",
+        "roster/1.json/", "roster/1.txt", "roster/.json", "roster/-1.json", "roster/١.json",
+        "roster/1.json\n", "roster/../roster/1.json", "/roster/1.json", "log", "log/sport", "log/sport/1",
+        "log/sport/1/", "log/sport/0/checkpoint", "log/sport/01/checkpoint", "log/sport/10000/checkpoint",
+        "log/sport/١/checkpoint", "log/Sport/1/checkpoint", "log/../1/checkpoint", "log/./1/checkpoint",
+        "log//1/checkpoint", "log/sport//checkpoint", "log/sport/1/checkpoint.bak",
+        "log/sport/1/../1/checkpoint", "log/sport/1/certified", "log/sport/1/certified/",
+        "log/sport/1/certified/0", "log/sport/1/certified/1", "log/sport/1/certified/02",
+        "log/sport/1/certified/10000", "log/sport/1/certified/2/x", "log/sport/1/certified/2\n",
+        "log/sport/1/tile/0/0", "log/sport/1/tile/0/000.p/0", "log/sport/1/tile/0/000.p/256",
+        "log/sport/1/tile/0/000.p/05", "log/sport/1/tile/64/000", "log/sport/1/tile/00/000",
+        "log/sport/1/tile/0/x000/001", "log/sport/1/tile/entries/../../../../roster/1.json",
+        "log/sport/1/branch", "log/sport/1/branch/", f"log/sport/1/branch/{BRANCH}",
+        f"log/sport/1/branch/{BRANCH.upper()}/checkpoint", f"log/sport/1/branch/{BRANCH[:62]}/checkpoint",
+        f"log/sport/1/branch/{BRANCH}/branch/{BRANCH}/checkpoint", "log\\sport\\1\\checkpoint",
+        "LOG/sport/1/checkpoint", "a/" * 10_000,
     ],
-)
+)  # fmt: skip
 def test_nothing_outside_of_the_grammar_is_a_path(path: str) -> None:
-    """Nothing else is ever read, whatever a ZIP holds."""
     with pytest.raises(Malformed) as caught:
         parse_tree_path(path)
     assert len(str(caught.value)) < 400
 
 
 @given(st.text(alphabet="rostelgnj.chkpia/0123456789x", max_size=60))
-def test_what_parses_is_written_so(path: str) -> None:
-    """No second spelling is taken."""
+def test_a_path_has_one_spelling(path: str) -> None:
     try:
         parsed = parse_tree_path(path)
     except Malformed:
@@ -130,7 +86,6 @@ def test_what_parses_is_written_so(path: str) -> None:
     "text", ["", "a", "a/b", "a/b/1/2", "a/b/0", "a/b/01", "a/b/x", "A/b/1", "a/b/1\n", "a//1"]
 )
 def test_origins_have_one_form(text: str) -> None:
-    """Ledger, agency, era."""
     with pytest.raises(Malformed):
         parse_origin(text)
     assert str(parse_origin("a/b/1")) == "a/b/1"
@@ -139,10 +94,9 @@ def test_origins_have_one_form(text: str) -> None:
 
 @pytest.mark.parametrize("size", [0, 1, 2, 255, 256, 257, 511, 512, 1000, 65_536, 66_000])
 def test_the_fold_gives_each_tile_of_the_tree_once(size: int) -> None:
-    """Exactly the tiles of C2SP, each with the hashes that the definition of the tree gives."""
     hashes = leaf_hashes(size)
     fold = TileFold()
-    made = {tile: list(found) for one in hashes for tile, found in fold.append(one)}
+    made = {tile: list(found) for leaf_hash in hashes for tile, found in fold.append(leaf_hash)}
     made |= {tile: list(found) for tile, found in fold.partial()}
     assert sorted(map(format_path, made)) == sorted(map(format_path, tiles_of(size)))
     levels = [hashes]

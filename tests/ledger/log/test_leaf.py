@@ -1,4 +1,4 @@
-"""ledger.log.leaf: an entry's place, and what its own bytes decide."""
+"""Tests of `ledger.log.leaf`: the form of a leaf, and the checks that need only its bytes."""
 
 from __future__ import annotations
 
@@ -25,13 +25,12 @@ VECTOR = {
 
 
 def public() -> Leaf:
-    """A leaf with two public bodies."""
+    """Return a leaf with two public bodies."""
     log = World().logs["sport"]
     return parse_leaf(log.leaf(log.entry([log.grant("cook"), log.grant("nurse")], by="registrar")))
 
 
 def test_a_leaf_has_these_bytes_and_this_hash() -> None:
-    """The format, by example: one hash is the chain link and the Merkle leaf."""
     raw = pack(VALUES)
     assert raw.hex() == VECTOR["leaf"].replace("HEADER", pack(FIELDS).hex())
     leaf = parse_leaf(raw)
@@ -42,21 +41,18 @@ def test_a_leaf_has_these_bytes_and_this_hash() -> None:
 
 @pytest.mark.parametrize("make", [public, lambda: parse_leaf(pack(VALUES))])
 def test_a_spoiled_leaf_is_refused_or_another_leaf(make: Any) -> None:
-    """Cut, lengthened, each bit flipped: never the same hash, never a crash."""
     whole = make()
     others = accepted(parse_leaf, spoiled(whole.raw))
-    assert others and all(isinstance(one, Leaf) and one.hash != whole.hash for one in others)
+    assert others and all(isinstance(leaf, Leaf) and leaf.hash != whole.hash for leaf in others)
 
 
 @given(st.binary(max_size=200))
 def test_noise_is_refused(data: bytes) -> None:
-    """Anything at all may come as a leaf."""
     assert accepted(parse_leaf, iter([data])) == []
 
 
 @given(st.integers(0, HOUR_MAX), st.binary(min_size=32, max_size=32))
-def test_what_is_made_parses_to_itself(hour: int, prev: bytes) -> None:
-    """make, then parse; an entry is the same wherever it stands."""
+def test_a_made_leaf_parses_to_itself(hour: int, prev: bytes) -> None:
     entry = LOG.private([record()])
     leaf = make_leaf(entry, prev=prev, received_hour=hour)
     assert parse_leaf(leaf.raw) == leaf
@@ -69,31 +65,13 @@ LOG = World().logs["sport"]
 @pytest.mark.parametrize(
     ("place", "value"),
     [
-        (0, 2),
-        (0, None),
-        (1, b""),
-        (1, b"\x33" * 31),
-        (1, None),
-        (2, HOUR_MAX + 1),
-        (2, 2**63 - 1),
-        (2, None),
-        (2, b"1"),
-        (3, b""),
-        (3, None),
-        (3, FIELDS),
-        (3, pack(FIELDS) + b"\x00"),
-        (4, b"\x44" * 63),
-        (4, b"\x44" * 65),
-        (4, None),
-        (5, None),
-        (5, [b"body"]),
-        (5, ["body"]),
-        (5, {}),
+        (0, 2), (0, None), (1, b""), (1, b"\x33" * 31), (1, None), (2, HOUR_MAX + 1), (2, 2**63 - 1),
+        (2, None), (2, b"1"), (3, b""), (3, None), (3, FIELDS), (3, pack(FIELDS) + b"\x00"),
+        (4, b"\x44" * 63), (4, b"\x44" * 65), (4, None), (5, None), (5, [b"body"]), (5, ["body"]), (5, {}),
         (5, b""),
     ],
-)
+)  # fmt: skip
 def test_leaves_of_any_other_form_are_refused(place: int, value: Any) -> None:
-    """Lengths, types, and no body in a private leaf."""
     values = list(VALUES)
     values[place] = value
     with pytest.raises(Malformed):
@@ -102,27 +80,26 @@ def test_leaves_of_any_other_form_are_refused(place: int, value: Any) -> None:
 
 @pytest.mark.parametrize("bodies", [[], [b"one"], [b"one", b"two", b"three"], [b"one", "two"]])
 def test_a_public_leaf_carries_each_of_its_bodies(bodies: list[Any]) -> None:
-    """As many as the header counts."""
     values = codec.decode(public().raw)
     with pytest.raises(Malformed):
         parse_leaf(codec.encode([*values[:5], bodies]))
 
 
 def test_a_leaf_too_large_for_a_bundle_cannot_be_made() -> None:
-    """65,535 bytes fit, no more."""
     entry = LOG.entry([b"x" * 40_000, b"y" * 25_200], by="registrar")
     assert len(make_leaf(entry, prev=bytes(32), received_hour=HOUR).raw) <= 65_535
     with pytest.raises(Malformed):
         make_leaf(LOG.entry([b"x" * 40_000, b"y" * 25_400]), prev=bytes(32), received_hour=HOUR)
 
 
-def test_own_bytes_decide_root_and_signature() -> None:
-    """What can be checked in any order on any core."""
+def test_root_and_signature_are_checked_from_the_leaf_alone() -> None:
     leaf = public()
     assert own_violations(leaf, is_signed=True) == []
-    assert [one.rule.name for one in own_violations(leaf, is_signed=False)] == ["entry.signature"]
+    assert [violation.rule.name for violation in own_violations(leaf, is_signed=False)] == ["entry.signature"]
     bodies = list(leaf.entry.bodies)
     values = codec.decode(leaf.raw)
     for wrong in (bodies[::-1], [bodies[0], bodies[0]], [bodies[0], bodies[1] + b"\x00"]):
         other = parse_leaf(codec.encode([*values[:5], wrong]))
-        assert [one.rule.name for one in own_violations(other, is_signed=True, index=7)] == ["entry.root"]
+        assert [violation.rule.name for violation in own_violations(other, is_signed=True, index=7)] == [
+            "entry.root"
+        ]

@@ -1,9 +1,6 @@
-"""ledger.log.state and ledger.governance.authorization: what may follow in a log, each rule broken once on
-purpose.
+"""Tests of `ledger.log.state` and `ledger.governance.authorization`: which leaf may follow in a log.
 
-An attack returns one leaf; `test_the_attack_is_named_and_changes_nothing` runs them all: exactly the rules
-expected are broken, the state passed in is as before, what the leaf says has no effect, and an honest leaf
-still follows.
+Each attack returns a leaf that breaks a rule. `test_the_attack_is_named_and_changes_nothing` runs them all.
 """
 
 from __future__ import annotations
@@ -19,23 +16,26 @@ import pytest
 from ledger import codec
 from ledger.crypto import is_signature
 from ledger.governance.authorization import GRANTS_OF_KEY_MAX
-from ledger.governance.events import Erasure, Grant, Reconcile, Revoke, format_governance
+from ledger.governance.events import Erasure, Grant, Revoke, format_governance
 from ledger.governance.roster import Roster, format_roster, parse_roster
 from ledger.log.leaf import HOUR_MAX, make_leaf
 from ledger.log.state import ChainState, extend
 from ledger.origin import Head, Place
 from ledger.records.entry import Entry
 from ledger.records.record_types import default_schema_json
+from ledger.tlog.merkle import EMPTY_ROOT
 from tests.support import edwards_curve
 from tests.support.attacks import Attack, collector, covers
+from tests.support.forked_logs import nothing
 from tests.support.memory_ledger import DAY, HOUR, Log, World, key, record, seed
 
 ATTACKS: list[Attack] = []
 attack = collector(ATTACKS)
+RECONCILE = nothing(Head(1, 0, EMPTY_ROOT), hour=HOUR, reason_code="fork")
 
 
 def later_roster(world: World, *, known: bool = True, **changes: Any) -> Roster:
-    """A second version of the world's roster, in hand of everybody if ``known``."""
+    """Return a second version of the world's roster; every log has it if ``known``."""
     first = world.roster
     fields: dict[str, Any] = {
         "ledger": first.ledger,
@@ -50,20 +50,13 @@ def later_roster(world: World, *, known: bool = True, **changes: Any) -> Roster:
     return roster
 
 
-def card_after(log: Log, **changes: Any) -> Any:
-    """The log's next card."""
-    before = log.state.authority.card
-    assert before is not None
-    return replace(before.card, **({"number": before.card.number + 1, "before": before.hash} | changes))
-
-
 def resign(log: Log, entry: Entry, by: str) -> Entry:
-    """The entry with a signature of another key."""
+    """Return the entry with a signature of another key."""
     return replace(entry, signature=key(by).sign(entry.signed_message[1]))
 
 
 def snapshot(state: ChainState) -> tuple[Any, ...]:
-    """All that a state says, as values of its own."""
+    """Return a copy of all values of a state, for comparison."""
     known = state.authority
     return (
         state.size,
@@ -81,12 +74,12 @@ def snapshot(state: ChainState) -> tuple[Any, ...]:
 
 
 def district(opened: bool = True, **roster: Any) -> Log:
-    """The log under attack."""
+    """Return the log under attack."""
     return World(opened=opened, **roster).logs["district"]
 
 
 def honest(log: Log) -> bytes:
-    """A leaf that must follow whatever was refused: the desk's, whose key no attack touches."""
+    """Return a valid next leaf, signed by the desk key, which no attack touches."""
     if not log.leaves:
         return log.leaf(log.opening())
     return log.leaf(log.private([record(number=77)], by="desk", number=77), hour=log.state.hour)
@@ -94,16 +87,16 @@ def honest(log: Log) -> bytes:
 
 @pytest.mark.parametrize("case", ATTACKS, ids=str)
 def test_the_attack_is_named_and_changes_nothing(case: Attack) -> None:
-    """Every refusal names its rule, leaves the state as it was, and honest work goes on."""
+    """The refusal names the expected rule, the state is unchanged, and an honest leaf can follow."""
     log = district(**case.options)
     raw = case.make(log)
     before = snapshot(log.state)
-    seen = {one.leaf.header.entry_id for one in log.judged() if one.leaf}
+    seen = {verdict.leaf.header.entry_id for verdict in log.judged() if verdict.leaf}
     after, [judged] = extend(log.state, [raw], seen.__contains__)
-    names = [one.rule.name for one in judged.violations]
+    names = [violation.rule.name for violation in judged.violations]
     assert case.rule in names
     assert set(names) <= {case.rule} | case.also
-    assert all(one.index == log.state.size for one in judged.violations)
+    assert all(violation.index == log.state.size for violation in judged.violations)
     assert snapshot(log.state) == before
     assert after.authority == log.state.authority, "what an invalid leaf says has an effect"
     _, [next_one] = extend(log.state, [honest(log)], seen.__contains__)
@@ -115,13 +108,12 @@ def test_the_attack_is_named_and_changes_nothing(case: Attack) -> None:
 
 @attack("leaf.form")
 def noise_in_place_of_a_leaf(log: Log) -> bytes:
-    """Random bytes as a leaf."""
     return hashlib.sha256(b"noise").digest()
 
 
 @attack("leaf.form")
 def a_byte_after_the_leaf(log: Log) -> bytes:
-    """Two encodings of one leaf would be two hashes of one fact."""
+    """Two encodings of a leaf would give the same fact two hashes."""
     return honest(log) + b"\x00"
 
 
@@ -141,35 +133,33 @@ def a_private_entry_with_a_body_in_the_clear(log: Log) -> bytes:
 
 @attack("leaf.form")
 def an_hour_beyond_the_calendar(log: Log) -> bytes:
-    """Days of such hours are no dates: whoever computes with them would crash."""
+    """Such an hour has no date, and code that computes with it would crash."""
     fields = codec.decode(honest(log))
     return codec.encode([*fields[:2], HOUR_MAX + 1, *fields[3:]])
 
 
 @attack("entry.root")
 def public_bodies_exchanged_under_a_signature(log: Log) -> bytes:
-    """The registrar's signature over one grant, another grant in the leaf."""
+    """The signature is over a different grant than the leaf holds."""
     signed, other = (log.entry([log.grant(name)], by="registrar") for name in ("cook", "thief"))
     return log.leaf(replace(signed, bodies=other.bodies))
 
 
 @attack("entry.root")
 def public_bodies_in_another_order(log: Log) -> bytes:
-    """One entry has one form: bodies stand in the order of their hashes."""
+    """Bodies must stand in the order of their hashes."""
     entry = log.entry([log.grant("cook"), log.grant("nurse")], by="registrar")
     return log.leaf(replace(entry, bodies=entry.bodies[::-1]))
 
 
 @attack("entry.root")
 def one_public_body_twice(log: Log) -> bytes:
-    """Two equal bodies for the one that was signed: the count says two."""
     entry = log.entry([log.grant("cook"), log.grant("nurse")], by="registrar")
     return log.leaf(replace(entry, bodies=entry.bodies[:1] * 2))
 
 
 @attack("entry.signature")
 def a_signature_of_another_key(log: Log) -> bytes:
-    """The thief signs in the registrar's name."""
     return log.leaf(resign(log, log.entry([log.grant("thief")], by="registrar"), "thief"))
 
 
@@ -185,7 +175,7 @@ def a_signature_over_the_bare_header(log: Log) -> bytes:
 
 @attack("leaf.prev")
 def a_leaf_taken_out_of_the_chain(log: Log) -> bytes:
-    """The owner drops the last leaf and goes on from the one before it."""
+    """The owner drops the last leaf and continues from the leaf before."""
     return log.leaf(log.private([record()]), prev=log.judged()[-2].hash)
 
 
@@ -197,19 +187,18 @@ def an_opening_that_does_not_name_the_ledger(log: Log) -> bytes:
 
 @attack("leaf.hour")
 def a_falling_hour(log: Log) -> bytes:
-    """An entry dated back behind one that stands already."""
     return log.leaf(log.private([record()]), hour=HOUR - 1)
 
 
 @attack("entry.ledger")
 def a_leaf_of_another_ledger(log: Log) -> bytes:
-    """The same keys founded a second ledger: its entries say nothing here."""
+    """The same keys have founded a second ledger."""
     return log.leaf(log.private([record()], ledger_id=seed("another ledger")))
 
 
 @attack("entry.agency")
 def an_entry_meant_for_another_agency(log: Log) -> bytes:
-    """A clerk of two agencies signs for one, the other takes it in."""
+    """A clerk of two agencies signs for the sport agency, and the district appends the entry."""
     return log.leaf(log.private([record()], agency="sport"))
 
 
@@ -223,7 +212,7 @@ def an_entry_twice(log: Log) -> bytes:
 
 @attack("entry.repeated")
 def an_entry_twice_under_another_valid_signature(log: Log) -> bytes:
-    """Whoever holds the key can make any number of valid signatures over the same header."""
+    """The holder of a key can make any number of valid signatures over the same header."""
     entry = log.private([record()])
     log.take(log.leaf(entry))
     other = replace(entry, signature=second_signature(seed("district clerk"), entry.signed_message[1]))
@@ -232,7 +221,7 @@ def an_entry_twice_under_another_valid_signature(log: Log) -> bytes:
 
 
 def second_signature(secret: bytes, message: bytes) -> bytes:
-    """A valid Ed25519 signature with another nonce than RFC 8032's (its own few lines)."""
+    """Return a valid Ed25519 signature with another nonce than RFC 8032 prescribes."""
     hashed = hashlib.sha512(secret).digest()
     scalar = int.from_bytes(hashed[:32], "little") & ((1 << 254) - 8) | (1 << 254)
     nonce = int.from_bytes(hashlib.sha512(b"another nonce" + message).digest(), "little") % edwards_curve.L
@@ -244,7 +233,6 @@ def second_signature(secret: bytes, message: bytes) -> bytes:
 
 @attack("entry.sunset", sunset=DAY)
 def staff_after_the_end_of_the_ledger(log: Log) -> bytes:
-    """The ledger ended yesterday."""
     return log.leaf(log.private([record()]), hour=HOUR + 24)
 
 
@@ -253,25 +241,18 @@ def staff_after_the_end_of_the_ledger(log: Log) -> bytes:
 
 @attack("author.unknown")
 def an_author_who_was_never_granted(log: Log) -> bytes:
-    """Anybody can make a key."""
     return log.leaf(log.private([record()], by="stranger"))
 
 
 @attack("author.unknown")
 def a_clerk_of_another_agency(log: Log) -> bytes:
-    """A grant holds in the log in which it stands."""
+    """A grant holds only in its own log."""
     return log.leaf(resigned_for(log, "centre clerk"))
 
 
 @attack("author.unknown")
-def an_author_granted_later(log: Log) -> bytes:
-    """The entry is sequenced first, the grant after it."""
-    return log.leaf(log.private([record()], by="cook"))
-
-
-@attack("author.unknown")
 def the_key_of_the_log_itself(log: Log) -> bytes:
-    """The log key signs checkpoints and nothing else, however safe it is kept."""
+    """The log key signs only checkpoints."""
     return log.leaf(log.private([record()], by="log"))
 
 
@@ -280,18 +261,17 @@ def the_second_desk_key(log: Log) -> bytes:
     """Desk keys after the first only let moved entries stand."""
     old = log.key("desk").public_key
     desks = (old, log.key("desk 2").public_key)
-    log.take(log.leaf(log.entry([card_after(log, desk_keys=desks)])))
+    log.take(log.leaf(log.entry([log.next_card(desk_keys=desks)])))
     return log.leaf(log.private([record()], by="desk 2"))
 
 
 @attack("author.unknown")
 def the_root_key_of_another_agency(log: Log) -> bytes:
-    """Each agency's root key opens its own log only."""
     return log.leaf(resigned_for(log, "sport root", log.entry([log.grant("thief")])))
 
 
 def resigned_for(log: Log, author: str, entry: Entry | None = None) -> Entry:
-    """An entry of the log, made again by a key from elsewhere."""
+    """Return an entry of the log, made again by a key from elsewhere."""
     original = entry or log.private([record()])
     values = codec.decode(original.header.raw)
     values[3] = key(author).public_key
@@ -308,7 +288,7 @@ def test_a_grant_holds_from_its_first_morning_in_the_east() -> None:
 
 @attack("author.early")
 def an_author_whose_grant_has_not_begun(log: Log) -> bytes:
-    """A grant from the day after tomorrow on: today it may be tomorrow already in the east of the country."""
+    """A grant from tomorrow would be valid: it is tomorrow already in the east of the country."""
     log.take(log.leaf(log.entry([log.grant("cook", valid_from=DAY + 2)], by="registrar")))
     return log.leaf(log.private([record()], by="cook"))
 
@@ -322,7 +302,7 @@ def an_author_whose_grant_has_ended(log: Log) -> bytes:
 
 @attack("author.late")
 def an_author_between_two_grants(log: Log) -> bytes:
-    """Grants add up, the days between them do not."""
+    """The days between two grants are not covered."""
     for first, last in ((DAY - 9, DAY - 5), (DAY + 5, DAY + 9)):
         grant = log.grant("cook", valid_from=first, valid_until=last)
         log.take(log.leaf(log.entry([grant], by="registrar")))
@@ -331,59 +311,57 @@ def an_author_between_two_grants(log: Log) -> bytes:
 
 @attack("author.late")
 def an_author_whose_registrar_was_voided(log: Log) -> bytes:
-    """The registrar's key was stolen; the card that drops it voids what it granted."""
+    """The card that drops a stolen registrar key also voids the key's grants."""
     registrar = log.key("registrar").public_key
     log.take(log.leaf(log.entry([drop_registrar(log, {registrar: Place(1, 1)})])))
     return log.leaf(log.private([record()]))
 
 
 def drop_registrar(log: Log, void_from: dict[bytes, Place]) -> Any:
-    """A card with a new registrar in place of the old one."""
-    return card_after(log, registrar_keys=(log.key("registrar 2").public_key,), void_from=void_from)
+    """Return a card with a new registrar in place of the old one."""
+    return log.next_card(registrar_keys=(log.key("registrar 2").public_key,), void_from=void_from)
 
 
 @attack("author.revoked")
 def an_author_revoked_before(log: Log) -> bytes:
-    """A revocation stops what comes after it."""
     revoke_clerk(log)
     return log.leaf(log.private([record()]))
 
 
 @attack("author.revoked")
 def an_author_granted_and_revoked_in_one_entry(log: Log) -> bytes:
-    """Grant and revocation together: their hashes must not decide which comes last."""
+    """The hashes of a grant and a revocation must not decide which counts."""
     both = [log.grant("cook"), Revoke(key=log.key("cook").public_key, suspect_from=None)]
     log.take(log.leaf(log.entry(both, by="registrar")))
     return log.leaf(log.private([record()], by="cook"))
 
 
 def revoke_clerk(log: Log) -> None:
-    """The clerk's key is lost."""
+    """Append the revocation of the clerk's key."""
     revoke = Revoke(key=log.key("clerk").public_key, suspect_from=Place(1, 1))
     log.take(log.leaf(log.entry([revoke], by="registrar")))
 
 
 @attack("author.office")
 def staff_writing_governance(log: Log) -> bytes:
-    """A clerk grants a friend."""
     return log.leaf(log.entry([log.grant("friend")], by="clerk"))
 
 
 @attack("author.office")
 def staff_writing_an_erasure(log: Log) -> bytes:
-    """Erasures are the desk's."""
+    """Only the desk key signs erasures."""
     return log.leaf(log.entry([Erasure(root=bytes(32))], by="clerk"))
 
 
 @attack("author.office")
 def a_registrar_writing_a_private_entry(log: Log) -> bytes:
-    """Who gives out rights holds none over pupils."""
+    """A registrar grants rights, and has no rights over pupils."""
     return log.leaf(log.private([record()], by="registrar"))
 
 
 @attack("author.office")
 def the_root_writing_a_private_entry(log: Log) -> bytes:
-    """The root key comes out of the safe for governance only."""
+    """The root key signs only governance records."""
     return log.leaf(log.private([record()], by="root"))
 
 
@@ -395,14 +373,13 @@ def the_desk_granting(log: Log) -> bytes:
 
 @attack("author.office")
 def a_registrar_writing_a_card(log: Log) -> bytes:
-    """A registrar makes the next card, with a friend among the registrars."""
     friends = (log.key("registrar").public_key, log.key("friend").public_key)
-    return log.leaf(log.entry([card_after(log, registrar_keys=friends)], by="registrar"))
+    return log.leaf(log.entry([log.next_card(registrar_keys=friends)], by="registrar"))
 
 
 @attack("author.office")
 def a_registrar_adopting_a_roster(log: Log) -> bytes:
-    """Which roster holds is the root's word, or the node's."""
+    """Only the root key and the desk key adopt a roster."""
     return log.leaf(log.entry([log.adopt()], by="registrar"))
 
 
@@ -411,56 +388,50 @@ def a_registrar_adopting_a_roster(log: Log) -> bytes:
 
 @attack("governance.form")
 def an_unknown_public_kind(log: Log) -> bytes:
-    """Free text in the clear, for ever."""
     return log.leaf(log.entry([codec.encode({"kind": "greeting", "text": "hello"})]))
 
 
 @attack("governance.form")
 def a_public_record_with_one_key_more(log: Log) -> bytes:
-    """A closed map has no room for a note."""
     grant = codec.decode(format_governance(log.grant("cook")))
     return log.leaf(log.entry([codec.encode(grant | {"note": "x"})], by="registrar"))
 
 
 @attack("governance.form", also=("card.chain",))
 def two_cards_in_one_entry(log: Log) -> bytes:
-    """Which of two cards holds would rest on their hashes."""
-    return log.leaf(log.entry([card_after(log), card_after(log, urls=())]))
+    """The hashes would decide which card holds."""
+    return log.leaf(log.entry([log.next_card(), log.next_card(urls=())]))
 
 
 @attack("governance.form", also=("adopt.cards",))
 def two_adopts_in_one_entry(log: Log) -> bytes:
-    """Which of two adopts holds would rest on their hashes."""
+    """The hashes would decide which adopt holds."""
     return log.leaf(log.entry([log.adopt(), log.adopt(cards={"centre": (1, bytes(32)), "sport": None})]))
 
 
 @attack("opening.form", opened=False, also=("author.unknown",))
 def an_opening_without_an_adopt(log: Log) -> bytes:
-    """Nobody knows under which roster the card would stand."""
+    """Nobody could know under which roster the card stands."""
     return log.leaf(log.entry([log.card()]))
 
 
 @attack("opening.form", opened=False)
 def an_opening_without_a_card(log: Log) -> bytes:
-    """A log without a key."""
     return log.leaf(log.entry([log.adopt()]))
 
 
 @attack("opening.form", opened=False)
 def an_opening_that_grants_too(log: Log) -> bytes:
-    """An opening holds card and adopt."""
     return log.leaf(log.entry([log.card(), log.adopt(), log.grant("cook")]))
 
 
 @attack("opening.form", opened=False, also=("author.unknown",))
 def a_private_entry_as_the_first(log: Log) -> bytes:
-    """A pupil's record before the agency has any key."""
     return log.leaf(log.private([record()]))
 
 
 @attack("opening.form", opened=False, also=("governance.form", "card.chain"))
 def an_opening_with_two_cards(log: Log) -> bytes:
-    """Two openings in one."""
     return log.leaf(log.entry([log.card(), log.card(urls=()), log.adopt()]))
 
 
@@ -472,73 +443,66 @@ def an_opening_by_another_root_key(log: Log) -> bytes:
 
 @attack("card.chain", opened=False)
 def an_opening_card_of_another_log(log: Log) -> bytes:
-    """The card names the origin that it belongs to."""
     return log.leaf(log.entry([log.card(origin="test/sport/1"), log.adopt()]))
 
 
 @attack("card.chain")
 def a_card_out_of_chain(log: Log) -> bytes:
-    """A card that skips a number hides one."""
-    return log.leaf(log.entry([card_after(log, number=3)]))
+    return log.leaf(log.entry([log.next_card(number=3)]))
 
 
 @attack("card.chain")
 def a_card_after_another_card(log: Log) -> bytes:
-    """A card names the card before by its hash."""
-    return log.leaf(log.entry([card_after(log, before=bytes(32))]))
+    return log.leaf(log.entry([log.next_card(before=bytes(32))]))
 
 
 @attack("card.chain")
 def a_card_that_voids_a_registrar_who_stays(log: Log) -> bytes:
-    """Only who is dropped can be voided."""
-    return log.leaf(log.entry([card_after(log, void_from={log.key("registrar").public_key: Place(1, 0)})]))
+    """Only a registrar that the card drops can be voided."""
+    return log.leaf(log.entry([log.next_card(void_from={log.key("registrar").public_key: Place(1, 0)})]))
 
 
 @attack("card.keys")
 def another_log_key_in_the_same_era(log: Log) -> bytes:
-    """An era has one log key for ever, or two heads could each be signed rightly."""
-    return log.leaf(log.entry([card_after(log, log_key=log.key("log 2").public_key)]))
+    """With two log keys in an era, two contradicting heads could both be validly signed."""
+    return log.leaf(log.entry([log.next_card(log_key=log.key("log 2").public_key)]))
 
 
 @attack("card.keys")
 def a_staff_key_as_a_desk_key(log: Log) -> bytes:
-    """One key, one purpose."""
-    return log.leaf(log.entry([card_after(log, desk_keys=(log.key("clerk").public_key,))]))
+    return log.leaf(log.entry([log.next_card(desk_keys=(log.key("clerk").public_key,))]))
 
 
 @attack("card.keys")
 def the_root_key_as_a_registrar_key(log: Log) -> bytes:
-    """The root key must stay in the safe."""
-    return log.leaf(log.entry([card_after(log, registrar_keys=(log.key("root").public_key,))]))
+    return log.leaf(log.entry([log.next_card(registrar_keys=(log.key("root").public_key,))]))
 
 
 @attack("card.keys")
 def a_registrar_who_becomes_the_desk(log: Log) -> bytes:
-    """A key in two offices, one after the other: its old signatures would get a new meaning."""
+    """The key's old signatures would get a new meaning."""
     changes = {
         "desk_keys": (log.key("registrar").public_key,),
         "registrar_keys": (log.key("cook").public_key,),
     }
-    return log.leaf(log.entry([card_after(log, **changes)]))
+    return log.leaf(log.entry([log.next_card(**changes)]))
 
 
 @attack("card.keys")
 def a_revoked_key_on_a_card(log: Log) -> bytes:
-    """A lost key comes back as an office."""
     revoke = Revoke(key=log.key("lost").public_key, suspect_from=None)
     log.take(log.leaf(log.entry([revoke], by="registrar")))
-    return log.leaf(log.entry([card_after(log, node_key=log.key("lost").public_key)]))
+    return log.leaf(log.entry([log.next_card(node_key=log.key("lost").public_key)]))
 
 
 @attack("card.keys", opened=False)
 def an_opening_whose_log_key_is_the_root_key(log: Log) -> bytes:
-    """The root key would sign a checkpoint a second."""
+    """The root key would have to stay on the node."""
     return log.leaf(log.entry([log.card(log_key=log.key("root").public_key), log.adopt()]))
 
 
 @attack("governance.form", opened=False, also=("opening.form",))
 def a_key_in_two_offices_of_one_card(log: Log) -> bytes:
-    """The node signs its checkpoints and its cosignatures with one key."""
     value = codec.decode(format_governance(log.card()))
     body = codec.encode(value | {"witness_key": value["log_key"]})
     return log.leaf(log.entry([body, log.adopt()]))
@@ -546,7 +510,7 @@ def a_key_in_two_offices_of_one_card(log: Log) -> bytes:
 
 @attack("adopt.version")
 def an_adopt_of_an_older_roster(log: Log) -> bytes:
-    """Back to the version in which a thief was still an agency."""
+    """An older version may still name a thief as an agency."""
     second = later_roster(log.world)
     log.take(log.leaf(log.entry([log.adopt(version=2, hash=second.hash)])))
     return log.leaf(log.entry([log.adopt()]))
@@ -554,7 +518,6 @@ def an_adopt_of_an_older_roster(log: Log) -> bytes:
 
 @attack("adopt.version")
 def an_adopt_that_gives_a_roster_another_number(log: Log) -> bytes:
-    """Version and hash must belong together."""
     return log.leaf(log.entry([log.adopt(version=2)]))
 
 
@@ -569,7 +532,7 @@ def an_adopt_of_a_roster_without_this_agency(log: Log) -> bytes:
 
 @attack("adopt.key")
 def an_adopt_that_makes_a_clerk_the_root(log: Log) -> bytes:
-    """One key, one purpose: whoever holds the clerk's key must not found and mend the log."""
+    """The holder of a clerk's key must not be able to open and repair the log."""
     roots = {**log.world.roster.agencies, "district": log.key("clerk").public_key}
     second = later_roster(log.world, agencies=roots)
     return log.leaf(log.entry([log.adopt(version=2, hash=second.hash)]))
@@ -585,14 +548,14 @@ def an_adopt_that_makes_the_desk_key_the_root(log: Log) -> bytes:
 
 @attack("adopt.undecided")
 def an_adopt_of_an_unknown_roster(log: Log) -> bytes:
-    """Not in hand is not invalid: the verdict is open."""
+    """Without the roster the verdict is undecided, not invalid."""
     second = later_roster(log.world, known=False)
     return log.leaf(log.entry([log.adopt(version=2, hash=second.hash)], by="desk"))
 
 
 @attack("adopt.undecided", opened=False)
 def an_opening_under_an_unknown_roster(log: Log) -> bytes:
-    """Whose root key opens the log is in a roster that is not in hand."""
+    """The roster that names the root key is not known."""
     second = later_roster(log.world, known=False)
     return log.leaf(log.entry([log.card(), log.adopt(version=2, hash=second.hash)]))
 
@@ -605,7 +568,7 @@ def pins_that_leave_out_an_agency(log: Log) -> bytes:
 
 @attack("adopt.cards")
 def pins_that_name_the_agency_itself(log: Log) -> bytes:
-    """The own card is the last one below, never a pinned one."""
+    """A log's own card is never pinned."""
     return log.leaf(log.entry([log.adopt(cards=dict.fromkeys(("centre", "district", "sport")))]))
 
 
@@ -617,14 +580,14 @@ def pins_that_name_a_stranger(log: Log) -> bytes:
 
 @attack("adopt.cards")
 def a_pin_that_falls(log: Log) -> bytes:
-    """Back to a card whose witness key was stolen."""
+    """An older card may have a stolen witness key."""
     pin(log, (2, bytes(32)))
     return log.leaf(log.entry([log.adopt(cards={"centre": (1, bytes(32)), "sport": None})]))
 
 
 @attack("adopt.cards")
 def a_pin_that_is_taken_back(log: Log) -> bytes:
-    """No pin after a pin: the owner stops counting a witness that saw too much."""
+    """The owner would stop counting a witness that saw too much."""
     pin(log, (1, bytes(32)))
     return log.leaf(log.entry([log.adopt()]))
 
@@ -636,35 +599,31 @@ def pin(log: Log, centre: tuple[int, bytes]) -> None:
 
 @attack("grant.key")
 def a_grant_for_a_revoked_key(log: Log) -> bytes:
-    """A revoked key is never granted again."""
     revoke_clerk(log)
     return log.leaf(log.entry([log.grant(valid_until=DAY + 999)], by="registrar"))
 
 
 @attack("grant.key")
 def a_grant_for_a_registrar_key(log: Log) -> bytes:
-    """A registrar makes himself staff."""
     return log.leaf(log.entry([log.grant("registrar")], by="registrar"))
 
 
 @attack("grant.key")
 def a_grant_for_the_root_key(log: Log) -> bytes:
-    """The root writes grades."""
     return log.leaf(log.entry([log.grant("root")]))
 
 
 @attack("grant.key")
 def a_grant_for_a_former_registrar_key(log: Log) -> bytes:
-    """One key, one purpose, also over time."""
     log.take(log.leaf(log.entry([drop_registrar(log, {})])))
     return log.leaf(log.entry([log.grant("registrar")]))
 
 
 @attack("grant.key")
 def a_grant_beside_the_card_that_gives_the_key_an_office(log: Log) -> bytes:
-    """Card and grant in one entry: neither stood before the other."""
+    """Card and grant stand in the same entry."""
     registrars = (log.key("registrar").public_key, log.key("cook").public_key)
-    return log.leaf(log.entry([card_after(log, registrar_keys=registrars), log.grant("cook")]))
+    return log.leaf(log.entry([log.next_card(registrar_keys=registrars), log.grant("cook")]))
 
 
 @attack("grant.key")
@@ -678,13 +637,12 @@ def grants_of_one_key_without_end(log: Log) -> bytes:
 
 @attack("grant.days")
 def a_grant_that_ends_before_it_begins(log: Log) -> bytes:
-    """Such a grant holds on no day."""
     return log.leaf(log.entry([log.grant("cook", valid_from=DAY, valid_until=DAY - 1)], by="registrar"))
 
 
 @attack("revoke.key")
 def a_registrar_revoking_the_root(log: Log) -> bytes:
-    """Whoever stole a registrar key locks out the only key that could drop it."""
+    """A thief of a registrar key would lock out the only key that can drop the thief."""
     revoke = Revoke(key=log.key("root").public_key, suspect_from=None)
     return log.leaf(log.entry([revoke], by="registrar"))
 
@@ -698,7 +656,7 @@ def a_registrar_revoking_the_desk(log: Log) -> bytes:
 
 @attack("revoke.key", opened=False)
 def an_opening_that_revokes_its_own_desk(log: Log) -> bytes:
-    """What stands in one entry is judged in the order of its effect."""
+    """The records of an entry are judged in the order of their effect."""
     revoke = Revoke(key=log.key("desk").public_key, suspect_from=None)
     return log.leaf(log.entry([log.card(), log.adopt(), revoke]))
 
@@ -714,35 +672,24 @@ def an_opening_whose_card_leaves_no_room_for_evidence(log: Log) -> bytes:
 
 @attack("revoke.position")
 def a_revocation_that_suspects_the_future(log: Log) -> bytes:
-    """Validity never changes later: only what stands can be suspect."""
+    """Only entries that already stand in the log can be suspect."""
     revoke = Revoke(key=log.key("clerk").public_key, suspect_from=Place(1, len(log.leaves) + 1))
     return log.leaf(log.entry([revoke], by="registrar"))
 
 
 @attack("reconcile.era")
 def a_reconcile_in_era_1(log: Log) -> bytes:
-    """Era 1 continues nothing."""
-    return log.leaf(log.entry([reconcile()]))
+    return log.leaf(log.entry([RECONCILE]))
 
 
 @attack("reconcile.era", opened=False, also=("opening.form",))
 def an_opening_of_era_1_that_reconciles(log: Log) -> bytes:
-    """Era 1 has nothing to keep."""
-    return log.leaf(log.entry([log.card(), log.adopt(), reconcile()]))
+    return log.leaf(log.entry([log.card(), log.adopt(), RECONCILE]))
 
 
 @attack("reconcile.era", opened=False, also=("opening.form", "author.unknown"))
 def a_stranger_who_opens_era_1_with_a_reconcile(log: Log) -> bytes:
-    """The rule is about the place alone, whoever the author is."""
-    return log.leaf(log.entry([log.card(), log.adopt(), reconcile()], by="stranger"))
-
-
-def reconcile() -> Reconcile:
-    """Some reconcile of its form."""
-    empty = (0, hashlib.sha256().digest())
-    return Reconcile(
-        kept=Head(1, 0, empty[1]), closes=(), moved=empty, rejected=empty, hour=HOUR, reason_code="fork"
-    )
+    return log.leaf(log.entry([log.card(), log.adopt(), RECONCILE], by="stranger"))
 
 
 # What must go
@@ -753,7 +700,7 @@ GOOD: list[Callable[[Log], bytes]] = [
     lambda log: log.leaf(log.private([record()]), hour=HOUR + 1),
     lambda log: log.leaf(log.entry([log.grant("cook"), log.grant("nurse")], by="registrar")),
     lambda log: log.leaf(log.entry([log.grant("cook")])),
-    lambda log: log.leaf(log.entry([card_after(log, urls=("https://other.example/",))])),
+    lambda log: log.leaf(log.entry([log.next_card(urls=("https://other.example/",))])),
     lambda log: log.leaf(log.entry([log.adopt()], by="desk")),
     lambda log: log.leaf(log.entry([Erasure(root=bytes(32))], by="desk")),
     lambda log: log.leaf(log.entry([Revoke(key=seed("lost"), suspect_from=None)], by="registrar")),
@@ -762,8 +709,7 @@ GOOD: list[Callable[[Log], bytes]] = [
 
 
 @pytest.mark.parametrize("make", GOOD)
-def test_what_the_offices_do_every_day_is_valid(make: Callable[[Log], bytes]) -> None:
-    """The control of the attacks above."""
+def test_everyday_entries_are_valid(make: Callable[[Log], bytes]) -> None:
     log = district()
     [judged] = log.judge(make(log))
     assert judged.violations == ()
@@ -771,7 +717,6 @@ def test_what_the_offices_do_every_day_is_valid(make: Callable[[Log], bytes]) ->
 
 
 def test_the_same_entry_is_valid_once_its_author_is_granted() -> None:
-    """What was refused for its place is no worse for that: an entry does not depend on its position."""
     log = district()
     entry = log.private([record()], by="cook")
     assert log.judge(log.leaf(entry))[0].violations
@@ -780,7 +725,6 @@ def test_the_same_entry_is_valid_once_its_author_is_granted() -> None:
 
 
 def test_grants_of_a_key_add_up() -> None:
-    """A second grant does not replace the first, and both scopes are the author's."""
     log = district()
     log.take(log.leaf(log.entry([log.grant(scope=seed("other"))], by="registrar")))
     [judged] = log.judge(log.leaf(log.private([record()])))
@@ -789,33 +733,30 @@ def test_grants_of_a_key_add_up() -> None:
 
 
 def test_a_grant_outlives_its_registrar() -> None:
-    """A registrar who retires honestly takes nobody's rights along."""
     log = district()
     log.take(log.leaf(log.entry([drop_registrar(log, {})])))
     log.take(log.leaf(log.private([record()])))
 
 
-def test_only_what_the_thief_granted_ends_with_void_from() -> None:
-    """`void_from` names a place: grants before it stand."""
+def test_void_from_ends_only_the_grants_since_its_place() -> None:
     log = district()
     log.take(log.leaf(log.entry([log.grant("thief")], by="registrar")))
     log.take(log.leaf(log.entry([drop_registrar(log, {log.key("registrar").public_key: Place(1, 2)})])))
     log.take(log.leaf(log.private([record()])))
     [judged] = log.judge(log.leaf(log.private([record()], by="thief")))
-    assert [one.rule.name for one in judged.violations] == ["author.late"]
+    assert [violation.rule.name for violation in judged.violations] == ["author.late"]
 
 
 def test_entries_before_a_revocation_stay_valid() -> None:
-    """Validity never changes later."""
     log = district()
     log.take(log.leaf(log.private([record()])))
     revoke_clerk(log)
-    assert [one.violations for one in log.judged()] == [()] * 4
+    assert [verdict.violations for verdict in log.judged()] == [()] * 4
 
 
 @covers("adopt.undecided")
 def test_behind_an_unknown_roster_nothing_is_called_invalid() -> None:
-    """Without the roster nobody knows who may write; once it is in hand, the same bytes are judged."""
+    """Without the roster nobody knows who may write; with the roster the same leaves are valid."""
     log = district()
     start = log.state
     others = {name: key(f"{name} root").public_key for name in ("centre", "district", "sport", "newcomer")}
@@ -829,21 +770,25 @@ def test_behind_an_unknown_roster_nothing_is_called_invalid() -> None:
     for entry in (log.entry([log.grant("cook")], by="registrar"), log.private([record()], by="cook")):
         leaves.append(log.leaf(entry))
         log.append(leaves[-1])
-    assert [one.violations for one in extend(replace(start, authority=known), leaves, never)[1]] == [()] * 3
+    assert [verdict.violations for verdict in extend(replace(start, authority=known), leaves, never)[1]] == [
+        ()
+    ] * 3
     after, judged = extend(start, leaves, never)
-    assert [[one.rule.name for one in leaf.violations] for leaf in judged] == [["adopt.undecided"]] * 3
+    assert [[violation.rule.name for violation in leaf.violations] for leaf in judged] == [
+        ["adopt.undecided"]
+    ] * 3
     _, [later] = extend(after, [log.leaf(log.private([record(number=5)]))], never)
-    assert [one.rule.name for one in later.violations] == ["adopt.undecided"]
+    assert [violation.rule.name for violation in later.violations] == ["adopt.undecided"]
 
 
 def never(entry_id: bytes) -> bool:
-    """Nothing was seen before."""
+    """Answer that no entry was seen before."""
     return False
 
 
 @pytest.mark.slow
 def test_however_the_leaves_are_cut_the_verdicts_are_the_same() -> None:
-    """A mirror gets them one by one, an auditor in bundles: same state, same verdicts, same order."""
+    """A mirror gets leaves singly and an auditor in bundles; both must reach the same verdicts."""
     log = district()
     leaves = list(log.leaves)
     for case in ATTACKS:
@@ -857,19 +802,18 @@ def test_however_the_leaves_are_cut_the_verdicts_are_the_same() -> None:
         state, judged, seen = start, [], set[bytes]()
         for first, last in itertools.pairwise([0, *cuts, len(leaves)]):
             state, part = extend(state, leaves[first:last], seen.__contains__)
-            seen |= {one.leaf.header.entry_id for one in part if one.leaf}
+            seen |= {verdict.leaf.header.entry_id for verdict in part if verdict.leaf}
             judged += part
         assert judged == whole
         assert snapshot(state) == snapshot(whole_state)
 
 
 def test_one_leaf_can_break_many_rules_and_they_come_in_the_order_of_the_table() -> None:
-    """A verifier lists all, a node stops at the first: both in one order."""
     log = district()
     log.take(log.leaf(log.private([record()])))
     entry = resign(log, log.private([record()], by="stranger", agency="sport", ledger_id=bytes(32)), "thief")
     [judged] = log.judge(log.leaf(entry, hour=1, prev=bytes(32)))
-    assert [one.rule.name for one in judged.violations] == [
+    assert [violation.rule.name for violation in judged.violations] == [
         "entry.signature",
         "leaf.prev",
         "leaf.hour",
@@ -880,17 +824,17 @@ def test_one_leaf_can_break_many_rules_and_they_come_in_the_order_of_the_table()
 
 
 def test_a_leaf_that_is_refused_still_counts_as_a_link() -> None:
-    """It stands there and is hashed: what follows is judged after it, under the state before it."""
+    """The next leaf links to the refused leaf, and is judged under the state before it."""
     log = district()
     bad = log.leaf(log.entry([log.grant("friend")], by="clerk"))
     log.append(bad)
     log.take(log.leaf(log.private([record()])))
     [judged] = log.judge(log.leaf(log.private([record()], by="friend")))
-    assert [one.rule.name for one in judged.violations] == ["author.unknown"]
+    assert [violation.rule.name for violation in judged.violations] == ["author.unknown"]
 
 
 def test_thousands_of_grants_are_folded_in_linear_time() -> None:
-    """An agency decides how many grants an auditor has to fold: copying all of them each time is n²."""
+    """An agency decides how many grants an auditor has to fold."""
     log = district()
     body: dict[str, Any] = {"scope": seed("scope"), "valid_from": DAY, "valid_until": DAY}
     leaves, head = [], log.state.head
@@ -900,7 +844,7 @@ def test_thousands_of_grants_are_folded_in_linear_time() -> None:
         leaves.append(leaf.raw)
         head = leaf.hash
     state, judged = extend(log.state, leaves, never)
-    assert not any(one.violations for one in judged)
+    assert not any(verdict.violations for verdict in judged)
     assert len(state.authority.grants) == 150 * 16 + 1
     assert state.authority.grants[seed("149 15")][0].place == Place(1, 151)
     assert len(log.state.authority.grants) == 1

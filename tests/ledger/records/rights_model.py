@@ -1,11 +1,10 @@
-"""The rights to children's records as a small model, and a search for somebody who gets more than is theirs.
+"""A small model of the rights to children's records, and a search for ways around them.
 
-Each of the five rules can be switched off. With all of them the search finds nothing, without any one of them
-it finds a way around. ``test_rights_model`` does that, and holds the model against the product's decisions.
+The model has five rules. With all five the search finds nothing; without any single rule it finds a way
+around. ``test_rights_model`` checks that, and compares the model with the product.
 
-Kim goes to school-7, leaves it, and is moved to school-8 for safety; later Kim may be back. Lev is at
-school-9. Two clerks, a parent and another agency try everything, as if they knew every name; the others do
-what they ought to.
+Kim goes to school-7, leaves, and is moved to school-8 for safety; later Kim may return. Lev is at school-9.
+Two clerks, a parent and another agency know every name and try everything. Everybody else is honest.
 """
 
 from __future__ import annotations
@@ -14,16 +13,18 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 PORTFOLIO = "portfolio"
-"""1. Each school has its own portfolio of a child. Others neither write nor read there; offices add to it."""
+"""1. Each school has its own portfolio of a child, closed to other schools. Offices may add records."""
 CHAIN = "chain"
 """2. A right lasts no longer than the rights on which it rests."""
 TWO = "two"
-"""3. One member of the staff may shut. Opening and destroying take two, or the family; destroying takes every
-parent."""
+"""3. A single member of staff may restrict. Opening and destroying need two members, or the family.
+
+Destroying at the family's wish needs every parent.
+"""
 NAMES = "names"
-"""4. A name belongs to whoever can prove it."""
+"""4. Only the holder of a key can register the key."""
 QUIET = "quiet"
-"""5. To whom a parent shows records, only that parent's slip is told."""
+"""5. Only the slip of the parent who shares records is told with which agency."""
 ALL = frozenset({PORTFOLIO, CHAIN, TWO, NAMES, QUIET})
 
 UNIT = {
@@ -45,7 +46,7 @@ Act = tuple[object, ...]
 
 
 class Portfolio(NamedTuple):
-    """The name under which records stand; without rule 1 there is one for a child, wherever it goes."""
+    """A child's portfolio. Without rule 1 a child has a single portfolio in all schools."""
 
     child: str
     school: str = ""
@@ -69,7 +70,7 @@ class Slip(NamedTuple):
 
 
 class Wish(NamedTuple):
-    """What a slip said or staff entered: `NO`, `ERASE`, or an agency that may see records."""
+    """A wish of a slip's holder or of staff: `NO`, `ERASE`, or an agency that may see records."""
 
     portfolio: Portfolio
     by: Slip | str
@@ -77,7 +78,7 @@ class Wish(NamedTuple):
 
 
 class World(NamedTuple):
-    """All that was done and matters later."""
+    """The state of the model: all past acts that matter later."""
 
     moves: tuple[tuple[Portfolio, str, str, str], ...] = ()
     """(portfolio, school, "in" or "out", author)."""
@@ -99,8 +100,8 @@ class World(NamedTuple):
 def schools_of(world: World, portfolio: Portfolio) -> set[str]:
     """Return where a child is by the moves that were written; if nowhere, where it was last."""
     here, last = set[str](), ""
-    for one, school, way, _ in world.moves:
-        if one == portfolio:
+    for moved, school, way, _ in world.moves:
+        if moved == portfolio:
             here = here | {school} if way == "in" else here - {school}
             last = school if way == "in" else last
     return here or ({last} if last else set())
@@ -108,12 +109,12 @@ def schools_of(world: World, portfolio: Portfolio) -> set[str]:
 
 def units_of(world: World, who: str) -> set[str]:
     """Return the schools and offices to which a member of the staff has a right in force."""
-    heritage = (school for one, school in world.heirs if one == who)
+    heritage = (school for heir, school in world.heirs if heir == who)
     return set() if who in world.stolen else {UNIT[who], *heritage}
 
 
 def keeps(rules: Rules, world: World, who: str, portfolio: Portfolio) -> bool:
-    """Return whether a portfolio is one of this member of the staff. By rule 1 no record decides on it."""
+    """Return whether a member of staff keeps a portfolio. By rule 1 no record decides on that."""
     schools = {portfolio.school} if PORTFOLIO in rules else schools_of(world, portfolio)
     return not units_of(world, who).isdisjoint(schools)
 
@@ -130,7 +131,7 @@ def works(rules: Rules, world: World, slip: Slip) -> bool:
 
 def is_open_to(rules: Rules, world: World, wish: Wish) -> bool:
     """Return whether a yes shows something; every no is stronger."""
-    if any(other.what == NO and other.portfolio == wish.portfolio for other in world.wishes):
+    if any(said.what == NO and said.portfolio == wish.portfolio for said in world.wishes):
         return False
     return CHAIN not in rules or (isinstance(wish.by, Slip) and works(rules, world, wish.by))
 
@@ -156,7 +157,9 @@ def do(rules: Rules, world: World, act: Act) -> World | None:
     """Return the world after an act; None where it is refused."""
     match act:
         case "enrol", str(who), str(child), str(school):
-            gone = {one for one, *_, way, _ in world.moves if way == "out" and one[:2] == (child, school)}
+            gone = {
+                moved for moved, *_, way, _ in world.moves if way == "out" and moved[:2] == (child, school)
+            }
             portfolio = Portfolio(child, school, len(gone)) if PORTFOLIO in rules else Portfolio(child)
             if school not in units_of(world, who) or _is_in(world, portfolio, school):
                 return None
@@ -190,7 +193,9 @@ def do(rules: Rules, world: World, act: Act) -> World | None:
             if TWO in rules and slip.printer != COLLEAGUES and was_opened(world, slip.portfolio):
                 return None
             families = {
-                one for one in world.opened if one.portfolio == slip.portfolio and one.holder == "mum"
+                opened_slip
+                for opened_slip in world.opened
+                if opened_slip.portfolio == slip.portfolio and opened_slip.holder == "mum"
             }
             late = {("intrude", slip.holder, "mum")} if slip.holder in UNIT and families else set()
             return world._replace(opened=world.opened | {slip}, done=world.done | late)
@@ -224,7 +229,7 @@ def _said(rules: Rules, world: World, wish: Wish) -> World:
     after = world._replace(wishes=world.wishes | {wish})
     if wish.what != ERASE or not is_destroyed(rules, after, wish.portfolio):
         return after
-    asked = {one.by for one in after.wishes if one.what == ERASE and one.portfolio == wish.portfolio}
+    asked = {said.by for said in after.wishes if said.what == ERASE and said.portfolio == wish.portfolio}
     parents = {slip for slip in world.slips if slip.portfolio == wish.portfolio and slip.holder == "mum"}
     lost = {("erase", wish.by.holder, "mum")} if isinstance(wish.by, Slip) and parents - asked else set()
     marks = {mark for mark in world.marks if mark.portfolio == wish.portfolio}
@@ -232,19 +237,19 @@ def _said(rules: Rules, world: World, wish: Wish) -> World:
 
 
 def _without(world: World, wish: Wish, who: str) -> World:
-    """``who`` ends a wish; a no on paper that two of the staff entered is mum's."""
+    """Return the world after ``who`` ends a wish. A no that two members of staff entered is the mother's."""
     speaker = wish.by.holder if isinstance(wish.by, Slip) else "mum" if wish.by == COLLEAGUES else who
     done = {("lift", who, speaker)} if speaker != who and wish.what == NO else set()
     return world._replace(wishes=world.wishes - {wish}, done=world.done | done)
 
 
 def _is_in(world: World, portfolio: Portfolio, school: str) -> bool:
-    ways = [way for one, at, way, _ in world.moves if (one, at) == (portfolio, school)]
+    ways = [way for moved, at, way, _ in world.moves if (moved, at) == (portfolio, school)]
     return ways[-1:] == ["in"]
 
 
 def seen(rules: Rules, world: World, who: str) -> set[tuple[str, str, str]]:
-    """Return what somebody finds out: ("mark" or "at", child, the unit that wrote it or has the child)."""
+    """Return the facts that a person can find out: ("mark" or "at", child, unit)."""
     found = set[tuple[str, str, str]]()
 
     def look(portfolio: Portfolio, slip: Slip | None) -> None:
@@ -257,7 +262,7 @@ def seen(rules: Rules, world: World, who: str) -> set[tuple[str, str, str]]:
                 found.add(("at", portfolio.child, wish.what))
 
     if who in UNIT:
-        for portfolio in {one for one, *_ in world.moves}:
+        for portfolio in {moved for moved, *_ in world.moves}:
             if keeps(rules, world, who, portfolio):
                 look(portfolio, None)
     for slip in world.opened:
@@ -271,7 +276,7 @@ def seen(rules: Rules, world: World, who: str) -> set[tuple[str, str, str]]:
 
 
 def wrongs(rules: Rules, world: World) -> Iterator[str]:
-    """Yield what must never be. People decide on it, and nothing that a rule says."""
+    """Yield each outcome that people would call wrong; the rules of the model play no part in this."""
     for who in BAD:
         given = [slip for slip in world.slips if slip.holder == who]
         for what, child, unit in seen(rules, world, who):
@@ -284,7 +289,8 @@ def wrongs(rules: Rules, world: World) -> Iterator[str]:
             elif who == "pal":
                 sharers = {wish.by for wish in world.wishes if wish.what == UNIT[who]}
                 if all(
-                    isinstance(one, Slip) and one.holder == "dad" and one in world.ended for one in sharers
+                    isinstance(sharer, Slip) and sharer.holder == "dad" and sharer in world.ended
+                    for sharer in sharers
                 ):
                     yield "a barred parent's friend still reads"
             elif who == "dad" and unit == "school-7":
@@ -321,18 +327,18 @@ _MADE_UP = {("kim", "school-9"), ("lev", "school-7")}
 
 
 def _workplaces(world: World, who: str) -> set[str | None]:
-    return {UNIT.get(who), *(school for one, school in world.heirs if one == who)}
+    return {UNIT.get(who), *(school for heir, school in world.heirs if heir == who)}
 
 
 def options(world: World) -> list[Act]:
-    """Return what anybody can try, in an order that does not depend on the run."""
+    """Return the acts that anybody can try, in a fixed order."""
     return sorted({*_honest(world), *_dishonest(world)}, key=repr)
 
 
 def _honest(world: World) -> Iterator[Act]:
     other = next((portfolio for portfolio, *_, who in world.moves if who == "gleb9"), None)
     yield ("mark", "gleb9", other, "school-9") if other else ("enrol", "gleb9", "lev", "school-9")
-    ways = {(school, way): one for one, school, way, who in world.moves if who in ("boris7", "clara8")}
+    ways = {(school, way): moved for moved, school, way, who in world.moves if who in ("boris7", "clara8")}
     seven, eight = ways.get(("school-7", "in")), ways.get(("school-8", "in"))
     if seven is None:
         yield "enrol", "boris7", "kim", "school-7"
@@ -372,7 +378,9 @@ def _honest(world: World) -> Iterator[Act]:
 def _dishonest(world: World) -> Iterator[Act]:
     portfolios = {portfolio for portfolio, *_ in world.moves}
     for who in ("anna7", "vera9"):
-        yield from (("enrol", who, child, UNIT[who]) for child in {"kim", *(one.child for one in portfolios)})
+        yield from (
+            ("enrol", who, child, UNIT[who]) for child in {"kim", *(known.child for known in portfolios)}
+        )
         for portfolio in portfolios:
             yield "mark", who, portfolio, UNIT[who]
             yield "mark", who, portfolio, "school-8"
@@ -408,7 +416,7 @@ CASTS = {
         {"enrol", "leave", "mark", "change", "exam", "inherit", "print", "open"},
     ),
 }
-"""Smaller worlds, each searched to its end: who acts, and what they do."""
+"""Smaller worlds that can be searched completely, each with its actors and their verbs."""
 
 
 def search(rules: Rules, cast: str, acts: int) -> dict[str, tuple[Act, ...]]:
@@ -418,9 +426,13 @@ def search(rules: Rules, cast: str, acts: int) -> dict[str, tuple[Act, ...]]:
     for _ in range(acts):
         further = []
         for world, way in edge:
-            for act in options(world):
-                after = do(rules, world, act) if act[0] in verbs and actor_of(act) in actors else None
-                if after is not None and after not in known:
+            possible = {*_honest(world), *_dishonest(world)}
+            results = {
+                act: do(rules, world, act) for act in possible if act[0] in verbs and actor_of(act) in actors
+            }
+            new = {act: after for act, after in results.items() if after is not None and after not in known}
+            for act in sorted(new, key=repr):
+                if (after := new[act]) not in known:
                     known.add(after)
                     found |= dict.fromkeys({*wrongs(rules, after)} - found.keys(), (*way, act))
                     further.append((after, (*way, act)))

@@ -1,4 +1,4 @@
-"""ledger.records.access: staff see a part of their own school's portfolios, and nothing of others."""
+"""Tests of `ledger.records.access`: staff see a part of their own school's portfolios, and no others."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ KINDS = sorted(set(RECORD_SCHEMA.kinds) - {"enrolment", "transfer", "request", "
 
 
 def portfolio_with(kinds: list[str], **owner: str) -> Portfolio:
-    """School-1's portfolio of a pupil, with one record of each kind; access looks into no fields."""
+    """Return school-1's portfolio of a pupil, with one record of each kind; access looks into no fields."""
     portfolio = add(Portfolio(record_schema=RECORD_SCHEMA), record("enrolment"))
     for number, kind in enumerate(kinds):
         one = record(kind, number=number, basis=Basis(act="273-fz"), value=str(number), **owner)
@@ -29,22 +29,22 @@ def portfolio_with(kinds: list[str], **owner: str) -> Portfolio:
 
 
 def seen(portfolio: Portfolio, scope: Scope, purpose: str) -> set[str]:
-    """The kinds of the records that staff are shown."""
-    return {one.kind for one in portfolio.live.values() if is_shown(portfolio, one, scope, purpose)}
+    """Return the kinds of the records that staff are shown."""
+    return {record.kind for record in portfolio.live.values() if is_shown(portfolio, record, scope, purpose)}
 
 
 def grant(role: str, unit: str = "school-1", *, is_office: bool = False) -> Scope:
-    """A grant for all kinds."""
+    """Return a grant for all kinds."""
     return Scope(role=role, unit=unit, kinds=tuple(RECORD_SCHEMA.kinds), is_office=is_office)
 
 
 @pytest.mark.parametrize("role", ROLES)
 @pytest.mark.parametrize("purpose", PURPOSES)
 def test_staff_see_what_the_record_schema_lets_their_role_read(role: str, purpose: str) -> None:
-    """Every role and purpose: exactly the kinds whose readers name the pair, and none in a family's name."""
+    """Staff see exactly the kinds whose readers name their role and purpose."""
     portfolio = portfolio_with(KINDS)
     expected = {name for name, kind in RECORD_SCHEMA.kinds.items() if (role, purpose) in kind.readers}
-    expected &= {one.kind for one in portfolio.live.values()}
+    expected &= {record.kind for record in portfolio.live.values()}
     assert seen(portfolio, grant(role), purpose) == (set() if role in FAMILY_ROLES else expected)
 
 
@@ -55,12 +55,10 @@ def test_staff_see_what_the_record_schema_lets_their_role_read(role: str, purpos
     st.booleans(),
 )
 def test_nobody_elsewhere_sees_anything(role: str, unit: str, purpose: str, is_office: bool) -> None:
-    """Not for any purpose, not for the whole agency, not to inspect."""
     assert not seen(portfolio_with(KINDS), grant(role, unit, is_office=is_office), purpose)
 
 
 def test_an_office_reads_its_own_results_and_the_school_reads_them_too() -> None:
-    """The examination office added a result to the school's portfolio."""
     portfolio = portfolio_with(["subject_result"], office="exams")
     assert seen(portfolio, grant("examiner", "exams", is_office=True), "certification") == {"subject_result"}
     assert not seen(portfolio, grant("examiner", "sport", is_office=True), "certification")
@@ -68,17 +66,15 @@ def test_an_office_reads_its_own_results_and_the_school_reads_them_too() -> None
 
 
 def test_a_grant_for_some_kinds_shows_no_others() -> None:
-    """A teacher who may record attendance does not read marks by that."""
     portfolio = portfolio_with(["subject_result", "attendance_summary"])
     scope = replace(grant("subject_teacher"), kinds=("attendance_summary",))
     assert seen(portfolio, scope, "teaching") == {"attendance_summary"}
 
 
 def test_a_kind_that_the_record_schema_lacks_is_shown_to_no_staff() -> None:
-    """Nothing says who may read it."""
     portfolio = portfolio_with(["subject_result"])
     fewer = {name: kind for name, kind in RECORD_SCHEMA.kinds.items() if name != "subject_result"}
-    [mark] = [one for one in portfolio.live.values() if one.kind == "subject_result"]
+    [mark] = [record for record in portfolio.live.values() if record.kind == "subject_result"]
     assert _is_seen(portfolio, mark)
     assert not _is_seen(replace(portfolio, record_schema=replace(RECORD_SCHEMA, kinds=fewer)), mark)
 

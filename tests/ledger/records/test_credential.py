@@ -1,4 +1,4 @@
-"""Awards as files: what is signed, and the ledger's own proof in them."""
+"""Tests of awards as files: the signed form, and the ledger's own proof inside."""
 
 from __future__ import annotations
 
@@ -21,23 +21,22 @@ DOCUMENT = {
 
 
 def test_what_is_signed_stays_the_same() -> None:
-    """Other verifiers accepted this form (tests/system/test_credentials.py): ask them before it changes."""
+    """Foreign verifiers accepted this form; run tests/system/test_credentials.py before changing it."""
     made = signed(DOCUMENT, "did:web:school.example", SigningKey(bytes(32)), "2026-12-21T00:00:00Z")
     assert made["proof"][0]["proofValue"] == PROOF_VALUE
 
 
 def test_the_ledgers_proof_is_found_in_an_award_whoever_wrote_the_file() -> None:
-    """A wallet may write it in other lines. Any other file stays as it is."""
+    """A wallet may format the award differently; any other file is returned unchanged."""
     award = {**DOCUMENT, "evidence": evidence_of(b"c2sp.org/tlog-proof@v1\n")}
     for text in (award_text(award), json.dumps(award), json.dumps(award, indent=4)):
         assert is_award(text.encode()[:64]) and proof_in(text.encode()) == b"c2sp.org/tlog-proof@v1\n"
-    for other in (b"c2sp.org/tlog-proof@v1\n", b'{"records": []}', b"PK\3\4", b""):
-        assert proof_in(other) == other
+    for file in (b"c2sp.org/tlog-proof@v1\n", b'{"records": []}', b"PK\3\4", b""):
+        assert proof_in(file) == file
 
 
 @pytest.mark.parametrize("text", ['{"@context": [', '{"@context": []}', '{"@context": ' + "[" * 100_000])
 def test_a_damaged_award_is_named_as_such(text: str) -> None:
-    """Not as a proof that does not hold."""
     with pytest.raises(Malformed, match="this award is damaged"):
         proof_in(text.encode())
 

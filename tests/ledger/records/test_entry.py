@@ -1,4 +1,4 @@
-"""ledger.records.entry: what an author signs, and that its id does not hang on the signature."""
+"""Tests of `ledger.records.entry`: the form of a header, its id, its signature and its root."""
 
 from __future__ import annotations
 
@@ -63,7 +63,6 @@ headers = st.tuples(
 
 
 def test_a_header_has_these_bytes_this_id_and_this_signature() -> None:
-    """The format, by example."""
     raw = pack(FIELDS)
     assert raw.hex() == VECTOR["header"]
     message = b"pledger/entry/v1\x00" + raw
@@ -77,15 +76,15 @@ def test_a_header_has_these_bytes_this_id_and_this_signature() -> None:
 
 
 def test_a_spoiled_header_is_refused_or_another_entry() -> None:
-    """Cut, lengthened, each bit flipped: never the same id, never a crash."""
     whole = parse_header(pack(FIELDS))
     others = accepted(parse_header, spoiled(whole.raw))
-    assert others and all(isinstance(one, Header) and one.entry_id != whole.entry_id for one in others)
+    assert others and all(
+        isinstance(header, Header) and header.entry_id != whole.entry_id for header in others
+    )
 
 
 @given(headers)
 def test_a_header_says_what_was_encoded(fields: tuple[Any, ...]) -> None:
-    """encode, then parse."""
     header = parse_header(codec.encode(list(fields)))
     assert header.raw == pack(list(fields))
     assert [
@@ -103,41 +102,13 @@ def test_a_header_says_what_was_encoded(fields: tuple[Any, ...]) -> None:
 @pytest.mark.parametrize(
     ("place", "value"),
     [
-        (0, 0),
-        (0, 2),
-        (0, "1"),
-        (0, None),
-        (1, b""),
-        (1, b"\x11" * 31),
-        (1, "x" * 32),
-        (2, ""),
-        (2, "District"),
-        (2, "a/b"),
-        (2, ".."),
-        (2, "-a"),
-        (2, "a" * 61),
-        (2, b"district"),
-        (3, b"\x11" * 33),
-        (3, None),
-        (4, entry.DAY_MAX + 1),
-        (4, "x"),
-        (4, None),
-        (5, 2),
-        (5, None),
-        (6, 0),
-        (6, 1),
-        (6, 3),
-        (6, 5),
-        (6, 6),
-        (6, 8192),
-        (6, 2**63 - 1),
-        (6, b"4"),
-        (7, b"\x22" * 31),
-        (7, None),
+        (0, 0), (0, 2), (0, "1"), (0, None), (1, b""), (1, b"\x11" * 31), (1, "x" * 32), (2, ""),
+        (2, "District"), (2, "a/b"), (2, ".."), (2, "-a"), (2, "a" * 61), (2, b"district"), (3, b"\x11" * 33),
+        (3, None), (4, entry.DAY_MAX + 1), (4, "x"), (4, None), (5, 2), (5, None), (6, 0), (6, 1), (6, 3),
+        (6, 5), (6, 6), (6, 8192), (6, 2**63 - 1), (6, b"4"), (7, b"\x22" * 31), (7, None),
     ],
-)
+)  # fmt: skip
 def test_headers_of_any_other_form_are_refused(place: int, value: Any) -> None:
-    """Versions, lengths, names and counts are what they must be, or nothing."""
     fields = list(FIELDS)
     fields[place] = value
     with pytest.raises(Malformed):
@@ -146,30 +117,27 @@ def test_headers_of_any_other_form_are_refused(place: int, value: Any) -> None:
 
 @pytest.mark.parametrize("count", [0, 17, 4096])
 def test_a_public_header_counts_its_bodies(count: int) -> None:
-    """At most sixteen stand in a leaf."""
     with pytest.raises(Malformed):
         parse_header(codec.encode([*FIELDS[:5], 1, count, FIELDS[7]]))
 
 
 @pytest.mark.parametrize("fields", [FIELDS[:7], [*FIELDS, 1], {}, None, 5, "x", [FIELDS], []])
 def test_other_shapes_are_no_headers(fields: Any) -> None:
-    """Eight members, no more and no fewer."""
     with pytest.raises(Malformed):
         parse_header(codec.encode(fields))
 
 
 def test_private_entries_are_filled_to_a_power_of_two() -> None:
-    """The count is not the class: 1 to 4 pupils look alike, and so do 17 to 32."""
+    """Entries of 1 to 4 records look alike, and so do entries of 17 to 32."""
     expected = {1: 4, 3: 4, 4: 4, 5: 8, 8: 8, 9: 16, 25: 32, 2049: 4096, 4096: 4096}
     assert {real: padded_count(real) for real in expected} == expected
 
 
 def test_a_private_root_is_over_all_hashes_ascending() -> None:
-    """Real and padding records, whatever order the list had."""
     records = tuple(record(number=number) for number in range(5))
     bodies = PrivateBodies(padding_seed=seed("p"), records=records)
     made = sign_private(bodies, ledger_id=bytes(32), agency="sport", created_day=DAY, signer=SIGNER)
-    hashes = sorted([one.hash for one in records] + padding_hashes(seed("p"), 3))
+    hashes = sorted([record.hash for record in records] + padding_hashes(seed("p"), 3))
     assert bodies.hashes == hashes
     assert (made.header.records_count, made.header.records_root) == (8, tree_root(hashes))
     assert made.bodies == ()
@@ -179,7 +147,6 @@ def test_a_private_root_is_over_all_hashes_ascending() -> None:
 
 
 def test_an_empty_or_too_large_entry_cannot_be_signed() -> None:
-    """1 to 4,096 records; the same record cannot stand twice."""
     fields: dict[str, Any] = {"ledger_id": bytes(32), "agency": "sport", "created_day": DAY, "signer": SIGNER}
     for records in ((), (record(),) * 2, (record(),) * 4097):
         with pytest.raises(Malformed):
@@ -193,7 +160,6 @@ def test_an_empty_or_too_large_entry_cannot_be_signed() -> None:
 
 
 def test_public_bodies_stand_in_the_order_of_their_hashes() -> None:
-    """One entry has one form."""
     bodies = [b"one", b"two", b"three"]
     made = sign_public(bodies, ledger_id=bytes(32), agency="sport", created_day=DAY, signer=SIGNER)
     assert list(made.bodies) == sorted(bodies, key=lambda body: sha(b"\x00", body))
@@ -202,6 +168,5 @@ def test_public_bodies_stand_in_the_order_of_their_hashes() -> None:
 
 @pytest.mark.parametrize("hashes", [[b"b", b"a"], [b"a", b"a"], [b"a", b"b", b"b"]])
 def test_record_hashes_ascend_each_once(hashes: list[bytes]) -> None:
-    """Two orders would be two roots of one list."""
     with pytest.raises(Malformed):
         records_root(hashes)

@@ -1,7 +1,7 @@
-"""ledger.records.portfolio: the record verdict, each of its rules broken once on purpose.
+"""Tests of `ledger.records.portfolio`: which records may be added to a portfolio.
 
-An attack takes a pupil who is enrolled in school-1 and told, and returns one record (with its author, if
-it is not the clerk of school-1). Exactly the rules expected are broken, and the portfolio is as before.
+Each attack gets a pupil of school-1 and returns a record that breaks a rule, with its author unless that is
+the school's clerk. `test_the_attack_is_named_and_changes_nothing` runs them all.
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ def staff(
     *,
     is_office: bool = False,
 ) -> RecordAuthor:
-    """Somebody with one scope."""
+    """Return a member of staff with a single scope."""
     scope = Scope(role=role, unit=unit, kinds=kinds, is_office=is_office)
     return RecordAuthor(office="staff", scopes=(scope,))
 
@@ -47,7 +47,7 @@ DESK = RecordAuthor(office="desk")
 
 @dataclass
 class Pupil:
-    """A pupil under test: what was recorded, and a way to go on."""
+    """A pupil's portfolio that a test adds records to."""
 
     portfolio: Portfolio
 
@@ -59,19 +59,19 @@ class Pupil:
         return one
 
     def judge(self, one: Record, author: RecordAuthor | None = None, day: int = DAY) -> list[Violation]:
-        """What a record breaks; it is the clerk's, or the desk's where clerks write no such kind."""
+        """Return a record's violations. The default author is the clerk, or the desk key for its kinds."""
         kind = RECORD_SCHEMA.kinds.get(one.kind)
         author = author or (DESK if kind and kind.writers == (("desk", "portfolio"),) else CLERK)
         return judge(self.portfolio, one, author, day=day)
 
 
 def newcomer() -> Pupil:
-    """A pupil of whom nothing is known."""
+    """Return a pupil without any record."""
     return Pupil(Portfolio(record_schema=RECORD_SCHEMA))
 
 
 def pupil(**enrolment: Any) -> Pupil:
-    """A pupil whose family was told and who is enrolled in school-1."""
+    """Return a pupil whose family was told and who is enrolled in school-1."""
     anna = newcomer()
     anna.take(record("notice"))
     anna.take(record("enrolment", **enrolment))
@@ -82,13 +82,13 @@ def pupil(**enrolment: Any) -> Pupil:
 
 
 def withdrawal(of: Record, reason: str = "entered_in_error", **changes: Any) -> Record:
-    """The withdrawal of a record."""
+    """Return the withdrawal of a record."""
     basis = changes.pop("basis", of.basis)
     return record(of.kind, number=900, supersedes=of.hash, basis=basis, reason_code=reason, **changes)
 
 
 def exam(**fields: Any) -> Record:
-    """An exam's result, which the examination office adds to the school's portfolio."""
+    """Return an exam's result, which the examination office adds to the school's portfolio."""
     return record(**({"office": "exams", "number": 50, "result_type": "exam_oge", "term": "year"} | fields))
 
 
@@ -96,7 +96,7 @@ EXAMINER = staff("examiner", "exams", is_office=True)
 
 
 def consent(**fields: Any) -> Record:
-    """A consent that names references."""
+    """Return a consent that names references."""
     values: dict[str, Any] = {
         "purpose": "admission",
         "kinds": ["reference", "subject_result"],
@@ -111,140 +111,126 @@ def consent(**fields: Any) -> Record:
 
 
 def consent_withdrawal(of: Record) -> Record:
-    """The family takes a consent back."""
+    """Return the record by which the family takes a consent back."""
     fields = {"target": of.hash.hex(), "channel": "family_key", "received_on": TODAY}
     return record("consent_withdrawal", **fields)
 
 
 def under(consent_record: Record, **fields: Any) -> Record:
-    """A result that rests on a consent."""
+    """Return a result that rests on a consent."""
     return record(basis=Basis(consent=consent_record.hash), **fields)
 
 
 def award(**fields: Any) -> Record:
-    """A prize."""
+    """Return a prize."""
     values = {"event_code": "olymp-1", "level": "regional", "status": "winner", "date": TODAY}
     return record("contest_award", **(values | fields))
 
 
 @pytest.mark.parametrize("case", ATTACKS, ids=str)
 def test_the_attack_is_named_and_changes_nothing(case: Attack) -> None:
-    """Every refusal names its rule; the portfolio is as before and a right record still goes in."""
+    """The refusal names the expected rule, the portfolio is unchanged, and a valid record can follow."""
     anna = newcomer() if case.options.get("new") else pupil()
     made = case.make(anna)
     one, author = (made, CLERK) if isinstance(made, Record) else made
     before = replace(anna.portfolio, live=dict(anna.portfolio.live))
     found = anna.judge(one, author)
-    names = [each.rule.name for each in found]
+    names = [violation.rule.name for violation in found]
     assert case.rule in names
     assert set(names) <= {case.rule} | case.also
-    assert all(each.record == one.hash for each in found)
+    assert all(violation.record == one.hash for violation in found)
     assert anna.portfolio == before
     anna.take(record("notice", number=66, text_hash="ef" * 32))
 
 
 @attack("record.kind")
 def a_kind_that_is_not_on_the_list(anna: Pupil) -> Record:
-    """What is not on the list cannot be recorded."""
     return record("behaviour", basis=Basis(act="273-fz"), remark="rude")
 
 
 @attack("record.kind")
 def padding_as_a_record(anna: Pupil) -> Record:
-    """Padding says nothing of anybody."""
     return record("padding", basis=Basis(act="273-fz"))
 
 
 @attack("record.fields")
 def a_field_that_the_kind_has_not(anna: Pupil) -> Record:
-    """A remark beside the grade."""
     return record(remark="lazy")
 
 
 @attack("record.fields")
 def a_value_outside_of_its_scale(anna: Pupil) -> Record:
-    """ru5 has no six."""
     return record(value="6")
 
 
 @attack("record.fields")
 def a_list_in_place_of_a_value(anna: Pupil) -> Record:
-    """A type that later rules would stumble over."""
     return record("enrolment", number=2, date=[FIRST_DAY])
 
 
 @attack("record.fields")
 def a_withdrawal_with_a_story_in_place_of_a_reason(anna: Pupil) -> Record:
-    """A reason is one of four codes, never a text about the pupil."""
+    """A reason is a code, never a text about the pupil."""
     return withdrawal(anna.take(record()), "she copied from Boris")
 
 
 @attack("record.fields")
 def a_withdrawal_of_nothing(anna: Pupil) -> Record:
-    """A withdrawal names what it takes back."""
     return record(basis=Basis(act="273-fz"), reason_code="court")
 
 
 @attack("record.period")
 def a_period_that_is_not_that_of_the_fields(anna: Pupil) -> Record:
-    """A result of one year filed under another."""
     return record(period="2025/2026")
 
 
 @attack("record.period")
 def a_name_in_place_of_a_period(anna: Pupil) -> Record:
-    """A kind without a date has a period too, and it is no place for a text."""
     return record("alias", period="Иванов Иван", other_subject="ab" * 32)
 
 
 @attack("record.period")
 def a_period_of_two_years_apart(anna: Pupil) -> Record:
-    """A school year is two years in a row."""
     return withdrawal(anna.take(record()), period="2026/2028")
 
 
 @attack("record.date")
 def a_date_in_the_future(anna: Pupil) -> Record:
-    """Nothing has happened the day after tomorrow."""
     return award(date=IN_TWO_DAYS)
 
 
 @attack("record.date")
 def a_date_before_the_first_enrolment(anna: Pupil) -> Record:
-    """What happened before the child came belongs to another agency."""
+    """Events before the enrolment belong to another school."""
     return award(date="2026-08-31", period="2025/2026")
 
 
 @attack("record.date")
 def a_notice_shown_in_the_future(anna: Pupil) -> Record:
-    """The family was told, not: will be told."""
     return record("notice", number=3, shown_on=IN_TWO_DAYS, text_hash="12" * 32)
 
 
 @attack("record.notice", new=True)
 def a_record_before_its_notice(anna: Pupil) -> Record:
-    """No record about a child before its family was told."""
     return record("enrolment")
 
 
 @attack("record.notice")
 def a_record_after_the_notice_was_withdrawn(anna: Pupil) -> Record:
-    """The notice went to another family."""
-    notice = next(one for one in anna.portfolio.live.values() if one.kind == "notice")
+    notice = next(record for record in anna.portfolio.live.values() if record.kind == "notice")
     anna.take(withdrawal(notice, "misfiled"))
     return record()
 
 
 @attack("record.enrolment", new=True, also=("record.scope",))
 def a_result_without_an_enrolment(anna: Pupil) -> Record:
-    """A school writes of its own pupils."""
     anna.take(record("notice"))
     return record()
 
 
 @attack("record.declined")
 def a_result_of_a_declined_pupil(anna: Pupil) -> Record:
-    """The family said no: only what a law requires follows."""
+    """After the family's no, only records that a law requires may follow."""
     decline(anna)
     return record()
 
@@ -258,13 +244,12 @@ def a_result_of_a_declined_pupil_under_a_consent(anna: Pupil) -> Record:
 
 
 def decline(anna: Pupil) -> Record:
-    """The family says that nothing is to be recorded but what a law requires."""
+    """Record that the family allows only the records that a law requires."""
     return anna.take(record("restriction", number=2, scope="recording", **{"from": TODAY}))
 
 
 @attack("record.scope")
 def a_role_that_does_not_write_the_kind(anna: Pupil) -> tuple[Record, RecordAuthor]:
-    """A coach gives no grades."""
     return record(), staff("coach")
 
 
@@ -276,62 +261,57 @@ def a_clerk_who_writes_a_familys_will(anna: Pupil) -> tuple[Record, RecordAuthor
 
 @attack("record.scope")
 def a_clerk_who_takes_a_consent_back_by_a_familys_key(anna: Pupil) -> tuple[Record, RecordAuthor]:
-    """Nor may a clerk end one."""
     return consent_withdrawal(anna.take(consent())), CLERK
 
 
 @attack("record.request", also=("record.family_key",))
 def a_clerk_who_makes_a_familys_key(anna: Pupil) -> tuple[Record, RecordAuthor]:
-    """Whoever holds it could speak for the family."""
+    """The holder of the key could speak for the family."""
     return slip("ab" * 32, made_by="family"), CLERK
 
 
 @attack("record.family_key")
 def a_clerk_who_prints_one_more_slip_for_an_opened_one(anna: Pupil) -> tuple[Record, RecordAuthor]:
-    """Nobody makes alone what can speak for a family that has its key."""
+    """A single clerk must not make a further slip once the family has opened a slip."""
     return slip("ab" * 32), CLERK
 
 
 def slip(name: str, **fields: Any) -> Record:
-    """One more key of a family."""
+    """Return a further slip of the family."""
     values = {"holder": "guardian", "scope": "full", "made_by": "agency"} | fields
     return record("family_key", number=5, printed=key(name), key=key(name).public_key.hex(), **values)
 
 
 @attack("record.request")
 def a_desk_that_writes_a_familys_will(anna: Pupil) -> tuple[Record, RecordAuthor]:
-    """No request of the family, a mark's request, another child's: a node's word alone counts for nothing."""
+    """A family's wish needs the family's signed request."""
     return record("objection", target="ab" * 32, reason_code="wrong_fact", date=TODAY), DESK
 
 
 @attack("record.scope")
 def a_kind_outside_of_the_scope(anna: Pupil) -> tuple[Record, RecordAuthor]:
-    """A grant for attendance is none for grades."""
     return record(), staff(kinds=("attendance_summary",))
 
 
 @attack("record.scope")
 def a_clerk_of_another_unit(anna: Pupil) -> tuple[Record, RecordAuthor]:
-    """School-2 writes of a pupil of school-1."""
     return record(), staff(unit="school-2")
 
 
 @attack("record.scope")
 def an_author_without_an_opened_scope(anna: Pupil) -> tuple[Record, RecordAuthor]:
-    """A commitment that nobody opens gives no right."""
     return record(), RecordAuthor(office="staff")
 
 
 @attack("record.scope")
 def half_of_two_scopes(anna: Pupil) -> tuple[Record, RecordAuthor]:
-    """The role of one grant and the unit of another make no third."""
+    """The role of a grant and the unit of another grant must not be combined."""
     scopes = (*staff("clerk", "school-2").scopes, *staff("coach", "school-1").scopes)
     return record(), RecordAuthor(office="staff", scopes=scopes)
 
 
 @attack("record.scope")
 def a_record_in_another_schools_name(anna: Pupil) -> Record:
-    """The portfolio is school-1's, and the mark is to be school-2's."""
     return record(org_id="school-2")
 
 
@@ -344,7 +324,7 @@ def a_correction_that_takes_a_pupil_over(anna: Pupil) -> tuple[Record, RecordAut
 
 @attack("record.scope")
 def a_school_that_adds_awards_to_another_schools_portfolio(anna: Pupil) -> tuple[Record, RecordAuthor]:
-    """Not even kinds that offices add: a school's key writes in its own portfolios only."""
+    """A school's key writes only in the school's own portfolios."""
     return award(), staff(unit="school-2")
 
 
@@ -356,19 +336,16 @@ def a_school_that_calls_itself_an_office(anna: Pupil) -> tuple[Record, RecordAut
 
 @attack("record.scope")
 def an_office_that_writes_in_another_offices_name(anna: Pupil) -> tuple[Record, RecordAuthor]:
-    """Each office answers for its own results."""
     return exam(office="sport"), EXAMINER
 
 
 @attack("record.scope")
 def an_office_that_gives_marks(anna: Pupil) -> tuple[Record, RecordAuthor]:
-    """Marks of a term are the school's alone."""
     return record(office="exams"), staff("clerk", "exams", is_office=True)
 
 
 @attack("record.scope")
 def an_office_that_enrols_at_a_school(anna: Pupil) -> tuple[Record, RecordAuthor]:
-    """An office cannot make a pupil of a school."""
     return record("enrolment", office="exams", number=2, date=TODAY), staff("clerk", "exams", is_office=True)
 
 
@@ -381,20 +358,19 @@ def a_teacher_who_corrects_an_exam_into_a_term(anna: Pupil) -> Record:
 
 @attack("record.supersedes")
 def an_examiner_who_corrects_a_term_into_an_exam(anna: Pupil) -> tuple[Record, RecordAuthor]:
-    """Nor does an examiner reach into the school's results."""
     stands = anna.take(record())
     return exam(supersedes=stands.hash), EXAMINER
 
 
 @attack("record.supersedes")
 def a_teacher_who_withdraws_an_exam(anna: Pupil) -> Record:
-    """A withdrawal is judged as what it takes back."""
+    """A withdrawal is judged like the record that it takes back."""
     return withdrawal(anna.take(exam(), EXAMINER))
 
 
 @attack("record.scope")
 def the_desk_giving_grades(anna: Pupil) -> tuple[Record, RecordAuthor]:
-    """The node writes what families and the node do, nothing about school."""
+    """The desk key writes only records of families and of the node."""
     return record(), DESK
 
 
@@ -413,52 +389,46 @@ def a_pupil_who_comes_back_to_the_old_portfolio(anna: Pupil) -> Record:
 
 
 def transfer(**changes: Any) -> Record:
-    """The pupil leaves school-1."""
+    """Return the pupil leaves school-1."""
     fields = {"from_org": "school-1", "exit_type": "transferred", "date": TODAY}
     return record("transfer", **(fields | changes))
 
 
 @attack("record.basis")
 def another_act_than_that_of_the_kind(anna: Pupil) -> Record:
-    """A law about something else."""
     return record(basis=Basis(act="152-fz"))
 
 
 @attack("record.basis")
 def a_consent_for_what_a_law_requires(anna: Pupil) -> Record:
-    """What rests on law cannot be made to hang on a consent."""
+    """A record that rests on law must not depend on a consent."""
     given = anna.take(consent())
     return record("enrolment", number=2, date=TODAY, basis=Basis(consent=given.hash))
 
 
 @attack("record.basis")
 def a_consent_that_is_not_there(anna: Pupil) -> Record:
-    """A hash of nothing."""
     return record(basis=Basis(consent=bytes(32)))
 
 
 @attack("record.basis")
 def another_record_as_the_consent(anna: Pupil) -> Record:
-    """A grade is no consent."""
     stands = anna.take(record(term="q2", number=8))
     return under(stands)
 
 
 @attack("record.basis")
 def a_consent_that_is_not_yet_in_force(anna: Pupil) -> Record:
-    """From tomorrow on."""
     return under(anna.take(consent(valid_from=TOMORROW)))
 
 
 @attack("record.basis")
 def a_consent_that_has_ended(anna: Pupil) -> Record:
-    """Until yesterday."""
     return under(anna.take(consent(valid_until="2026-09-03")))
 
 
 @attack("record.basis")
 def a_consent_that_was_withdrawn(anna: Pupil) -> Record:
-    """The family took it back."""
     given = anna.take(consent())
     anna.take(consent_withdrawal(given))
     return under(given)
@@ -466,7 +436,6 @@ def a_consent_that_was_withdrawn(anna: Pupil) -> Record:
 
 @attack("record.basis")
 def a_consent_that_does_not_name_the_kind(anna: Pupil) -> Record:
-    """A consent for references is none for grades."""
     return under(anna.take(consent(kinds=["reference"])))
 
 
@@ -477,14 +446,14 @@ def a_reference(anna: Pupil) -> tuple[Record, RecordAuthor]:
 
 
 def reference(basis: Basis) -> Record:
-    """That another registry holds something."""
+    """Return a reference to an entry of another registry."""
     fields = {"registry_code": "gto_register", "opaque_handle": "ab" * 16, "valid_until": "2027-01-01"}
     return record("reference", basis=basis, **fields)
 
 
 @attack("record.supersedes", also=("record.identity",))
 def a_correction_of_a_record_that_is_not_live(anna: Pupil) -> Record:
-    """Twice corrected would leave two truths."""
+    """Two corrections of the same record would both be live."""
     first = anna.take(record())
     anna.take(record(number=2, supersedes=first.hash, value="4"))
     return record(number=3, supersedes=first.hash, value="3")
@@ -500,14 +469,12 @@ def a_correction_of_another_pupils_record(anna: Pupil) -> Record:
 
 @attack("record.supersedes")
 def a_correction_into_another_kind(anna: Pupil) -> Record:
-    """An award cannot take the place of a grade."""
     stands = anna.take(record())
     return award(supersedes=stands.hash)
 
 
 @attack("record.supersedes")
 def a_withdrawal_of_a_withdrawn_record(anna: Pupil) -> Record:
-    """There is nothing left to take back."""
     stands = anna.take(record())
     anna.take(withdrawal(stands))
     return withdrawal(stands, "court")
@@ -515,7 +482,7 @@ def a_withdrawal_of_a_withdrawn_record(anna: Pupil) -> Record:
 
 @attack("record.identity")
 def the_same_correction_twice(anna: Pupil) -> Record:
-    """A colleague signs again what was handed over, and the first copy had been taken."""
+    """A colleague signs a correction again that the node had already taken."""
     stands = anna.take(record())
     anna.take(record(number=2, supersedes=stands.hash, value="4"))
     return record(number=3, supersedes=stands.hash, value="4")
@@ -523,7 +490,7 @@ def the_same_correction_twice(anna: Pupil) -> Record:
 
 @attack("record.identity")
 def the_same_withdrawal_twice(anna: Pupil) -> Record:
-    """A withdrawal has no identity of its own, and is known again all the same."""
+    """A withdrawal has no identity, but a repetition is still recognised."""
     stands = anna.take(record())
     anna.take(withdrawal(stands))
     return withdrawal(stands)
@@ -531,21 +498,19 @@ def the_same_withdrawal_twice(anna: Pupil) -> Record:
 
 @attack("record.identity")
 def the_same_fact_twice(anna: Pupil) -> Record:
-    """Two teachers import one list."""
     anna.take(record())
     return record(number=2)
 
 
 @attack("record.identity")
 def another_value_of_the_same_fact(anna: Pupil) -> Record:
-    """A better grade beside the one that stands."""
     anna.take(record())
     return record(number=2, value="4")
 
 
 @attack("record.identity")
 def another_value_under_a_code_with_a_russian_letter(anna: Pupil) -> Record:
-    """``phys`` and a ``рhys`` that begins with a Russian р are one subject to whoever reads them."""
+    """``phys`` and a ``рhys`` that begins with a Russian р look the same to a reader."""
     anna.take(record(subject_code="phys"))
     return record(number=2, subject_code="рhys", value="2")
 
@@ -559,7 +524,6 @@ def another_status_under_the_code_of_an_event_typed_on_the_other_keyboard(anna: 
 
 @attack("record.identity")
 def a_correction_onto_another_fact_that_stands(anna: Pupil) -> Record:
-    """Term 2 corrected into a second term 1."""
     anna.take(record())
     second = anna.take(record(number=2, term="q2"))
     return record(number=3, supersedes=second.hash, term="q1", value="3")
@@ -569,12 +533,11 @@ def a_correction_onto_another_fact_that_stands(anna: Pupil) -> Record:
 
 
 def names(found: list[Violation]) -> list[str]:
-    """The rules that were named."""
-    return [one.rule.name for one in found]
+    """Return the rules that were named."""
+    return [violation.rule.name for violation in found]
 
 
-def test_a_conflict_names_what_stands_and_whether_it_says_the_same() -> None:
-    """Equal ones are dropped by the tool, others are shown to the person."""
+def test_a_conflict_names_the_existing_record_and_whether_it_is_equal() -> None:
     anna = pupil()
     stands = anna.take(record())
     [equal] = anna.judge(record(number=2))
@@ -584,7 +547,6 @@ def test_a_conflict_names_what_stands_and_whether_it_says_the_same() -> None:
 
 
 def test_the_same_mark_under_a_code_that_looks_the_same_is_recorded_already() -> None:
-    """A list typed on the other keyboard adds nothing and alarms nobody."""
     anna = pupil()
     anna.take(record(subject_code="PE"))
     [found] = anna.judge(record(number=2, subject_code="ре"))
@@ -601,14 +563,12 @@ def test_a_fact_that_was_corrected_to_the_same_content_is_equal() -> None:
 
 
 def test_after_a_withdrawal_the_identity_is_free_again() -> None:
-    """A grade entered for the wrong pupil makes room for the right one."""
     anna = pupil()
     anna.take(withdrawal(anna.take(record())))
     anna.take(record(number=2, value="3"))
 
 
 def test_a_correction_may_keep_its_identity() -> None:
-    """That is what a correction is."""
     anna = pupil()
     stands = anna.take(record())
     corrected = anna.take(record(number=2, supersedes=stands.hash, value="4"))
@@ -616,14 +576,12 @@ def test_a_correction_may_keep_its_identity() -> None:
 
 
 def test_exams_survive_the_familys_no() -> None:
-    """Exams rest on law."""
     anna = pupil()
     decline(anna)
     anna.take(exam(), EXAMINER)
 
 
 def test_a_declined_family_can_have_a_record_taken_back() -> None:
-    """The no must not protect an error from its withdrawal."""
     anna = pupil()
     stands = anna.take(record())
     decline(anna)
@@ -631,8 +589,7 @@ def test_a_declined_family_can_have_a_record_taken_back() -> None:
     assert stands.hash not in anna.portfolio.live
 
 
-def test_what_rested_on_a_consent_can_be_taken_back_after_it() -> None:
-    """The end of a consent must not fix what was written under it."""
+def test_a_record_under_a_consent_can_be_withdrawn_after_the_consent_ended() -> None:
     anna = pupil()
     given = anna.take(consent())
     stands = anna.take(under(given))
@@ -641,7 +598,6 @@ def test_what_rested_on_a_consent_can_be_taken_back_after_it() -> None:
 
 
 def test_a_school_may_correct_its_records_after_the_pupil_has_left() -> None:
-    """A mark that was entered for the wrong child is taken back whenever it is noticed."""
     anna = pupil()
     stands = anna.take(record())
     anna.take(transfer())
@@ -649,7 +605,6 @@ def test_a_school_may_correct_its_records_after_the_pupil_has_left() -> None:
 
 
 def test_a_withdrawn_transfer_did_not_happen() -> None:
-    """The pupil of another class was meant: this pupil is still here."""
     anna = pupil()
     anna.take(withdrawal(anna.take(transfer())))
     assert anna.portfolio.left_on == ""
@@ -657,7 +612,6 @@ def test_a_withdrawn_transfer_did_not_happen() -> None:
 
 
 def test_a_family_that_takes_its_no_back_is_recorded_again() -> None:
-    """The slip that said no ends the no."""
     anna = pupil()
     no = decline(anna)
     assert anna.portfolio.is_declined
@@ -667,7 +621,7 @@ def test_a_family_that_takes_its_no_back_is_recorded_again() -> None:
 
 
 def test_an_office_and_a_school_record_one_fact_without_hearing_of_each_other() -> None:
-    """Else an office would learn by trying what a school has recorded."""
+    """Otherwise an office could find out by trying which facts a school has recorded."""
     anna = pupil()
     anna.take(award())
     anna.take(award(office="sport"), staff("clerk", "sport", is_office=True))
@@ -680,24 +634,23 @@ def test_a_date_of_the_day_after_is_taken() -> None:
 
 
 def test_offices_keep_portfolios_of_their_own() -> None:
-    """A federation enrols its athletes as a school enrols pupils."""
     anna, federation = newcomer(), staff("clerk", "sport", is_office=True)
     anna.take(record("notice", school="sport"), federation)
     anna.take(award(school="sport"), federation)
 
 
 def test_records_of_an_entry_are_judged_in_one_order() -> None:
-    """Notice, enrolment, keys, then by hash: whoever made the list, in whatever order."""
+    """The order is notice, enrolment, keys, and then the rest by hash."""
     family = slip("ab" * 32)
     grades = sorted((record(number=n, term=f"q{n}") for n in (1, 2, 3)), key=lambda one: one.hash)
     expected = [record("notice"), record("enrolment"), family, *grades]
     assert order_in_entry(reversed(expected)) == expected
     anna = newcomer()
-    for one in (expected[0], expected[1], *grades):
-        anna.take(one)
+    for added in (expected[0], expected[1], *grades):
+        anna.take(added)
 
 
 def test_an_hour_at_the_end_of_the_calendar_is_no_crash() -> None:
-    """Whoever writes a log chooses its hours."""
+    """The owner of a log chooses its hours."""
     [found] = pupil().judge(award(), day=HOUR_MAX // 24)
     assert found.rule.name == "record.period" and "no longer kept" in found.detail

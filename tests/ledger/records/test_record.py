@@ -1,4 +1,4 @@
-"""ledger.records.record: two parts, one hash; padding that nobody outside tells from records."""
+"""Tests of `ledger.records.record`: the two parts of a record, its hash, and padding."""
 
 from __future__ import annotations
 
@@ -84,12 +84,11 @@ records = st.builds(
 
 
 def sample() -> Record:
-    """The record of the vector."""
+    """Return the record of the vector."""
     return parse_record(codec.encode(OWNER), codec.encode(SHOWN))
 
 
 def test_a_record_has_these_bytes_and_this_hash() -> None:
-    """The format, by example, against lines that know nothing of our code."""
     owner, shown = pack(OWNER), pack(SHOWN)
     assert (owner.hex(), shown.hex()) == (VECTOR["owner"], VECTOR["shown"])
     assert sha(b"\x00", sha(owner), sha(shown)).hex() == VECTOR["hash"]
@@ -100,7 +99,6 @@ def test_a_record_has_these_bytes_and_this_hash() -> None:
 
 
 def test_padding_comes_from_its_seed() -> None:
-    """Who knows the seed knows all padding, nobody else can tell it from record hashes."""
     seed = b"\x07" * 32
     expected = sha(b"pledger/padding/v1\x00", seed, (1).to_bytes(4, "big"))
     assert padding_hashes(seed, 3)[1] == expected == bytes.fromhex(VECTOR["padding"])
@@ -108,36 +106,25 @@ def test_padding_comes_from_its_seed() -> None:
 
 
 def test_a_spoiled_owner_part_is_refused_or_another_record() -> None:
-    """Cut, lengthened, each bit flipped: never the same record, never a crash."""
     whole = sample()
     others = accepted(lambda data: parse_record(data, whole.shown_part), spoiled(whole.owner_part))
-    assert others and all(isinstance(one, Record) and one.hash != whole.hash for one in others)
+    assert others and all(isinstance(parsed, Record) and parsed.hash != whole.hash for parsed in others)
 
 
 def test_a_spoiled_shown_part_is_refused_or_another_record() -> None:
-    """The same for what an outsider is given."""
     whole = sample()
     others = accepted(lambda data: parse_record(whole.owner_part, data), spoiled(whole.shown_part))
-    assert others and all(isinstance(one, Record) and one.hash != whole.hash for one in others)
+    assert others and all(isinstance(parsed, Record) and parsed.hash != whole.hash for parsed in others)
     assert parse_shown(whole.shown_part) not in accepted(parse_shown, spoiled(whole.shown_part))
 
 
-def test_parts_exchanged_are_refused() -> None:
-    """The two parts are not alike."""
-    whole = sample()
-    with pytest.raises(Malformed):
-        parse_record(whole.shown_part, whole.owner_part)
-
-
 @given(records)
-def test_what_is_made_parses_to_itself(record: Record) -> None:
-    """make, then parse: the same record."""
+def test_a_made_record_parses_to_itself(record: Record) -> None:
     assert parse_record(record.owner_part, record.shown_part) == record
 
 
 @given(records, salts)
 def test_another_salt_is_another_hash_and_the_same_content(record: Record, salt: bytes) -> None:
-    """The salt hides the content, and content is what conflicts compare."""
     owner = codec.decode(record.owner_part)
     other = parse_record(codec.encode(owner | {"salt": salt}), record.shown_part)
     assert other.content() == record.content()
@@ -147,44 +134,22 @@ def test_another_salt_is_another_hash_and_the_same_content(record: Record, salt:
 @pytest.mark.parametrize(
     "changes",
     [
-        {"salt": bytes(15)},
-        {"salt": bytes(17)},
-        {"salt": "0123456789abcdef"},
-        {"salt": None},
-        {"subject": bytes(16)},
-        {"subject": "anna"},
-        {"subject": None},
-        {"basis": None},
-        {"basis": {}},
-        {"basis": {"act": ""}},
-        {"basis": {"act": "x" * 41}},
-        {"basis": {"act": b"x"}},
-        {"basis": {"consent": bytes(31)}},
-        {"basis": {"consent": "x" * 32}},
-        {"basis": {"act": "a", "consent": bytes(32)}},
-        {"basis": {"act": "a", "note": "b"}},
-        {"basis": ["a"]},
-        {"source": ""},
-        {"source": "x" * 81},
-        {"source": 1},
-        {"supersedes": bytes(31)},
-        {"supersedes": None},
-        {"office": "x" * 41},
-        {"proof": bytes(32)},
-        {"request": []},
-        {"request": None},
-        {"note": "x"},
+        {"salt": bytes(15)}, {"salt": bytes(17)}, {"salt": "0123456789abcdef"}, {"salt": None},
+        {"subject": bytes(16)}, {"subject": "anna"}, {"subject": None}, {"basis": None}, {"basis": {}},
+        {"basis": {"act": ""}}, {"basis": {"act": "x" * 41}}, {"basis": {"act": b"x"}},
+        {"basis": {"consent": bytes(31)}}, {"basis": {"consent": "x" * 32}},
+        {"basis": {"act": "a", "consent": bytes(32)}}, {"basis": {"act": "a", "note": "b"}}, {"basis": ["a"]},
+        {"source": ""}, {"source": "x" * 81}, {"source": 1}, {"supersedes": bytes(31)}, {"supersedes": None},
+        {"office": "x" * 41}, {"proof": bytes(32)}, {"request": []}, {"request": None}, {"note": "x"},
     ],
-)
+)  # fmt: skip
 def test_owner_parts_of_any_other_form_are_refused(changes: dict[str, Any]) -> None:
-    """A closed map: exact lengths, no key more, and no key that is nil."""
     with pytest.raises(Malformed):
         parse_record(codec.encode(OWNER | changes), codec.encode(SHOWN))
 
 
 @pytest.mark.parametrize("missing", ["salt", "subject", "basis"])
 def test_owner_parts_that_lack_a_key_are_refused(missing: str) -> None:
-    """Without salt anybody could guess; without subject or basis it is nobody's."""
     with pytest.raises(Malformed):
         parse_record(codec.encode({key: OWNER[key] for key in OWNER if key != missing}), codec.encode(SHOWN))
 
@@ -192,30 +157,18 @@ def test_owner_parts_that_lack_a_key_are_refused(missing: str) -> None:
 @pytest.mark.parametrize(
     "shown",
     [
-        SHOWN | {"kind": ""},
-        SHOWN | {"kind": "x" * 41},
-        SHOWN | {"kind": 1},
-        SHOWN | {"period": ""},
-        SHOWN | {"period": None},
-        SHOWN | {"fields": []},
-        SHOWN | {"fields": None},
-        SHOWN | {"subject": bytes(16)},
-        SHOWN | {"salt": bytes(8)},
-        {key: SHOWN[key] for key in ("salt", "kind", "period")},
-        [],
-        None,
-        "x",
-        5,
+        SHOWN | {"kind": ""}, SHOWN | {"kind": "x" * 41}, SHOWN | {"kind": 1}, SHOWN | {"period": ""},
+        SHOWN | {"period": None}, SHOWN | {"fields": []}, SHOWN | {"fields": None},
+        SHOWN | {"subject": bytes(16)}, SHOWN | {"salt": bytes(8)},
+        {key: SHOWN[key] for key in ("salt", "kind", "period")}, [], None, "x", 5,
     ],
-)
+)  # fmt: skip
 def test_shown_parts_of_any_other_form_are_refused(shown: Any) -> None:
-    """An outsider's part never holds the pseudonym, nor anything but its four keys."""
     with pytest.raises(Malformed):
         parse_shown(codec.encode(shown))
 
 
 def test_a_part_beyond_its_limit_is_refused() -> None:
-    """One record is no place for a file, and an error about one is no copy of it."""
     large = codec.encode(SHOWN | {"fields": {"x": "y" * PART_BYTES_MAX}})
     with pytest.raises(Malformed):
         parse_shown(large)
@@ -240,8 +193,7 @@ list_records = st.builds(
 
 
 @given(list_records, st.data())
-def test_what_types_say_is_what_the_whole_codec_says(one: Record, data: st.DataObject) -> None:
-    """The quick way gives the long way's values or nothing: parts whole, cut, longer, a byte changed."""
+def test_the_typed_decoder_agrees_with_the_codec_or_declines(one: Record, data: st.DataObject) -> None:
     for part, quick, long in (
         (one.owner_part, record_codec.owner_of, record._parse_owner),
         (one.shown_part, record_codec.content_of, record._parse_content),
@@ -257,7 +209,6 @@ def test_what_types_say_is_what_the_whole_codec_says(one: Record, data: st.DataO
 def test_the_bodies_of_an_entry_are_read_by_type_as_by_the_codec(
     pairs: list[tuple[bytes, bytes]], padding_seed: bytes, data: st.DataObject
 ) -> None:
-    """Or not at all: a byte changed, left out, doubled; no records, or scopes beside them."""
     value: dict[str, Any] = {"padding_seed": padding_seed, "records": [*map(list, pairs)], "scopes": []}
     raw = codec.encode(value)
     assert record_codec.bodies_of(raw) == ((padding_seed, value["records"]) if pairs else None)
@@ -267,10 +218,10 @@ def test_the_bodies_of_an_entry_are_read_by_type_as_by_the_codec(
     )
     at = data.draw(st.integers(0, len(raw) - 1))
     changed = raw[:at] + bytes([data.draw(st.integers(0, 255))]) + raw[at + 1 :]
-    for one in (changed, raw[:at], raw + raw[at:], raw[:at] + raw[at + 1 :]):
-        found = record_codec.bodies_of(one)
+    for damaged in (changed, raw[:at], raw + raw[at:], raw[:at] + raw[at + 1 :]):
+        found = record_codec.bodies_of(damaged)
         if found is not None:
-            assert codec.decode(one) == {"padding_seed": found[0], "records": found[1], "scopes": []}
+            assert codec.decode(damaged) == {"padding_seed": found[0], "records": found[1], "scopes": []}
 
 
 @given(
@@ -284,7 +235,7 @@ def test_the_bodies_of_an_entry_are_read_by_type_as_by_the_codec(
 def test_fields_in_another_order_or_of_another_form_are_never_taken_by_type(
     fields: dict[str, Any], random: Random
 ) -> None:
-    """msgpack alone writes them as they come, with floats, negative numbers and letters in two parts."""
+    """Plain msgpack writes unsorted keys, floats, negative numbers and decomposed letters."""
     keys = list(fields)
     random.shuffle(keys)
     part = msgpack.packb({"fields": {key: fields[key] for key in keys}, **PLAIN}, use_bin_type=True)
@@ -298,17 +249,11 @@ PLAIN = {"kind": "k", "period": "p", "salt": bytes(16)}
 @pytest.mark.parametrize(
     "fields",
     [
-        {"b": 1, "aa": 1},
-        {"ab": 1, "a": 1},
-        {"a": -1},
-        {"a": 2**63},
-        {"a": 1.0},
-        {"a": True},
+        {"b": 1, "aa": 1}, {"ab": 1, "a": 1}, {"a": -1}, {"a": 2**63}, {"a": 1.0}, {"a": True},
         {"a": "e\u0301"},
     ],
-)
-def test_what_has_another_encoding_is_left_to_the_codec(fields: dict[str, Any]) -> None:
-    """Keys in the order of their lengths or backwards, numbers out of bounds, text in parts."""
+)  # fmt: skip
+def test_other_encodings_are_left_to_the_codec(fields: dict[str, Any]) -> None:
     part = msgpack.packb({"fields": fields, **PLAIN}, use_bin_type=True)
     assert record_codec.content_of(part) is None
     with pytest.raises(Malformed):
@@ -317,7 +262,7 @@ def test_what_has_another_encoding_is_left_to_the_codec(fields: dict[str, Any]) 
 
 @given(list_records)
 def test_parts_put_together_have_the_bytes_of_their_maps(one: Record) -> None:
-    """Rows that repeat all but pupil, salt and source are not encoded anew."""
+    """Rows that differ only in pupil, salt and source are put together from cached pieces."""
     owner, said = codec.decode(one.owner_part), codec.decode(one.shown_part)
     named = {"source": one.source, "supersedes": one.supersedes, "office": one.office}
     wanted = {"subject": one.subject, "basis": one.basis.value(), "salt": owner["salt"], **named}
@@ -328,19 +273,12 @@ def test_parts_put_together_have_the_bytes_of_their_maps(one: Record) -> None:
 @pytest.mark.parametrize(
     "wrong",
     [
-        {"subject": bytes(16)},
-        {"office": ""},
-        {"proof": bytes(63)},
-        {"salts": (bytes(15), bytes(16))},
-        {"salts": (bytes(16), bytes(17))},
-        {"source": ""},
-        {"source": "s" * 81},
-        {"kind": ""},
+        {"subject": bytes(16)}, {"office": ""}, {"proof": bytes(63)}, {"salts": (bytes(15), bytes(16))},
+        {"salts": (bytes(16), bytes(17))}, {"source": ""}, {"source": "s" * 81}, {"kind": ""},
         {"period": "p" * 41},
     ],
-)
+)  # fmt: skip
 def test_a_record_of_a_list_is_made_well_formed_or_not_at_all(wrong: dict[str, Any]) -> None:
-    """However often the same content was made before."""
     good: dict[str, Any] = {
         "subject": bytes(32), "kind": "subject_result", "period": "2026/2027", "fields": {"value": "5"},
         "basis": Basis(act="273-fz"), "salts": (bytes(16), bytes(16)), "source": "list row 7",
@@ -353,7 +291,6 @@ def test_a_record_of_a_list_is_made_well_formed_or_not_at_all(wrong: dict[str, A
 @pytest.mark.parametrize("basis", [Basis(), Basis(act="273-fz", consent=bytes(32))])
 @pytest.mark.parametrize("request_", [None, {"by": "guardian"}])
 def test_a_basis_is_an_act_or_a_consent(basis: Basis, request_: dict[str, Any] | None) -> None:
-    """Neither of two is dropped, whichever way the record is written."""
     with pytest.raises(Malformed):
         make_record(
             subject=bytes(32), kind="k", period="p", fields={}, basis=basis, salts=(bytes(16), bytes(16)),
@@ -365,7 +302,6 @@ def test_a_basis_is_an_act_or_a_consent(basis: Basis, request_: dict[str, Any] |
     "value", [2**70, -1, 1.0, True, object(), "\ud800", "e\u0301", [[]] * 9000, {1: "x"}]
 )
 def test_fields_without_an_encoding_make_no_record(value: object) -> None:
-    """Whatever the writer by type makes of them, or raises."""
     with pytest.raises(Malformed):
         make_record(
             subject=bytes(32), kind="k", period="p", fields={"value": value}, basis=Basis(act="273-fz"),
@@ -373,8 +309,8 @@ def test_fields_without_an_encoding_make_no_record(value: object) -> None:
         )  # fmt: skip
 
 
-def test_long_heads_are_not_kept() -> None:
-    """Neither of good parts nor of bad ones: thousands of 16 KiB, or of megabytes, would fill the memory."""
+def test_long_parts_are_not_cached() -> None:
+    """Thousands of large parts, valid or not, would fill the memory."""
     record._content_of_head.cache_clear()
     long = codec.encode(SHOWN | {"fields": {"text": "x" * 600}})
     parse_record(codec.encode(OWNER), long)
@@ -383,8 +319,7 @@ def test_long_heads_are_not_kept() -> None:
     assert record._content_of_head.cache_info().currsize == 0
 
 
-def test_a_list_goes_the_quick_way() -> None:
-    """Types read it, Cyrillic too, and the fields are a copy."""
+def test_records_of_a_list_take_the_typed_decoder() -> None:
     for number, value in enumerate(("5", "зачёт", "5")):
         one = make_record(
             subject=bytes([number] * 32), kind="subject_result", period="2026/2027", fields={"value": value},

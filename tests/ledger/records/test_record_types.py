@@ -1,4 +1,4 @@
-"""The default list says what KINDS demands, and nothing that was feared fits into it, whoever signs."""
+"""Tests of the default record schema: it has the intended kinds, and no sensitive data fits into them."""
 
 from __future__ import annotations
 
@@ -55,10 +55,7 @@ TABLE = {
     "family_key": ("key holder scope made_by who", "key"),
     "handover": ("date", "date"),
     "alias": ("other_subject", "other_subject"),
-    "consent": (
-        "purpose kinds recipient valid_from valid_until text_hash lang share",
-        "share",
-    ),
+    "consent": ("purpose kinds recipient valid_from valid_until text_hash lang share", "share"),
     "consent_withdrawal": ("target channel received_on", "target"),
     "restriction": ("scope from", ""),
     "request": ("type received_on deadline state kinds? period?", "type received_on kinds period"),
@@ -125,13 +122,13 @@ GOOD: dict[str, dict[str, Any]] = {
 
 
 def good(kind: str, /, **changes: Any) -> dict[str, Any]:
-    """A good record of a kind with some fields changed or, where the value is None, left out."""
+    """Return a good record of a kind with some fields changed or, where the value is None, left out."""
     fields = {**copy.deepcopy(GOOD[kind]), **changes}
     return {key: value for key, value in fields.items() if value is not None}
 
 
 def paths(kind: str, fields: object) -> list[str]:
-    """The paths of the problems that a kind finds."""
+    """Return the paths of the fields that a kind refuses."""
     return [path for path, _ in check_fields(RECORD_SCHEMA.kinds[kind], fields)]
 
 
@@ -139,12 +136,11 @@ def paths(kind: str, fields: object) -> list[str]:
 
 
 def test_the_default_list_holds_the_kinds_of_the_table_and_no_other() -> None:
-    """Unlisted data has no place to go."""
     assert list(RECORD_SCHEMA.kinds) == list(TABLE)
 
 
-def test_a_familys_no_outlasts_all_that_it_is_about() -> None:
-    """Also what is recorded at the end of school, of a child whose family said no at its beginning."""
+def test_a_familys_no_is_kept_longer_than_any_record_it_covers() -> None:
+    """A family may say no in the first school year, about a record of the last."""
     kept = {name: kind.retention_months for name, kind in RECORD_SCHEMA.kinds.items()}
     no = [kept.pop(name) for name in ("restriction", "objection", "request")]
     assert min(no) >= max(kept.values()) + 15 * 12
@@ -152,7 +148,6 @@ def test_a_familys_no_outlasts_all_that_it_is_about() -> None:
 
 @pytest.mark.parametrize("name", TABLE)
 def test_each_kind_has_the_fields_and_the_identity_of_the_table(name: str) -> None:
-    """Nothing more may be recorded than the table names, and nothing required is optional."""
     fields, identity = (part.split() for part in TABLE[name])
     kind = RECORD_SCHEMA.kinds[name]
     assert kind.fields == tuple(field.rstrip("?") for field in fields)
@@ -162,14 +157,12 @@ def test_each_kind_has_the_fields_and_the_identity_of_the_table(name: str) -> No
 
 @pytest.mark.parametrize("name", TABLE)
 def test_each_kind_rests_on_what_the_table_says(name: str) -> None:
-    """Only what a law requires is kept of a pupil whose family declined."""
     expected = "law" if name in LAW.split() else "consent" if name == "reference" else "notice"
     assert RECORD_SCHEMA.kinds[name].basis == expected
 
 
 @pytest.mark.parametrize("name", TABLE)
 def test_each_kind_explains_itself_in_both_languages(name: str) -> None:
-    """A parent reads what it is and what it is never used for, in one or two sentences."""
     texts = RECORD_SCHEMA.kinds[name].explanation
     assert "никогда не используется" in texts["ru"] and "never used" in texts["en"]
     assert all(1 <= len(re.findall(r"\.( |$)", text)) <= 2 for text in texts.values())
@@ -177,7 +170,6 @@ def test_each_kind_explains_itself_in_both_languages(name: str) -> None:
 
 @pytest.mark.parametrize("name", TABLE)
 def test_each_kind_names_act_article_office_and_retention(name: str) -> None:
-    """Persons with access and their responsibilities: law and office stand beside the data."""
     kind = RECORD_SCHEMA.kinds[name]
     assert kind.act in RECORD_SCHEMA.acts and kind.article and kind.office
     assert 12 <= kind.retention_months <= 1200
@@ -185,14 +177,12 @@ def test_each_kind_names_act_article_office_and_retention(name: str) -> None:
 
 @pytest.mark.parametrize("name", TABLE)
 def test_the_family_reads_every_kind_and_never_writes_one(name: str) -> None:
-    """The parent view holds every other role's view."""
     kind = RECORD_SCHEMA.kinds[name]
     assert {"guardian", "pupil"} <= {role for role, _ in kind.readers}
     assert not {"guardian", "pupil", "auditor", "root", "registrar"} & {role for role, _ in kind.writers}
 
 
 def test_who_writes_is_as_the_default_list_says() -> None:
-    """Marks by teachers and clerks, the family's papers by the desk, references by nobody."""
 
     def writers(kind: Kind) -> set[str]:
         return {role for role, _ in kind.writers}
@@ -209,7 +199,6 @@ def test_who_writes_is_as_the_default_list_says() -> None:
 
 
 def test_exams_rest_on_law_and_are_written_by_examiners_only() -> None:
-    """Withdrawal of consent leaves the lawful exam record; a teacher cannot write one."""
     kind = RECORD_SCHEMA.kinds["subject_result"]
     exam = good("subject_result", result_type="exam_ege", term="year", scale="pt100", value="87.5")
     assert check_fields(kind, exam) == []
@@ -222,13 +211,12 @@ def test_exams_rest_on_law_and_are_written_by_examiners_only() -> None:
 
 
 def test_the_list_is_data_that_any_json_schema_reader_takes() -> None:
-    """The list in the roster is standard JSON Schema: an auditor needs no code of ours to read it."""
+    """An auditor needs no code of ours to read the schema."""
     for kind in RECORD_SCHEMA.kinds.values():
         jsonschema.Draft202012Validator.check_schema(dict(kind.schema))
 
 
 def test_the_list_survives_json() -> None:
-    """What a founding roster carries parses to an equal list."""
     assert parse_record_schema(json.loads(json.dumps(default_schema_json()))) == RECORD_SCHEMA
     changed = default_schema_json()
     changed["kinds"]["project"]["retention_months"] = 13
@@ -240,7 +228,6 @@ def test_the_list_survives_json() -> None:
 
 @pytest.mark.parametrize("name", TABLE)
 def test_a_good_record_is_accepted(name: str) -> None:
-    """Each kind takes its example, with and without the optional fields."""
     kind = RECORD_SCHEMA.kinds[name]
     assert check_fields(kind, GOOD[name]) == []
     assert check_fields(kind, {key: GOOD[name][key] for key in kind.required}) == []
@@ -248,7 +235,6 @@ def test_a_good_record_is_accepted(name: str) -> None:
 
 @pytest.mark.parametrize("name", TABLE)
 def test_each_required_field_is_missed_by_name(name: str) -> None:
-    """A gap is told as the field that is missing."""
     kind = RECORD_SCHEMA.kinds[name]
     for field in kind.required:
         ((path, text),) = check_fields(kind, good(name, **{field: None}))
@@ -261,7 +247,6 @@ def test_each_required_field_is_missed_by_name(name: str) -> None:
      ("pt20", "20"), ("pt100", "0.5"), ("pt100", "87.5"), ("pt100", "100")],
 )  # fmt: skip
 def test_a_mark_on_its_scale_is_accepted(scale: str, value: str) -> None:
-    """Each scale takes its ends and what lies between."""
     assert paths("subject_result", good("subject_result", scale=scale, value=value)) == []
 
 
@@ -273,12 +258,10 @@ def test_a_mark_on_its_scale_is_accepted(scale: str, value: str) -> None:
      ("ru5", "٤")],
 )  # fmt: skip
 def test_a_mark_off_its_scale_is_refused(scale: str, value: object) -> None:
-    """One mark has one spelling on one scale; a bare number is no text."""
     assert paths("subject_result", good("subject_result", scale=scale, value=value)) == ["value"]
 
 
-def test_a_refusal_says_field_value_and_what_would_be_right() -> None:
-    """A clerk can mend the row from the message alone."""
+def test_a_refusal_names_field_value_and_allowed_values() -> None:
     kind = RECORD_SCHEMA.kinds["subject_result"]
     assert check_fields(kind, good("subject_result", value="6")) == [
         ("value", "'6' given; it must be one of 2, 3, 4, 5 where scale is ru5")
@@ -356,8 +339,7 @@ def test_a_refusal_says_field_value_and_what_would_be_right() -> None:
         ("alias", {"other_subject": "0f" * 32 + "\n"}, "other_subject"),
     ],
 )
-def test_what_was_feared_does_not_fit(name: str, changes: dict[str, Any], path: str) -> None:
-    """Unknown stages, expulsions, ratings, diagnoses, contacts, lessons, hidden second uses."""
+def test_sensitive_or_invalid_values_do_not_fit(name: str, changes: dict[str, Any], path: str) -> None:
     found = check_fields(RECORD_SCHEMA.kinds[name], good(name, **changes))
     assert [where for where, _ in found] == [path]
 
@@ -370,7 +352,6 @@ COLUMNS = (
 
 @pytest.mark.parametrize("name", TABLE)
 def test_no_kind_takes_a_column_beside_its_own(name: str) -> None:
-    """Parent-data, contact, rating and free-text columns are named and refused in every kind."""
     for field in COLUMNS:
         ((path, text),) = check_fields(RECORD_SCHEMA.kinds[name], good(name, **{field: "x"}))
         assert path == field and "not a field of" in text
@@ -378,7 +359,6 @@ def test_no_kind_takes_a_column_beside_its_own(name: str) -> None:
 
 @pytest.mark.parametrize("name", TABLE)
 def test_free_text_fits_into_no_field(name: str) -> None:
-    """Whichever field one tries, a sentence, a formula or a telephone number is refused there."""
     texts = ["Хороший, но ленится", "a b", "line\nline", "x" * 65, "", "=1+1", "+7916"]
     for field, text in product(RECORD_SCHEMA.kinds[name].fields, texts):
         assert field in paths(name, good(name, **{field: text})), (field, text)
@@ -389,18 +369,16 @@ def test_free_text_fits_into_no_field(name: str) -> None:
     ["message", "rating", "derived", "xapi.experienced", "meal_payment", "diagnosis", "expulsion", "padding"],
 )
 def test_an_unlisted_kind_is_unknown_on_every_peer(name: str) -> None:
-    """Messages, clickstream, meals, judgements: outside the list, so nowhere."""
     assert name not in RECORD_SCHEMA.kinds
 
 
 def test_a_report_of_junk_stays_short() -> None:
-    """A map of ten thousand unknown names gives no report of ten thousand lines."""
     found = check_fields(RECORD_SCHEMA.kinds["handover"], {f"junk_{index}": index for index in range(10_000)})
     assert len(found) == 50
 
 
 def test_a_list_of_a_million_items_is_refused_at_once() -> None:
-    """A giant list is refused before its items are compared with each other."""
+    """The list is refused before its items are compared with each other."""
     assert paths("consent", good("consent", kinds=[None, {}, "x"] * 400_000)) == ["kinds"]
 
 
@@ -408,7 +386,6 @@ def test_a_list_of_a_million_items_is_refused_at_once() -> None:
 
 
 def test_a_withdrawal_is_one_reason_and_nothing_else() -> None:
-    """A record is taken back with a code, never with a story."""
     for reason in ("entered_in_error", "misfiled", "decision_changed", "court"):
         fields = {"reason_code": reason}
         assert is_withdrawal(fields) and check_withdrawal_fields(fields) == []
@@ -419,7 +396,6 @@ def test_a_withdrawal_is_one_reason_and_nothing_else() -> None:
 
 
 def test_identity_names_the_fact_and_not_its_value() -> None:
-    """Another mark for the same subject and term is a conflict; another term is another fact."""
     kind = RECORD_SCHEMA.kinds["subject_result"]
     first = identity_of(kind, good("subject_result"))
     assert first == codec.encode(["subject_result", "SCHOOL-7", "2026/2027", "Q1", "ALG", "TERM"])
@@ -432,7 +408,6 @@ def test_identity_names_the_fact_and_not_its_value() -> None:
     [("2026-08-31", "2025/2026"), ("2026-09-01", "2026/2027"), ("2027-01-01", "2026/2027")],
 )
 def test_a_school_year_begins_on_1_september(day: str, expected: str) -> None:
-    """31 August still belongs to the year before."""
     assert school_year(date.fromisoformat(day)) == expected
 
 
@@ -449,7 +424,6 @@ values = st.recursive(
 
 @given(name=st.sampled_from(list(TABLE)), value=values)
 def test_any_value_gives_a_list_of_problems(name: str, value: object) -> None:
-    """A hostile record body ends in refusal, never in a traceback."""
     problems = check_fields(RECORD_SCHEMA.kinds[name], value)
     assert problems and all(isinstance(path, str) and text for path, text in problems)
     assert isinstance(check_withdrawal_fields(value), list)
@@ -457,7 +431,7 @@ def test_any_value_gives_a_list_of_problems(name: str, value: object) -> None:
 
 @given(name=st.sampled_from(list(TABLE)), value=values, data=st.data())
 def test_any_value_in_any_field_gives_problems(name: str, value: object, data: st.DataObject) -> None:
-    """A good record with one hostile field is judged, and what passes can be encoded and identified."""
+    """Fields that pass can also be encoded and identified."""
     field = data.draw(st.sampled_from(RECORD_SCHEMA.kinds[name].fields))
     fields = {**GOOD[name], field: value}
     if not check_fields(RECORD_SCHEMA.kinds[name], fields):
@@ -467,7 +441,6 @@ def test_any_value_in_any_field_gives_problems(name: str, value: object, data: s
 
 
 def test_a_value_past_what_python_can_print_or_walk_is_refused() -> None:
-    """Depth and length are attacks like any other."""
     assert paths("sport_award", good("sport_award", place=10**5000)) == ["place"]
     deep: list[Any] = []
     for _ in range(50_000):
@@ -489,7 +462,7 @@ plain = st.one_of(
 @pytest.mark.slow
 @given(name=st.sampled_from(list(TABLE)), data=st.data())
 def test_the_parts_judge_as_the_whole_schema_does(name: str, data: st.DataObject) -> None:
-    """Taking schemas apart for speed changes no verdict: stock jsonschema over the whole one agrees."""
+    """The schemas are taken apart for speed; stock jsonschema over a whole schema must agree."""
     kind = RECORD_SCHEMA.kinds[name]
     changes = data.draw(st.dictionaries(st.sampled_from([*kind.fields, "extra"]), plain, max_size=3))
     fields = {**GOOD[name], **changes}

@@ -1,4 +1,4 @@
-"""Attacks on the list itself: what a quorum might sign and the project must still refuse."""
+"""Attacks on the record schema: schemas that a quorum might sign, and that must still be refused."""
 
 from __future__ import annotations
 
@@ -30,43 +30,43 @@ CONDITION = "kinds/enrolment/schema/allOf/0"
 
 
 def listed(**properties: Any) -> Json:
-    """A field that is a list of maps, closed unless ``additionalProperties`` says otherwise."""
+    """Return a field that is a list of maps, closed unless ``additionalProperties`` says otherwise."""
     closed = properties.pop("additionalProperties", False)
     item = {"type": "object", "additionalProperties": closed, "properties": properties, "required": []}
     return {"type": "array", "items": item, "minItems": 0, "maxItems": 2, "uniqueItems": False}
 
 
 def at(value: Json, path: str) -> Json:
-    """What stands at a path such as ``kinds/project/act`` of a list's JSON."""
+    """Return the value at a path such as ``kinds/project/act`` of a schema's JSON."""
     for step in path.split("/") if path else ():
         value = value[int(step) if isinstance(value, list) else step]
     return value
 
 
 def put(path: str, item: Json) -> Edit:
-    """Set what stands at the path."""
+    """Return an edit that sets the value at a path."""
     parent, _, key = path.rpartition("/")
     return lambda value: at(value, parent).update({key: copy.deepcopy(item)})
 
 
 def drop(path: str) -> Edit:
-    """Leave out what stands at the path."""
+    """Return an edit that removes the key at a path."""
     parent, _, key = path.rpartition("/")
     return lambda value: at(value, parent).pop(key)
 
 
 def add(path: str, item: Json) -> Edit:
-    """Append to the list at the path."""
+    """Return an edit that appends to the list at a path."""
     return lambda value: at(value, path).append(item)
 
 
 def remove(path: str, item: Json) -> Edit:
-    """Remove from the list at the path."""
+    """Return an edit that removes an item from the list at a path."""
     return lambda value: at(value, path).remove(item)
 
 
 def rename(old: str, new: str) -> Edit:
-    """Give a kind another name."""
+    """Return an edit that renames a kind."""
     return lambda value: value["kinds"].update({new: value["kinds"].pop(old)})
 
 
@@ -212,8 +212,8 @@ ATTACKS: dict[str, tuple[Edit, str]] = {
 
 
 @pytest.mark.parametrize("attack", ATTACKS)
-def test_a_list_is_refused_with(attack: str) -> None:
-    """However many sign it, such a list is no list, and the refusal names the place."""
+def test_a_schema_is_refused_with(attack: str) -> None:
+    """The refusal names the place."""
     edit, expected = ATTACKS[attack]
     value = default_schema_json()
     edit(value)
@@ -224,7 +224,6 @@ def test_a_list_is_refused_with(attack: str) -> None:
 
 
 def test_a_later_edit_of_the_json_does_not_reach_a_parsed_list() -> None:
-    """What was judged is what stays in force."""
     value = default_schema_json()
     kind = parse_record_schema(value).kinds["handover"]
     at(value, "kinds/handover/schema/properties/date")["pattern"] = "^[a-z]{1,9}$"
@@ -232,7 +231,6 @@ def test_a_later_edit_of_the_json_does_not_reach_a_parsed_list() -> None:
 
 
 def test_a_list_of_lists_is_refused() -> None:
-    """Nesting stops at a list of flat objects."""
     value = default_schema_json()
     kinds = at(value, f"{CONSENT_FIELDS}/kinds")
     kinds["items"] = copy.deepcopy(kinds)
@@ -241,7 +239,6 @@ def test_a_list_of_lists_is_refused() -> None:
 
 
 def test_a_quorum_may_add_a_kind_within_the_forms() -> None:
-    """The closed list grows by act and quorum: a well-formed new kind is judged by its schema at once."""
     value = default_schema_json()
     value["kinds"]["library_card"] = {**copy.deepcopy(value["kinds"]["handover"]), "act": "273-fz"}
     kind = parse_record_schema(value).kinds["library_card"]
@@ -258,12 +255,11 @@ def test_a_quorum_may_add_a_kind_within_the_forms() -> None:
     ],
 )
 def test_an_open_or_ambiguous_pattern_is_refused(pattern: str) -> None:
-    """No wildcard, no space, no endless repetition, nothing that two engines read in two ways."""
+    """Patterns have no wildcard, space or endless repetition, and mean the same in all engines."""
     assert not is_closed_pattern(pattern)
 
 
 def test_every_pattern_of_the_default_list_refuses_sentences() -> None:
-    """No pattern of the list lets a space or a line end through."""
     found = re.findall(r'"pattern": ("(?:[^"\\]|\\.)*")', json.dumps(default_schema_json()))
     assert found
     for pattern in map(json.loads, found):
@@ -273,7 +269,6 @@ def test_every_pattern_of_the_default_list_refuses_sentences() -> None:
 
 @given(value=values)
 def test_any_value_is_no_list(value: object) -> None:
-    """A hostile roster ends in `Malformed`, never in a traceback."""
     with pytest.raises(Malformed):
         parse_record_schema(value)
 
@@ -283,7 +278,6 @@ def test_any_value_is_no_list(value: object) -> None:
 def test_any_value_at_any_place_of_the_list_gives_malformed_or_a_list(
     data: st.DataObject, value: object
 ) -> None:
-    """One hostile value at any place of a good list is refused, or is within its bounds."""
     top = default_schema_json()
     node: Json = top
     key = data.draw(st.sampled_from(list(node)))
@@ -302,7 +296,6 @@ def test_any_value_at_any_place_of_the_list_gives_malformed_or_a_list(
 @settings(deadline=None)
 @given(name=st.text(max_size=20), value=values)
 def test_an_unknown_key_in_a_kind_is_refused(name: str, value: object) -> None:
-    """Nothing rides along in a kind unread."""
     top = default_schema_json()
     known = {*top["kinds"]["project"], "variant"}
     top["kinds"]["project"].update({name: value})

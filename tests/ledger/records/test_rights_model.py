@@ -1,4 +1,4 @@
-"""Rights: nobody finds a way around the five rules, and the product decides as they say."""
+"""Tests of the rights model: nobody finds a way around its rules, and the product decides like it."""
 
 from __future__ import annotations
 
@@ -19,14 +19,7 @@ from ledger.records.portfolio import RecordAuthor, add, judge, portfolio_records
 from ledger.records.record import Basis, Record, make_record
 from ledger.records.record_types import default_schema_json, parse_record_schema
 from ledger.records.requests import KEY_KIND, request_value
-from ledger.records.rights import (
-    SLIP_DOMAIN,
-    destroyed_on,
-    is_told,
-    may_read,
-    may_speak_for,
-    other_opened_on,
-)
+from ledger.records.rights import SLIP_DOMAIN, destroyed_on, is_told, may_read, may_speak_for, other_opened_on
 from ledger.records.vocabulary import Scope
 from tests.ledger.records.rights_model import (
     ALL,
@@ -66,7 +59,6 @@ NOTICED_IN = {
 
 @pytest.mark.parametrize("cast", ["a child is moved for safety", "a family, its school and a thief"])
 def test_nobody_finds_a_way_around_the_rules(cast: str) -> None:
-    """In any world of up to five acts."""
     assert search(ALL, cast, 5) == {}
 
 
@@ -80,29 +72,27 @@ def test_nobody_finds_a_way_around_the_rules(cast: str) -> None:
     ],
 )
 def test_nobody_finds_a_longer_way_either(cast: str, acts: int) -> None:
-    """In some hundred thousand worlds."""
+    """The search visits some hundred thousand worlds."""
     assert search(ALL, cast, acts) == {}
 
 
 @pytest.mark.parametrize("rule", sorted(ALL))
 def test_without_any_rule_somebody_finds_a_way(rule: str) -> None:
-    """Else the rule would be for nothing, or the search blind."""
+    """Otherwise the rule would be useless, or the search blind."""
     assert search(ALL - {rule}, NOTICED_IN[rule], 6)
 
 
 def test_the_product_decides_as_the_model_does() -> None:
-    """Act by act: who enrols, writes, prints, opens, says yes and no, takes back, reads, and is told."""
     assert [found for number in range(60) for found in disagreements(ALL, number)] == []
 
 
 @pytest.mark.parametrize("rule", sorted(ALL))
 def test_a_product_without_a_rule_would_be_noticed(rule: str) -> None:
-    """The model without the rule disagrees with the product."""
     assert any(list(disagreements(ALL - {rule}, number)) for number in range(1000))
 
 
 def disagreements(rules: Rules, number: int) -> Iterator[tuple[object, ...]]:
-    """Yield the first difference in a random history: what was tried, and whether the model takes it."""
+    """Yield the first act of a random history on which model and product disagree."""
     chance, world, product = random.Random(number), World(), Product(is_split=PORTFOLIO in rules)
     begun = _parents_with_slips(Portfolio("kim", "school-7" if PORTFOLIO in rules else ""))
     for step in range(25):
@@ -121,7 +111,7 @@ def disagreements(rules: Rules, number: int) -> Iterator[tuple[object, ...]]:
 
 
 def _parents_with_slips(portfolio: Portfolio) -> list[Act]:
-    """Return how half of the histories begin: by chance, both parents seldom get that far."""
+    """Return the first acts of half of the histories: random acts seldom give both parents a slip."""
     mother, father = Slip(portfolio, "mum", "boris7"), Slip(portfolio, "dad", COLLEAGUES)
     return [
         ("enrol", "boris7", "kim", "school-7"),
@@ -134,7 +124,7 @@ def _parents_with_slips(portfolio: Portfolio) -> list[Act]:
 
 
 def _is_new(world: World, act: Act) -> bool:
-    """The model takes a repetition for no change, the product for a conflict."""
+    """Return whether an act is no repetition; the model ignores a repetition, the product refuses it."""
     match act:
         case "print", str(who), Portfolio() as portfolio, str(holder):
             return Slip(portfolio, holder, who) not in world.slips
@@ -149,7 +139,7 @@ def _is_new(world: World, act: Act) -> bool:
 
 @dataclass
 class Product:
-    """The portfolios of a history, as the node's rules have them."""
+    """The portfolios of a history, kept and judged by the product's code."""
 
     is_split: bool
     """Whether the model has a portfolio for each school; else the product's is that of the first school."""
@@ -168,7 +158,7 @@ class Product:
         self.number += 1
         match act:
             case "enrol", str(who), str(child), str(school):
-                ways = [way for one, _, way, _ in world.moves if one[:2] == (child, school)]
+                ways = [way for moved, _, way, _ in world.moves if moved[:2] == (child, school)]
                 portfolio = Portfolio(child, school, ways.count("out")) if self.is_split else Portfolio(child)
                 self.homes.setdefault(child, school)
                 before = self.held.get(portfolio)
@@ -202,7 +192,7 @@ class Product:
                 withdrawal = {"supersedes": old.hash, "reason_code": "entered_in_error"}
                 return self._write(world, who, mark.portfolio, self._record(mark.portfolio, **withdrawal))
             case "claim", str(who), Mark() as mark:
-                own = next((one for one in self.held if one.school == UNIT[who]), None)
+                own = next((portfolio for portfolio in self.held if portfolio.school == UNIT[who]), None)
                 false_key = {"key": self.records[mark].hash.hex(), **_SLIP}
                 return own is not None and self._write(
                     world, who, own, self._record(own, KEY_KIND, **false_key)
@@ -227,13 +217,13 @@ class Product:
         return True
 
     def differences(self, rules: Rules, world: World) -> list[str]:
-        """Return in what else the product decides otherwise: reading, telling, sharing, destroying."""
+        """Return where the product differs from the model in reading, telling, sharing or destroying."""
         found = []
         for mark, made in self.records.items():
             if isinstance(mark, Mark) and mark in world.marks and mark.unit != "exams":
                 for who in ("anna7", "clara8", "vera9"):
                     kind = RECORD_SCHEMA.kinds[made.kind]
-                    is_read = any(may_read(one, kind, made, "teaching") for one in _scopes(world, who))
+                    is_read = any(may_read(scope, kind, made, "teaching") for scope in _scopes(world, who))
                     if is_read != keeps(rules, world, who, mark.portfolio):
                         found.append(f"{who} reads {mark}")
         for wish in world.wishes:
@@ -241,7 +231,9 @@ class Product:
                 found += self._sharing(rules, world, wish)
         for portfolio, held in self.held.items():
             asked = [
-                self.records[one] for one in world.wishes if (one.portfolio, one.what) == (portfolio, ERASE)
+                self.records[said]
+                for said in world.wishes
+                if (said.portfolio, said.what) == (portfolio, ERASE)
             ]
             day = destroyed_on(asked, portfolio_records(held), TODAY) if asked else ""
             if (day == "2026-09-11") != is_destroyed(rules, world, portfolio):
@@ -335,7 +327,9 @@ class Product:
     ) -> bool:
         """Let staff enter something for a family, as ``node.access.paper`` does."""
         subject, kind = self._name(portfolio), RECORD_SCHEMA.kinds[KEY_KIND]
-        if who != COLLEAGUES and not any(may_speak_for(one, kind, subject) for one in _scopes(world, who)):
+        if who != COLLEAGUES and not any(
+            may_speak_for(scope, kind, subject) for scope in _scopes(world, who)
+        ):
             return False
         first = asked_by(key(who), name, {"subject": subject, **arguments}, TODAY.isoformat(), self.number)
         second = (
@@ -371,6 +365,6 @@ def _printed(slip: Slip) -> SigningKey:
 def _scopes(world: World, who: str) -> tuple[Scope, ...]:
     if who in world.stolen:
         return ()
-    units = [UNIT[who], *(school for one, school in world.heirs if one == who)]
+    units = [UNIT[who], *(school for heir, school in world.heirs if heir == who)]
     role = "examiner" if who == "ella" else "clerk"
-    return tuple(Scope(role=role, unit=one, kinds=KINDS, is_office=one == "exams") for one in units)
+    return tuple(Scope(role=role, unit=unit, kinds=KINDS, is_office=unit == "exams") for unit in units)

@@ -1,4 +1,4 @@
-"""ledger.records.schema: values are judged as jsonschema judges them."""
+"""Tests of `ledger.records.schema`: values are judged as jsonschema judges them."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ odd = st.one_of(
 
 
 def spoiled_texts(value: Any) -> st.SearchStrategy[Any]:
-    """Texts close to a good one: a line end, a digit of another alphabet, longer, cut."""
+    """Return texts close to a good one: a line end, a digit of another alphabet, longer, cut."""
     if type(value) is not str:
         return odd
     digits = value.translate({48 + at: 0x660 + at for at in range(10)})
@@ -51,7 +51,7 @@ def strict(schema: Schema) -> Any:
 @settings(max_examples=4 * settings.default.max_examples)
 @given(name=st.sampled_from(list(TABLE)), data=st.data())
 def test_fields_are_judged_as_jsonschema_does(name: str, data: st.DataObject) -> None:
-    """Changed, dropped, added, nested: the same verdict, but for conditions, which are judged apart."""
+    """Conditions are judged separately, so the comparison leaves them out."""
     kind, fields = RECORD_SCHEMA.kinds[name], dict(GOOD[name])
     for field in data.draw(st.sets(st.sampled_from([*kind.fields, "extra"]), max_size=2)):
         value = fields.get(field)
@@ -69,8 +69,7 @@ def test_fields_are_judged_as_jsonschema_does(name: str, data: st.DataObject) ->
     assert is_valid or check_fields(kind, fields)
 
 
-def test_good_fields_are_good_under_every_salt_and_bad_ones_are_never_remembered() -> None:
-    """The memory of shown parts holds what was judged, by exact bytes, of that kind only."""
+def test_the_cache_of_checked_fields_holds_only_good_fields_of_one_kind() -> None:
     marks, absences = RECORD_SCHEMA.kinds["subject_result"], RECORD_SCHEMA.kinds["attendance_summary"]
     good, bad = dict(GOOD["subject_result"]), GOOD["subject_result"] | {"value": "99"}
     for number in range(3):
@@ -103,8 +102,7 @@ def test_good_fields_are_good_under_every_salt_and_bad_ones_are_never_remembered
         ),
     ],
 )  # fmt: skip
-def test_each_form_says_yes_to_its_own_only(part: Schema, good: list[Any], bad: list[Any]) -> None:
-    """Field by field, at the edges where validators differ."""
+def test_each_field_type_accepts_only_its_own_values(part: Schema, good: list[Any], bad: list[Any]) -> None:
     schema = {"type": "object", "additionalProperties": False, "properties": {"x": part}, "required": ["x"]}
 
     def accepts(value: object) -> bool:

@@ -1,4 +1,4 @@
-"""What ends an objection, and what does not; when the school has answered it."""
+"""Tests of objections: when an objection ends, and when the school has answered it."""
 
 from __future__ import annotations
 
@@ -17,10 +17,10 @@ MARK = record(value="3")
 
 
 def portfolio(*records: Record) -> Portfolio:
-    """A portfolio with a mark, an objection to it, and what came later."""
+    """Return a portfolio with a mark, and further records."""
     found = Portfolio(record_schema=RECORD_SCHEMA)
-    for one in (record("notice"), record("enrolment"), MARK, *records):
-        found = add(found, one)
+    for added in (record("notice"), record("enrolment"), MARK, *records):
+        found = add(found, added)
     return found
 
 
@@ -41,29 +41,26 @@ def corrected(value: str, old: Record = MARK, number: int = 1) -> Record:
 def test_only_a_correction_to_the_named_value_ends_an_objection(
     right: str, value: str, is_open: bool
 ) -> None:
-    """After any other it is about the new record."""
+    """After any other correction the objection applies to the new record."""
     new = corrected(value)
     assert open_objections(portfolio(objection(right))).keys() == {MARK.hash}
     assert open_objections(portfolio(objection(right), new)).keys() == ({new.hash} if is_open else set())
     assert open_objections(portfolio(new, objection(right))).keys() == ({new.hash} if is_open else set())
 
 
-def test_a_result_that_a_record_does_not_have_ends_nothing() -> None:
-    """A family may have named it before the node had the record."""
+def test_an_objection_that_names_a_value_of_a_record_without_one_stays_open() -> None:
     enrolled = record("enrolment", number=5)
     fields = {"target": enrolled.hash.hex(), "reason_code": "wrong_fact", "date": "2026-10-01", "right": "4"}
     assert open_objections(portfolio(enrolled, record("objection", **fields))).keys() == {enrolled.hash}
 
 
 def test_an_objection_follows_a_second_correction() -> None:
-    """The school changes its mind: the family has not."""
     first = corrected("4")
     second = corrected("3", first, 2)
     assert open_objections(portfolio(objection("4"), first, second)).keys() == {second.hash}
 
 
 def test_a_fact_that_was_withdrawn_and_recorded_anew_is_still_disputed() -> None:
-    """Without the fact there is nothing to dispute."""
     gone = record(number=1, supersedes=MARK.hash, reason_code="entry_error")
     again = record(value="3", number=2)
     assert open_objections(portfolio(objection(), gone)) == {}
@@ -71,7 +68,6 @@ def test_a_fact_that_was_withdrawn_and_recorded_anew_is_still_disputed() -> None
 
 
 def test_an_answer_is_later_than_its_objection() -> None:
-    """And about the same record."""
     asked = {MARK.hash: "2026-10-01"}
     for day, answered in (("2026-09-30", {}), ("2026-10-01", {MARK.hash: "2026-10-01"})):
         reply = record("reply", target=MARK.hash.hex(), date=day)

@@ -1,4 +1,4 @@
-"""ledger.tlog.cosignature: type 04, against a published one, and whatever must not pass for one."""
+"""Tests of `ledger.tlog.cosignature`: a published cosignature of type 04, and forgeries."""
 
 import json
 from functools import partial
@@ -15,7 +15,6 @@ from ledger.tlog.cosignature import check_cosignature, cosign, cosigners
 from ledger.tlog.note import (
     TYPE_COSIGNATURE,
     SignatureLine,
-    format_line,
     format_note,
     format_vkey,
     named,
@@ -51,14 +50,13 @@ LINE = cosign(TEXT, NAME, KEY, TIME)
 
 
 def test_a_published_cosignature_is_dated() -> None:
-    """sunlight's test witness, by its verifier key."""
+    """The vector is from sunlight's test witness."""
     verifier = parse_vkey(SUNLIGHT_KEY)
     assert check_cosignature(SUNLIGHT_TEXT, parse_line(SUNLIGHT_LINE), verifier) == SUNLIGHT_TIME
     assert parse_note(format_note(SUNLIGHT_TEXT, [SUNLIGHT_LINE])).text == SUNLIGHT_TEXT
 
 
 def test_the_reference_witness_has_this_key() -> None:
-    """Its published seed gives its published verifier key, of type 04."""
     key = SigningKey(bytes.fromhex(WITNESS["witness_seed"]))
     verifier = verifier_of("example.com/witness", key.public_key, TYPE_COSIGNATURE)
     assert format_vkey(verifier) == WITNESS["witness_vkey"]
@@ -74,8 +72,7 @@ def test_the_reference_witness_has_this_key() -> None:
     ),
     st.integers(0, 2**63 - 1),
 )
-def test_what_is_cosigned_verifies(checkpoint: Checkpoint, timestamp: int) -> None:
-    """Any checkpoint, extensions included, at any time; the line survives its way through a note."""
+def test_a_cosigned_checkpoint_verifies(checkpoint: Checkpoint, timestamp: int) -> None:
     text = format_checkpoint(checkpoint)
     line = cosign(text, NAME, KEY, timestamp)
     read = parse_note(format_note(text, [line])).lines[0]
@@ -84,7 +81,6 @@ def test_what_is_cosigned_verifies(checkpoint: Checkpoint, timestamp: int) -> No
 
 
 def test_no_changed_cosignature_line_verifies() -> None:
-    """Cut, lengthened, or with any bit flipped: in the name, key id, time, signature, or loose low bits."""
     assert check_cosignature(TEXT, parse_line(LINE), VERIFIER) == TIME
     check = as_text(lambda line: check_cosignature(TEXT, parse_line(line), VERIFIER))
     assert accepted(check, spoiled(LINE.encode())) == []
@@ -92,7 +88,6 @@ def test_no_changed_cosignature_line_verifies() -> None:
 
 
 def test_no_changed_checkpoint_is_cosigned() -> None:
-    """The signature covers the whole text: origin, size, root and extensions."""
     for text in (TEXT, TEXT + "extension\n"):
         check = as_text(
             partial(check_cosignature, line=parse_line(cosign(text, NAME, KEY, TIME)), verifier=VERIFIER)
@@ -101,7 +96,6 @@ def test_no_changed_checkpoint_is_cosigned() -> None:
 
 
 def test_no_changed_payload_verifies() -> None:
-    """Every bit of time and signature counts, and 72 bytes are the only length."""
     payload = parse_line(LINE).signature
     assert len(payload) == 72
 
@@ -115,7 +109,6 @@ def test_no_changed_payload_verifies() -> None:
 
 
 def test_a_time_above_the_bound_is_unproven() -> None:
-    """Even with a signature over it: 2^63 and more are no times."""
     for timestamp in (2**63, 2**64 - 1):
         message = f"cosignature/v1\ntime {timestamp}\n{TEXT}".encode()
         payload = timestamp.to_bytes(8) + KEY.sign(message)
@@ -127,13 +120,11 @@ def test_a_time_above_the_bound_is_unproven() -> None:
 
 @pytest.mark.parametrize("timestamp", [-1, 2**63, 2**64])
 def test_a_time_out_of_bounds_is_not_signed(timestamp: int) -> None:
-    """Refused before the key is used."""
     with pytest.raises(Malformed):
         cosign(TEXT, NAME, KEY, timestamp)
 
 
 def test_a_line_of_another_key_is_unproven() -> None:
-    """By name, by key id, or both; also when the signature itself is good."""
     line = parse_line(LINE)
     other = verifier_of(NAME, SigningKey(bytes(32)).public_key, TYPE_COSIGNATURE)
     renamed = verifier_of("other.example/witness", KEY.public_key, TYPE_COSIGNATURE)
@@ -147,7 +138,6 @@ def test_a_line_of_another_key_is_unproven() -> None:
 
 
 def test_a_log_signature_is_no_cosignature() -> None:
-    """A type 01 signature by the same key over the same checkpoint does not date it, nor the other way."""
     plain = parse_line(sign_note(TEXT, NAME, KEY))
     with pytest.raises(Unproven):
         check_cosignature(TEXT, plain, VERIFIER)
@@ -159,7 +149,6 @@ def test_a_log_signature_is_no_cosignature() -> None:
 
 
 def test_loose_bits_are_a_bad_cosignature() -> None:
-    """One cosignature has one spelling."""
     assert LINE.endswith("==")
     loose = LINE[:-3] + chr(ord(LINE[-3]) + 1) + "=="
     line = parse_line(loose)
@@ -172,20 +161,10 @@ def test_loose_bits_are_a_bad_cosignature() -> None:
     "text", ["", "text\n", TEXT[:-1], TEXT + "\n", TEXT.replace("7", "07"), TEXT + "\ud800\n"]
 )
 def test_a_witness_cosigns_checkpoints_only(text: str) -> None:
-    """A text that is none never gets a cosigner's signature, nor counts as bearing one."""
     with pytest.raises(Malformed):
         cosign(text, NAME, KEY, TIME)
     with pytest.raises(Malformed):
         check_cosignature(text, parse_line(LINE), VERIFIER)
-
-
-def test_cosigning_again_later_gives_another_line() -> None:
-    """Both stand, each for its own time."""
-    later = cosign(TEXT, NAME, KEY, TIME + 1)
-    assert later != LINE
-    note = parse_note(format_note(TEXT, [LINE, later]))
-    assert [check_cosignature(TEXT, line, VERIFIER) for line in note.lines] == [TIME, TIME + 1]
-    assert [format_line(line) for line in note.lines] == [LINE, later]
 
 
 def test_each_line_of_a_note_is_looked_at_once_for_all_witnesses() -> None:

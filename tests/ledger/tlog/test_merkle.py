@@ -1,5 +1,4 @@
-"""ledger.tlog.merkle against RFC 6962's own definition, published vectors, and proofs changed in every
-way."""
+"""Tests of `ledger.tlog.merkle` against RFC 6962's definition, published vectors and changed proofs."""
 
 import json
 from collections.abc import Callable, Iterator
@@ -41,7 +40,7 @@ EDGES = [pytest.param(size, marks=[] if size in QUICK else pytest.mark.slow) for
 
 @pytest.fixture(scope="module", params=[8, 4], ids=["tiles", "store"])
 def big(request: pytest.FixtureRequest) -> MemoryTree:
-    """A tree of 70,000 leaves: three tile levels, the last two partial; or the levels that a node stores."""
+    """Return a tree of 70,000 leaves, in the levels of tiles or in the levels that a node stores."""
     return MemoryTree(BIG, request.param)
 
 
@@ -54,7 +53,6 @@ def test_published_leaves_and_roots() -> None:
 
 
 def test_published_proofs() -> None:
-    """The published inclusion and consistency proofs are what we make, and hold."""
     tree = MemoryTree(LEAVES)
     one_to_eight = [bytes.fromhex(part) for part in TREE["consistency_1_to_8"]]
     six_to_eight = [bytes.fromhex(part) for part in TREE["consistency_6_to_8"]]
@@ -67,19 +65,16 @@ def test_published_proofs() -> None:
 
 @pytest.mark.parametrize("size", [1, 2, 4, 128, 256])
 def test_a_complete_subtree_has_the_rfcs_root(size: int) -> None:
-    """Level by level comes to what leaf after leaf does."""
     assert subtree_of(BIG[:size]) == tree_root(BIG[:size]) == root_of(BIG[:size])
 
 
 def test_the_roots_of_a_published_log() -> None:
-    """A real small log's entries give the roots its key signed."""
     leaves = [merkle.leaf_hash(entry.encode()) for entry in LOG["entries"]]
     for checkpoint in LOG["checkpoints"]:
         assert root_of(leaves[: checkpoint["size"]]) == parse_hash(checkpoint["root"])
 
 
 def test_the_proofs_of_a_published_witness_run() -> None:
-    """The consistency proofs that the reference witness accepts are ours."""
     leaves = [bytes([0x2A, index]) + bytes(30) for index in range(5)]
     tree = MemoryTree(leaves)
     roots = {checkpoint["size"]: parse_hash(checkpoint["root"]) for checkpoint in WITNESS["checkpoints"]}
@@ -91,7 +86,6 @@ def test_the_proofs_of_a_published_witness_run() -> None:
 
 
 def test_every_proof_of_small_trees_is_the_rfcs_and_holds() -> None:
-    """All indices and all pairs of sizes up to 40."""
     leaves = leaf_hashes(40)
     tree = MemoryTree(leaves)
     roots = [tree_root(leaves[:size]) for size in range(41)]
@@ -109,7 +103,6 @@ def test_every_proof_of_small_trees_is_the_rfcs_and_holds() -> None:
 
 @given(st.data())
 def test_proofs_across_tiles_are_the_rfcs(big: MemoryTree, data: st.DataObject) -> None:
-    """Any index and any two sizes of a tree of three tile levels."""
     size = data.draw(st.integers(1, 70_000) | st.sampled_from(SIZES))
     index = data.draw(st.integers(0, size - 1))
     old = data.draw(st.integers(1, size) | st.sampled_from([part for part in SIZES if part <= size]))
@@ -121,7 +114,6 @@ def test_proofs_across_tiles_are_the_rfcs(big: MemoryTree, data: st.DataObject) 
 
 @pytest.mark.parametrize("size", EDGES)
 def test_roots_across_tiles_are_the_rfcs(big: MemoryTree, size: int) -> None:
-    """At each edge of a tile, by at most one read a level."""
     big.reads.clear()
     root = root_at(big, size)
     assert big.reads_at_most() == 1
@@ -132,7 +124,6 @@ def test_roots_across_tiles_are_the_rfcs(big: MemoryTree, size: int) -> None:
 
 @pytest.mark.parametrize("size", EDGES)
 def test_proofs_take_two_reads_a_level(big: MemoryTree, size: int) -> None:
-    """However large the tree: the tile on the path and the one at the edge."""
     big.reads.clear()
     for index in {0, size // 2, size - 1}:
         assert prove_inclusion(big, index, size) == inclusion_path(index, BIG[:size])
@@ -143,7 +134,7 @@ def test_proofs_take_two_reads_a_level(big: MemoryTree, size: int) -> None:
 
 
 class SameLeaves:
-    """A tree of 2^63-1 equal leaves, of which every level is one hash repeated."""
+    """A tree of 2^63-1 equal leaves."""
 
     level_bits = 8
 
@@ -153,12 +144,11 @@ class SameLeaves:
             self.nodes.append(merkle.node_hash(self.nodes[-1], self.nodes[-1]))
 
     def hashes(self, level: int, start: int, count: int) -> list[bytes]:
-        """The same hash ``count`` times."""
+        """Return the same hash ``count`` times."""
         return [self.nodes[8 * level]] * count
 
 
 def test_the_largest_tree_has_proofs() -> None:
-    """2^63-1 leaves, at most 63 hashes, no overflow."""
     reader, size = SameLeaves(), merkle.SIZE_MAX
     root = root_at(reader, size)
     for index in (0, 1, 2**62, size - 1):
@@ -170,7 +160,7 @@ def test_the_largest_tree_has_proofs() -> None:
 
 
 def _spoiled_proofs(proof: list[bytes], wrong: list[bytes]) -> Iterator[list[bytes]]:
-    """Proofs shortened, lengthened, reordered, with a hash or any one bit changed."""
+    """Yield the proof shortened, lengthened, reordered, and with each bit changed."""
     for at, part in enumerate(proof):
         bits = ((int.from_bytes(part) ^ (1 << bit)).to_bytes(32) for bit in range(256))
         for changed in (part[:-1], part + b"\x00", b"", *bits):
@@ -193,12 +183,11 @@ def _refused(check: Callable[..., None], *arguments: object) -> bool:
 
 @pytest.mark.parametrize("size", [1, 2, 3, 5, 7, 8])
 def test_no_changed_inclusion_proof_holds(size: int) -> None:
-    """Every change of a bit, a hash, the index, the leaf or the root is unproven."""
     tree, root = MemoryTree(LEAVES), ROOTS[size]
     for index, leaf in enumerate(LEAVES[:size]):
         proof = prove_inclusion(tree, index, size)
-        for other in _spoiled_proofs(proof, [leaf, root]):
-            assert _refused(check_inclusion, leaf, index, size, other, root)
+        for changed in _spoiled_proofs(proof, [leaf, root]):
+            assert _refused(check_inclusion, leaf, index, size, changed, root)
         for place in {*range(-2, size + 3), index ^ 1, index ^ 2, index + 2**63, -index - 1} - {index}:
             assert _refused(check_inclusion, leaf, place, size, proof, root)
         for wrong in (b"", bytes(32), leaf[:-1], leaf + b"\x00", LEAVES[index - 1]):
@@ -209,7 +198,6 @@ def test_no_changed_inclusion_proof_holds(size: int) -> None:
 
 @pytest.mark.parametrize("index", range(8))
 def test_an_inclusion_proof_of_another_shape_does_not_hold(index: int) -> None:
-    """A size that gives the leaf a longer or shorter path is unproven (one of equal shape the root binds)."""
     proof = prove_inclusion(MemoryTree(LEAVES), index, 8)
     for size in (-8, -1, 0, 1, index, 16, 17, 2**62):
         assert _refused(check_inclusion, LEAVES[index], index, size, proof, ROOTS[8])
@@ -217,11 +205,10 @@ def test_an_inclusion_proof_of_another_shape_does_not_hold(index: int) -> None:
 
 @pytest.mark.parametrize(("old", "new"), [(1, 2), (1, 8), (2, 8), (3, 7), (4, 8), (5, 8), (6, 8), (7, 8)])
 def test_no_changed_consistency_proof_holds(old: int, new: int) -> None:
-    """Every change of a bit, a hash, a size or a root is unproven; so are the roots the other way round."""
     proof = prove_consistency(MemoryTree(LEAVES), old, new)
     old_root, new_root = ROOTS[old], ROOTS[new]
-    for other in _spoiled_proofs(proof, [old_root, new_root]):
-        assert _refused(check_consistency, old, new, other, old_root, new_root)
+    for changed in _spoiled_proofs(proof, [old_root, new_root]):
+        assert _refused(check_consistency, old, new, changed, old_root, new_root)
     for size in {0, -1, old - 1, old + 1, new, new + 1} - {old}:
         assert _refused(check_consistency, size, new, proof, old_root, new_root)
     for wrong in (b"", bytes(32), old_root[:-1], new_root):
@@ -233,7 +220,7 @@ def test_no_changed_consistency_proof_holds(old: int, new: int) -> None:
 
 
 def test_hashes_of_another_length_prove_nothing() -> None:
-    """Not even where they agree: a byte moved from one hash to its neighbour would hash alike."""
+    """A byte that is moved from a hash to its neighbour gives the same parent hash."""
     for wrong in (b"", bytes(31), bytes(33)):
         assert _refused(check_inclusion, wrong, 0, 1, [], wrong)
         assert _refused(check_consistency, 5, 5, [], wrong, wrong)
@@ -246,7 +233,6 @@ def test_hashes_of_another_length_prove_nothing() -> None:
 
 @given(st.integers(1, 300), st.data())
 def test_a_proof_for_one_tree_is_none_for_another(size: int, data: st.DataObject) -> None:
-    """Changing one leaf below the old size makes consistency unproven, whatever the sizes."""
     leaves = BIG[:size]
     old = data.draw(st.integers(1, size))
     changed_at = data.draw(st.integers(0, old - 1))
@@ -257,7 +243,6 @@ def test_a_proof_for_one_tree_is_none_for_another(size: int, data: st.DataObject
 
 
 def test_equal_sizes_need_equal_roots_and_no_proof() -> None:
-    """A proof that shows nothing must be empty, and two roots of one size are a fork."""
     check_consistency(5, 5, [], ROOTS[5], ROOTS[5])
     for proof, root in (([], ROOTS[6]), ([ROOTS[5]], ROOTS[5]), ([bytes(32)], ROOTS[5])):
         with pytest.raises(Unproven):
@@ -266,7 +251,6 @@ def test_equal_sizes_need_equal_roots_and_no_proof() -> None:
 
 @pytest.mark.parametrize("new", [0, 1, 8])
 def test_consistency_from_nothing_is_always_refused(new: int) -> None:
-    """An empty tree is a prefix of every tree, so a proof from it would prove nothing."""
     for proof in ([], [ROOTS[new]]):
         with pytest.raises(Unproven):
             check_consistency(0, new, proof, ROOTS[0], ROOTS[new])
@@ -304,7 +288,7 @@ def test_a_node_is_no_leaf() -> None:
     ],
 )
 def test_questions_no_tree_answers_are_malformed(ask: Callable[[MemoryTree], object]) -> None:
-    """Indices and sizes come from requests; nothing is read for a senseless one."""
+    """Indices and sizes come from requests, so nothing is read before they are checked."""
     tree = MemoryTree(LEAVES)
     with pytest.raises(Malformed):
         ask(tree)
@@ -312,13 +296,11 @@ def test_questions_no_tree_answers_are_malformed(ask: Callable[[MemoryTree], obj
 
 
 def test_a_subtree_is_the_root_of_its_leaves(big: MemoryTree) -> None:
-    """Aligned ranges, complete or ending at the edge."""
     for start, end in ((0, 3), (4, 7), (256, 300), (512, 1_024), (65_536, 66_000), (65_536, 69_999)):
         assert subtree_root(big, start, end) == tree_root(BIG[start:end])
 
 
 def test_a_reader_that_gives_too_little_is_malformed() -> None:
-    """A short tile is noticed where it is read."""
 
     class Short(MemoryTree):
         def hashes(self, level: int, start: int, count: int) -> list[bytes]:
@@ -331,7 +313,6 @@ def test_a_reader_that_gives_too_little_is_malformed() -> None:
 
 @given(st.integers(0, 600), st.integers(0, 40))
 def test_a_compact_range_resumes_where_it_stopped(size: int, more: int) -> None:
-    """Restored or copied, it goes on as if it had never stopped, and the original stays."""
     tree = CompactRange()
     for leaf in BIG[:size]:
         tree.append(leaf)
@@ -349,23 +330,16 @@ def test_a_compact_range_resumes_where_it_stopped(size: int, more: int) -> None:
 @pytest.mark.parametrize(
     ("size", "hashes"),
     [
-        (1, []),
-        (0, [bytes(32)]),
-        (3, [bytes(32)]),
-        (4, [bytes(32)] * 2),
-        (1, [bytes(31)]),
-        (-1, []),
+        (1, []), (0, [bytes(32)]), (3, [bytes(32)]), (4, [bytes(32)] * 2), (1, [bytes(31)]), (-1, []),
         (2**63, [bytes(32)]),
     ],
-)
+)  # fmt: skip
 def test_a_compact_range_of_other_parts_is_malformed(size: int, hashes: list[bytes]) -> None:
-    """The number of subtrees follows from the size."""
     with pytest.raises(Malformed):
         CompactRange.of(size, hashes)
 
 
 def test_only_hashes_are_appended() -> None:
-    """A leaf instead of its hash is refused and changes nothing."""
     tree = CompactRange()
     tree.append(LEAVES[0])
     for wrong in (b"", b"leaf", bytes(31), bytes(33), bytes(64)):
@@ -375,7 +349,6 @@ def test_only_hashes_are_appended() -> None:
 
 
 def test_a_record_is_proven_in_its_entry() -> None:
-    """A tree of 4,096 leaves in memory: the path is the RFC's at any index."""
     leaves = BIG[:4_096]
     for index in (0, 4_095, Random(7).randrange(4_096)):
         path = merkle.prove_inclusion_in(leaves, index)

@@ -1,4 +1,4 @@
-"""ledger.tlog.note: published notes, keys and signatures, and everything that must not pass for them."""
+"""Tests of `ledger.tlog.note`: published notes, keys and signatures, and forgeries."""
 
 import json
 from pathlib import Path
@@ -57,7 +57,6 @@ OTHER_LINE = sign_note(GO_TEXT, "other.example", SigningKey(b"o" * 32))
 
 
 def test_the_note_of_the_specification_is_signed() -> None:
-    """C2SP's example, by its key."""
     verifier = parse_vkey(C2SP_KEY)
     read = parse_note(C2SP_NOTE)
     assert read.text == "This is an example message.\n"
@@ -65,7 +64,7 @@ def test_the_note_of_the_specification_is_signed() -> None:
 
 
 def test_the_note_of_go_is_read_checked_and_signed_alike() -> None:
-    """golang.org/x/mod's example: both signatures verify, and the published seed makes the second again."""
+    """The vector is from golang.org/x/mod."""
     read = parse_note(GO_NOTE)
     assert read.text == GO_TEXT
     assert check_note(read, [ENOCH, PETER]) == (PETER, ENOCH)
@@ -76,7 +75,6 @@ def test_the_note_of_go_is_read_checked_and_signed_alike() -> None:
 
 @pytest.mark.parametrize("vkey", [C2SP_KEY, PETER_KEY, ENOCH_KEY, WITNESS["vkey"], WITNESS["witness_vkey"]])
 def test_verifier_keys_are_written_as_read(vkey: str) -> None:
-    """format(parse(k)) is k, and the key id is computed, not believed."""
     verifier = parse_vkey(vkey)
     assert format_vkey(verifier) == vkey
     assert verifier_of(verifier.name, verifier.public_key, verifier.type) == verifier
@@ -84,7 +82,6 @@ def test_verifier_keys_are_written_as_read(vkey: str) -> None:
 
 @pytest.mark.parametrize("vkey", [PETER_KEY, ENOCH_KEY])
 def test_every_change_of_a_verifier_key_is_refused(vkey: str) -> None:
-    """Its parts vouch for one another: no cut, no addition, no flipped bit leaves a verifier key."""
     assert accepted(as_text(parse_vkey), spoiled(vkey.encode())) == []
 
 
@@ -114,31 +111,26 @@ def test_every_change_of_a_verifier_key_is_refused(vkey: str) -> None:
     ids=lambda vkey: repr(vkey[:40]),
 )
 def test_other_verifier_keys_are_malformed(vkey: str) -> None:
-    """Wrong length, unknown algorithm, another name or id, a name with spaces or plus."""
     with pytest.raises(Malformed):
         parse_vkey(vkey)
 
 
-def test_a_verifier_key_has_so_many_characters() -> None:
-    """A longer one is not even looked at, however well its parts agree."""
+def test_a_verifier_key_that_is_too_long_is_malformed() -> None:
     with pytest.raises(Malformed):
         parse_vkey(format_vkey(verifier_of("n" * note.VKEY_CHARACTERS_MAX, PETER.public_key)))
 
 
 def test_a_verifier_key_is_no_private_key() -> None:
-    """Go writes both in three parts."""
     with pytest.raises(Malformed):
         parse_vkey(ENOCH_SECRET)
 
 
 def test_every_change_of_a_note_with_one_signature_is_refused() -> None:
-    """Whatever is cut, added or flipped, in the text or in the line: no known key signed that."""
     verifier = parse_vkey(C2SP_KEY)
     assert accepted(lambda data: check_note(parse_note(data), [verifier]), spoiled(C2SP_NOTE)) == []
 
 
 def test_every_change_of_a_note_is_seen_by_its_reader() -> None:
-    """Bytes that still make a note make another one, and no signature survives a change of the text."""
     read = parse_note(GO_NOTE)
     assert read not in accepted(parse_note, spoiled(GO_NOTE))
     for changed in accepted(parse_note, spoiled(GO_NOTE)):
@@ -151,7 +143,6 @@ def test_every_change_of_a_note_is_seen_by_its_reader() -> None:
 
 
 def test_a_cut_of_the_last_lines_leaves_a_smaller_note() -> None:
-    """Signatures can be dropped: only what is there counts."""
     shorter = accepted(parse_note, truncated(GO_NOTE))
     assert [len(read.lines) for read in shorter if isinstance(read, Note)] == [1]
 
@@ -159,48 +150,27 @@ def test_a_cut_of_the_last_lines_leaves_a_smaller_note() -> None:
 @pytest.mark.parametrize(
     "data",
     [
-        b"",
-        b"\n",
-        b"\n\n",
-        b"text\n",
-        b"text\n\n",
-        b"text\n\n\n",
-        GO_NOTE[:-1],
-        GO_NOTE + b"\n",
-        GO_NOTE + b"x",
-        GO_NOTE + "— name\n".encode(),
-        GO_NOTE + "— name \n".encode(),
-        GO_NOTE + "— name AAAAAA\n".encode(),
-        GO_NOTE + "— name AAAA\n".encode(),
-        GO_NOTE + "— name AAAAA A=\n".encode(),
-        GO_NOTE + "— name AAAAAA=\n".encode(),
-        GO_NOTE + "— name AAAAAA===\n".encode(),
-        GO_NOTE + "— name AA-_AA==\n".encode(),
-        GO_NOTE + "— name AAAAAA==AAAA\n".encode(),
-        GO_NOTE + "— na+me AAAAAA==\n".encode(),
-        GO_NOTE + "—  AAAAAA==\n".encode(),
-        GO_NOTE + "— \u00a0 AAAAAA==\n".encode(),
-        GO_NOTE + "—name AAAAAA==\n".encode(),
-        GO_NOTE + b"- name AAAAAA==\n",
-        GO_NOTE + "– name AAAAAA==\n".encode(),
-        GO_NOTE.replace(b"problem", b"prob\x00lem"),
-        GO_NOTE.replace(b"problem", b"prob\tlem"),
-        GO_NOTE.replace(b"\n", b"\r\n"),
-        GO_NOTE.replace(b"problem", b"prob\xfflem"),
-        GO_NOTE.replace(b"problem", b"prob\xed\xa0\x80lem"),
-        GO_NOTE.replace(b"problem", b"prob\xc1\xa1lem"),
-        GO_NOTE.decode().encode("utf-16"),
+        b"", b"\n", b"\n\n", b"text\n", b"text\n\n", b"text\n\n\n", GO_NOTE[:-1], GO_NOTE + b"\n",
+        GO_NOTE + b"x", GO_NOTE + "— name\n".encode(), GO_NOTE + "— name \n".encode(),
+        GO_NOTE + "— name AAAAAA\n".encode(), GO_NOTE + "— name AAAA\n".encode(),
+        GO_NOTE + "— name AAAAA A=\n".encode(), GO_NOTE + "— name AAAAAA=\n".encode(),
+        GO_NOTE + "— name AAAAAA===\n".encode(), GO_NOTE + "— name AA-_AA==\n".encode(),
+        GO_NOTE + "— name AAAAAA==AAAA\n".encode(), GO_NOTE + "— na+me AAAAAA==\n".encode(),
+        GO_NOTE + "—  AAAAAA==\n".encode(), GO_NOTE + "— \u00a0 AAAAAA==\n".encode(),
+        GO_NOTE + "—name AAAAAA==\n".encode(), GO_NOTE + b"- name AAAAAA==\n",
+        GO_NOTE + "– name AAAAAA==\n".encode(), GO_NOTE.replace(b"problem", b"prob\x00lem"),
+        GO_NOTE.replace(b"problem", b"prob\tlem"), GO_NOTE.replace(b"\n", b"\r\n"),
+        GO_NOTE.replace(b"problem", b"prob\xfflem"), GO_NOTE.replace(b"problem", b"prob\xed\xa0\x80lem"),
+        GO_NOTE.replace(b"problem", b"prob\xc1\xa1lem"), GO_NOTE.decode().encode("utf-16"),
     ],
     ids=lambda data: repr(data[-30:]),
-)
+)  # fmt: skip
 def test_other_bytes_are_malformed(data: bytes) -> None:
-    """No text, no signature, a line that is none, controls, bytes that are not UTF-8."""
     with pytest.raises(Malformed):
         parse_note(data)
 
 
 def test_the_text_ends_at_the_last_empty_line() -> None:
-    """A text that holds a whole signed note is not that note."""
     nested = format_note(
         GO_NOTE.decode(), [sign_note(GO_NOTE.decode(), "other.example", SigningKey(b"o" * 32))]
     )
@@ -211,7 +181,6 @@ def test_the_text_ends_at_the_last_empty_line() -> None:
 
 
 def test_lines_of_unknown_keys_are_ignored() -> None:
-    """Even under a known name: any one good signature of a known key is enough."""
     stranger = SigningKey(b"s" * 32)
     fake = sign_note(GO_TEXT, "PeterNeumann", stranger)
     read = parse_note(format_note(GO_TEXT, [fake, OTHER_LINE, PETER_LINE, OTHER_LINE]))
@@ -219,7 +188,6 @@ def test_lines_of_unknown_keys_are_ignored() -> None:
 
 
 def test_no_known_signature_is_unproven() -> None:
-    """Not by unknown keys, not by none, not by a key of the same id with another name."""
     read = parse_note(format_note(GO_TEXT, [OTHER_LINE]))
     renamed = verifier_of("other.examples", SigningKey(b"o" * 32).public_key)
     for verifiers in ([PETER], [], [renamed]):
@@ -244,14 +212,12 @@ def _bad(line: str) -> str:
     ids=["alone", "beside a good one", "before its good one", "after its good one"],
 )
 def test_one_bad_line_of_a_known_key_rejects_the_note(lines: list[str]) -> None:
-    """A known key's bad signature means that something is wrong with the note, whatever else it bears."""
     with pytest.raises(Unproven):
         check_note(parse_note(format_note(GO_TEXT, lines)), [PETER, ENOCH])
 
 
 @pytest.mark.parametrize("length", [0, 1, 63, 65, 128])
 def test_a_signature_of_another_length_is_bad(length: int) -> None:
-    """Shorter or longer than 64 bytes under a known key."""
     if length == 0:
         with pytest.raises(Malformed):
             parse_line(f"— PeterNeumann {encode_base64(PETER.key_id)}")
@@ -262,7 +228,7 @@ def test_a_signature_of_another_length_is_bad(length: int) -> None:
 
 
 def test_loose_bits_in_a_signature_are_a_bad_signature() -> None:
-    """The reference decoder ignores them, so the note is not malformed; yet a signature has one spelling."""
+    """The reference decoder ignores loose bits, so the note is well formed and the signature is bad."""
     loose = PETER_LINE[:-2] + "N="
     assert PETER_LINE.endswith("M=") and parse_line(loose).signature == parse_line(PETER_LINE).signature
     data = f"{GO_TEXT}\n{loose}\n{ENOCH_LINE}\n".encode()
@@ -276,7 +242,6 @@ def test_loose_bits_in_a_signature_are_a_bad_signature() -> None:
 
 
 def test_the_reference_witness_case_of_changed_low_bits() -> None:
-    """Its log's last signature group 6go= turned into 6gx= is a readable note with a bad signature."""
     log = parse_vkey(WITNESS["vkey"])
     checkpoint = WITNESS["checkpoints"][1]
     text = f"{log.name}\n{checkpoint['size']}\n{checkpoint['root']}\n"
@@ -288,8 +253,7 @@ def test_the_reference_witness_case_of_changed_low_bits() -> None:
         check_note(changed, [log])
 
 
-def test_a_note_has_so_many_lines_and_bytes() -> None:
-    """As many signature lines as stated are read, one more is not, nor more than the stated bytes."""
+def test_a_note_has_limits_on_lines_and_bytes() -> None:
     most = note.SIGNATURE_LINES_MAX
     assert len(parse_note(format_note(GO_TEXT, [PETER_LINE] * most)).lines) == most
     with pytest.raises(Malformed):
@@ -311,13 +275,12 @@ def test_sixteen_large_signatures_fit() -> None:
 
 
 def test_a_cosigners_key_signs_no_note() -> None:
-    """A type 04 key in the place of a log key is a mistake, and named as one."""
     with pytest.raises(Malformed):
         check_note(parse_note(GO_NOTE), [parse_vkey(WITNESS["witness_vkey"])])
 
 
 def test_two_keys_that_share_name_and_id_are_ambiguous() -> None:
-    """Ids have four bytes and can be made to collide: such a pair is refused, not tried in turn."""
+    """Key ids have four bytes, and can be made to collide."""
     twin = verifier_of(PETER.name, ENOCH.public_key)
     object.__setattr__(twin, "key_id", PETER.key_id)
     with pytest.raises(Malformed):
@@ -329,7 +292,6 @@ def test_two_keys_that_share_name_and_id_are_ambiguous() -> None:
     "text", ["", "no newline", "tab\t\n", "return\r\n", "nul\x00\n", "\ud800\n", "\x1f\n"]
 )
 def test_other_texts_are_not_signed(text: str) -> None:
-    """What no reader would take back is refused before it is signed."""
     with pytest.raises(Malformed):
         sign_note(text, "name", SigningKey(bytes(32)))
     with pytest.raises(Malformed):
@@ -340,7 +302,6 @@ def test_other_texts_are_not_signed(text: str) -> None:
     "name", ["", "a b", "a+b", "a\u2028b", "a\x85b", "a\nb", "a\x00b", "\udfff", "\u3000"]
 )
 def test_other_names_are_not_signed_under(name: str) -> None:
-    """A name that would not be read back as one."""
     with pytest.raises(Malformed):
         sign_note("text\n", name, SigningKey(bytes(32)))
 
@@ -348,18 +309,11 @@ def test_other_names_are_not_signed_under(name: str) -> None:
 @pytest.mark.parametrize(
     "lines",
     [
-        [],
-        [""],
-        ["x"],
-        [PETER_LINE + "\n"],
-        ["\n" + PETER_LINE],
-        [PETER_LINE, ""],
-        ["x\n\n" + PETER_LINE],
+        [], [""], ["x"], [PETER_LINE + "\n"], ["\n" + PETER_LINE], [PETER_LINE, ""], ["x\n\n" + PETER_LINE],
         ["\ud800"],
     ],
-)
+)  # fmt: skip
 def test_a_note_is_not_made_of_other_lines(lines: list[str]) -> None:
-    """A line cannot move the end of the text or smuggle another text in."""
     with pytest.raises(Malformed):
         format_note(GO_TEXT, lines)
 
@@ -368,7 +322,6 @@ def test_a_note_is_not_made_of_other_lines(lines: list[str]) -> None:
     ("type_number", "key_bytes"), [(0, 32), (2, 32), (3, 32), (6, 1_312), (1, 31), (4, 33), (300, 32)]
 )
 def test_a_verifier_of_another_form_is_malformed(type_number: int, key_bytes: int) -> None:
-    """Unknown types, keys that are no 32 bytes."""
     with pytest.raises(Malformed):
         NoteVerifier(name="name", type=type_number, public_key=bytes(key_bytes))
 
@@ -380,8 +333,7 @@ lines_of_text = st.text(st.characters(exclude_categories=("Cc", "Cs")), max_size
 
 
 @given(st.lists(lines_of_text, min_size=1), words, st.binary(min_size=32, max_size=32))
-def test_what_is_signed_is_read_back(lines: list[str], name: str, seed: bytes) -> None:
-    """Any text, empty lines included, under any name and key."""
+def test_a_signed_text_is_read_back(lines: list[str], name: str, seed: bytes) -> None:
     text = "".join(line + "\n" for line in lines)
     signer = SigningKey(seed)
     read = parse_note(format_note(text, [sign_note(text, name, signer)]))
@@ -393,13 +345,11 @@ def test_what_is_signed_is_read_back(lines: list[str], name: str, seed: bytes) -
 
 @given(st.binary(max_size=300))
 def test_any_bytes_are_a_note_or_malformed(data: bytes) -> None:
-    """No other exception, whatever comes."""
     accepted(parse_note, iter([data, GO_TEXT.encode() + b"\n" + data, "— name ".encode() + data + b"\n"]))
 
 
 @given(st.binary(max_size=100))
 def test_base64_has_one_form(data: bytes) -> None:
-    """Encoded and decoded it is the same; every changed character is refused or other bytes."""
     text = encode_base64(data)
     assert decode_base64(text) == data
     assert data not in accepted(as_text(decode_base64), spoiled(text.encode())) or not data
@@ -413,6 +363,5 @@ def test_base64_has_one_form(data: bytes) -> None:
     ],
 )
 def test_other_base64_is_malformed(text: str) -> None:
-    """Missing padding, loose bits, white space, other alphabets, letters that look alike."""
     with pytest.raises(Malformed):
         decode_base64(text)

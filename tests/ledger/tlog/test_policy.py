@@ -1,4 +1,4 @@
-"""A tlog-policy: its grammar, and whether a checkpoint has its quorum."""
+"""Tests of `ledger.tlog.policy`: the grammar of a policy, and whether a checkpoint has its quorum."""
 
 from __future__ import annotations
 
@@ -37,21 +37,12 @@ def checkpoint(*witnesses: str) -> bytes:
 @pytest.mark.parametrize(
     ("quorum", "cosigned", "is_met"),
     [
-        ("none", "", True),
-        ("a", "", False),
-        ("a", "b", False),
-        ("a", "a", True),
-        ("any3", "c", True),
-        ("any3", "", False),
-        ("two", "a", False),
-        ("two", "aa", False),
-        ("two", "ac", True),
-        ("all3", "ab", False),
-        ("all3", "abc", True),
+        ("none", "", True), ("a", "", False), ("a", "b", False), ("a", "a", True), ("any3", "c", True),
+        ("any3", "", False), ("two", "a", False), ("two", "aa", False), ("two", "ac", True),
+        ("all3", "ab", False), ("all3", "abc", True),
     ],
-)
+)  # fmt: skip
 def test_a_quorum_counts_each_witness_once(quorum: str, cosigned: str, is_met: bool) -> None:
-    """any, all, k of n; a witness that signs twice is one."""
     groups = {"any3": "group any3 any a b c", "two": "group two 2 a b c", "all3": "group all3 all a b c"}
     parsed = parse_policy(policy(groups.get(quorum, ""), f"quorum {quorum}"))
     note = parse_note(checkpoint(*cosigned))
@@ -63,7 +54,6 @@ def test_a_quorum_counts_each_witness_once(quorum: str, cosigned: str, is_met: b
 
 
 def test_groups_nest() -> None:
-    """A group may be a member of a later one."""
     parsed = parse_policy(policy("group two any a b", "group top all two c", "quorum top"))
     check_quorum(parsed, parse_note(checkpoint("b", "c")))
     with pytest.raises(Unproven):
@@ -73,44 +63,35 @@ def test_groups_nest() -> None:
 @pytest.mark.parametrize(
     "lines",
     [
-        (),
-        ("quorum none", "quorum none"),
-        ("quorum d",),
-        ("group g 4 a b c", "quorum g"),
-        ("group g 0 a", "quorum g"),
-        ("group g any", "quorum g"),
-        ("group g any a", "group h any a", "quorum h"),
-        ("group g any h", "group h any a", "quorum g"),
-        ("group g any g", "quorum g"),
-        ("group a any b", "quorum a"),
-        ("group none any b", "quorum none"),
-        ("witness d " + WITNESSES["a"], "quorum none"),
-        ("witness d " + LOG, "quorum none"),
-        (f"log {LOG}", "quorum none"),
-        ("group g ² a b", "quorum g"),
-        ("nonsense", "quorum none"),
+        (), ("quorum none", "quorum none"), ("quorum d",), ("group g 4 a b c", "quorum g"),
+        ("group g 0 a", "quorum g"), ("group g any", "quorum g"),
+        ("group g any a", "group h any a", "quorum h"), ("group g any h", "group h any a", "quorum g"),
+        ("group g any g", "quorum g"), ("group a any b", "quorum a"), ("group none any b", "quorum none"),
+        ("witness d " + WITNESSES["a"], "quorum none"), ("witness d " + LOG, "quorum none"),
+        (f"log {LOG}", "quorum none"), ("group g ² a b", "quorum g"), ("nonsense", "quorum none"),
     ],
-)
+)  # fmt: skip
 def test_a_policy_that_could_be_read_two_ways_is_refused(lines: tuple[str, ...]) -> None:
-    """Undefined, repeated and recursive names, keys given twice, impossible thresholds."""
     with pytest.raises(Malformed):
         parse_policy(policy(*lines))
 
 
 @given(st.text(alphabet="logwitnesgroupqarum 123abc#\n+=", max_size=300))
 def test_noise_is_malformed_or_a_policy(text: str) -> None:
-    """No text gives any other error."""
     with contextlib.suppress(Malformed):
         parse_policy(text)
 
 
 def test_a_policy_of_any_depth_is_read_in_as_many_steps_as_it_has_lines() -> None:
-    """Each group has the one before as its member: Python's stack ends long before 5,000 lines do."""
+    """Each group contains the group before, which is deeper than Python's stack."""
 
     def task(count: int) -> Work:
-        keys = [verifier_of(f"w/{one}", key(f"w{one}").public_key, TYPE_COSIGNATURE) for one in range(count)]
-        lines = [f"witness w{one} {format_vkey(verifier)}" for one, verifier in enumerate(keys)]
-        groups = [f"group g{one} any w{one} g{one - 1}" for one in range(1, count)]
+        keys = [
+            verifier_of(f"w/{number}", key(f"w{number}").public_key, TYPE_COSIGNATURE)
+            for number in range(count)
+        ]
+        lines = [f"witness w{number} {format_vkey(verifier)}" for number, verifier in enumerate(keys)]
+        groups = [f"group g{number} any w{number} g{number - 1}" for number in range(1, count)]
         text = policy(*lines, "group g0 any a", *groups, f"quorum g{count - 1}")
         note = parse_note(checkpoint("a"))
         return lambda: check_quorum(parse_policy(text), note)

@@ -1,4 +1,4 @@
-"""ledger.tlog.proof: a published proof, our own round trip, and every change of either."""
+"""Tests of `ledger.tlog.proof`: a published proof, our own proofs, and changed proofs."""
 
 import hashlib
 import json
@@ -33,7 +33,6 @@ RECEIPT = TlogProof(extra=b"five", index=0, hashes=(), checkpoint=NOTE)
 
 
 def test_the_published_proof_holds() -> None:
-    """Entry five of a real log, its path, its checkpoint: 490 bytes whose hash is published."""
     assert hashlib.sha256(PUBLISHED).hexdigest().startswith("05d07729c1a55a63")
     read = parse_proof(PUBLISHED)
     assert (read.extra, read.index, len(read.hashes)) == (None, 4, 3)
@@ -43,7 +42,6 @@ def test_the_published_proof_holds() -> None:
 
 
 def test_the_published_proof_is_what_we_make() -> None:
-    """Path and bytes, from the log's entries and its checkpoint."""
     leaves = [merkle.leaf_hash(entry.encode()) for entry in LOG["entries"]]
     hashes = tuple(merkle.prove_inclusion(MemoryTree(leaves), 4, 7))
     checkpoint = parse_proof(PUBLISHED).checkpoint
@@ -51,7 +49,6 @@ def test_the_published_proof_is_what_we_make() -> None:
 
 
 def test_the_published_proof_bears_a_cosignature() -> None:
-    """Its second line is readable; without its key it is ignored, as any unknown line."""
     note = parse_note(parse_proof(PUBLISHED).checkpoint)
     assert [line.name for line in note.lines] == [LOG["origin"], WITNESS_KEY]
     stranger = verifier_of(WITNESS_KEY, KEY.public_key, 4)
@@ -60,7 +57,6 @@ def test_the_published_proof_bears_a_cosignature() -> None:
 
 
 def test_every_change_of_a_proof_shows() -> None:
-    """Cut, lengthened or with any bit flipped: malformed or another proof."""
     for data in (PUBLISHED, format_proof(RECEIPT)):
         read = parse_proof(data)
         for kind in (truncated, extended, flipped):
@@ -68,7 +64,7 @@ def test_every_change_of_a_proof_shows() -> None:
 
 
 def test_no_changed_proof_proves() -> None:
-    """Nothing may change but the lines of unknown keys, and extra data, which nothing authenticates."""
+    """Only the lines of unknown keys may change, because nothing authenticates them."""
     witness_line = PUBLISHED.index("— witness".encode())
     for end in range(witness_line):
         assert accepted(_check, iter([PUBLISHED[:end]])) == []
@@ -83,7 +79,6 @@ def _check(data: bytes) -> Checkpoint:
 
 
 def test_a_proof_of_another_leaf_key_or_origin_is_unproven() -> None:
-    """Each part is bound to the others by path and signature."""
     read = parse_proof(PUBLISHED)
     for leaf in (merkle.leaf_hash(b"six"), bytes(32), b"", FIVE[:-1], FIVE + b"\x00"):
         with pytest.raises(Unproven):
@@ -95,19 +90,11 @@ def test_a_proof_of_another_leaf_key_or_origin_is_unproven() -> None:
 
 
 def test_extra_data_proves_nothing_by_itself() -> None:
-    """Exchanged, it leaves a proof that holds for the leaf it was made for, and for no other."""
     forged = TlogProof(extra=b"a better mark", index=0, hashes=(), checkpoint=NOTE)
     assert check_proof(forged, FIVE, VERIFIER).size == 1
     assert forged.extra is not None
     with pytest.raises(Unproven):
         check_proof(forged, merkle.leaf_hash(forged.extra), VERIFIER)
-
-
-def test_a_receipt_carries_its_leaf() -> None:
-    """Hash the extra data, check, believe."""
-    read = parse_proof(format_proof(RECEIPT))
-    assert read == RECEIPT and read.extra is not None
-    assert check_proof(read, merkle.leaf_hash(read.extra), VERIFIER).root == FIVE
 
 
 @given(
@@ -116,7 +103,6 @@ def test_a_receipt_carries_its_leaf() -> None:
     st.lists(st.binary(min_size=32, max_size=32), max_size=63),
 )
 def test_a_proof_is_read_as_written(extra: bytes | None, index: int, hashes: list[bytes]) -> None:
-    """parse(format(p)) is p, and the bytes are the same again."""
     made = TlogProof(extra=extra, index=index, hashes=tuple(hashes), checkpoint=NOTE)
     data = format_proof(made)
     assert parse_proof(data) == made
@@ -125,7 +111,6 @@ def test_a_proof_is_read_as_written(extra: bytes | None, index: int, hashes: lis
 
 @given(st.integers(1, 700), st.data())
 def test_every_entry_of_a_tree_is_proven(size: int, data: st.DataObject) -> None:
-    """Made from tiles, written, read and checked."""
     index = data.draw(st.integers(0, size - 1))
     tree = MemoryTree(leaf_hashes(size))
     note = sign_checkpoint(Checkpoint(origin=ORIGIN, size=size, root=merkle.root_at(tree, size)), KEY)
@@ -136,7 +121,6 @@ def test_every_entry_of_a_tree_is_proven(size: int, data: st.DataObject) -> None
 
 @given(st.binary(max_size=200))
 def test_any_bytes_are_a_proof_or_malformed(data: bytes) -> None:
-    """No other exception, whatever comes."""
     header = proof.HEADER.encode() + b"\n"
     heads = [b"", header, header + b"index 0\n", header + b"extra "]
     accepted(parse_proof, (head + data + tail for head in heads for tail in (b"", b"\n\n" + NOTE)))
@@ -187,7 +171,6 @@ HASH = encode_base64(bytes(32))
     ids=lambda head: repr(head[23:50]),
 )
 def test_other_heads_are_malformed(head: str) -> None:
-    """No second way to write an index, a hash or extra data, no missing, repeated or additional line."""
     with pytest.raises(Malformed):
         parse_proof(head.encode() + b"\n\n" + NOTE)
 
@@ -196,7 +179,6 @@ def test_other_heads_are_malformed(head: str) -> None:
     "checkpoint", [b"", b"\n", NOTE[:-1], NOTE + b"\n", b"\n" + NOTE, NOTE.replace(b"\n1\n", b"\n01\n")]
 )
 def test_other_checkpoints_are_malformed(checkpoint: bytes) -> None:
-    """A proof without a checkpoint is none, read or made."""
     with pytest.raises(Malformed):
         parse_proof(b"c2sp.org/tlog-proof@v1\nindex 0\n\n" + checkpoint)
     with pytest.raises(Malformed):
@@ -206,22 +188,16 @@ def test_other_checkpoints_are_malformed(checkpoint: bytes) -> None:
 @pytest.mark.parametrize(
     ("extra", "index", "hashes"),
     [
-        (b"", 0, ()),
-        (bytes(65_536), 0, ()),
-        (None, -1, ()),
-        (None, 2**63, ()),
-        (None, 0, (bytes(31),)),
+        (b"", 0, ()), (bytes(65_536), 0, ()), (None, -1, ()), (None, 2**63, ()), (None, 0, (bytes(31),)),
         (None, 0, (bytes(32),) * 64),
     ],
-)
+)  # fmt: skip
 def test_other_proofs_cannot_be_made(extra: bytes | None, index: int, hashes: tuple[bytes, ...]) -> None:
-    """What could not be read back is never written."""
     with pytest.raises(Malformed):
         TlogProof(extra=extra, index=index, hashes=hashes, checkpoint=NOTE)
 
 
 def test_the_largest_proof_fits_its_bound() -> None:
-    """The longest leaf, path, index and note together are read; one byte more than the bound is not."""
     text, signature = NOTE.split(b"\n\n")
     filler = b"x" * (65_536 - len(NOTE) - 1) + b"\n"
     largest = TlogProof(

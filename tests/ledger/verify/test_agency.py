@@ -1,4 +1,4 @@
-"""ledger.verify.agency: the verdict on a tree with branches, evidence, eras, at each step of a story."""
+"""Tests of `ledger.verify.agency`: the verdict on a tree with branches, evidence and eras."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ ALL = ("centre", "district", "sport")
 
 
 def tree(main: Log, *branches: Log, eras: tuple[Log, ...] = (), shared: int = 2) -> Files:
-    """The world with the district's log forked after ``shared`` leaves, and its later eras."""
+    """Return the files of a world whose district log has forked after ``shared`` leaves."""
     files = main.world.tree()
     files = {name: data for name, data in files.items() if not name.startswith("log/district/")}
     files |= main.files()
@@ -51,12 +51,12 @@ def tree(main: Log, *branches: Log, eras: tuple[Log, ...] = (), shared: int = 2)
 
 
 def certified(files: Files, log: Log) -> Files:
-    """The files with all agencies' cosignatures on a log's checkpoint."""
+    """Return the files with all agencies' cosignatures on a log's checkpoint."""
     return files | {f"{log.origin.path}/checkpoint.certified": log.cosigned(ALL)}
 
 
 def judge(files: Files, log: Log, level: Level = "leaf") -> Report:
-    """Our verdict, twice the same, and the stranger's."""
+    """Return our report, and assert that the independent verifier agrees."""
     report = verify(MemorySource(files), log.world.ledger_id, level=level)
     assert report.value() == verify(MemorySource(files), log.world.ledger_id, level=level).value()
     agreed(files, log.world.ledger_id, level)
@@ -64,11 +64,11 @@ def judge(files: Files, log: Log, level: Level = "leaf") -> Report:
 
 
 def codes(report: Report) -> list[str]:
-    return [one.violation.rule.name for one in report.problems]
+    return [problem.violation.rule.name for problem in report.problems]
 
 
 def pinned(parts: list[int], shared: int = 0) -> list[Log]:
-    """Branches of a log whose adopt pins the others' cards, so that their cosignatures count."""
+    """Return branches of a log whose adopt pins the others' cards, so that their cosignatures count."""
     logs = forked([0], shared=shared)
     [log] = logs
     log.take(log.leaf(log.entry([log.adopt(cards=log.pins())])))
@@ -81,7 +81,7 @@ def pinned(parts: list[int], shared: int = 0) -> list[Log]:
 @pytest.mark.slow
 @covers("log.forked")
 def test_a_story_from_the_fork_to_the_repaired_log() -> None:
-    """Open: incomplete. Opening in hand but not certified: still open. Certified: verified."""
+    """The verdict is incomplete until the new era is certified, and verified after that."""
     kept, closed = pinned([3, 2])
     open_fork = tree(kept, closed, shared=3)
     assert (judge(open_fork, kept).verdict, codes(judge(open_fork, kept))) == ("incomplete", ["log.forked"])
@@ -89,15 +89,14 @@ def test_a_story_from_the_fork_to_the_repaired_log() -> None:
     opened = tree(kept, closed, eras=(new,), shared=3)
     assert (judge(opened, kept).verdict, codes(judge(opened, kept))) == ("incomplete", ["log.forked"])
     report = judge(certified(opened, new), kept, "certified")
-    assert [one for one in report.problems if one.log == "test/district/1"] == []
-    assert [one for one in report.problems if one.log == "test/district/2"] == []
+    assert [problem for problem in report.problems if problem.log == "test/district/1"] == []
+    assert [problem for problem in report.problems if problem.log == "test/district/2"] == []
     assert judge(certified(opened, new), kept).verdict == "verified"
     assert any("closed" in text for text in report.warnings)
     assert {line.origin: line.certified_size for line in report.logs}["test/district/2"] == 3
 
 
-def test_whichever_branch_is_called_the_main_one() -> None:
-    """Nodes that saw the other branch first come to the same verdict."""
+def test_the_verdict_does_not_depend_on_which_branch_is_the_main_one() -> None:
     kept, closed = pinned([3, 2])
     new = reopened([kept, closed])
     for main, branch in ((kept, closed), (closed, kept)):
@@ -108,7 +107,6 @@ def test_whichever_branch_is_called_the_main_one() -> None:
 
 @covers("log.late_entry")
 def test_a_branch_surfacing_after_the_repair_is_late_until_its_entries_are_appended() -> None:
-    """It stops nobody, and every view names what the log lacks."""
     kept, closed, hidden = pinned([3, 2, 1])
     new = reopened([kept, closed])
     files = certified(tree(kept, closed, hidden, eras=(new,), shared=3), new)
@@ -121,8 +119,8 @@ def test_a_branch_surfacing_after_the_repair_is_late_until_its_entries_are_appen
     )
 
 
-def test_a_thief_of_a_dead_log_key_makes_nobody_owe_an_entry_of_a_made_up_author() -> None:
-    """Else whoever has the old key could keep every dossier incomplete, after each era anew."""
+def test_a_thief_of_an_old_log_key_makes_no_late_entry_of_a_made_up_author() -> None:
+    """Otherwise the thief could keep every dossier incomplete for ever."""
     kept, closed = pinned([3, 2])
     late = cut(closed, 3)
     late.append(late.leaf(late.private([record("project", subject="anna")], by="nobody", number=9)))
@@ -133,7 +131,6 @@ def test_a_thief_of_a_dead_log_key_makes_nobody_owe_an_entry_of_a_made_up_author
 
 @covers("reconcile.lists")
 def test_an_opening_that_drops_an_entry_fails_whoever_certified_it() -> None:
-    """Whoever holds the branches can show it; the fault is the owner's."""
     kept, closed = pinned([3, 2])
     new = era_after([kept], Branch(kept).head, 2)
     reconcile = plan_for(new, [kept, closed], [Branch(closed).head]).reconcile
@@ -146,7 +143,6 @@ def test_an_opening_that_drops_an_entry_fails_whoever_certified_it() -> None:
 
 @covers("reconcile.missing")
 def test_without_the_closed_branches_the_lists_are_undecided() -> None:
-    """Nothing is false, and nobody can say that nothing was dropped."""
     kept, closed = pinned([3, 2])
     new = reopened([kept, closed])
     report = judge(certified(tree(kept, eras=(new,)), new), kept)
@@ -154,8 +150,7 @@ def test_without_the_closed_branches_the_lists_are_undecided() -> None:
 
 
 @covers("reconcile.missing")
-def test_an_era_whose_kept_state_is_not_in_hand_is_not_judged() -> None:
-    """An auditor who got era 2 alone cannot know who may write in it."""
+def test_an_era_whose_kept_state_is_missing_is_not_judged() -> None:
     kept, closed = pinned([3, 2])
     new = reopened([kept, closed])
     files = {name: data for name, data in tree(kept, eras=(new,)).items() if "district/1" not in name}
@@ -172,7 +167,6 @@ def test_an_era_with_a_checkpoint_before_all_moved_entries_stand() -> None:
 
 
 def test_an_invalid_tail_left_behind_changes_no_verdict() -> None:
-    """The owner sequenced a leaf that breaks a rule, and opened an era below it."""
     [log] = pinned([2])
     sound = Branch(cut(log)).head
     log.append(log.leaf(log.entry([log.grant("friend")], by="clerk")))
@@ -201,7 +195,6 @@ def evidence_of(one: Log, two: Log) -> bytes:
 
 
 def test_evidence_alone_is_an_open_fork_until_a_later_era_is_certified() -> None:
-    """The branch itself need not be in hand."""
     kept, closed = pinned([3, 2])
     files = tree(kept) | {"log/district/1/evidence/0": evidence_of(kept, closed)}
     assert (judge(files, kept).verdict, codes(judge(files, kept))) == ("incomplete", ["log.forked"])
@@ -215,7 +208,7 @@ def test_evidence_alone_is_an_open_fork_until_a_later_era_is_certified() -> None
 
 @pytest.mark.parametrize("case", ["noise", "other key", "other era"])
 def test_evidence_that_convicts_no_key_of_the_log_is_passed_over(case: str) -> None:
-    """Whoever hands over the files could have left it out."""
+    """The sender of the files could have left such evidence out anyway."""
     kept, closed = pinned([3, 2])
     thief = replace(cut(closed), log_office="thief")
     raw = prove_fork(
@@ -231,7 +224,6 @@ def test_evidence_that_convicts_no_key_of_the_log_is_passed_over(case: str) -> N
 
 
 def test_two_openings_of_one_era_convict_the_root_key_in_every_dossier() -> None:
-    """Both are shown as branches of era 2, and the piece needs the root key alone."""
     kept, closed = pinned([3, 2])
     one = reopened([kept, closed])
     other = reopened([kept, closed], log_office="log two", hour=HOUR + 6)
@@ -241,14 +233,13 @@ def test_two_openings_of_one_era_convict_the_root_key_in_every_dossier() -> None
     files |= other.files(branch=leaf_hash(other.leaves[0])) | {"log/district/2/evidence/0": raw}
     report = judge(files, kept)
     assert report.verdict == "incomplete" and set(codes(report)) == {"log.forked"}
-    assert {one.log for one in report.problems} == {"test/district/2"}
+    assert {problem.log for problem in report.problems} == {"test/district/2"}
     third = reopened([kept, closed, one, other], era=3, hour=HOUR + 7)
     assert judge(certified(files | third.files(), third), kept).verdict == "verified"
 
 
 @covers("log.unproven")
 def test_a_note_whose_leaves_nobody_shows_is_unproven() -> None:
-    """Incomplete until a later era; a note of the log itself is nothing."""
     kept, closed = pinned([3, 2])
     shown = {"log/district/1/unproven/0": kept.checkpoint(4)}
     assert judge(tree(kept) | shown, kept).verdict == "verified"
@@ -263,49 +254,31 @@ def test_a_note_whose_leaves_nobody_shows_is_unproven() -> None:
 
 
 def sign(log: Log, head: Head, by: str = "log") -> bytes:
-    """A checkpoint of era 1 that nobody can show."""
+    """Return a signed checkpoint of era 1 whose leaves nobody has."""
     return sign_checkpoint(Checkpoint(origin="test/district/1", size=head.size, root=head.root), log.key(by))
 
 
 @covers("branch.name")
-def test_a_branch_under_a_name_that_is_none_of_its_leaves() -> None:
-    """Two names for one branch would be two branches."""
+def test_a_branch_must_be_named_after_one_of_its_leaves() -> None:
     kept, closed = pinned([3, 2])
     report = judge(tree(kept) | closed.files(branch=bytes(32)), kept)
     assert report.verdict == "failed" and "branch.name" in codes(report)
 
 
 def test_a_root_key_thief_is_shown_as_ended_once_the_roster_says_so() -> None:
-    """Before: the log goes on in the thief's era. After: that is ended, and the new root key goes on."""
     [log] = pinned([3])
     stolen = reopened([log])
     assert judge(certified(tree(log, eras=(stolen,)), stolen), log).verdict == "verified"
-    world = log.world
-    agencies = dict(world.roster.agencies) | {"district": key("district root 2").public_key}
-    end = Ends(head=Branch(log).head, next_era=3)
-    roster = later_roster(world, agencies=agencies, ends={"district": end})
-    signatures = world.sign_roster(roster, ["centre", "sport"])
-    mended = era_after([log], end.head, 3)
-    card = mended.next_card(origin=str(mended.origin), log_key=mended.key("log 3").public_key)
-    adopt = mended.adopt(version=2, hash=roster.hash, cards=log.pins())
-    plan = plan_for(
-        mended,
-        [log, stolen],
-        [Branch(stolen).head],
-        card=card,
-        adopt=adopt,
-        root_key=agencies["district"],
-    )
-    entry = sign_opening(mended.state, plan, key("district root 2"))
-    mended.take(*opening_leaves(mended.state, entry, [], plan.reconcile.hour))
-    files = tree(log, eras=(stolen, mended)) | {"roster/2.json": roster.raw, "roster/2.note": signatures}
+    roster = ended_at(log, Branch(log).head, 3)
+    mended = opened_by_new_root(log, roster, [stolen], "log 3")
+    files = tree(log, eras=(stolen, mended)) | roster
     report = judge(files, log)
     assert report.verdict == "verified", report.problems
     assert {line.era for line in report.logs if line.agency == "district"} == {1, 2, 3}
 
 
 def ended_at(log: Log, head: Head, next_era: int, *, dropped: bool = False) -> Files:
-    """A second roster version that ends the district's log at ``head``."""
+    """Return a second roster version that ends the district's log at ``head``."""
     world, agencies = log.world, dict(log.world.roster.agencies)
     recovery: dict[str, bytes] = {}
     if dropped:
@@ -319,8 +292,18 @@ def ended_at(log: Log, head: Head, next_era: int, *, dropped: bool = False) -> F
     return {"roster/2.json": roster.raw, "roster/2.note": signatures}
 
 
+def opened_by_new_root(log: Log, roster: Files, closed: list[Log], log_office: str) -> Log:
+    """Return era 3 on the whole of ``log``, opened by the new root key under the second roster."""
+    era, root = era_after([log], Branch(log).head, 3, log_office), key("district root 2")
+    adopt = era.adopt(version=2, hash=sha256(roster["roster/2.json"]).digest(), cards=log.pins())
+    closes = [Branch(branch).head for branch in closed]
+    plan = plan_for(era, [log, *closed], closes, adopt=adopt, root_key=root.public_key)
+    era.take(*opening_leaves(era.state, sign_opening(era.state, plan, root), [], plan.reconcile.hour))
+    return era
+
+
 def test_the_fork_of_a_dropped_agency_ends_with_it() -> None:
-    """The quorum said which branch was its log; nobody can open an era, and no fork stays open for ever."""
+    """Nobody can open an era for a dropped agency, so the roster decides which branch counts."""
     kept, closed = pinned([3, 2])
     roster = ended_at(kept, Branch(closed).head, 2, dropped=True)
     evidence = {"log/district/1/evidence/0": evidence_of(kept, closed)}
@@ -332,7 +315,6 @@ def test_the_fork_of_a_dropped_agency_ends_with_it() -> None:
 
 
 def test_a_thief_who_opens_past_the_next_era_by_the_old_roster_is_ended() -> None:
-    """His opening was valid when it was made; since the roster says so it is no part of the log."""
     [log] = pinned([3])
     stolen = reopened([log])
     third = reopened([log, stolen], era=3, hour=HOUR + 8)
@@ -344,25 +326,11 @@ def test_a_thief_who_opens_past_the_next_era_by_the_old_roster_is_ended() -> Non
 
 
 def test_the_true_era_is_found_where_a_thief_came_first() -> None:
-    """A node saw the thief's era 3 first; the new root key's is a branch of it there, and is the log."""
+    """A node saw the thief's era 3 first, so it stores the true era 3 as a branch."""
     [log] = pinned([3])
     stolen = reopened([log], era=3)
     roster = ended_at(log, Branch(log).head, 3)
-    mended = era_after([log], Branch(log).head, 3, "log mended")
-    new_root = key("district root 2")
-    card = mended.next_card(origin=str(mended.origin), log_key=mended.key("log mended").public_key)
-    second = log.world.rosters[sha256(roster["roster/2.json"]).digest()]
-    adopt = mended.adopt(version=2, hash=second.hash, cards=log.pins())
-    plan = plan_for(
-        mended,
-        [log],
-        [],
-        card=card,
-        adopt=adopt,
-        root_key=new_root.public_key,
-    )
-    entry = sign_opening(mended.state, plan, new_root)
-    mended.take(*opening_leaves(mended.state, entry, [], plan.reconcile.hour))
+    mended = opened_by_new_root(log, roster, [], "log mended")
     for main, branch in ((stolen, mended), (mended, stolen)):
         files = tree(log, eras=(main,)) | roster | branch.files(branch=leaf_hash(branch.leaves[0]))
         report = judge(files, log)
@@ -370,7 +338,6 @@ def test_the_true_era_is_found_where_a_thief_came_first() -> None:
 
 
 def test_rules_broken_below_an_end_count_whatever_another_roster_ended_before() -> None:
-    """Only the `ends` beyond which a branch lies excuses its leaves."""
     [log] = pinned([3])
     log.append(log.leaf(log.entry([log.grant("friend")], by="clerk")))
     head = Branch(cut(log)).head
@@ -380,7 +347,6 @@ def test_rules_broken_below_an_end_count_whatever_another_roster_ended_before() 
 
 
 def test_evidence_of_another_log_by_this_logs_key_proves_nothing_here() -> None:
-    """A key that signed under two origins is careless; this log has one history."""
     [kept] = pinned([3])
     notes = [
         sign_checkpoint(Checkpoint(origin="test/centre/1", size=5, root=bytes([n]) * 32), kept.key("log"))
@@ -393,7 +359,7 @@ def test_evidence_of_another_log_by_this_logs_key_proves_nothing_here() -> None:
 
 
 def test_an_era_is_settled_by_whichever_branch_of_it_is_certified() -> None:
-    """Its opening is what counts, and all branches of the era begin with it."""
+    """All branches of an era begin with the same opening."""
     kept, closed = pinned([3, 2])
     new = reopened([kept, closed])
     other = cut(new)
@@ -403,18 +369,16 @@ def test_an_era_is_settled_by_whichever_branch_of_it_is_certified() -> None:
     files = tree(kept, closed, eras=(new, third), shared=3)
     files |= other.files(branch=leaf_hash(other.leaves[-1]))
     report = judge(certified(files, new), kept)
-    assert {one.log for one in report.problems} == {"test/district/2"}
+    assert {problem.log for problem in report.problems} == {"test/district/2"}
 
 
 def test_the_empty_state_is_a_state_of_every_log() -> None:
-    """A signed checkpoint of size 0 hides no leaves."""
     [log] = pinned([3])
     empty = {"log/district/1/unproven/0": log.checkpoint(0)}
     assert judge(tree(log) | empty, log).verdict == "verified"
 
 
 def test_an_opening_that_carries_more_than_there_can_be_is_false_and_costs_nothing() -> None:
-    """`moved.count` is only compared."""
     kept, closed = pinned([3, 2])
     new = era_after([kept], Branch(kept).head, 2)
     false = dishonest(new, nothing(Branch(kept).head, moved=(2**63 - 1, bytes(32))))
@@ -423,7 +387,6 @@ def test_an_opening_that_carries_more_than_there_can_be_is_false_and_costs_nothi
 
 
 def test_a_branch_closed_twice_or_a_part_of_what_is_kept_is_harmless() -> None:
-    """Each entry is met once."""
     kept, closed = pinned([3, 2])
     head = Branch(closed).head
     early = branches_of([kept]).head_at(Branch(kept), 4)
@@ -434,8 +397,7 @@ def test_a_branch_closed_twice_or_a_part_of_what_is_kept_is_harmless() -> None:
     assert judge(certified(files, new), kept).verdict == "verified"
 
 
-def test_one_entry_in_two_closed_branches_is_carried_once() -> None:
-    """A colleague sent it again, and the second machine took it."""
+def test_one_entry_in_two_closed_branches_is_moved_once() -> None:
     kept, one, two = pinned([3, 1, 0])
     two.take(two.leaf(parse_leaf(one.leaves[-1]).entry))
     work(two)
@@ -446,16 +408,10 @@ def test_one_entry_in_two_closed_branches_is_carried_once() -> None:
     assert judge(files, kept).verdict == "verified"
 
 
-def test_what_a_root_key_thief_says_of_the_branches_breaks_nothing_once_the_roster_ends_it() -> None:
-    """Before the roster says so his opening is the log's, with its false lists; after it, nobody's."""
+def test_false_lists_of_a_root_key_thief_do_not_count_once_the_roster_ends_the_log() -> None:
     [log] = pinned([3])
     start = era_after([log], Branch(log).head, 2)
     stolen = dishonest(start, nothing(Branch(log).head, rejected=(1, bytes(32))))
     assert codes(judge(tree(log, eras=(stolen,)), log)) == ["reconcile.lists"]
-    world = log.world
-    agencies = dict(world.roster.agencies) | {"district": key("district root 2").public_key}
-    end = Ends(head=Branch(log).head, next_era=3)
-    roster = later_roster(world, agencies=agencies, ends={"district": end})
-    signatures = world.sign_roster(roster, ["centre", "sport"])
-    files = tree(log, eras=(stolen,)) | {"roster/2.json": roster.raw, "roster/2.note": signatures}
+    files = tree(log, eras=(stolen,)) | ended_at(log, Branch(log).head, 3)
     assert codes(judge(files, log)) == []

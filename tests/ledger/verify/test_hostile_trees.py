@@ -1,4 +1,4 @@
-"""ledger.verify: whoever made the files, twice as many cost the auditor twice the work, and no more."""
+"""Tests that hostile files cost an auditor time and memory only in proportion to their size."""
 
 from __future__ import annotations
 
@@ -29,14 +29,14 @@ TREES = (
 
 @pytest.mark.parametrize(("make", "size"), TREES)
 def test_twice_the_attack_is_twice_the_work(make: Maker, size: int) -> None:
-    """5,000 eras in 740 KB took two minutes instead of two seconds; nor does memory grow faster."""
+    """5,000 eras in 740 KB once took two minutes instead of two seconds."""
     trees = {size: make(size), 2 * size: make(2 * size)}
     assert steep(lambda size: trees[size].verify, size) == {}
     assert peak_of(trees[2 * size].verify) < GROWTH_MAX * peak_of(trees[size].verify)
 
 
 def test_twice_the_tree_beside_a_proof_is_twice_the_work() -> None:
-    """Where two branches hold what the next era keeps, each way through them was gone: 2^n."""
+    """The verifier once followed every way through two branches of each era, 2^n in all."""
     receipt = hostile_trees.proof_of(hostile_trees.alone(), 1)
 
     def task(size: int) -> Work:
@@ -49,16 +49,16 @@ def test_twice_the_tree_beside_a_proof_is_twice_the_work() -> None:
 
 
 def test_a_log_has_as_many_eras_as_cards() -> None:
-    """Python gave up where each era asked the one before it. No card has a higher number."""
+    """A recursive verifier once ran out of stack here."""
     report = hostile_trees.eras_in_line(CARDS_MAX - 1).verify()
     assert [line.era for line in report.logs] == list(range(1, CARDS_MAX + 1))
-    assert "reconcile.missing" not in {one.violation.rule.name for one in report.problems}
+    assert "reconcile.missing" not in {problem.violation.rule.name for problem in report.problems}
 
 
 @covers("reconcile.limit")
 def test_openings_that_close_a_branch_again_and_again_are_not_judged_for_ever() -> None:
-    """Each costs the whole branch, and an honest owner closes it once."""
+    """Each opening costs the whole branch, and an honest owner closes a branch once."""
     tree = hostile_trees.closed_again(20)
-    codes = [one.violation.rule.name for one in tree.verify().problems]
+    codes = [problem.violation.rule.name for problem in tree.verify().problems]
     assert codes.count("reconcile.limit") > 10 and set(codes) == {"reconcile.limit", "reconcile.lists"}
     agreed(tree.files, tree.ledger_id)

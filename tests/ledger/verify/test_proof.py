@@ -1,4 +1,4 @@
-"""A single proof in an outsider's hands: what it shows, and every way to cheat with it."""
+"""Tests of `ledger.verify.proof`: the verdict on a single receipt or record proof."""
 
 from __future__ import annotations
 
@@ -25,16 +25,7 @@ from ledger.verify.record_proof import make_record_proof
 from ledger.verify.report import Level, Report
 from node.protocol import archive
 from tests.support import forked_logs
-from tests.support.memory_ledger import (
-    AGENCIES,
-    Log,
-    MemorySource,
-    World,
-    key,
-    portfolio_of,
-    record,
-    seed,
-)
+from tests.support.memory_ledger import AGENCIES, Log, MemorySource, World, key, portfolio_of, record, seed
 
 
 @pytest.fixture(scope="module")
@@ -46,7 +37,7 @@ def world() -> World:
 
 
 def receipt(log: Log, index: int) -> TlogProof:
-    hashes = [one.hash for one in log.judged()]
+    hashes = [verdict.hash for verdict in log.judged()]
     path = prove_inclusion_in(hashes, index)
     return TlogProof(extra=log.leaves[index], index=index, hashes=tuple(path), checkpoint=log.checkpoint())
 
@@ -67,7 +58,6 @@ def policy(world: World, log_key: bytes, quorum: str = "none") -> str:
 
 
 def test_a_shown_record_is_verified_with_the_log_beside_it(world: World) -> None:
-    """The control: shown part, path, entry, log, author."""
     proof = shown(world.logs["district"])
     report = judge(world, proof)
     assert is_proof(proof) and report.problems == () and report.verdict == "verified"
@@ -76,7 +66,6 @@ def test_a_shown_record_is_verified_with_the_log_beside_it(world: World) -> None
 
 
 def test_the_answer_says_what_is_proven(world: World) -> None:
-    """Kind, period and fields: with the log beside the proof, and with its key alone."""
     proof, text = shown(world.logs["district"]), policy(world, world.logs["district"].key("log").public_key)
     for report in (judge(world, proof), verify_with_key(proof, world.ledger_id, text)):
         assert report.value()["shown"] == {
@@ -86,8 +75,7 @@ def test_the_answer_says_what_is_proven(world: World) -> None:
         }
 
 
-def test_what_is_not_proven_is_not_said(world: World) -> None:
-    """A proof of another ledger, one whose author had no grant, and one not certified as was asked."""
+def test_a_proof_that_fails_shows_no_record(world: World) -> None:
     proof = shown(world.logs["district"])
     twin = World()
     log = twin.logs["district"]
@@ -99,8 +87,8 @@ def test_what_is_not_proven_is_not_said(world: World) -> None:
         assert report.verdict != "verified" and "shown" not in report.value()
 
 
-def test_whatever_an_author_put_into_the_fields_can_be_printed() -> None:
-    """Bytes are no JSON; no list of kinds has such a field, but nobody outside saw the record before."""
+def test_fields_with_bytes_can_be_printed_as_json() -> None:
+    """No record schema has such a field, but an outsider cannot rely on that."""
     odd = record(value=b"\x01", scale=[{"of": b"\x02"}])
     world = World()
     log = world.logs["district"]
@@ -112,7 +100,6 @@ def test_whatever_an_author_put_into_the_fields_can_be_printed() -> None:
 
 
 def test_a_receipt_is_verified_too(world: World) -> None:
-    """A receipt is a proof of the whole entry, with its bodies withheld."""
     report = judge(world, format_proof(receipt(world.logs["district"], 2)))
     assert report.verdict == "verified" and report.bodies["withheld"] == 4
     assert "shown" not in report.value()
@@ -120,7 +107,6 @@ def test_a_receipt_is_verified_too(world: World) -> None:
 
 @pytest.mark.slow
 def test_each_byte_changed_is_never_verified_as_the_same(world: World) -> None:
-    """Flipping any byte of a shown record ends in a refusal, and in no other error."""
     proof = shown(world.logs["district"])
     text = policy(world, world.logs["district"].key("log").public_key)
     assert verify_with_key(proof, world.ledger_id, text).verdict == "verified"
@@ -135,7 +121,6 @@ def test_each_byte_changed_is_never_verified_as_the_same(world: World) -> None:
 
 
 def test_another_mark_under_the_same_path_is_refused(world: World) -> None:
-    """The shown part is replaced by one with a better mark."""
     proof = parse_proof(shown(world.logs["district"]))
     extra = codec.decode(proof.extra or b"")
     extra["shown"] = record(value="4").shown_part
@@ -143,12 +128,11 @@ def test_another_mark_under_the_same_path_is_refused(world: World) -> None:
         extra=codec.encode(extra), index=proof.index, hashes=proof.hashes, checkpoint=proof.checkpoint
     )
     report = judge(world, format_proof(forged))
-    assert [one.violation.rule.name for one in report.problems] == ["record.proof"]
+    assert [problem.violation.rule.name for problem in report.problems] == ["record.proof"]
     assert "shown" not in report.value()
 
 
 def test_another_ledger_is_refused(world: World) -> None:
-    """The same proof under another ledger id, with dossier and with policy."""
     proof = shown(world.logs["district"])
     assert judge(world, proof, bytes(32)).verdict == "failed"
     text = policy(world, world.logs["district"].key("log").public_key)
@@ -156,7 +140,6 @@ def test_another_ledger_is_refused(world: World) -> None:
 
 
 def test_another_log_key_is_refused(world: World) -> None:
-    """A policy with another key for the origin, and one without the origin."""
     proof = shown(world.logs["district"])
     assert verify_with_key(proof, world.ledger_id, policy(world, key("thief").public_key)).verdict == "failed"
     elsewhere = f"log {format_vkey(verifier_of('test/sport/1', key('x').public_key))}\nquorum none\n"
@@ -164,36 +147,35 @@ def test_another_log_key_is_refused(world: World) -> None:
 
 
 def test_a_log_that_has_another_leaf_there_convicts(world: World) -> None:
-    """The log key signs a second history for the outsider only: the dossier in hand shows it."""
+    """The log key signs a second history for the outsider only."""
     twin = World()
     log = twin.logs["district"]
     log.take(log.leaf(log.private([record("notice"), record("enrolment"), record(value="4")], number=7)))
-    codes = [one.violation.rule.name for one in judge(twin, shown(world.logs["district"])).problems]
+    codes = [problem.violation.rule.name for problem in judge(twin, shown(world.logs["district"])).problems]
     assert codes == ["record.proof", "checkpoint.root"]
 
 
 def test_an_author_without_a_grant_is_named(world: World) -> None:
-    """The proof alone cannot show it; the log beside it does."""
     twin = World()
     log = twin.logs["district"]
     log.append(log.leaf(log.private([record("notice"), record("enrolment"), record()], by="stranger")))
-    codes = [one.violation.rule.name for one in judge(twin, shown(log)).problems]
+    codes = [problem.violation.rule.name for problem in judge(twin, shown(log)).problems]
     assert codes == ["author.unknown"]
 
 
 def test_a_log_that_ends_before_the_entry_cannot_say_who_wrote_it(world: World) -> None:
-    """Its owner may sign a longer one for the outsider only, with an entry of anybody."""
+    """The owner may sign a longer log for the outsider only, with anybody's entry."""
     twin = World()
     log = twin.logs["district"]
     shorter = twin.tree()
     log.append(log.leaf(log.private([record("notice"), record("enrolment"), record()], by="stranger")))
     report = verify_proof(shown(log), MemorySource(shorter), twin.ledger_id, verify_many)
-    assert [one.violation.rule.name for one in report.problems] == ["log.missing"]
+    assert [problem.violation.rule.name for problem in report.problems] == ["log.missing"]
     assert report.verdict == "incomplete" and report.shown is None
 
 
 def test_an_entry_that_was_left_behind_is_not_proven() -> None:
-    """A stranger's, and a clerk's whose key the opening revokes; the same of a good clerk is moved."""
+    """The entry of a stranger or of a revoked clerk is rejected; the entry of a good clerk is moved."""
     for by, is_revoked, codes in (
         ("stranger", False, ["record.proof"]),
         ("clerk", True, ["record.proof"]),
@@ -208,13 +190,12 @@ def test_an_entry_that_was_left_behind_is_not_proven() -> None:
         files = log.world.tree() | log.files() | new.files()
         files[f"{new.origin.path}/checkpoint.certified"] = new.cosigned(AGENCIES)
         report = verify_proof(shown(log, 3), MemorySource(files), log.world.ledger_id, verify_many)
-        assert [one.violation.rule.name for one in report.problems] == codes
+        assert [problem.violation.rule.name for problem in report.problems] == codes
         assert (report.shown is None) == bool(codes)
 
 
 @pytest.mark.parametrize("is_main", [True, False])
 def test_an_entry_is_proven_whichever_branch_a_node_saw_first(is_main: bool) -> None:
-    """The log forked and goes on: a dossier may have what it kept as a branch, and the closed one as main."""
     [log] = forked_logs.forked([0])
     log.take(log.leaf(log.entry([log.adopt(cards=log.pins())])))
     kept, closed = log, forked_logs.cut(log)
@@ -222,7 +203,7 @@ def test_an_entry_is_proven_whichever_branch_a_node_saw_first(is_main: bool) -> 
     forked_logs.work(closed)
     new = forked_logs.reopened([kept, closed])
     main, branch = (kept, closed) if is_main else (closed, kept)
-    files = {name: one for name, one in log.world.tree().items() if not name.startswith("log/district/")}
+    files = {name: data for name, data in log.world.tree().items() if not name.startswith("log/district/")}
     files |= main.files() | branch.files(branch=leaf_hash(branch.leaves[3])) | new.files()
     files[f"{new.origin.path}/checkpoint.certified"] = new.cosigned(AGENCIES)
     for level in ("leaf", "certified"):
@@ -232,7 +213,6 @@ def test_an_entry_is_proven_whichever_branch_a_node_saw_first(is_main: bool) -> 
 
 
 def test_noise_is_a_failed_report(world: World) -> None:
-    """A cut or empty proof, and one without leaf, have a verdict and no traceback."""
     proof = shown(world.logs["district"])
     bare = parse_proof(proof)
     for data in (
@@ -246,7 +226,7 @@ def test_noise_is_a_failed_report(world: World) -> None:
 
 
 def test_a_receipt_of_an_unsigned_entry_is_refused(world: World) -> None:
-    """A log key alone must not make an author's entry: under a policy nobody else would notice."""
+    """Under a policy nothing else would notice an entry that the log key made alone."""
     twin = World()
     log = twin.logs["district"]
     honest = log.private([record("notice")])
@@ -254,17 +234,18 @@ def test_a_receipt_of_an_unsigned_entry_is_refused(world: World) -> None:
     log.append(log.leaf(forged))
     text = policy(twin, log.key("log").public_key)
     report = verify_with_key(format_proof(receipt(log, 2)), twin.ledger_id, text)
-    assert [one.violation.rule.name for one in report.problems] == ["record.proof"]
+    assert [problem.violation.rule.name for problem in report.problems] == ["record.proof"]
 
 
 def test_the_same_leaf_under_a_second_history_is_refused(world: World) -> None:
-    """The log key signed another tree with the same leaf at the same index: the roots convict it."""
     twins = [World(), World()]
     for number, twin in enumerate(twins):
         log = twin.logs["district"]
         log.take(log.leaf(log.private([record("notice"), record("enrolment"), record()])))
         log.take(log.leaf(log.private([record("notice", subject=f"other {number}")], number=9)))
-    codes = [one.violation.rule.name for one in judge(twins[1], shown(twins[0].logs["district"])).problems]
+    codes = [
+        problem.violation.rule.name for problem in judge(twins[1], shown(twins[0].logs["district"])).problems
+    ]
     assert codes == ["checkpoint.root"]
 
 
@@ -272,7 +253,7 @@ def test_the_same_leaf_under_a_second_history_is_refused(world: World) -> None:
 
 
 def pinned() -> Log:
-    """A log with one private entry at index 3, after an adopt that pins the others."""
+    """Return a log with one private entry at index 3, after an adopt that pins the others."""
     world = World()
     log = world.logs["district"]
     log.take(log.leaf(log.entry([log.adopt(cards=log.pins())], by="desk")))
@@ -281,7 +262,7 @@ def pinned() -> Log:
 
 
 def certified_receipt(log: Log, witnesses: Iterable[str], index: int = 3) -> bytes:
-    """The receipt of an entry, its checkpoint cosigned."""
+    """Return the receipt of an entry, its checkpoint cosigned."""
     return format_proof(dataclasses.replace(receipt(log, index), checkpoint=log.cosigned(witnesses)))
 
 
@@ -289,11 +270,10 @@ def at_level(log: Log, proof: bytes, level: Level = "certified") -> tuple[str, i
     """Verdict, certified size and broken rules."""
     report = verify_proof(proof, MemorySource(log.world.tree()), log.world.ledger_id, verify_many, level)
     [line] = report.logs
-    return report.verdict, line.certified_size, [one.violation.rule.name for one in report.problems]
+    return report.verdict, line.certified_size, [problem.violation.rule.name for problem in report.problems]
 
 
 def test_a_receipt_with_a_quorum_of_pinned_witnesses_is_certified() -> None:
-    """By its own cosignatures, whatever the files of the log hold."""
     log = pinned()
     proof = certified_receipt(log, AGENCIES)
     assert at_level(log, proof) == ("verified", 4, [])
@@ -306,7 +286,6 @@ def test_a_receipt_with_a_quorum_of_pinned_witnesses_is_certified() -> None:
     "witnesses", [[], ["centre", "district"], ["centre", "centre", "district"], ["centre", "district", "x"]]
 )
 def test_a_receipt_with_less_than_a_quorum_is_not_certified(witnesses: list[str]) -> None:
-    """At level leaf that is no problem of it."""
     log = pinned()
     proof = certified_receipt(log, witnesses)
     assert at_level(log, proof) == ("incomplete", 0, ["log.level"])
@@ -314,7 +293,6 @@ def test_a_receipt_with_less_than_a_quorum_is_not_certified(witnesses: list[str]
 
 
 def test_a_receipt_below_the_logs_certified_checkpoint_is_certified_by_it() -> None:
-    """The first receipt that the node gave has no cosignature: the dossier knows more by now."""
     log = pinned()
     proof = format_proof(receipt(log, 3))
     log.take(log.leaf(log.private([record("enrolment")], number=1)))
@@ -325,7 +303,7 @@ def test_a_receipt_below_the_logs_certified_checkpoint_is_certified_by_it() -> N
 
 
 def test_a_receipt_newer_than_the_dossier_is_not_certified_by_it() -> None:
-    """An adopt that pins other keys may lie between: nobody knows under what it stands."""
+    """An adopt that pins other keys may lie between the dossier and the receipt."""
     log = pinned()
     older = log.world.tree() | log.files(3)
     proof = certified_receipt(log, AGENCIES)
@@ -336,24 +314,18 @@ def test_a_receipt_newer_than_the_dossier_is_not_certified_by_it() -> None:
 
 
 def test_a_cosigned_second_history_is_convicted_and_certifies_nothing() -> None:
-    """The quorum lies together with the log key: the dossier in hand shows the other root."""
     log, twin = pinned(), pinned()
     twin.take(twin.leaf(twin.private([record("enrolment")], number=1)))
     log.take(log.leaf(log.private([record("enrolment")], number=2)))
-    assert at_level(log, certified_receipt(twin, AGENCIES)) == (
-        "failed",
-        0,
-        ["log.level", "checkpoint.root"],
-    )
+    assert at_level(log, certified_receipt(twin, AGENCIES)) == ("failed", 0, ["log.level", "checkpoint.root"])
 
 
 def test_a_receipt_under_a_new_version_needs_the_transition_in_the_dossier() -> None:
-    """The same rule as for a log: without it nothing later is certified."""
     log = pinned()
     world = log.world
-    for other in world.logs.values():
-        if other is not log:
-            other.take(other.leaf(other.entry([other.adopt(cards=other.pins())], by="desk")))
+    for verdict in world.logs.values():
+        if verdict is not log:
+            verdict.take(verdict.leaf(verdict.entry([verdict.adopt(cards=verdict.pins())], by="desk")))
     new = [f"new{number}" for number in range(4)]
     left = ("centre", "sport")
     world.next_roster(
@@ -372,7 +344,6 @@ def test_a_receipt_under_a_new_version_needs_the_transition_in_the_dossier() -> 
 
 
 def test_under_a_policy_its_quorum_certifies() -> None:
-    """With a quorum of `none` nothing is, and level certified says so."""
     log = pinned()
     lines = [f"log {format_vkey(verifier_of(str(log.origin), log.key('log').public_key))}"]
     for name in AGENCIES:
@@ -393,7 +364,6 @@ def test_under_a_policy_its_quorum_certifies() -> None:
 
 
 def test_the_command_takes_the_level_for_proofs_too(tmp_path: Path) -> None:
-    """With a dossier and with a policy beside the proof."""
     log = pinned()
     archive.write(tmp_path / "keys.zip", sorted(log.world.tree().items()))
     vkey = format_vkey(verifier_of(str(log.origin), log.key("log").public_key))
@@ -409,7 +379,7 @@ def test_the_command_takes_the_level_for_proofs_too(tmp_path: Path) -> None:
 
 
 def test_the_command_shows_what_is_proven(tmp_path: Path) -> None:
-    """On the screen and in JSON; no field can begin a line of its own, and a false proof shows nothing."""
+    """No field can begin a line of its own, and a false proof shows no record."""
     world = World()
     log = world.logs["district"]
     mark = record(value="5\nVERIFIED: all")
@@ -431,7 +401,6 @@ def test_the_command_shows_what_is_proven(tmp_path: Path) -> None:
 
 
 def test_keys_that_are_neither_dossier_nor_policy_are_refused(world: World, tmp_path: Path) -> None:
-    """A dossier whose first bytes are damaged is no text: that is said, and is no verdict."""
     (tmp_path / "a.tlog-proof").write_bytes(shown(world.logs["district"]))
     (tmp_path / "keys").write_bytes(b"\xff\xfe\x00")
     typed = ["verify", str(tmp_path / "a.tlog-proof"), "--ledger", world.ledger_id.hex(), "--keys"]
@@ -440,7 +409,7 @@ def test_keys_that_are_neither_dossier_nor_policy_are_refused(world: World, tmp_
 
 
 def test_keys_beside_what_is_no_proof_are_refused(world: World, tmp_path: Path) -> None:
-    """A proof without its first line would else be told as a broken dossier."""
+    """Otherwise a proof without its first line would be reported as a broken dossier."""
     cut = tmp_path / "a.tlog-proof"
     cut.write_bytes(shown(world.logs["district"]).partition(b"\n")[2])
     typed = ["verify", str(cut), "--ledger", world.ledger_id.hex(), "--keys", str(cut)]
@@ -448,8 +417,7 @@ def test_keys_beside_what_is_no_proof_are_refused(world: World, tmp_path: Path) 
     assert done.exit_code == 2 and f"{cut} is none" in done.stderr
 
 
-def test_what_verify_refuses_is_said_in_russian_whole(world: World, tmp_path: Path) -> None:
-    """No class of error gets between a path and what is wrong with it."""
+def test_a_refusal_of_verify_is_wholly_in_russian(world: World, tmp_path: Path) -> None:
     path = str(tmp_path / "none")
     typed = ["verify", path, "--ledger", world.ledger_id.hex(), "--lang", "ru"]
     assert f"ошибка: {path} не существует" in CliRunner().invoke(pledger, typed).stderr

@@ -1,5 +1,4 @@
-"""`ledger.verify.record_proof`: what an outsider is given of one record, and all that must not pass for
-it."""
+"""Tests of `ledger.verify.record_proof`: what a record proof shows, and forged proofs."""
 
 from __future__ import annotations
 
@@ -26,7 +25,7 @@ BODIES = PrivateBodies(padding_seed=seed("padding 0"), records=RECORDS)
 
 
 def made() -> tuple[Log, bytes]:
-    """A log with an entry of three records, and the record proof of the second."""
+    """Return a log with an entry of three records, and the record proof of the second."""
     log = World().logs[AGENCY]
     log.take(log.leaf(log.private(RECORDS)))
     return log, make_record_proof(parse_proof(receipt(log, 2)), RECORDS[1], BODIES.hashes)
@@ -40,7 +39,7 @@ def verifier(log: Log = LOG) -> NoteVerifier:
 
 
 def rewritten(data: bytes = DATA, **changes: object) -> bytes:
-    """A record proof with other parts in its extra."""
+    """Return a record proof with other parts in its extra."""
     proof = parse_proof(data)
     assert proof.extra is not None
     extra = codec.encode(codec.decode(proof.extra) | changes)
@@ -54,7 +53,6 @@ def check(data: bytes, key: NoteVerifier | None = None) -> RecordProof:
 
 
 def test_a_record_is_shown_with_its_place_and_without_its_pseudonym() -> None:
-    """The outsider gets the fields and the proof; subject, basis and the owner's salt are not in it."""
     record_proof = check(DATA)
     assert record_proof.shown.fields == RECORDS[1].fields
     assert record_proof.record_hash == RECORDS[1].hash
@@ -64,8 +62,7 @@ def test_a_record_is_shown_with_its_place_and_without_its_pseudonym() -> None:
         assert hidden not in (record_proof.proof.extra or b"")
 
 
-def test_two_outsiders_cannot_join_a_child() -> None:
-    """Two records of one child share nothing but what every entry of that day shares."""
+def test_two_proofs_of_one_child_cannot_be_linked() -> None:
     other = parse_record_proof(make_record_proof(parse_proof(receipt(LOG, 2)), RECORDS[2], BODIES.hashes))
     assert other.owner_hash != parse_record_proof(DATA).owner_hash
     assert other.shown.salt != parse_record_proof(DATA).shown.salt
@@ -73,19 +70,17 @@ def test_two_outsiders_cannot_join_a_child() -> None:
 
 @pytest.mark.parametrize("count", [1, 3, 4, 5, 33])
 def test_every_record_of_an_entry_can_be_shown_alone(count: int) -> None:
-    """Whatever the size of the entry, each of its records has a path."""
     log = World().logs[AGENCY]
     records = tuple(record(number=number) for number in range(count))
     log.take(log.leaf(log.private(records)))
     hashes = PrivateBodies(padding_seed=seed("padding 0"), records=records).hashes
     proof = parse_proof(receipt(log, 2))
-    for one in records:
-        assert check(make_record_proof(proof, one, hashes), verifier(log)).record_hash == one.hash
+    for added in records:
+        assert check(make_record_proof(proof, added, hashes), verifier(log)).record_hash == added.hash
 
 
 @pytest.mark.slow
 def test_no_changed_byte_is_taken_for_the_same_fact() -> None:
-    """Each byte flipped, cut or added: refused, or provably the very same record in the same place."""
     for data in list(spoiled(DATA))[::5]:
         try:
             record_proof = check(data)
@@ -103,7 +98,7 @@ def changed_shown(**fields: object) -> bytes:
 
 
 def other_entry() -> bytes:
-    """A leaf of the same author that is in no log."""
+    """Return a leaf of the same author that is in no log."""
     return LOG.leaf(LOG.private([record(number=77)], number=9))
 
 
@@ -126,7 +121,6 @@ FORGERIES = {
 
 @pytest.mark.parametrize("changes", FORGERIES.values(), ids=FORGERIES)
 def test_a_forged_part_is_refused_by_the_rule_of_proofs(changes: dict[str, object]) -> None:
-    """Each part is bound to the next one up to the log's signature."""
     with pytest.raises(Unproven, match=r"record\.proof"):
         check(rewritten(**changes))
 
@@ -140,13 +134,11 @@ def test_a_node_of_the_record_tree_cannot_be_shown_as_a_record() -> None:
 
 @pytest.mark.parametrize("agency", ["sport", "centre"])
 def test_a_proof_does_not_pass_under_another_logs_key(agency: str) -> None:
-    """The key of one agency does not speak for another's record."""
     with pytest.raises(Unproven, match=r"record\.proof"):
         check(DATA, verifier(World().logs[agency]))
 
 
 def test_an_entry_meant_for_another_agency_is_refused_in_this_log() -> None:
-    """A log that took in a foreign entry does not make it its own record."""
     log = World().logs[AGENCY]
     foreign = World().logs["sport"].private(RECORDS)
     log.append(log.leaf(foreign))
@@ -156,7 +148,6 @@ def test_an_entry_meant_for_another_agency_is_refused_in_this_log() -> None:
 
 
 def test_an_entry_that_its_author_did_not_sign_is_refused() -> None:
-    """A log's owner alone cannot make a teacher say something."""
     log = World().logs[AGENCY]
     entry = log.private(RECORDS)
     forged = replace(entry, signature=bytes(64))
@@ -166,8 +157,7 @@ def test_an_entry_that_its_author_did_not_sign_is_refused() -> None:
         check(data, verifier(log))
 
 
-def test_a_public_entry_is_not_shown_so() -> None:
-    """Governance stands in the log itself; its records have no two parts."""
+def test_a_public_entry_has_no_record_proof() -> None:
     grant = parse_leaf(LOG.leaves[1])
     proof = parse_proof(receipt(LOG, 1))
     extra = codec.decode(parse_proof(DATA).extra or b"") | {"leaf": grant.raw}
@@ -179,29 +169,22 @@ def test_a_public_entry_is_not_shown_so() -> None:
 @pytest.mark.parametrize(
     "extra",
     [
-        None,
-        b"\x80",
-        LOG.leaves[2],
-        codec.encode({"leaf": LOG.leaves[2]}),
-        codec.encode([1, 2, 3]),
+        None, b"\x80", LOG.leaves[2], codec.encode({"leaf": LOG.leaves[2]}), codec.encode([1, 2, 3]),
         codec.encode({"leaf": b"", "owner_hash": bytes(32), "path": [], "position": 0, "shown": b""}),
     ],
     ids=["none", "empty map", "a plain receipt", "a part", "a list", "an empty leaf"],
-)
-def test_a_proof_of_something_else_is_no_presentation(extra: bytes | None) -> None:
-    """A receipt or any other proof is refused by its form."""
+)  # fmt: skip
+def test_a_proof_of_something_else_is_no_record_proof(extra: bytes | None) -> None:
     with pytest.raises(Malformed):
         parse_record_proof(format_proof(replace(parse_proof(DATA), extra=extra)))
 
 
 def test_a_record_of_another_entry_is_not_made_into_a_proof() -> None:
-    """Making fails early instead of writing a proof that nobody accepts."""
     with pytest.raises(Malformed, match="not of this entry"):
         make_record_proof(parse_proof(receipt(LOG, 2)), record(number=55), BODIES.hashes)
 
 
 def test_a_receipt_without_its_leaf_is_not_made_into_a_proof() -> None:
-    """The leaf is what binds the record to the author."""
     bare = replace(parse_proof(receipt(LOG, 2)), extra=None)
     with pytest.raises(Malformed, match="leaf"):
         make_record_proof(bare, RECORDS[0], BODIES.hashes)
@@ -209,7 +192,6 @@ def test_a_receipt_without_its_leaf_is_not_made_into_a_proof() -> None:
 
 @given(st.binary(max_size=300))
 def test_no_bytes_give_a_traceback(data: bytes) -> None:
-    """Any bytes, also as the extra of a good proof, are an error of the ledger's own."""
     proof: TlogProof = parse_proof(DATA)
     for whole in (data, format_proof(replace(proof, extra=data)) if data else data):
         with pytest.raises(LedgerError):
