@@ -33,7 +33,9 @@ SEEDS = 20
 LIST = Path(__file__).with_name("safety_checks.txt")
 _LEFT_OUT = shutil.ignore_patterns(".*", "__pycache__", "build", "dist", "*.egg-info")
 _FAILED = re.compile(r"^FAILED (tests/\S+?::\w+(?:\[.*?\])?)(?: - .*)?$", re.MULTILINE)
-_NO_MUTANT = re.compile(r"^E +(NameError|UnboundLocalError|ImportError|ModuleNotFoundError|SyntaxError)", re.MULTILINE)
+_NO_MUTANT = re.compile(
+    r"^E +(NameError|UnboundLocalError|ImportError|ModuleNotFoundError|SyntaxError)", re.MULTILINE
+)
 """Errors that show a wrongly cut fragment, and say nothing about the check."""
 
 

@@ -1,6 +1,6 @@
-"""Whole networks of real nodes in one process; clock, network, disk and chance come from one seed.
+"""Runs whole networks of real nodes in a single process; clock, network, disk and chance come from a seed.
 
-The code under test is the production's: `node.service.service.Service` over `node.agency_node.Node` with
-SQLite files. What is simulated is only what surrounds it (`node.protocol.environment`). `run` plays one seed,
-`command` many; docs/SIMULATOR.md says what is broken on purpose and what must hold all the same.
+The code under test is the production code, `node.service.service.Service` over `node.agency_node.Node` with
+SQLite files. Only its surroundings (`node.protocol.environment`) are simulated. docs/SIMULATOR.md lists the
+faults and the invariants.
 """

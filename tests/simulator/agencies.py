@@ -1,4 +1,4 @@
-"""The ledger that a run begins with: roster, openings and directories, all keys known to the tests."""
+"""Creates the ledger that a run begins with: roster, openings and directories."""
 
 from __future__ import annotations
 
@@ -16,16 +16,13 @@ from tests.support.memory_ledger import World
 
 
 def found(base: Path, names: tuple[str, ...], interval_s: float, *, is_fixed: bool) -> dict[str, Agency]:
-    """Make the directories of a ledger of agencies that know each other's addresses.
-
-    ``is_fixed``: its roster stays as it is, so runs can share it.
-    """
+    """Create a directory for each agency; with ``is_fixed`` the roster never changes, and runs share it."""
     world = _world(names) if is_fixed else World(names, opened=False)
     return {name: join(base, world, name, names, interval_s) for name in names}
 
 
 def join(base: Path, world: World, name: str, names: Iterable[str], interval_s: float) -> Agency:
-    """Make the directory of one agency that knows the addresses of ``names``, under the newest version."""
+    """Create the directory of an agency that knows the addresses of ``names``, under the newest roster."""
     agency = Agency(world, name, base / name, 0)
     (agency.directory / "keys").mkdir(parents=True)
     (agency.directory / "roster").mkdir()
@@ -42,7 +39,7 @@ _world = cache(lambda names: World(names, opened=False))
 
 
 def config_of(agency: Agency, names: Iterable[str], interval_s: float) -> str:
-    """The node.toml of an agency."""
+    """Return the node.toml of an agency."""
     text = format_toml(
         ledger="test",
         agency=agency.name,
@@ -54,6 +51,6 @@ def config_of(agency: Agency, names: Iterable[str], interval_s: float) -> str:
 
 
 def copy_directory(agency: Agency, directory: Path) -> Config:
-    """A second machine of the same agency: roster, opening and configuration, no data."""
+    """Copy an agency's directory without its data for a second machine; return the configuration."""
     shutil.copytree(agency.directory, directory, ignore=shutil.ignore_patterns("data"))
     return load_config(directory)

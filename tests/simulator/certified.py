@@ -1,7 +1,7 @@
-"""What witnesses owe: a cosignature is never taken back, a certified checkpoint never drops out.
+"""Checks the witnesses: no cosignature is taken back, and no certified checkpoint is lost.
 
-A log whose owner is honest is certified to its end once all has come to rest, if a quorum of witnesses is.
-Of a log that forked at most one history is certified: no seed makes more than a third of the agencies false.
+At rest an honest log is certified to its end if a quorum of witnesses is honest. At most one history of a
+forked log is certified, because no seed makes more than a third of the agencies false.
 """
 
 from __future__ import annotations
@@ -12,24 +12,24 @@ from ledger.tlog.merkle import root_at
 from ledger.tlog.note import parse_note
 from node.agency_node import Node
 from tests.simulator.host import Host
-from tests.simulator.ledger import Broken, Ledger
+from tests.simulator.ledger import Broken, Participants
 from tests.simulator.trace import Trace
 
 
 class CertifiedWatch:
-    """Remembers what was cosigned and certified, by whom."""
+    """Remembers the sizes that each machine has cosigned and certified."""
 
-    def __init__(self, ledger: Ledger, trace: Trace) -> None:
+    def __init__(self, ledger: Participants, trace: Trace) -> None:
         self._ledger = ledger
         self._trace = trace
         self._cosigned: dict[tuple[str, str, bytes], int] = {}
-        """(machine, origin, witness key): the size that it cosigned last."""
+        """The size cosigned last, by machine, origin and witness key."""
         self._certified: dict[tuple[str, str], int] = {}
         self._roots: dict[tuple[str, int], bytes] = {}
-        """(origin, size): the root that was certified, whoever holds it."""
+        """The certified root, by origin and size."""
 
     def forget(self, machine: str) -> None:
-        """Its disk was put back."""
+        """Forget a machine whose disk was restored from a backup."""
         self._cosigned = {by: size for by, size in self._cosigned.items() if by[0] != machine}
         self._certified = {held: size for held, size in self._certified.items() if held[0] != machine}
 
@@ -50,7 +50,7 @@ class CertifiedWatch:
             self._note(host, node, origin, size)
 
     def check_rest(self) -> None:
-        """Raise `Broken` unless each certified checkpoint lies on the one history that all have."""
+        """Raise `Broken` unless every node's history contains each certified checkpoint."""
         for host in self._ledger.honest_hosts():
             node = host.node
             if node is None:
@@ -64,7 +64,7 @@ class CertifiedWatch:
                     raise Broken(f"{host.name} holds {held} of {name}, of which {size} were certified")
 
     def _contradicted(self, host: Host, name: str, size: int) -> None:
-        """A node may hold the branch that was not certified, but then it has certified nothing beyond."""
+        """Raise `Broken` unless the log has forked and the node has not certified its own branch so far."""
         assert host.node is not None
         if self._ledger.is_honest(name) or host.node.store.certified_size(name) >= size:
             raise Broken(f"{host.name} holds another history of {name} than was certified at {size}")
@@ -80,8 +80,8 @@ class CertifiedWatch:
         self._trace.note("certified", host.name, name, size)
 
 
-def uncertified(ledger: Ledger, true_hour: int) -> list[str]:
-    """What a quorum of honest witnesses has still to certify."""
+def uncertified(ledger: Participants, true_hour: int) -> list[str]:
+    """Return the logs that a quorum of honest witnesses has still to certify."""
     found = []
     able = [
         host

@@ -1,9 +1,8 @@
-"""Changes in a running ledger while things break: keys rotated by card, an agency joins, one leaves.
+"""Changes a running ledger while faults happen: keys are rotated, an agency joins, an agency is dropped.
 
-A new roster version is put into one agency's directory and reaches the others from there, as does the log of
-whoever joins: that one agency has the newcomer's address. Whoever leaves does not agree: its node goes on,
-and what it writes beyond its end is no part of its log. At last all who stay write on, under new keys and
-versions.
+A new roster version is put into a single agency's directory, and spreads from there, as does the newcomer's
+log. The dropped agency does not agree, and its node goes on writing. At the end all remaining agencies write
+under the new keys and versions.
 """
 
 from __future__ import annotations
@@ -16,32 +15,32 @@ from ledger.origin import Origin
 from ledger.tlog.merkle import root_at
 from node.agency_node import Node
 from tests.simulator import rosters
-from tests.simulator.ledger import Broken, Ledger
+from tests.simulator.ledger import Broken, Participants
 from tests.simulator.network import SCHEME
-from tests.simulator.operators import REGISTRAR, Operator
-from tests.simulator.options import Options
+from tests.simulator.operators import REGISTRAR, AgencyOperator
+from tests.simulator.options import RunOptions
 from tests.simulator.trace import Trace
 
 NEWCOMER = "newcomer"
 ROTATED = ("desk", "node", "sealing", "witness")
 AGENCIES_MIN = 3
-"""With fewer a roster needs a key from outside."""
+"""With fewer agencies a roster needs a recovery key."""
 
 
-class Change:
-    """All changes of one run, one after the other."""
+class ChangeStory:
+    """All changes of a run, in sequence."""
 
     name = "change"
 
     def __init__(
         self,
-        options: Options,
+        options: RunOptions,
         trace: Trace,
-        ledger: Ledger,
-        operators: dict[str, Operator],
-        admit: Callable[[str], Operator],
+        ledger: Participants,
+        operators: dict[str, AgencyOperator],
+        admit: Callable[[str], AgencyOperator],
     ) -> None:
-        """``operators`` are those who may sign and change; ``admit`` starts the machine of who joins."""
+        """``operators`` may sign and change; ``admit`` starts the newcomer's machine."""
         self.is_done = False
         self._options = options
         self._trace = trace
@@ -50,7 +49,7 @@ class Change:
         self._admit = admit
         self._chance = options.chance("changes")
         self._finisher = operators[self._chance.choice(list(operators))]
-        """Into whose directory each new version is put."""
+        """The operator whose directory gets each new version."""
         self._ends: dict[Origin, Ends] = {}
 
     @property
@@ -85,7 +84,7 @@ class Change:
         self._trace.note("joined", NEWCOMER)
 
     async def _leave(self) -> None:
-        """One of whom the others have something is dropped by them, where there are enough."""
+        """Drop an agency whose log the others hold, if enough agencies remain."""
         names = [name for name in self._operators if name not in (self._finisher.name, NEWCOMER)]
         if not names or len(self._ledger.world.roster.agencies) <= AGENCIES_MIN:
             return
@@ -100,14 +99,15 @@ class Change:
         self._trace.note("left", name)
 
     def _is_whole(self, node: Node, name: str) -> bool:
-        """Return whether a node shows as much of an agency's log as all others hold: whoever signs compares
-        it."""
+        """Return whether a node holds as much of an agency's log as any other node."""
         published = node.tree.published(node.mirrors[name].origin)
         others = [host.node for host in self._ledger.honest_hosts() if host.node is not None]
         sizes = [
-            other.sequencer.state.size if other.origin.agency == name else other.mirrors[name].state.size
-            for other in others
-            if other.origin.agency == name or name in other.mirrors
+            peer_node.sequencer.state.size
+            if peer_node.origin.agency == name
+            else peer_node.mirrors[name].state.size
+            for peer_node in others
+            if peer_node.origin.agency == name or name in peer_node.mirrors
         ]
         return bool(published) and node.mirrors[name].state.size >= max(sizes)
 
@@ -122,7 +122,7 @@ class Change:
 
 
 def _check_end(node: Node, origin: Origin, end: Ends) -> None:
-    """What belongs to the log of whoever left is held by all who stay."""
+    """Raise `Broken` unless a node holds a dropped agency's log up to its end."""
     held = node.store.size(str(origin))
     if held < end.head.size or root_at(node.store.reader(str(origin)), end.head.size) != end.head.root:
         raise Broken(f"{node.config.agency} holds {held} of {origin}, which ends at {end.head.size}")

@@ -1,4 +1,4 @@
-"""One machine's clock: as wrong as the seed wants it, and right again once all is healed."""
+"""A machine's clock, which may drift and jump until the run is healed."""
 
 from __future__ import annotations
 
@@ -9,8 +9,8 @@ from tests.support.memory_ledger import HOUR
 MS_IN_HOUR = 3_600_000
 
 
-class Clock:
-    """Milliseconds since 1970, out of the loop's seconds."""
+class MachineClock:
+    """Gives milliseconds since 1970 from the loop's virtual seconds."""
 
     def __init__(self, loop_s: Callable[[], float], start_ms: int) -> None:
         """``start_ms`` is the true time at the loop's 0."""
@@ -20,17 +20,17 @@ class Clock:
         self._start_ms = start_ms
 
     def true_ms(self) -> int:
-        """What a right clock shows."""
+        """Return the true time."""
         return self._start_ms + int(self._loop_s() * 1000)
 
     def now_ms(self) -> int:
-        """What this clock shows."""
+        """Return the time that this clock shows."""
         return self._start_ms + int(self._loop_s() * 1000 * (1 + self.drift)) + self.offset_ms
 
     def set_right(self) -> None:
-        """Let the operator put it right."""
+        """Remove offset and drift."""
         self.offset_ms, self.drift = 0, 0.0
 
 
 FIRST_MS = HOUR * MS_IN_HOUR
-"""No run begins before the day that the tests' keys and grants are of."""
+"""The earliest start of a run: the day for which the tests' keys and grants are made."""

@@ -1,6 +1,6 @@
-"""``python -m tests.simulator``: one seed with all that happened in it, or many seeds on all cores.
+"""``python -m tests.simulator``: runs a single seed, or many seeds on all cores.
 
-The last line of many seeds says how many of them had what, so that nobody takes idle schedules for proof.
+After many seeds the last line counts the seeds that had each kind of event.
 """
 
 from __future__ import annotations
@@ -13,8 +13,8 @@ from collections.abc import Iterable, Iterator
 from concurrent.futures import ProcessPoolExecutor, as_completed
 from dataclasses import replace
 
-from tests.simulator.options import CASES, FAULTS, Options, draw
-from tests.simulator.run import Outcome, play
+from tests.simulator.options import CASES, FAULTS, RunOptions, draw
+from tests.simulator.run import RunOutcome, play
 from tests.simulator.shrink import shrink
 
 TALLY = {
@@ -39,30 +39,30 @@ TALLY = {
     "files moved": "moved",
     "poisoned files": "poisoned",
 }
-"""What the last line counts, and the event that a seed had."""
+"""The words of the last line, each with the event that it counts."""
 
 
 def main(arguments: list[str] | None = None) -> int:
-    """Run what the command line says; return 1 if anything failed."""
+    """Run the seeds that the command line names; return 1 if a seed failed."""
     parsed = _parser().parse_args(arguments)
     if parsed.seed is not None:
         return _one(_options(parsed), parsed.verbose, parsed.shrink)
     outcomes = run_many(range(parsed.first, parsed.first + parsed.seeds), parsed.jobs)
-    failed = [one for one in _shown(outcomes, parsed.seeds) if one.failure is not None]
+    failed = [outcome for outcome in _shown(outcomes, parsed.seeds) if outcome.failure is not None]
     for outcome in failed[:3]:
         _say(describe(shrink(outcome, play) if parsed.shrink else outcome))
     return 1 if failed else 0
 
 
-def run_many(seeds: Iterable[int], jobs: int) -> Iterator[Outcome]:
-    """Yield the outcome of each seed as it comes."""
+def run_many(seeds: Iterable[int], jobs: int) -> Iterator[RunOutcome]:
+    """Yield the outcome of each seed when the seed has finished."""
     with ProcessPoolExecutor(jobs) as pool:
         for done in as_completed([pool.submit(play, draw(seed)) for seed in seeds]):
             yield done.result()
 
 
-def tally(outcomes: Iterable[Outcome]) -> str:
-    """Return the line that says how many seeds ran and how many of them had what."""
+def tally(outcomes: Iterable[RunOutcome]) -> str:
+    """Return the line that counts the seeds, and the seeds with each kind of event."""
     counts: Counter[str] = Counter()
     for outcome in outcomes:
         counts["seeds"] += 1
@@ -78,8 +78,8 @@ def tally(outcomes: Iterable[Outcome]) -> str:
     )
 
 
-def describe(outcome: Outcome) -> str:
-    """Return what a person needs of a failure: what broke, under what, and how to see it again."""
+def describe(outcome: RunOutcome) -> str:
+    """Return the report of a failure: options, last events, the failure, and the command to replay."""
     lines = [
         f"{outcome.options}",
         *(f"  {line}" for line in outcome.last),
@@ -89,7 +89,7 @@ def describe(outcome: Outcome) -> str:
     return "\n".join(lines)
 
 
-def _one(options: Options, is_verbose: bool, is_shrunk: bool) -> int:
+def _one(options: RunOptions, is_verbose: bool, is_shrunk: bool) -> int:
     _say(str(options))
     outcome = play(options, _say if is_verbose else None)
     if outcome.failure is None:
@@ -99,9 +99,9 @@ def _one(options: Options, is_verbose: bool, is_shrunk: bool) -> int:
     return 1
 
 
-def _shown(outcomes: Iterable[Outcome], count: int) -> list[Outcome]:
-    """Collect outcomes, saying how far it is and what fails meanwhile, and the line of all at the end."""
-    found: list[Outcome] = []
+def _shown(outcomes: Iterable[RunOutcome], count: int) -> list[RunOutcome]:
+    """Collect the outcomes, printing progress, failures and the final tally."""
+    found: list[RunOutcome] = []
     for outcome in outcomes:
         found.append(outcome)
         if outcome.failure is not None:
@@ -112,7 +112,7 @@ def _shown(outcomes: Iterable[Outcome], count: int) -> list[Outcome]:
     return found
 
 
-def _options(parsed: argparse.Namespace) -> Options:
+def _options(parsed: argparse.Namespace) -> RunOptions:
     options = draw(parsed.seed)
     faults = set(options.faults) | set(_split(parsed.with_)) - set(_split(parsed.without))
     faults -= set(_split(parsed.without))

@@ -1,7 +1,7 @@
-"""A node that nobody reaches: all that it hears of the others, and they of it, lies in folders.
+"""Simulates a node without a network connection (an island), which exchanges logs through folders.
 
-A courier publishes what one node shows into a folder that the other names under `[peers]`, as `pledger
-publish` does; the running node takes it by itself.
+A courier publishes a node's files into a folder that the other node names under `[peers]`, as `pledger
+publish` does.
 """
 
 from __future__ import annotations
@@ -13,9 +13,9 @@ from pathlib import Path
 from ledger.verify.ledger import quiet
 from node.protocol.publishing import publish
 from tests.simulator.host import Host
-from tests.simulator.ledger import Ledger
-from tests.simulator.network import Network
-from tests.simulator.options import Options
+from tests.simulator.ledger import Participants
+from tests.simulator.network import SimulatedNetwork
+from tests.simulator.options import RunOptions
 from tests.simulator.rereading import Tree
 from tests.simulator.trace import Trace
 
@@ -23,12 +23,12 @@ ROUND_S = 3.0
 
 
 class Courier:
-    """Carries folders between one island and the others until the run ends."""
+    """Carries folders between the island and the other nodes until the run ends."""
 
     name = "courier"
 
     def __init__(
-        self, options: Options, trace: Trace, ledger: Ledger, network: Network, island: Host
+        self, options: RunOptions, trace: Trace, ledger: Participants, network: SimulatedNetwork, island: Host
     ) -> None:
         self.is_done = False
         self._trace = trace
@@ -38,12 +38,12 @@ class Courier:
         self._chance = options.chance("courier")
         network.islands.add(island.name)
         island.on_word = True  # nobody can be asked
-        for other in self._others:
-            _read_folder(island, other)
-            _read_folder(other, island)
+        for mainland in self._others:
+            _read_folder(island, mainland)
+            _read_folder(mainland, island)
 
     def admit(self, newcomer: Host) -> None:
-        """Exchange folders with an agency that joins too: its cosignature may be needed."""
+        """Exchange folders with a newcomer too, whose cosignature may be needed."""
         self._others.append(newcomer)
         _read_folder(newcomer, self._island)
         _read_folder(self._island, newcomer)
@@ -73,7 +73,7 @@ class Courier:
         self.is_done = self.is_done or target is self._island
 
     def check(self) -> None:
-        """See `ledger.Story`: that the island knows what all know is asked of every node."""
+        """Check nothing: the invariants for all nodes cover the island too."""
 
 
 def _folder(reader: Host, source: Host) -> Path:
@@ -81,7 +81,7 @@ def _folder(reader: Host, source: Host) -> Path:
 
 
 def _read_folder(reader: Host, source: Host) -> None:
-    """Name the folder in the reader's configuration, beside the address that it has."""
+    """Add the source's folder to the reader's peers."""
     agency, peers = source.config.agency, reader.config.peers
     places = (*peers.get(agency, ()), str(_folder(reader, source)))
     reader.config = replace(reader.config, peers={**peers, agency: places})

@@ -1,11 +1,10 @@
-"""Openings by a thief of the root or log key, shown to the others as files of an era that nobody opened.
+"""Builds the false openings that a thief of a root key or log key shows to the other nodes.
 
-- *drops*: it closes a branch and announces one entry less than that has.
-- *keeps less*: it keeps one entry of the log, less than witnesses cosigned.
-- *log key*: signed by the log key, which opens nothing.
-- *two*: two openings of one era with different log keys, each shown to half of the others.
+*drops* closes a branch and announces an entry too few. *keeps less* keeps a single entry, less than witnesses
+have cosigned. *log key* is signed by the log key. *two* shows two openings with different log keys, each to
+half of the nodes.
 
-The thief also asks every witness to cosign. The operator's own opening comes after it.
+The thief also asks every witness to cosign. The operator's true opening comes later.
 """
 
 from __future__ import annotations
@@ -32,8 +31,8 @@ from node.protocol.messages import MSGPACK, Request, Response, Unreachable
 from node.service.cosigning import format_add_checkpoint
 from tests.simulator.clock import MS_IN_HOUR
 from tests.simulator.host import Host
-from tests.simulator.ledger import Broken, Ledger
-from tests.simulator.network import SCHEME, Network
+from tests.simulator.ledger import Broken, Participants
+from tests.simulator.network import SCHEME, SimulatedNetwork
 from tests.support.memory_ledger import Log, World, key
 
 KINDS = ("drops", "keeps less", "log key", "two")
@@ -41,7 +40,7 @@ THIEF = "thief"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class _Shown:
+class _ShownEra:
     """An era as a thief shows it."""
 
     files: dict[str, bytes]
@@ -52,41 +51,41 @@ class _Shown:
 
 @dataclass(slots=True, kw_only=True)
 class FalseEra:
-    """What a thief shows of one agency, and to whom."""
+    """A thief's false era of an agency, and the nodes that are shown each variant."""
 
     kind: str
     origin: Origin
     host: str
-    shown: list[_Shown]
-    to: dict[str, _Shown]
+    shown: list[_ShownEra]
+    to: dict[str, _ShownEra]
     certified: set[bytes] = field(default_factory=set)
-    """Roots of those of two openings that a node has certified."""
+    """The roots of the thief's two openings that some node has certified."""
     whole: Callable[[], bytes | None] = lambda: None
-    """The machine's head list now: a thief has news where the node itself has none."""
+    """Returns the machine's current head list, to which the thief adds a row."""
 
-    def show(self, network: Network, others: list[str]) -> None:
-        """Answer others with it, in place of what the agency's machine answers of that era."""
+    def show(self, network: SimulatedNetwork, others: list[str]) -> None:
+        """Answer the given nodes with the false era instead of the machine's own answers."""
         for number, name in enumerate(others):
             self.to[name] = self.shown[number % len(self.shown)]
         network.lies[self.host] = self._lie
 
-    def hide(self, network: Network) -> None:
+    def hide(self, network: SimulatedNetwork) -> None:
         """Let the agency's machine speak for itself again."""
         network.lies.pop(self.host, None)
 
     def not_seen(self, others: list[Host]) -> list[str]:
-        """Who has still to meet it; an opening that stands nowhere is met by nobody."""
+        """Return the nodes that do not hold the false era yet; no node stores an invalid opening."""
         if self.kind == "log key":
             return []
-        found = (one for one in others if one.node is None or not self._is_held(one.node, one.name))
-        return [f"{one.name} has not met the {self.kind} opening of {self.origin}" for one in found]
+        found = (peer for peer in others if peer.node is None or not self._is_held(peer.node, peer.name))
+        return [f"{peer.name} has not met the {self.kind} opening of {self.origin}" for peer in found]
 
     def _is_held(self, node: Node, name: str) -> bool:
         row = self.to[name].row
         return node.stored.holding(self.origin, row.size, row.root) is not None
 
-    async def ask_witnesses(self, network: Network, others: list[Host]) -> None:
-        """Ask for cosignatures; whoever is bound by others, or cannot hold it, must refuse."""
+    async def ask_witnesses(self, network: SimulatedNetwork, others: list[Host]) -> None:
+        """Ask for cosignatures; raise `Broken` if a witness cosigns that must refuse."""
         if self.kind not in ("keeps less", "log key"):
             return
         for host in others:
@@ -102,7 +101,7 @@ class FalseEra:
                 raise Broken(f"{host.name} cosigned an opening of {self.origin} that {self.kind}")
 
     def check(self, host: Host, report: Report) -> None:
-        """Raise `Broken` if a node or its auditor took it for good."""
+        """Raise `Broken` if a node or its auditor has accepted the false era."""
         node = host.node
         assert node is not None
         certified = node.store.certified_checkpoint(str(self.origin))
@@ -112,7 +111,9 @@ class FalseEra:
             self.certified.add(parse_checkpoint(parse_note(certified).text).root)
             if len(self.certified) > 1:
                 raise Broken(f"both openings of {self.origin} are certified")
-        names = {one.violation.rule.name for one in report.problems if one.log == str(self.origin)}
+        names = {
+            problem.violation.rule.name for problem in report.problems if problem.log == str(self.origin)
+        }
         held = node.store.size(str(self.origin))
         if self.kind == "log key" and held:
             raise Broken(f"{host.name} holds {held} entries behind an opening signed by a log key")
@@ -131,7 +132,9 @@ class FalseEra:
             if response.status == 304:
                 response = Response(status=200, body=self.whole() or b"", content_type=MSGPACK)
             return with_rows(
-                request, response, lambda rows: [one for one in rows if one.log != row.log] + [row]
+                request,
+                response,
+                lambda rows: [head_row for head_row in rows if head_row.log != row.log] + [row],
             )
         if path == f"/v1/branches/{self.origin.agency}/{self.origin.era}":
             return Response(status=200, body=format_names([]), content_type=MSGPACK)
@@ -143,17 +146,17 @@ class FalseEra:
         return response
 
 
-def make(host: Host, chance: Random, ledger: Ledger) -> FalseEra | None:
-    """Return what a thief of this agency's keys shows, None where nothing of the kind can be made."""
+def make(host: Host, chance: Random, ledger: Participants) -> FalseEra | None:
+    """Return a false era of a random kind, or None if no kind can be made."""
     node = host.node
     assert node is not None
     kinds = list(KINDS)
     chance.shuffle(kinds)
     for kind in kinds:
         candid = [
-            one
-            for one in ledger.honest_hosts()
-            if one is not host and one.name not in ledger.liars | ledger.hiding
+            peer
+            for peer in ledger.honest_hosts()
+            if peer is not host and peer.name not in ledger.liars | ledger.hiding
         ]
         if len(candid) < 2 and kind == "two":  # a liar would keep the one that he alone was shown
             continue
@@ -170,7 +173,7 @@ def make(host: Host, chance: Random, ledger: Ledger) -> FalseEra | None:
 
 
 def false_era(node: Node, kind: str, world: World, hour: int) -> FalseEra | None:
-    """Return one kind of false era on what a node holds of its own log; None if nothing can be dropped."""
+    """Return a false era of the given kind on a node's own log, or None if it cannot be made."""
     agency = node.config.agency
     number = repair.next_number(node.stored, node.origin)
     keep = _little(node) if kind == "keeps less" else None
@@ -190,14 +193,14 @@ def false_era(node: Node, kind: str, world: World, hour: int) -> FalseEra | None
 
 
 def _little(node: Node) -> Head | None:
-    """One entry of the log, where that is less than anybody can have agreed to."""
+    """Return the head of the log's first entry, or None unless more is certified."""
     origin = Origin(node.origin.ledger, node.origin.agency)
     if node.store.certified_size(str(origin)) < 2:
         return None
     return Head(1, 1, root_at(node.store.reader(str(origin)), 1))
 
 
-def _show(node: Node, foreseen: repair.PlannedEra, kind: str, world: World, office: str) -> _Shown:
+def _show(node: Node, foreseen: repair.PlannedEra, kind: str, world: World, office: str) -> _ShownEra:
     agency, hour = foreseen.origin.agency, foreseen.plan.reconcile.hour
     moved = [leaf.entry for leaf in foreseen.plan.lists.moved]
     bodies = foreseen.plan.bodies
@@ -222,11 +225,11 @@ def _show(node: Node, foreseen: repair.PlannedEra, kind: str, world: World, offi
         cosigned_size=0,
         forks=0,
     )
-    return _Shown(files=log.files(), leaves=tuple(leaves), note=note, row=row)
+    return _ShownEra(files=log.files(), leaves=tuple(leaves), note=note, row=row)
 
 
 def _announcing(body: bytes, moved: list[Entry]) -> bytes:
-    """The reconcile, changed to announce these entries; any other body as it is."""
+    """Return a reconcile changed to announce the entries; return any other body unchanged."""
     record = parse_governance(body)
     if not isinstance(record, Reconcile):
         return body
@@ -235,7 +238,7 @@ def _announcing(body: bytes, moved: list[Entry]) -> bytes:
 
 
 def _cosigned(host: Host, agency: str) -> int:
-    """The most that this machine's witness cosigned of the first era of an agency."""
+    """Return the size that a machine's witness has cosigned of an agency's first era."""
     assert host.node is not None
     return host.node.witness.latest(f"test/{agency}/1").size
 
@@ -243,9 +246,9 @@ def _cosigned(host: Host, agency: str) -> int:
 def with_rows(
     request: Request, response: Response, change: Callable[[tuple[HeadRow, ...]], list[HeadRow]]
 ) -> Response:
-    """Return a whole head list with other rows, under their right digest; what was asked for since: 304.
+    """Return a whole head list with changed rows and a fitting digest, or 304 if the asker has that digest.
 
-    A node never knows the digest of a lie, so it answers with the whole once that was given.
+    A node never knows the digest of a lie, so it always answers with its whole list.
     """
     try:
         real = decode_head_list(response.body)

@@ -1,9 +1,8 @@
-"""A node's disk: real files, with a step before and after each thing that becomes durable.
+"""Simulates a node's disk: real files, with a possible crash before and after each durable write.
 
-`installed` puts these steps around `Database.transaction` and the one function that replaces small files, for
-the time of a run; the production code knows nothing of it. A crash keeps the files exactly as they are at
-that step (`Disk.freeze`), and what the dying code still does to them (a rollback, a file tidied away) is
-undone when the node starts again from what was kept (`Disk.thaw`).
+`installed` wraps `Database.transaction` and the function that replaces small files during a run. A crash
+keeps the files as they are at that step (`Disk.freeze`). The restart undoes all later changes by the dying
+code (`Disk.thaw`).
 """
 
 from __future__ import annotations
@@ -18,11 +17,11 @@ import node.files
 from node.store.sqlite import SqliteDatabase
 
 _GARBAGE_BYTES_MAX = 9_000
-"""Two pages of a WAL: a frame begun, and what lay on the disk before."""
+"""Two pages of a WAL: a partly written frame, and older bytes of the disk."""
 
 
 class Crash(BaseException):
-    """The machine stops here; no code of the node may catch it and go on."""
+    """The machine stops; no code of the node may catch this exception."""
 
 
 class Disk:
@@ -38,11 +37,11 @@ class Disk:
         self._opened: list[SqliteDatabase] = []
 
     def opened(self, database: SqliteDatabase) -> None:
-        """Take note of a database: it is closed before the files are put back."""
+        """Register a database, which must be closed before the files are restored."""
         self._opened.append(database)
 
     def copy(self) -> dict[str, bytes]:
-        """The files as they are now; the WAL's index is made anew by whoever opens them."""
+        """Return the current files, without the WAL's index, which SQLite rebuilds."""
         files = sorted(path for path in self.data.glob("**/*") if path.is_file())
         return {
             path.relative_to(self.data).as_posix(): path.read_bytes()
@@ -51,18 +50,18 @@ class Disk:
         }
 
     def freeze(self, files: dict[str, bytes] | None = None) -> None:
-        """Keep the files as they are at this step, or ``files``: what `thaw` brings back."""
+        """Keep the current files, or ``files``, for `thaw`."""
         self._kept = self._torn(self.copy()) if files is None else files
 
     def thaw(self) -> None:
-        """Put the kept files back; nothing of the stopped machine holds them any more."""
+        """Close the databases and restore the kept files."""
         self.close()
         if self._kept is not None:
             self.put(self._kept)
         self._kept = None
 
     def put(self, files: dict[str, bytes]) -> None:
-        """Make ``files`` all there is."""
+        """Replace all files with ``files``."""
         for path in list(self.data.glob("**/*")):
             if path.is_file():
                 path.unlink()
@@ -78,7 +77,7 @@ class Disk:
         self._opened.clear()
 
     def committed(self, path: Path, wal_bytes: int) -> None:
-        """The step after a commit; a crash in it may find only a part of its frames on the disk."""
+        """Take the step after a commit; a crash there may leave only a part of the commit's frames."""
         try:
             self.step("committed")
         except Crash:
@@ -97,14 +96,14 @@ class Disk:
         return files
 
     def _tail(self, wal: bytes) -> bytes:
-        """Half of a frame like the last one, or whatever lay there."""
+        """Return garbage for the end of a WAL: a part of the last frame, or random bytes."""
         count = self._random.randrange(1, _GARBAGE_BYTES_MAX)
         return wal[-count:] if self._random.random() < 0.5 else self._random.randbytes(count)
 
 
 @contextlib.contextmanager
 def installed(disks: Callable[[], list[Disk]]) -> Iterator[None]:
-    """Put steps around what becomes durable, on the disks there are."""
+    """Add a step before and after each durable write to the given disks."""
     open_database, transaction, replace = (
         SqliteDatabase.__init__,
         SqliteDatabase.transaction,

@@ -1,8 +1,7 @@
-"""One machine of an agency: its files, its clock, and the node on it, which starts, stops, crashes.
+"""Simulates a machine of an agency: its files, its clock, and its node, which starts, stops and crashes.
 
-An `Incarnation` is one life of the node: the `Surroundings` that the production code meets, and the owner of
-every task of that life. After a crash it lets nothing take effect: no store call, no request, no answer; its
-tasks are cancelled, which only clears the loop.
+An `Incarnation` is a node from its start to its end. It is the `Surroundings` of the production code, and
+owns the node's tasks. After a crash no store call, request or answer takes effect.
 """
 
 from __future__ import annotations
@@ -19,11 +18,11 @@ from node.agency_node import Node
 from node.config import Config
 from node.protocol.messages import Request, Response, Unreachable
 from node.service.service import Service
-from tests.simulator.clock import Clock
+from tests.simulator.clock import MachineClock
 from tests.simulator.disk import Crash, Disk
 from tests.simulator.loop import OWNER
-from tests.simulator.network import SCHEME, Network
-from tests.simulator.options import Options
+from tests.simulator.network import SCHEME, SimulatedNetwork
+from tests.simulator.options import RunOptions
 from tests.simulator.trace import Trace
 from tests.support.agencies import NODE_SECRETS
 from tests.support.memory_ledger import seed
@@ -32,7 +31,7 @@ Result = TypeVar("Result")
 
 
 class Incarnation:
-    """One life of a node."""
+    """A node from its start to its end."""
 
     def __init__(self, host: Host, number: int) -> None:
         self.host = host
@@ -80,7 +79,7 @@ class Incarnation:
         task.add_done_callback(self._let_go)
 
     def start(self, on_end: Callable[[Incarnation, BaseException | None], None]) -> None:
-        """Open the node and run its service in a task of this life; ``on_end`` hears how that ended."""
+        """Open the node and run its service; call ``on_end`` with the error, if any, when it ends."""
 
         async def live() -> None:
             await self.on_store(self._open)
@@ -104,7 +103,7 @@ class Incarnation:
         return reply
 
     def end(self) -> None:
-        """Let nothing of this life take effect any more."""
+        """Cancel all tasks and replies, so that nothing more takes effect."""
         self.is_alive = False
         for reply in self.replies:
             if not reply.done():
@@ -154,7 +153,7 @@ class Incarnation:
             asyncio.get_running_loop().call_later(self.host.store_delay_s(), self._perform)
 
     def _perform(self) -> None:
-        """One call on the store's thread."""
+        """Run the next call, as the store's thread would."""
         done, function, arguments = self._calls.popleft()
         if not self.is_alive:
             return
@@ -177,15 +176,15 @@ class Incarnation:
 
 
 class Host:
-    """One machine."""
+    """A simulated machine."""
 
     def __init__(
         self,
         name: str,
         config: Config,
-        options: Options,
-        network: Network,
-        clock: Clock,
+        options: RunOptions,
+        network: SimulatedNetwork,
+        clock: MachineClock,
         trace: Trace,
         fail: Callable[[str, BaseException | None], None],
     ) -> None:
@@ -198,13 +197,13 @@ class Host:
         self.fail = fail
         self.on_word = False
         self.secrets = [*NODE_SECRETS]
-        """What its key file has, by name."""
+        """The names of the secrets in the machine's key file."""
         self.life: Incarnation | None = None
         self.births = 0
         self.steps_left: int | None = None
         """Steps until the machine stops, None if it is not to stop."""
         self.slow_s = 0.0
-        """Mean seconds that the disk takes for one call, besides the least."""
+        """The mean extra seconds that a store call takes."""
         self._chance: Random = options.chance(name, "machine")
         self._trace = trace
         self._stopped = asyncio.Event()
@@ -235,7 +234,7 @@ class Host:
         return self.life.serve(request)
 
     def step(self, what: str) -> None:
-        """One step of the node; raise `Crash` if the machine stops before the next."""
+        """Count a step of the node; raise `Crash` if the machine stops here."""
         if self.life is None or not self.life.is_alive:
             raise Crash
         if self.steps_left is None:
@@ -255,7 +254,7 @@ class Host:
         self._stopped.set()
 
     async def stop(self) -> None:
-        """Let the operator stop the node, and wait until it ended."""
+        """Stop the node as an operator does, and wait for its end."""
         life = self.life
         if life is None or not life.is_alive:
             return
@@ -273,7 +272,7 @@ class Host:
         await self._stopped.wait()
 
     def start(self) -> None:
-        """Start the node from what is on the disk."""
+        """Start the node from the files on the disk."""
         assert not self.is_up, f"{self.name} runs already"
         self._trace.note("restart" if self.births else "start", self.name)
         self.disk.thaw()
@@ -284,7 +283,7 @@ class Host:
         self.life.start(self._on_end)
 
     def _on_end(self, life: Incarnation, error: BaseException | None) -> None:
-        """The node's program ended: told to, or by an error that production would end with too."""
+        """Handle the end of the node; an error fails the run."""
         if not life.is_alive:
             return
         if error is not None:
@@ -296,4 +295,4 @@ class Host:
 
 
 async def _close_nothing() -> None:
-    """The door of a simulated machine: the network finds nobody there once the life has ended."""
+    """Do nothing: a simulated machine has no socket to close."""

@@ -1,8 +1,7 @@
-"""What must hold whatever is broken: checked as a run goes, and once more when all has come to rest.
+"""The invariants: checked during a run, and again when the network has come to rest.
 
-`Watch.look` reads the stores of a node between two steps; it never asks over the network, so that looking
-changes nothing. `ledger` knows who is honest: of a log whose key signed two histories, or was stolen, each
-node keeps one, and only that one is followed.
+`Watch.look` reads a node's stores between two steps and never uses the network, so looking changes nothing.
+`Participants` knows which agencies are honest.
 """
 
 from __future__ import annotations
@@ -18,7 +17,7 @@ from node.service.service import QUEUE_MAX
 from node.store.rosters import ended_size
 from tests.simulator.certified import CertifiedWatch, uncertified
 from tests.simulator.host import Host
-from tests.simulator.ledger import Broken, Ledger
+from tests.simulator.ledger import Broken, Participants
 from tests.simulator.rereading import (
     check_evidence_held,
     check_offline,
@@ -28,33 +27,33 @@ from tests.simulator.rereading import (
     owing,
     reread,
 )
-from tests.simulator.staff import Acknowledged, Staff, origin_of
+from tests.simulator.staff import AcknowledgedEntry, AgencyStaff, origin_of
 from tests.simulator.trace import Trace
 
 BRANCHES_MAX = 9
 """Branches of one era that a node keeps whole, the main one among them."""
 REQUESTS_PER_S = 8.0
-"""Of one node to another, in the mean of a run: a round each second takes three when something is new."""
+"""The allowed mean rate of requests between two nodes; a round takes three when there is news."""
 DOSSIERS_MAX = 16
-"""Nodes whose files are read at the end: of 89 that hold the same every sixth."""
+"""How many nodes' dossiers are read at the end."""
 ACCUSATIONS = ("two histories", "another history")
 
 
 class Watch:
-    """Remembers what every node has accepted."""
+    """Remembers the sizes and roots that every node has accepted."""
 
-    def __init__(self, ledger: Ledger, trace: Trace) -> None:
+    def __init__(self, ledger: Participants, trace: Trace) -> None:
         self.certified = CertifiedWatch(ledger, trace)
         self._ledger = ledger
         self._roots: dict[tuple[str, int], bytes] = {}
-        """(history, size): the one root it has."""
+        """The root, by history and size."""
         self._sizes: dict[tuple[str, str], int] = {}
-        """(machine, origin): how much it accepted."""
+        """The accepted size, by machine and origin."""
         self._shown: dict[tuple[str, str], bytes] = {}
-        """(machine, origin): the checkpoint that it showed at the last look."""
+        """The checkpoint shown at the last look, by machine and origin."""
 
     def forget(self, machine: str) -> None:
-        """Its disk was put back: what it had accepted since then is gone, and rightly."""
+        """Forget a machine whose disk was restored from a backup."""
         for held in [held for held in self._sizes if held[0] == machine]:
             del self._sizes[held]
         self.certified.forget(machine)
@@ -88,7 +87,7 @@ class Watch:
             raise Broken(f"{host.name} accuses {name}, which is honest: {fault}")
 
     def _look_at_shown(self, held: tuple[str, str], node: Node, origin: Origin) -> None:
-        """What a node shows of any log, a forked one too, is the root of leaves that it holds."""
+        """Raise `Broken` unless a node's published checkpoint fits the leaves that the node holds."""
         shown = node.tree.published(origin)
         if shown is None or self._shown.get(held) == shown[0]:
             return
@@ -107,8 +106,8 @@ class Watch:
                 raise Broken(f"{host.name} keeps too many branches of {origin}")
 
 
-def unrest(ledger: Ledger, true_hour: int) -> list[str]:
-    """What is still to be done before all has come to rest; empty when it has."""
+def unrest(ledger: Participants, true_hour: int) -> list[str]:
+    """Return the work that is still to be done before the network is at rest."""
     found = untold(ledger, true_hour)
     for name, staff in ledger.staff.items():
         owner = ledger.hosts[name]
@@ -122,11 +121,11 @@ def unrest(ledger: Ledger, true_hour: int) -> list[str]:
             found.append(f"{host.name} waits for others to answer")
     mended = [name for name in ledger.eras if not _is_ahead(ledger.hosts[name], true_hour)]
     found = found or uncertified(ledger, true_hour)
-    return found or [one for name in mended for one in owing(ledger, name)]
+    return found or [line for name in mended for line in owing(ledger, name)]
 
 
-def untold(ledger: Ledger, true_hour: int) -> list[str]:
-    """Which stories are still to come to their end, but for those that wait for an hour to pass."""
+def untold(ledger: Participants, true_hour: int) -> list[str]:
+    """Return the unfinished stories, except stories that wait for an hour to pass."""
     return [
         f"the {story.name} is not over"
         for story in ledger.stories
@@ -138,11 +137,11 @@ def untold(ledger: Ledger, true_hour: int) -> list[str]:
 
 
 def _is_ahead(host: Host, true_hour: int) -> bool:
-    """Whether a wrong clock made an hour that this node must now wait for."""
+    """Return whether a node is down, or must wait for an hour that a wrong clock wrote."""
     return host.node is None or host.node.sequencer.state.hour > true_hour + 1
 
 
-def _not_yet_at(owner: Host, ledger: Ledger) -> list[str]:
+def _not_yet_at(owner: Host, ledger: Participants) -> list[str]:
     if owner.node is None:
         return [f"{owner.name} is down"]
     name, wanted = str(owner.node.origin), owner.node.store.size(str(owner.node.origin))
@@ -158,11 +157,11 @@ def _not_yet_at(owner: Host, ledger: Ledger) -> list[str]:
     return found
 
 
-def check_rest(ledger: Ledger, true_hour: int) -> None:
-    """Raise `Broken` unless all that must hold at the end does."""
+def check_rest(ledger: Participants, true_hour: int) -> None:
+    """Raise `Broken` unless all invariants of the end of a run hold."""
     for name, staff in ledger.staff.items():
-        for one in staff.acknowledged:
-            _check_acknowledged(one, ledger, staff)
+        for entry in staff.acknowledged:
+            _check_acknowledged(entry, ledger, staff)
         _check_refused(ledger.hosts[name], staff)
     honest = ledger.honest_hosts()
     for host in honest:
@@ -179,42 +178,42 @@ def check_rest(ledger: Ledger, true_hour: int) -> None:
             check_offline(host, ledger, agency)
 
 
-def _check_acknowledged(one: Acknowledged, ledger: Ledger, staff: Staff) -> None:
-    """It stands where the receipt says, in the owner's log and in every copy; moved, where it is now."""
-    check_receipt(one.receipt, one.entry_id, staff.verifiers[one.origin])
-    owner = ledger.hosts[one.machine]
+def _check_acknowledged(entry: AcknowledgedEntry, ledger: Participants, staff: AgencyStaff) -> None:
+    """Raise `Broken` unless an acknowledged entry stands at its place in the owner's log and every copy."""
+    check_receipt(entry.receipt, entry.entry_id, staff.verifiers[entry.origin])
+    owner = ledger.hosts[entry.machine]
     holders = ledger.honest_hosts() if ledger.is_followed(owner) else [owner]
     if owner.name in ledger.restored | ledger.forced:
         return
     assert owner.node is not None
-    place = owner.node.sequencer.find(one.entry_id)
-    renewed = owner.node.sequencer.receipt(one.entry_id)
+    place = owner.node.sequencer.find(entry.entry_id)
+    renewed = owner.node.sequencer.receipt(entry.entry_id)
     is_moved = owner.config.agency in ledger.eras
     if place is None or renewed is None:
-        raise Broken(f"{owner.name} has lost entry {one.entry_id.hex()[:8]}, for which it gave a receipt")
-    proof = check_receipt(renewed, one.entry_id, staff.verifiers[origin_of(renewed)])[0]
-    if proof.index != place.index or (not is_moved and place.index != one.index):
-        raise Broken(f"{owner.name} gives another receipt for entry {one.entry_id.hex()[:8]} than before")
+        raise Broken(f"{owner.name} has lost entry {entry.entry_id.hex()[:8]}, for which it gave a receipt")
+    proof = check_receipt(renewed, entry.entry_id, staff.verifiers[origin_of(renewed)])[0]
+    if proof.index != place.index or (not is_moved and place.index != entry.index):
+        raise Broken(f"{owner.name} gives another receipt for entry {entry.entry_id.hex()[:8]} than before")
     for host in holders:
         if host.node is None:
             raise Broken(f"{host.name} is down")
         stored = host.node.stored
-        found = stored.find_entry(stored.history(owner.node.origin), one.entry_id)
+        found = stored.find_entry(stored.history(owner.node.origin), entry.entry_id)
         if found is None or (found[0].origin.era, found[1]) != (place.era, place.index):
             raise Broken(
-                f"{host.name}: entry {one.entry_id.hex()[:8]} of {one.origin} stands at {found}, not "
+                f"{host.name}: entry {entry.entry_id.hex()[:8]} of {entry.origin} stands at {found}, not "
                 f"at {place}"
             )
 
 
-def _check_refused(host: Host, staff: Staff) -> None:
+def _check_refused(host: Host, staff: AgencyStaff) -> None:
     for entry_id in sorted(staff.refused):
         if host.node is not None and host.node.store.find_entry(str(host.node.origin), entry_id) is not None:
             raise Broken(f"{host.name}: entry {entry_id.hex()[:8]} was refused, and stands in the log")
 
 
-def _check_waiting(host: Host, ledger: Ledger, true_hour: int) -> None:
-    """Whoever was put back sequences nothing, and all others do."""
+def _check_waiting(host: Host, ledger: Participants, true_hour: int) -> None:
+    """Raise `Broken` unless a restored node waits and every other node sequences."""
     node = host.node
     assert node is not None
     is_waiting_rightly = host.name in ledger.restored or _is_ahead(host, true_hour)
@@ -225,10 +224,10 @@ def _check_waiting(host: Host, ledger: Ledger, true_hour: int) -> None:
         raise Broken(f"{host.name} {state}")
 
 
-def _compare(host: Host, ledger: Ledger, report: Report) -> None:
-    """What the node says of itself, an auditor finds too, in its file; no honest witness is convicted in it.
+def _compare(host: Host, ledger: Participants, report: Report) -> None:
+    """Raise `Broken` unless the auditor's report agrees with the node, and convicts no honest witness.
 
-    A log that only a liar has may be missing; one whose key signed two histories, and no other, is forked.
+    A log that only a liar holds may be missing. Only a log whose key signed two histories may be forked.
     """
     node = host.node
     assert node is not None
@@ -245,7 +244,8 @@ def _compare(host: Host, ledger: Ledger, report: Report) -> None:
         is_open = is_open or (era is not None and not node.store.certified_size(str(era)))
         is_fork = rule in ("log.forked", "log.unproven") and is_open
         is_kept_out = rule == "log.late_entry" and any(
-            one.hex() in problem.violation.detail for one in kept_out(ledger, parse_origin(log).agency)
+            entry_id.hex() in problem.violation.detail
+            for entry_id in kept_out(ledger, parse_origin(log).agency)
         )
         if not (is_fork or is_kept_out) and (rule != "log.missing" or log not in absent):
             raise Broken(f"{host.name}: its dossier is {report.verdict}: {problem.value()}")

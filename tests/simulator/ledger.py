@@ -1,4 +1,4 @@
-"""Who is who in a run: which agencies are honest, and what is therefore asked of their logs."""
+"""The participants of a run: which agencies are honest, and which logs the other nodes must follow."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from ledger.governance.roster import quorum_of
 from ledger.origin import Origin
 from ledger.verify.report import Report
 from tests.simulator.host import Host
-from tests.simulator.staff import Staff
+from tests.simulator.staff import AgencyStaff
 from tests.support.memory_ledger import World
 
 
@@ -19,38 +19,38 @@ class Broken(Exception):
 
 
 class Story(Protocol):
-    """Something that operators or thieves do; the network comes to rest only once it is told."""
+    """A sequence of acts by operators or thieves; the network is at rest only after all stories."""
 
     name: str
     is_done: bool
 
     @property
     def machines(self) -> list[str]:
-        """On whose nodes it waits."""
+        """The machines that the story waits for."""
         ...
 
     async def play(self) -> None:
-        """Let it happen, while things break and after they are healed."""
+        """Play the story, while faults happen and after they are healed."""
         ...
 
     def check(self) -> None:
-        """Raise `Broken` unless all agree, at rest, on what came of it."""
+        """Raise `Broken` unless all nodes agree on the story's results."""
         ...
 
 
 @dataclass
-class Ledger:
-    """Who is what, in this run."""
+class Participants:
+    """The machines and staff of a run, and the faults that each agency has had."""
 
     hosts: dict[str, Host]
-    staff: dict[str, Staff]
+    staff: dict[str, AgencyStaff]
     world: World
     contested: set[str] = field(default_factory=set)
     """Agencies whose log key signed, or may sign, more than one history, and that are not mended."""
     wounded: set[str] = field(default_factory=set)
-    """Agencies of whom that was ever true, or whose disk was put back."""
+    """Agencies that were ever contested, or whose disk was restored from a backup."""
     spoiled: set[str] = field(default_factory=set)
-    """Eras whose key did so: that stays."""
+    """Eras whose key signed, or may sign, more than one history."""
     eras: dict[str, Origin] = field(default_factory=dict)
     """By agency, the era with which it was mended."""
     hiding: set[str] = field(default_factory=set)
@@ -58,7 +58,7 @@ class Ledger:
     restored: set[str] = field(default_factory=set)
     """Machines whose disk was put back to an older state."""
     forced: set[str] = field(default_factory=set)
-    """Those that went on from it: until they are mended they lack what they acknowledged later."""
+    """Restored machines that went on; until the repair they lack entries that they acknowledged."""
     liars: set[str] = field(default_factory=set)
     left: set[str] = field(default_factory=set)
     """Agencies that a later roster version names no more."""
@@ -66,15 +66,15 @@ class Ledger:
     """Evidence that was checked already."""
     stories: list[Story] = field(default_factory=list)
     verdicts: dict[bytes, Report] = field(default_factory=dict)
-    """By hash of a dossier, what an auditor found in it: a file is read once."""
+    """The auditor's reports by hash of the dossier, so that each file is read once."""
 
     def honest_hosts(self) -> list[Host]:
-        """Machines of the ledger that nobody forked; a liar's own store is as honest as any."""
+        """Return the machines of agencies that neither forked nor left; a liar's store is honest."""
         gone = self.contested | self.left
         return [host for host in self.hosts.values() if host.config.agency not in gone]
 
     def machines_of(self, agency: str) -> list[Host]:
-        """The machines of one agency."""
+        """Return the machines of one agency."""
         return [host for host in self.hosts.values() if host.config.agency == agency]
 
     def contest(self, agency: str) -> None:
@@ -96,7 +96,7 @@ class Ledger:
         self.eras[origin.agency] = origin
 
     def is_followed(self, host: Host) -> bool:
-        """Whether the log of this machine must be the same at all others in the end."""
+        """Return whether all nodes must hold the same log of this machine in the end."""
         return (
             host.config.agency not in self.contested | self.left
             and host.name not in self.liars
@@ -104,11 +104,11 @@ class Ledger:
         )
 
     def is_honest(self, origin: str) -> bool:
-        """Whether the key of this log signed one history only."""
+        """Return whether the key of this log signed one history only."""
         return origin not in self.spoiled
 
     def can_certify(self, hosts: Iterable[Host]) -> bool:
-        """Whether these are a quorum of every roster version; whoever left still cosigns, if it can."""
+        """Return whether the machines are a quorum of every roster version."""
         able = {host.config.agency for host in hosts}
         rosters = (set(roster.agencies) for roster, _ in self.world.versions)
         return all(len(able & names) >= quorum_of(len(names)) for names in rosters)

@@ -1,7 +1,6 @@
-"""Answers changed on their way out by somebody who means ill: what a peer may send is anything.
+"""Simulates a lying peer: the machine keeps an honest log, and its answers are changed on the way out.
 
-The machine behind keeps an honest log; only what it tells others is false. A lie never carries a signature
-that the liar has no key for; with a stolen log key it signs heads that nobody has.
+A liar cannot forge signatures. With a stolen log key the liar signs heads whose leaves nobody has.
 """
 
 from __future__ import annotations
@@ -23,7 +22,7 @@ Lie = Callable[[Random, Request, Response], Response]
 
 
 class Liar:
-    """Changes a share of the answers of one machine, also by what it said long ago."""
+    """Changes a share of a machine's answers, also by repeating older answers."""
 
     def __init__(self, random: Random, trace: Trace, name: str) -> None:
         self.is_lying = True
@@ -79,7 +78,7 @@ class Liar:
         return Response(status=status, body=b'{"code":"x","detail":"\\ud800"}', content_type=PROBLEM)
 
     def _invented(self, request: Request, response: Response) -> Response:
-        """A head that nobody has: signed with the stolen key if there is one, else with a key of no log."""
+        """Return a made-up checkpoint, signed with the stolen log key or with an unknown key."""
         try:
             real = parse_checkpoint(parse_note(response.body).text)
         except LedgerError:
@@ -91,7 +90,7 @@ class Liar:
         return _with_body(response, sign_checkpoint(forged, key(f"{agency} log" if is_stolen else "nobody")))
 
     def _forged_head_list(self, request: Request, response: Response) -> Response:
-        """Rows that nobody has, under their right digest or under another; clocks that stand off."""
+        """Return a head list with made-up rows, a right or wrong digest, and perhaps a wrong time."""
         try:
             real = decode_head_list(response.body)
         except LedgerError:

@@ -1,4 +1,4 @@
-"""Whose task is whose on the loop of virtual time: a crash abandons the tasks of one node."""
+"""An event loop on virtual time that knows each task's owner, so that a crash can cancel a node's tasks."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from tests.support import virtual_loop
 
 
 class TaskOwner(Protocol):
-    """Whoever answers for the tasks made while `OWNER` names it."""
+    """The owner of the tasks that are created while `OWNER` is set."""
 
     def adopt(self, task: asyncio.Task[Any]) -> None:
         """Take note of a new task."""

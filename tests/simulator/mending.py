@@ -1,10 +1,9 @@
-"""The operators after the storm: each agency that went wrong opens a new era, and its log must go on.
+"""Simulates the operators after the faults: each agency whose log went wrong opens a new era.
 
-First every honest node must know what there is to know: all branches, and evidence of each fork. Then the
-era is planned beside the node, the opening signed with the root key, put into the directory, and the node
-started again, as an operator does. In some runs a thief was faster and shows an opening of his own
-(`dishonest`), or a relay withholds a branch until the repair is done (`Mischief.hide`). Staff post again what
-their log lacks, and write one entry more; what a late branch has more goes home by itself.
+First every honest node must know all branches and have evidence of each fork. Then the operator plans the
+era, signs the opening, and restarts the node. In some runs a thief shows a false opening first (`dishonest`),
+or a relay withholds a branch until the repair is done. At last staff post the missing entries again, and
+write a new entry.
 """
 
 from __future__ import annotations
@@ -25,24 +24,26 @@ from node.store.logs import MAIN
 from tests.simulator import dishonest
 from tests.simulator.clock import MS_IN_HOUR
 from tests.simulator.host import Host
-from tests.simulator.ledger import Broken, Ledger
-from tests.simulator.mischief import Mischief
-from tests.simulator.options import Options
+from tests.simulator.ledger import Broken, Participants
+from tests.simulator.mischief import AgencyFaults
+from tests.simulator.options import RunOptions
 from tests.simulator.rereading import check_offline, check_order, owing, unknown
 from tests.simulator.trace import Trace
 from tests.support.memory_ledger import key
 
 KNOWN_S = 400.0
-"""Virtual seconds until all that talk know of every branch: some back-offs, and the owners' round."""
+"""Virtual seconds within which all connected nodes must know every branch."""
 OPEN_S = 120.0
 CRASH_STEPS_MAX = 250
-"""A machine that crashes while it opens an era does so within these: some start, the opening, its moves."""
+"""The steps within which a crash during an opening happens: the start, the opening and its moves."""
 
 
-class Mending:
-    """Mends what `Mischief` did."""
+class LogRepair:
+    """Repairs the logs that `AgencyFaults` has damaged."""
 
-    def __init__(self, options: Options, trace: Trace, ledger: Ledger, mischief: Mischief) -> None:
+    def __init__(
+        self, options: RunOptions, trace: Trace, ledger: Participants, mischief: AgencyFaults
+    ) -> None:
         self._options = options
         self._trace = trace
         self._ledger = ledger
@@ -50,7 +51,7 @@ class Mending:
         self._chance = options.chance("mending")
 
     async def mend(self) -> None:
-        """Mend every agency that went wrong, then let what was withheld surface."""
+        """Repair every damaged log, then let a withheld branch surface."""
         self._mischief.shut_out()
         wounded = [name for name in self._options.agencies if self._is_wounded(name)]
         for name in wounded:
@@ -65,7 +66,7 @@ class Mending:
         return name in self._ledger.contested | self._ledger.restored
 
     def _begins_later(self, name: str) -> bool:
-        """Whether a wrong clock opened the log in an hour to come: then its operator waits."""
+        """Return whether a wrong clock opened the log in a future hour; then the operator waits."""
         host = self._ledger.hosts[name]
         begun = repair.hour_begun(_up(host).stored, _up(host).origin)
         return begun > host.clock.now_ms() // MS_IN_HOUR + repair.HOURS_AHEAD_MAX
@@ -104,16 +105,16 @@ class Mending:
         staff = self._ledger.staff[name]
         log = _up(host).sequencer
         lost = [
-            one
-            for one in staff.sent
-            if one in staff.receipts and (log.find(one) is None or log.lacks_bodies(one))
+            entry_id
+            for entry_id in staff.sent
+            if entry_id in staff.receipts and (log.find(entry_id) is None or log.lacks_bodies(entry_id))
         ]
         await self._in_time(staff.post_again(lost), f"{name} takes what it had acknowledged")
         staff.is_trusting = True
         await self._in_time(staff.go_on(host.births), f"the log of {name} goes on")
 
     async def _plan(self, host: Host, keep: Head | None = None) -> tuple[str, repair.PlannedEra]:
-        """Plan as soon as nothing on which it rests is missing; with the name of the new log key."""
+        """Plan the era as soon as possible; return the name of the new log key and the plan."""
         reason = self._mischief.reason_of(host.name)
         for _ in range(int(OPEN_S)):
             node = _up(host)
@@ -129,7 +130,7 @@ class Mending:
         raise Broken(f"{host.name} can plan no era: {fault}")
 
     async def _restart(self, host: Host, secret: str) -> None:
-        """With the new key in hand; where machines crash it may crash in the midst of that, once."""
+        """Restart the node with the new key; in runs with crashes the node may crash once meanwhile."""
         await host.stop()
         host.secrets.append(secret)
         host.start()
@@ -141,25 +142,24 @@ class Mending:
                 host.start()
 
     async def _suffer(self, host: Host) -> Head | None:
-        """A thief of the root or log key shows an opening before the operator does.
-
-        Return what to keep all the same; None where the plan must find that by itself.
-        """
+        """Let a thief show a false opening; return the head to keep, or None if the plan decides."""
         _, before = await self._plan(host)
         beyond = self._mischief.network.islands  # what a thief shows goes over the wires
-        others = [one for one in self._ledger.honest_hosts() if one is not host and one.name not in beyond]
+        others = [
+            peer for peer in self._ledger.honest_hosts() if peer is not host and peer.name not in beyond
+        ]
         false = dishonest.make(host, self._chance, self._ledger)
         if false is None or (false.kind == "two" and len(others) < 2):
             return None
         self._trace.note("dishonest", host.name, false.kind)
         candid_first = sorted(others, key=lambda one: one.name in self._ledger.liars | self._ledger.hiding)
-        false.show(self._mischief.network, [one.name for one in candid_first])
+        false.show(self._mischief.network, [peer.name for peer in candid_first])
         try:
             await self._until(lambda: false.not_seen(others), KNOWN_S)
             await false.ask_witnesses(self._mischief.network, others)
             await self._until(lambda: unknown(self._ledger, host.name), KNOWN_S)
-            for one in others:
-                false.check(one, check_offline(one, self._ledger, host.name))
+            for witness in others:
+                false.check(witness, check_offline(witness, self._ledger, host.name))
         finally:
             false.hide(self._mischief.network)
         await self._until(lambda: unknown(self._ledger, host.name), KNOWN_S)
@@ -168,7 +168,7 @@ class Mending:
         return _gone_on(host, before.plan.reconcile.kept)
 
     async def _surface(self) -> None:
-        """Let a withheld branch come out: what a log lacks of it is late until its node has appended it."""
+        """Let a withheld branch surface, and wait until the node has appended the late entries."""
         if self._mischief.relay is not None:
             self._mischief.unhide()
             await self._until(lambda: unknown(self._ledger, self._mischief.forker), KNOWN_S)
@@ -177,12 +177,11 @@ class Mending:
             with contextlib.nullcontext() if is_shown else contextlib.suppress(Broken):
                 await self._settle(name)
             await self._until(lambda name=name: _owing(self._ledger, name), OPEN_S)
-            for one in self._ledger.honest_hosts():
-                check_offline(one, self._ledger, name)
+            for host in self._ledger.honest_hosts():
+                check_offline(host, self._ledger, name)
 
     async def _settle(self, name: str) -> None:
-        """Wait until the new era is certified. A witness may be bound by what nobody could tell the operator
-        when it was planned: then he plans another, which keeps that."""
+        """Wait until the new era is certified; open another era if a witness was bound unknowingly."""
         try:
             await self._until(lambda: _unsettled(self._ledger, name), KNOWN_S)
         except Broken:
@@ -205,21 +204,21 @@ class Mending:
 
 
 def _may_be_certified(node: Node, origin: Origin) -> bool:
-    """Whether so many cosigned one history of an era that with the owner it could be certified somewhere."""
+    """Return whether a history of an era has enough cosignatures to be certified with the owner's."""
     last = node.promises.last_cosigned(origin.agency)
     heads = Counter(
         head
         for name, cosigned in last.items()
-        for head in {one for one in cosigned if one.era == origin.era}
+        for head in {head for head in cosigned if head.era == origin.era}
         if name != origin.agency
     )
     return max(heads.values(), default=0) + 1 >= quorum_of(len(node.rosters[-1].agencies))
 
 
 def _gone_on(host: Host, kept: Head) -> Head:
-    """Return what to keep now: a log that has not forked may have gone on since, and was cosigned.
+    """Return the head to keep now: a log without a fork may have grown, and been cosigned.
 
-    Not where its hour is still to come: then ``kept`` ends before a clock went wrong.
+    If the log's hour lies in the future, ``kept`` stays, which ends before the clock went wrong.
     """
     node, hour = _up(host), host.clock.now_ms() // MS_IN_HOUR
     if not kept.size or node.sequencer.state.hour > hour + repair.HOURS_AHEAD_MAX:
@@ -229,7 +228,7 @@ def _gone_on(host: Host, kept: Head) -> Head:
 
 
 def _is_overtaken(host: Host) -> bool:
-    """Whether the log went on between the plan and the opening."""
+    """Return whether the log went on between the plan and the opening."""
     return host.node is not None and "after this era was planned" in (host.node.era_fault or "")
 
 
@@ -240,19 +239,21 @@ def _not_open(host: Host, number: int) -> list[str]:
     return [f"{host.name} has not opened era {number}: {node and node.era_fault}"]
 
 
-def _unsettled(ledger: Ledger, name: str) -> list[str]:
-    """Where the newest era's opening is not known certified, though a quorum could."""
+def _unsettled(ledger: Participants, name: str) -> list[str]:
+    """Return the nodes that have not certified the newest era, although a quorum could."""
     if not ledger.can_certify(
-        one for one in ledger.hosts.values() if ledger.is_followed(one) or one.config.agency in ledger.left
+        host
+        for host in ledger.hosts.values()
+        if ledger.is_followed(host) or host.config.agency in ledger.left
     ):
         return []
     origin = str(_up(ledger.hosts[name]).origin)
-    found = (one for one in ledger.honest_hosts() if not _up(one).store.certified_size(origin))
-    return [f"{one.name} has nothing of {origin} certified" for one in found]
+    found = (host for host in ledger.honest_hosts() if not _up(host).store.certified_size(origin))
+    return [f"{peer.name} has nothing of {origin} certified" for peer in found]
 
 
-def _owing(ledger: Ledger, name: str) -> list[str]:
-    """What a log owes, or has appended and not shown yet."""
+def _owing(ledger: Participants, name: str) -> list[str]:
+    """Return the late entries that a log lacks, or that it has appended and not published."""
     node = _up(ledger.hosts[name])
     shown = node.tree.published(node.origin)
     is_shown = shown is not None and shown[1].size == node.sequencer.state.size

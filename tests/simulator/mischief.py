@@ -1,12 +1,13 @@
-"""Agencies that go wrong on purpose or by a bad operator: lying peers, clones, old backups, stolen keys.
+"""Simulates agencies that go wrong: lying peers, cloned disks, old backups and stolen keys.
 
-- A *liar* keeps an honest log and tells others lies (`liar`).
-- A *fork*: the disk is cloned, both machines go on with the same keys, each before half of the others.
-- A *backup*: after a crash an older state of the databases is put back beside the newer instance record, or
-  without one. The node must notice, and sequence nothing. *Forced*: all files are put back, and the operator
-  gives his word for them while nobody can be asked, so that the log forks.
-- *Hidden*: one relay alone is shown the fork's other machine, and keeps that to itself until all is mended.
-- *Stolen*: a liar has the log key of its own agency's machine and signs heads that nobody has.
+A *liar* keeps an honest log and gives false answers (`liar`). *Stolen*: the liar also has its log key, and
+signs made-up heads.
+
+A *fork*: the disk is cloned, and each machine serves half of the other agencies. *Hidden*: a single relay
+meets the second machine, and withholds that branch until the repair is done.
+
+A *backup*: older databases are restored after a crash; the node must notice, and sequence nothing. *Forced*:
+all files are restored and the operator vouches for them while the node is cut off, so the log forks.
 """
 
 from __future__ import annotations
@@ -22,21 +23,21 @@ from node.sequencer import lease
 from tests.simulator.dishonest import with_rows
 from tests.simulator.host import Host
 from tests.simulator.invariants import Watch
-from tests.simulator.ledger import Ledger
+from tests.simulator.ledger import Participants
 from tests.simulator.liar import Liar
-from tests.simulator.network import Network
-from tests.simulator.options import Options
+from tests.simulator.network import SimulatedNetwork
+from tests.simulator.options import RunOptions
 from tests.simulator.trace import Trace
 
 TURN_S = 60.0
-"""Virtual seconds for which a node meets the same one of two machines: a few pulls long."""
+"""Virtual seconds for which a node meets the same machine of a fork: a few pulls long."""
 
 
-class Mischief:
-    """Who does what in this run; each kind picks one agency of its own while there are enough honest ones."""
+class AgencyFaults:
+    """Picks a different agency for each kind of fault, and applies the faults."""
 
     def __init__(
-        self, options: Options, network: Network, trace: Trace, ledger: Ledger, watch: Watch
+        self, options: RunOptions, network: SimulatedNetwork, trace: Trace, ledger: Participants, watch: Watch
     ) -> None:
         self.options = options
         self.network = network
@@ -49,12 +50,12 @@ class Mischief:
         self.liar, self.forker, self.backup = names[0], names[1], names[2]
         is_hidden = options.has("hidden") and options.has("forks") and len(names) > 3
         self.relay = names[3] if is_hidden else None
-        """Who withholds a branch, if anybody does."""
+        """The agency that withholds a branch, or None."""
         self.has_liar = options.has("liars") or options.has("stolen")
 
     @property
     def sound(self) -> list[str]:
-        """Agencies whose machines and log keys nobody makes go wrong."""
+        """The agencies whose machines and log keys get no fault."""
         options = self.options
         wounded = {
             self.liar: self.has_liar,
@@ -99,9 +100,9 @@ class Mischief:
         twin.start()
 
     def meet(self) -> None:
-        """From now on everybody is shown the two machines of the forker by turns.
+        """Show every node the forker's two machines in turns from now on.
 
-        Else who met the second one too late would hear of its branch from a liar only.
+        Otherwise a node that met the second machine too late would hear of its branch only from a liar.
         """
         self.network.severed -= {pair for pair in self.network.severed if self.backup in pair}
         twin = f"{self.forker}-twin"
@@ -124,25 +125,27 @@ class Mischief:
         path, _, _ = request.path.partition("?")
         if request.method == "GET" and path == HEADS_PATH:
             return with_rows(
-                request, response, lambda rows: [one for one in rows if one.agency != self.forker]
+                request,
+                response,
+                lambda rows: [head_row for head_row in rows if head_row.agency != self.forker],
             )
         is_hidden = path.startswith((f"/log/{self.forker}/", f"/v1/branches/{self.forker}/"))
         return Response(status=404) if is_hidden else response
 
     def unhide(self) -> None:
-        """Let the relay say all it knows."""
+        """Let the relay answer truthfully again."""
         if self.relay in self._ledger.hiding:
             self.network.lies.pop(self.relay or "", None)
             self._ledger.hiding.clear()
 
     def shut_out(self) -> None:
-        """End what the thief of a log key does; whoever only lies goes on."""
+        """Stop the thief of a log key; a mere liar goes on."""
         if self.options.has("stolen"):
             self.network.lies.pop(self.liar, None)
             self._ledger.liars.discard(self.liar)
 
     async def retire_twin(self, name: str) -> None:
-        """Turn off an agency's second machine for good; its staff go on before the first."""
+        """Turn off an agency's second machine; its staff go on at the first."""
         twin = self._ledger.hosts.get(f"{name}-twin")
         if twin is None:
             return
@@ -186,7 +189,9 @@ class Mischief:
 
     def _force(self, host: Host) -> None:
         others = [name for name in self._ledger.hosts if name != host.name]
-        self.network.severed |= {(host.name, one) for one in others} | {(one, host.name) for one in others}
+        self.network.severed |= {(host.name, name) for name in others} | {
+            (name, host.name) for name in others
+        }
         self._ledger.contest(host.name)
         self._ledger.forced.add(host.name)
         host.on_word = True
@@ -197,7 +202,7 @@ class Mischief:
         return {path.name: path.read_bytes()} if path.exists() and chance.random() < 0.7 else {}
 
     def _rewrite_instance(self, twin: Host) -> None:
-        """What whoever clones a machine does to the one file that would tell."""
+        """Put the clone's path into the instance record, which would otherwise reveal the copy."""
         log_path = twin.config.data / "log.db"
         path = lease.instance_path(log_path)
         record = lease.read_instance(path)

@@ -1,8 +1,7 @@
-"""The wires between machines: they delay, lose, double and reorder, in one direction or both.
+"""Simulates the network: requests and answers are delayed, lost, doubled and reordered.
 
-An answer may be lost after the request took effect, and a request may arrive long after its sender gave up.
-Addresses are ``http://<agency>``; `routes` says which machine answers there for whom (a forking owner has
-two).
+An answer may be lost after the request took effect, and a request may arrive after its sender gave up.
+Addresses are ``http://<agency>``; `routes` says which of a forked agency's machines answers a sender.
 """
 
 from __future__ import annotations
@@ -15,7 +14,7 @@ from random import Random
 from typing import Protocol
 
 from node.protocol.messages import ANSWER_BYTES_MAX, Request, Response, Unreachable
-from tests.simulator.options import Options
+from tests.simulator.options import RunOptions
 from tests.simulator.trace import Trace
 
 SCHEME = "http://"
@@ -24,8 +23,8 @@ TIMEOUT_MAX_S = 10.0
 LONG_POLL_MAX_S = 30.0
 
 
-class Machine(Protocol):
-    """Whoever can be asked at an address."""
+class ServingMachine(Protocol):
+    """A machine that answers requests at an address."""
 
     name: str
 
@@ -34,19 +33,19 @@ class Machine(Protocol):
         ...
 
 
-class Network:
-    """All wires."""
+class SimulatedNetwork:
+    """The connections between all machines."""
 
-    def __init__(self, options: Options, trace: Trace) -> None:
-        self.machines: dict[str, Machine] = {}
+    def __init__(self, options: RunOptions, trace: Trace) -> None:
+        self.machines: dict[str, ServingMachine] = {}
         self.routes: dict[tuple[str, str], str] = {}
-        """(sender, address): the machine that answers there, where it is not the one of that name."""
+        """The machine that answers, by sender and address, if it is not the machine of that name."""
         self.blocked: set[tuple[str, str]] = set()
         """(sender, receiver): nothing passes in this direction."""
         self.severed: set[tuple[str, str]] = set()
-        """The same, and healing does not change it."""
+        """Like `blocked`, but healing does not restore these connections."""
         self.islands: set[str] = set()
-        """Machines that no other reaches, nor they them; only their own staff do."""
+        """Machines that only their own staff can reach, and that reach nobody."""
         self.lies: dict[str, Callable[[Request, Response], Response]] = {}
         """Machines whose answers are changed on the way out."""
         self.loss = 0.0
@@ -56,8 +55,8 @@ class Network:
         self._random: Random = options.chance("network")
         self._trace = trace
 
-    def break_as(self, options: Options) -> None:
-        """Begin to lose, delay and double as this seed wants it."""
+    def break_as(self, options: RunOptions) -> None:
+        """Begin to lose, delay and double messages as the options say."""
         chance = options.chance("wires")
         loss, delay_s, doubled = chance.uniform(0.02, 0.3), chance.choice((0.05, 0.3, 1.5)), chance.random()
         self.loss = loss if options.has("loss") else 0.0
@@ -87,7 +86,7 @@ class Network:
         return response
 
     async def _pass(self, sender: str, receiver: str, request: Request) -> None:
-        """One direction: sleep as long as it takes, or raise."""
+        """Wait for the delay of a message; raise `Unreachable` if the message is lost."""
         await asyncio.sleep(self._random.expovariate(1 / self.delay_s))
         is_cut_off = {sender, receiver} & self.islands and {sender, receiver} <= self.machines.keys()
         is_blocked = is_cut_off or (sender, receiver) in self.blocked | self.severed
@@ -109,8 +108,8 @@ class Network:
         except TimeoutError:
             raise Unreachable(f"no answer from {SCHEME}{receiver}: it took too long") from None
 
-    def _double(self, machine: Machine, request: Request) -> None:
-        """The same request once more, later; its answer goes nowhere."""
+    def _double(self, machine: ServingMachine, request: Request) -> None:
+        """Deliver a request again later, and drop the second answer."""
         self._trace.note("doubled", machine.name, request.path)
 
         def again() -> None:

@@ -1,7 +1,7 @@
-"""The operator of an agency in a run: cards and registrar's entries, made by what the commands make them of.
+"""Simulates an agency's operator, who issues cards and grants with the code of the real commands.
 
-New secrets are put into the node's key file and the node is started again before their card is signed, as
-``pledger agency card`` says; cards of one agency follow one another.
+As ``pledger agency card`` says, new secrets go into the key file and the node restarts before the card is
+signed.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from node.keyfile import public_key_of
 from node.protocol.submission import Submission
 from node.store.rosters import Pair, save_roster
 from tests.simulator.host import Host
-from tests.simulator.staff import Staff
+from tests.simulator.staff import AgencyStaff
 from tests.simulator.trace import Trace
 from tests.support.memory_ledger import seed
 
@@ -28,14 +28,14 @@ REGISTRAR = "registrar"
 
 
 @dataclass
-class Operator:
-    """One agency's operator, and its registrar's key."""
+class AgencyOperator:
+    """An agency's operator, who also has the registrar's key."""
 
     host: Host
-    staff: Staff
+    staff: AgencyStaff
     trace: Trace
     registrar: str = REGISTRAR
-    """The secret of the registrar whom the card in force names."""
+    """The name of the current registrar's secret."""
     _lock: asyncio.Lock = field(default_factory=asyncio.Lock)
 
     @property
@@ -43,7 +43,7 @@ class Operator:
         return self.staff.agency.name
 
     async def issue_card(self, rotate: tuple[str, ...], void_from: Place | None = None) -> Place:
-        """Rotate keys by the agency's next card; return where it stands."""
+        """Rotate keys by the agency's next card; return the card's place."""
         async with self._lock:
             before = (await self.up()).sequencer.state.authority.card
             assert before is not None, "a log begins with a card"
@@ -60,7 +60,7 @@ class Operator:
             return place
 
     async def publish(self, record: Governance, *, by: str = "") -> Place:
-        """Sign a public record, as registrar if nobody else is named; return where it stands."""
+        """Sign a public record, by default as the registrar; return the record's place."""
         entry = self.staff.agency.public([format_governance(record)], by=by or self.registrar)
         return await self.staff.place(Submission(entry=entry))
 
@@ -82,12 +82,12 @@ class Operator:
         await self.restart()
 
     async def has_clerk(self) -> None:
-        """Return once the staff's first grant stands: the registrar of the first card has signed it."""
+        """Wait until the staff's first grant stands, which the first registrar signs."""
         while not self.staff.receipts:
             await asyncio.sleep(0.5)
 
     async def up(self) -> Node:
-        """Return the node once it is up and its log open."""
+        """Wait until the node runs and its log is open; return the node."""
         while self.host.node is None or self.host.node.sequencer.state.size == 0:
             await asyncio.sleep(0.5)
         return self.host.node

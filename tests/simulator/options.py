@@ -1,7 +1,7 @@
-"""What one seed breaks: drawn from the seed, printed in one line, each class of fault able to be left out.
+"""The options of a run, drawn from its seed: nodes, duration and classes of fault.
 
-Every concern has a stream of chance of its own (`chance`), so that leaving one class out changes as little of
-the others as can be: that is what makes a failing schedule shrink.
+Each concern has its own random stream (`chance`), so leaving a class out changes little else. That lets a
+failing schedule shrink.
 """
 
 from __future__ import annotations
@@ -29,20 +29,20 @@ FAULTS = {
     "changes": 0.12,
     "files": 0.12,
 }
-"""The classes of fault, and how often a seed has each; some three seeds in a thousand have none.
+"""The classes of fault, each with the share of seeds that have it.
 
-A new class comes last: what is drawn of those before it stays the same.
+Add a new class at the end, so that the seeds keep their other classes.
 """
 
 CASES = ("restored",)
-"""What no seed draws, and `--with` adds."""
+"""Cases that no seed draws, and that `--with` adds."""
 _NODES = (3,) * 8 + (4,) * 7 + (5,) * 5 + (6, 6, 7, 9)
 NAMES = ("district", "sport", "centre", "navigator", "lyceum", "board", "arts", "chess", "swimming")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Options:
-    """One schedule: replayed by the same values."""
+class RunOptions:
+    """A schedule; the same options give the same run."""
 
     seed: int
     nodes: int
@@ -53,7 +53,7 @@ class Options:
     """Heal after so many events already: a shorter run of the same schedule."""
 
     def has(self, fault: str) -> bool:
-        """Whether this class of fault is on."""
+        """Return whether this class of fault is on."""
         return fault in self.faults
 
     @property
@@ -62,12 +62,12 @@ class Options:
         return NAMES[: self.nodes] + tuple(f"agency-{number}" for number in range(len(NAMES), self.nodes))
 
     def chance(self, *concern: object) -> Random:
-        """The stream of chance of one concern."""
+        """Return the random stream of a concern."""
         return Random(" ".join(map(str, (self.seed, *concern))))
 
     @property
     def command(self) -> str:
-        """What replays this schedule."""
+        """The command that replays this schedule."""
         words = [f"python -m tests.simulator --seed {self.seed}"]
         drawn = draw(self.seed)
         if self.nodes != drawn.nodes:
@@ -87,10 +87,10 @@ class Options:
         return f"seed {self.seed}: {self.nodes} nodes, {self.seconds} s, {faults}"
 
 
-def draw(seed: int) -> Options:
+def draw(seed: int) -> RunOptions:
     """Return the schedule of a seed."""
     random = Random(f"{seed} options")
-    return Options(
+    return RunOptions(
         seed=seed,
         nodes=random.choice(_NODES),
         seconds=random.randint(12, 35),

@@ -1,4 +1,4 @@
-"""One entry more, at any place of a log: what a node says of it, and what an auditor does."""
+"""Compares a node's and an auditor's verdict on a further entry at any position of a log."""
 
 from __future__ import annotations
 
@@ -22,15 +22,19 @@ def rules_at(node: Node, world: World, origin: Origin, size: int, entry: Entry) 
     state = node.stored.state(origin, size=size)
     raw = make_leaf(entry, prev=state.head, received_hour=state.hour).raw
     [judged] = extend(state, [raw], lambda entry_id: False)[1]
-    online = tuple(one.rule.name for one in judged.violations)
+    online = tuple(violation.rule.name for violation in judged.violations)
     log = Log(world, origin.agency, node.stored.empty(origin), leaves=[*leaves, raw])
     files = log.files() | {
         f"roster/{roster.version}.{suffix}": node.tree.read(f"roster/{roster.version}.{suffix}") or b""
         for roster in node.rosters
         for suffix in ("json", "note")
     }
-    found = [one for one in verify(MemorySource(files), node.ledger_id).problems if one.log == str(origin)]
-    offline = tuple(one.violation.rule.name for one in found if one.violation.index == size)
+    found = [
+        problem
+        for problem in verify(MemorySource(files), node.ledger_id).problems
+        if problem.log == str(origin)
+    ]
+    offline = tuple(problem.violation.rule.name for problem in found if problem.violation.index == size)
     if online != offline or len(found) != len(offline):
         raise Broken(f"{origin} at index {size}: the node says {online}, the auditor {found}")
     return online

@@ -1,7 +1,7 @@
-"""The order in which a forked log is read: every entry of every branch once, the same whatever came first.
+"""Computes the order in which a forked log is read: every entry once, regardless of arrival.
 
-What all branches share comes first, in its order. Behind it the entries are *contested*: the union of all
-branches by entry id, by (smallest index at which the entry stands in any branch, entry id).
+The entries that all branches share come first, in their order. The *contested* entries follow, sorted by
+their smallest index in any branch and then by entry id.
 """
 
 from __future__ import annotations
@@ -11,36 +11,36 @@ from dataclasses import dataclass
 
 
 @dataclass(frozen=True, slots=True, order=True)
-class Read:
-    """An entry at its place in the order: the smallest index at which it stands."""
+class ReadEntry:
+    """An entry in the reading order, with its smallest index."""
 
     index: int
     entry_id: bytes
     is_contested: bool = False
 
 
-def reading_order(branches: Sequence[Sequence[tuple[bytes, bytes | None]]]) -> list[Read]:
-    """Return the entries of ``branches`` of one era, each given as (leaf hash, entry id) in its order.
+def reading_order(branches: Sequence[Sequence[tuple[bytes, bytes | None]]]) -> list[ReadEntry]:
+    """Return the entries of an era's branches in reading order.
 
-    A leaf that is none has no entry id, and nothing to read.
+    Each branch is a sequence of (leaf hash, entry id). A malformed leaf has no entry id, and is skipped.
     """
     shared = _shared(branches)
     read = [
-        Read(index, entry_id)
+        ReadEntry(index, entry_id)
         for index, (_, entry_id) in enumerate(branches[0][:shared] if branches else ())
         if entry_id is not None
     ]
-    known = {one.entry_id for one in read}
+    known = {entry.entry_id for entry in read}
     contested: dict[bytes, int] = {}
     for branch in branches:
         for index, (_, entry_id) in enumerate(branch[shared:], shared):
             if entry_id is not None and entry_id not in known:
                 contested[entry_id] = min(index, contested.get(entry_id, index))
-    return read + sorted(Read(index, entry_id, True) for entry_id, index in contested.items())
+    return read + sorted(ReadEntry(index, entry_id, True) for entry_id, index in contested.items())
 
 
 def _shared(branches: Sequence[Sequence[tuple[bytes, bytes | None]]]) -> int:
-    """How many first leaves all branches have; by leaf hash, which commits to all leaves before it."""
+    """Return how many first leaves all branches share; a leaf hash commits to all earlier leaves."""
     size = min((len(branch) for branch in branches), default=0)
     low, high = 0, size
     while low < high:

@@ -1,8 +1,4 @@
-"""What all nodes of one process work out of the same bytes, worked out once: that is a fifth of a run.
-
-Only functions of their bytes alone: a roster, a leaf, a note, a signature. Each node of a machine of its own
-would do the work itself, and come to the same.
-"""
+"""Caches pure parsers and signature checks across the nodes of a process, which saves a fifth of a run."""
 
 from __future__ import annotations
 
@@ -22,7 +18,7 @@ from ledger.tlog.note import parse_note
 from node.workers import verify_many
 
 KEPT = 4096
-"""Of each: some runs' worth of leaves, notes and signatures, a few megabytes."""
+"""The size of each cache: the leaves, notes and signatures of some runs, a few megabytes."""
 
 
 def _once(function: Callable[..., Any]) -> Callable[..., Any]:
@@ -48,7 +44,7 @@ _REMEMBERED: dict[Any, Any] = {
 
 @contextlib.contextmanager
 def worked_out_once() -> Iterator[None]:
-    """Let every module that imported one of these functions remember what it returned."""
+    """Replace the functions with their cached versions in every module that has imported them."""
     with contextlib.ExitStack() as stack:
         for name, module in list(sys.modules.items()):
             if name.startswith(("ledger.", "node.")):

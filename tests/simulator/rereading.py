@@ -1,8 +1,4 @@
-"""What all honest nodes must agree on of an agency that went wrong, online and in their dossiers.
-
-`unknown` says what somebody has still to learn; the rest raises `Broken`. Everything is read from the stores,
-on which a node's own words rest as well.
-"""
+"""Checks that all honest nodes agree on an agency whose log went wrong, online and in their dossiers."""
 
 from __future__ import annotations
 
@@ -26,18 +22,20 @@ from node.protocol import archive
 from node.protocol.sources import ZipSource
 from node.workers import verify_many
 from tests.simulator.host import Host
-from tests.simulator.ledger import Broken, Ledger
-from tests.simulator.reading_order import Read, reading_order
+from tests.simulator.ledger import Broken, Participants
+from tests.simulator.reading_order import ReadEntry, reading_order
 from tests.support.memory_ledger import key
 
 LOG_KEYS_MAX = 8
-"""Log keys that one agency has in a run: of its eras, and a thief's."""
+"""How many log keys an agency can have in a run, a thief's included."""
 
 
-def unknown(ledger: Ledger, agency: str) -> list[str]:
-    """Who lacks a branch that another holds, or evidence of a fork; empty once all know the same."""
+def unknown(ledger: Participants, agency: str) -> list[str]:
+    """Return the nodes that lack a branch or the evidence of a fork; empty once all know the same."""
     own = [ledger.hosts[agency]] if ledger.hiding else ledger.machines_of(agency)
-    holders = [one for one in dict.fromkeys([*ledger.honest_hosts(), *own]) if one.name not in ledger.hiding]
+    holders = [
+        peer for peer in dict.fromkeys([*ledger.honest_hosts(), *own]) if peer.name not in ledger.hiding
+    ]
     held = {host.name: _heads(host, agency) for host in holders}
     everything = set().union(*held.values())
     found = []
@@ -55,16 +53,16 @@ def unknown(ledger: Ledger, agency: str) -> list[str]:
 def _heads(host: Host, agency: str) -> set[object]:
     if host.node is None:
         return set()
-    return {one.head for one in host.node.stored.branches(agency).all}
+    return {branch.head for branch in host.node.stored.branches(agency).all}
 
 
 def _unconvicted(node: Node, name: str, agency: str) -> list[str]:
-    """Eras of which two branches contradict, and no evidence is here."""
+    """Return the eras of which a node holds contradicting branches and no evidence."""
     found = []
     for origin in node.stored.eras(agency):
         branches = Branches(node.stored.of_era(origin))
-        heads = [one.head for one in branches.all]
-        is_fork = any(_contradict(node, agency, one, two) for one in heads for two in heads if one != two)
+        heads = [branch.head for branch in branches.all]
+        is_fork = any(_contradict(node, agency, head, two) for head in heads for two in heads if head != two)
         if is_fork and not node.forks.is_forked(origin):
             found.append(f"{name} has no evidence of the fork of {origin}")
     return found
@@ -77,8 +75,8 @@ def _contradict(node: Node, agency: str, one: object, two: object) -> bool:
         return False
 
 
-def check_evidence_held(host: Host, ledger: Ledger) -> None:
-    """Evidence implies a real fork: it names an agency that went wrong, and proves it by the true keys."""
+def check_evidence_held(host: Host, ledger: Participants) -> None:
+    """Raise unless each piece of evidence names a spoiled era, and holds under the true keys."""
     node = host.node
     assert node is not None
     for origin in node.logs():
@@ -87,16 +85,21 @@ def check_evidence_held(host: Host, ledger: Ledger) -> None:
                 raise Broken(f"{host.name} has evidence against {origin}, which is honest")
             if piece in ledger.convicting:
                 continue
-            names = ["log", *(f"log.{n}{x}" for n in range(2, LOG_KEYS_MAX) for x in ("", "b", "c"))]
+            names = [
+                "log",
+                *(f"log.{n}{suffix}" for n in range(2, LOG_KEYS_MAX) for suffix in ("", "b", "c")),
+            ]
             log_keys = {key(f"{origin.agency} {name}").public_key for name in names}
-            roots = {one.agencies[origin.agency] for one in node.rosters if origin.agency in one.agencies}
+            roots = {
+                roster.agencies[origin.agency] for roster in node.rosters if origin.agency in roster.agencies
+            }
             check_evidence(piece, Suspects(ledger_id=node.ledger_id, log_keys=log_keys, root_keys=roots))
             ledger.convicting.add(piece)
 
 
-def check_order(ledger: Ledger, agency: str) -> None:
-    """Whatever came first to each, all honest nodes read the eras of an agency in one order."""
-    orders: dict[tuple[Origin, ...], tuple[str, list[list[Read]]]] = {}
+def check_order(ledger: Participants, agency: str) -> None:
+    """Raise `Broken` unless all honest nodes read the eras of an agency in the same order."""
+    orders: dict[tuple[Origin, ...], tuple[str, list[list[ReadEntry]]]] = {}
     for host in ledger.honest_hosts():
         if host.node is None or host.name in ledger.hiding:
             continue
@@ -109,10 +112,13 @@ def check_order(ledger: Ledger, agency: str) -> None:
         raise Broken(f"the honest nodes hold different eras of {agency}: {list(orders)}")
 
 
-def _order_of(node: Node, origin: Origin) -> list[Read]:
+def _order_of(node: Node, origin: Origin) -> list[ReadEntry]:
     branches = node.stored.of_era(origin)
     return reading_order(
-        [[(leaf_hash(raw), _entry_id(raw)) for raw in one.leaves(0, one.head.size)] for one in branches]
+        [
+            [(leaf_hash(raw), _entry_id(raw)) for raw in branch.leaves(0, branch.head.size)]
+            for branch in branches
+        ]
     )
 
 
@@ -123,8 +129,8 @@ def _entry_id(raw: bytes) -> bytes | None:
         return None
 
 
-def check_read_once(host: Host, ledger: Ledger, agency: str) -> None:
-    """Every entry of every branch stands once in the log of a mended agency, or was rejected by a rule."""
+def check_read_once(host: Host, ledger: Participants, agency: str) -> None:
+    """Raise `Broken` unless every entry of every branch stands once in the repaired log, or was rejected."""
     node = host.node
     assert node is not None
     newest = node.stored.eras(agency)[-1]
@@ -134,9 +140,9 @@ def check_read_once(host: Host, ledger: Ledger, agency: str) -> None:
         for raw in node.store.leaves(str(place.origin), 0, place.size, place.branch):
             entry_id = parse_leaf(raw).header.entry_id
             count[entry_id] = count.get(entry_id, 0) + 1
-    if twice := [one.hex()[:8] for one, times in count.items() if times != 1]:
+    if twice := [entry_id.hex()[:8] for entry_id, times in count.items() if times != 1]:
         raise Broken(f"{host.name}: entries stand twice in the log of {agency}: {twice[:4]}")
-    aside = {one.entry_id for lists in _all_lists(node.stored, newest) for one in lists.rejected}
+    aside = {rejection.entry_id for lists in _all_lists(node.stored, newest) for rejection in lists.rejected}
     aside |= kept_out(ledger, agency)
     for branch in node.stored.branches(agency).all:
         for raw in branch.leaves(0, branch.head.size):
@@ -147,26 +153,28 @@ def check_read_once(host: Host, ledger: Ledger, agency: str) -> None:
 
 
 def members_of(node: Node) -> Iterator[tuple[str, bytes]]:
-    """Return what a file exported from a node holds, by name."""
+    """Return the members of a dossier exported from a node."""
     names = {origin: node.store.branches(str(origin))[1:] for origin in node.logs()}
     return archive.members_of(Tree(node.tree.read), node.ledger_id, lambda one: names.get(one, []))
 
 
-def kept_out(ledger: Ledger, agency: str) -> set[bytes]:
-    """What an agency's log owes for ever: its node says under which rule."""
+def kept_out(ledger: Participants, agency: str) -> set[bytes]:
+    """Return the late entries that a rule keeps out of an agency's log for ever."""
     node = ledger.hosts[agency].node
-    return {bytes.fromhex(one) for one, rule in node.late_entries.items() if rule} if node else set()
+    return (
+        {bytes.fromhex(entry_id) for entry_id, rule in node.late_entries.items() if rule} if node else set()
+    )
 
 
-def owing(ledger: Ledger, agency: str) -> list[str]:
-    """What an agency's log still owes, though no rule keeps it out."""
+def owing(ledger: Participants, agency: str) -> list[str]:
+    """Return a line if an agency's log lacks late entries that no rule keeps out."""
     node = ledger.hosts[agency].node
     left = late_entries(node.promises, node.origin).keys() - kept_out(ledger, agency) if node else ()
     return [f"{agency} owes {len(left)} entries"] if left else []
 
 
-def reread(host: Host, ledger: Ledger) -> Report:
-    """Return what an auditor finds in the file exported from a node; the same bytes are read once."""
+def reread(host: Host, ledger: Participants) -> Report:
+    """Return the auditor's report on a dossier exported from a node; equal dossiers are read once."""
     node = host.node
     assert node is not None
     with TemporaryDirectory(dir="/dev/shm" if Path("/dev/shm").is_dir() else None) as scratch:
@@ -178,19 +186,20 @@ def reread(host: Host, ledger: Ledger) -> Report:
     return ledger.verdicts[known]
 
 
-def check_offline(host: Host, ledger: Ledger, agency: str) -> Report:
-    """The auditor finds of one agency what the node itself shows: forked, closed, late, or none."""
+def check_offline(host: Host, ledger: Participants, agency: str) -> Report:
+    """Return the auditor's report; raise `Broken` unless the node agrees on forks and late entries."""
     node, report = host.node, reread(host, ledger)
     assert node is not None
     held = node.stored.eras(agency)
     if not held:  # a relay that hides may have met nobody else
         return report
     own = node.origin if agency == node.config.agency else held[-1]
-    online = {(one.era, one.name): one.status for one in branches_of(node.promises, own)}
-    offline = [one for one in report.problems if one.log.startswith(f"test/{agency}/")]
-    names = [one.violation.rule.name for one in offline]
+    online = {(branch.era, branch.name): branch.status for branch in branches_of(node.promises, own)}
+    offline = [problem for problem in report.problems if problem.log.startswith(f"test/{agency}/")]
+    names = [problem.violation.rule.name for problem in offline]
     is_open = "open" in online.values() or any(
-        node.forks.is_forked(one) and not _is_repaired(node, own, one) for one in node.stored.eras(agency)
+        node.forks.is_forked(origin) and not _is_repaired(node, own, origin)
+        for origin in node.stored.eras(agency)
     )
     if is_open != ("log.forked" in names):
         raise Broken(f"{host.name}: {agency} is forked {is_open} online, offline {names}: {online}")
@@ -220,5 +229,5 @@ class Tree:
         return None if data is None else data[offset:]
 
     def names(self) -> list[str] | None:
-        """A node does not list."""
+        """Return None: a node does not list its files."""
         return None

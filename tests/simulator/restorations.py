@@ -1,7 +1,7 @@
-"""Two agencies are restored one after the other, and a newcomer's log must be certified all the same.
+"""Restores two agencies in sequence, and checks that a newcomer's log is still certified.
 
-Each of the two opens a new era with a new witness key, because what the old one cosigned may be unknown. Such
-a key begins behind others; of a log that is younger than both keys they would wait for each other for ever.
+Each restored agency opens an era with a new witness key, which first waits for other cosignatures. For a log
+that is younger than both keys, the two must not wait for each other for ever.
 """
 
 from __future__ import annotations
@@ -17,26 +17,26 @@ from node.sequencer.opening_file import save_era_opening
 from tests.simulator import rosters
 from tests.simulator.changes import NEWCOMER
 from tests.simulator.clock import MS_IN_HOUR
-from tests.simulator.ledger import Broken, Ledger
+from tests.simulator.ledger import Broken, Participants
 from tests.simulator.network import SCHEME
-from tests.simulator.operators import Operator
-from tests.simulator.options import Options
+from tests.simulator.operators import AgencyOperator
+from tests.simulator.options import RunOptions
 from tests.simulator.trace import Trace
 from tests.support.memory_ledger import key
 
 
-class Restorations:
-    """Two restored agencies, and the one that joins after them."""
+class RestorationStory:
+    """Two restored agencies, and the agency that joins afterwards."""
 
     name = "restoration"
 
     def __init__(
         self,
-        options: Options,
+        options: RunOptions,
         trace: Trace,
-        ledger: Ledger,
-        operators: dict[str, Operator],
-        admit: Callable[[str], Operator],
+        ledger: Participants,
+        operators: dict[str, AgencyOperator],
+        admit: Callable[[str], AgencyOperator],
     ) -> None:
         """``admit`` starts the machine of the newcomer."""
         self.is_done = False
@@ -64,8 +64,8 @@ class Restorations:
         self._trace.note("joined", NEWCOMER)
         self.is_done = True
 
-    async def _restore(self, operator: Operator) -> None:
-        """Lose the instance record, as a backup has none, and open the new era as the operator would."""
+    async def _restore(self, operator: AgencyOperator) -> None:
+        """Delete the instance record, which a backup lacks, and open a new era as the operator would."""
         host, staff = operator.host, operator.staff
         staff.is_trusting = False
         await host.stop()
@@ -98,9 +98,9 @@ class Restorations:
 
 
 def _is_back(node: Node) -> bool:
-    """Whether a node's new era is certified, and its new witness key has cosigned the others' logs.
+    """Return whether a node's new era is certified, and its new witness key has cosigned all other logs.
 
-    Two of three that forget at once what they cosigned are more than a ledger bears.
+    The next restoration waits for that: a ledger of three cannot bear two witnesses that forget at once.
     """
     others = {str(mirror.origin) for mirror in node.mirrors.values()}
     return bool(_certified(node, node.origin)) and others <= node.witness.sizes().keys()

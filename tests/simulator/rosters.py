@@ -1,7 +1,4 @@
-"""Later roster versions in a run: drafted as ``pledger roster draft`` does, signed by as many as must.
-
-The world that the tests' keys come from learns of each, so that whoever joins opens its log under it.
-"""
+"""Drafts later roster versions as ``pledger roster draft`` does, and signs them with a bare quorum."""
 
 from __future__ import annotations
 
@@ -17,17 +14,17 @@ from node.api import routes
 from node.protocol.messages import Procedure
 from node.store.rosters import Pair, check_following
 from tests.simulator.network import SCHEME
-from tests.simulator.options import Options
+from tests.simulator.options import RunOptions
 from tests.support.memory_ledger import World, key
 
 
-class _Asked:
-    """A node as the draft asks it: at once, on no wire."""
+class _DirectClient:
+    """A client that calls a node's routes directly, without a network."""
 
     def __init__(self, node: Node) -> None:
         self._node = node
 
-    def __enter__(self) -> _Asked:
+    def __enter__(self) -> _DirectClient:
         return self
 
     def __exit__(self, kind: type | None, error: BaseException | None, trace: TracebackType | None) -> None:
@@ -43,13 +40,13 @@ class _Asked:
             return stop.value
 
 
-def draft(node: Node, world: World, options: Options, *, joins: str = "", leaves: str = "") -> Pair:
-    """Return the next version and its signatures; where a log ends, ``node`` says."""
+def draft(node: Node, world: World, options: RunOptions, *, joins: str = "", leaves: str = "") -> Pair:
+    """Return the next version with its signatures; ``node`` says where a dropped log ends."""
     before = node.rosters
     public = {joins: {"ledger": "test", "root_key": key(f"{joins} root").public_key.hex()}} if joins else {}
     wish = DraftChanges(public=public, record_schema=None, recovery_key=None, sunset=None)
     place = LogEndQuery(url=f"{SCHEME}{node.config.agency}")
-    with patch("cli.commands.roster.HttpClient", lambda url: _Asked(node)):
+    with patch("cli.commands.roster.HttpClient", lambda url: _DirectClient(node)):
         raw = next_roster(before, wish, [leaves] if leaves else [], place)
     roster = parse_roster(raw)
     names, count = voters(before[-1], roster)

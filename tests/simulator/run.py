@@ -1,7 +1,7 @@
-"""One seed from the first start of its nodes to rest, and what came of it.
+"""Plays a seed from the first start of its nodes until the network is at rest.
 
-`play` is a function of its options: it makes a ledger in a directory of its own, lets staff work while things
-break, heals everything, waits (virtually) until nothing changes any more, and checks what must hold.
+`play` depends only on its options. It creates a ledger, lets staff work while faults happen, heals
+everything, waits until nothing changes, and checks the invariants.
 """
 
 from __future__ import annotations
@@ -20,52 +20,52 @@ from typing import Any
 from node.agency_node import Config
 from node.config import load_config
 from tests.simulator import agencies, stories
-from tests.simulator.clock import FIRST_MS, MS_IN_HOUR, Clock
+from tests.simulator.clock import FIRST_MS, MS_IN_HOUR, MachineClock
 from tests.simulator.couriers import Courier
 from tests.simulator.disk import Crash, installed
 from tests.simulator.host import Host
 from tests.simulator.invariants import REQUESTS_PER_S, Watch, check_rest, unrest, untold
-from tests.simulator.ledger import Broken, Ledger
+from tests.simulator.ledger import Broken, Participants
 from tests.simulator.loop import OWNER, OwnedLoop
-from tests.simulator.mending import Mending
-from tests.simulator.mischief import Mischief
-from tests.simulator.network import Network
-from tests.simulator.options import Options
+from tests.simulator.mending import LogRepair
+from tests.simulator.mischief import AgencyFaults
+from tests.simulator.network import SimulatedNetwork
+from tests.simulator.options import RunOptions
 from tests.simulator.remembered import worked_out_once
-from tests.simulator.staff import Staff
+from tests.simulator.staff import AgencyStaff
 from tests.simulator.trace import Trace
-from tests.simulator.weather import Weather
+from tests.simulator.weather import MachineFaults
 
 LOOK_S, LOOK_TALL_S = 1.0, 10.0
-"""How often all stores are looked at, and in a run of many nodes, which costs their square."""
+"""Seconds between two looks at all stores: in an ordinary run, and in a run of many nodes."""
 REST_S = 240.0
 """Virtual seconds that healed nodes may take to come to rest: some timeouts and back-offs long."""
 MENDED = 0.85
-"""Of runs in which something went wrong: in the others it stays as it is, and must be seen by all."""
+"""The share of runs in which operators repair damaged logs; in the rest every node must see the damage."""
 ENTRIES = (3, 12)
 """Entries of one agency's staff."""
 TALL = 20
-"""Of so many nodes each does less: one run is to show that 89 work, not to take an hour."""
+"""From so many nodes on each node does less, so that a run of 89 nodes takes minutes."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Outcome:
-    """What one run came to."""
+class RunOutcome:
+    """The result of a run."""
 
-    options: Options
+    options: RunOptions
     failure: str | None
     digest: str
     """The hash of everything that happened: the same for the same options."""
     events: int
     disturbed_events: int
-    """Those before everything was healed."""
+    """The number of events before everything was healed."""
     counts: dict[str, int]
     entries: int
     last: tuple[str, ...]
 
 
-def play(options: Options, show: Callable[[str], None] | None = None) -> Outcome:
-    """Run one schedule; the outcome names what failed, nothing is raised."""
+def play(options: RunOptions, show: Callable[[str], None] | None = None) -> RunOutcome:
+    """Run a schedule; the outcome names a failure, and nothing is raised."""
     base = Path(tempfile.mkdtemp(prefix="pledger-", dir="/dev/shm" if Path("/dev/shm").is_dir() else None))
     loop = OwnedLoop()
     simulation = Simulation(options, base, loop, show)
@@ -99,17 +99,17 @@ def play(options: Options, show: Callable[[str], None] | None = None) -> Outcome
 
 
 class Simulation:
-    """A ledger's machines, staff, network and what befalls them."""
+    """A ledger's machines, staff, network and faults."""
 
     def __init__(
-        self, options: Options, base: Path, loop: OwnedLoop, show: Callable[[str], None] | None
+        self, options: RunOptions, base: Path, loop: OwnedLoop, show: Callable[[str], None] | None
     ) -> None:
         self.options = options
         self.failed: str | None = None
         self._base = base
         self._loop = loop
         self.trace = Trace(loop.time, show)
-        self.network = Network(options, self.trace)
+        self.network = SimulatedNetwork(options, self.trace)
         chance = options.chance("ledger")
         # Shortly before a full hour, so that some runs see it pass.
         self._start_ms = FIRST_MS + MS_IN_HOUR - chance.randrange(2 * options.seconds) * 1000
@@ -120,30 +120,30 @@ class Simulation:
             self._interval_s,
             is_fixed=not (options.has("changes") or options.has("restored")),
         )
-        self.ledger = Ledger(hosts={}, staff={}, world=next(iter(self._agencies.values())).world)
+        self.ledger = Participants(hosts={}, staff={}, world=next(iter(self._agencies.values())).world)
         self.watch = Watch(self.ledger, self.trace)
         for name, agency in self._agencies.items():
             self._add(name, name, load_config(agency.directory))
-        self.weather = Weather(options, self.network, self.trace, self._spawn)
-        self.mischief = Mischief(options, self.network, self.trace, self.ledger, self.watch)
-        self.mending = Mending(options, self.trace, self.ledger, self.mischief)
+        self.weather = MachineFaults(options, self.network, self.trace, self._spawn)
+        self.mischief = AgencyFaults(options, self.network, self.trace, self.ledger, self.watch)
+        self.mending = LogRepair(options, self.trace, self.ledger, self.mischief)
         self._look_s = LOOK_S if options.nodes < TALL else LOOK_TALL_S
         self._ended = asyncio.Event()
         self._disturbed_events = 0
 
     def disks(self) -> list[Any]:
-        """All disks there are, a second machine's too."""
+        """Return all disks there are, a second machine's too."""
         return [host.disk for host in self.ledger.hosts.values()]
 
     def fail(self, text: str, error: BaseException | None = None) -> None:
-        """End the run: something happened that never may."""
+        """End the run with a failure."""
         if self.failed is None:
             self.failed = text
             self.trace.note("failed", text)
         self._ended.set()
 
     def on_exception(self, loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
-        """What nobody caught is a defect, but for what died with a machine."""
+        """Fail the run on an uncaught exception, unless a crash caused the exception."""
         error = context.get("exception")
         if not isinstance(error, Crash | asyncio.CancelledError | None):
             self.fail(f"nobody caught {error!r}: {context.get('message')}", error)
@@ -163,7 +163,7 @@ class Simulation:
             logger.propagate = True
 
     async def main(self) -> None:
-        """The run."""
+        """Play the run until it ends or fails."""
         ended = asyncio.create_task(self._ended.wait())
         course = asyncio.create_task(self._course())
         try:
@@ -202,7 +202,7 @@ class Simulation:
             await host.stop()
 
     def _spawn(self, coroutine: Coroutine[None, None, None]) -> asyncio.Task[None]:
-        """A task of the simulation itself: whatever it raises ends the run."""
+        """Start a task of the simulation; an exception in the task fails the run."""
 
         def ended(task: asyncio.Task[None]) -> None:
             error = None if task.cancelled() else task.exception()
@@ -243,13 +243,13 @@ class Simulation:
         self._spawn(self._work(self.ledger.staff[name]))
         return host
 
-    async def _work(self, staff: Staff) -> None:
+    async def _work(self, staff: AgencyStaff) -> None:
         few, many = ENTRIES if self.options.nodes < TALL else (1, 2)
         entries = self.options.chance(staff.machine, "entries").randint(few, many)
         await staff.work(entries, self.options.seconds * 0.8)
 
     async def _disturbed(self) -> None:
-        """As long as things break: until the time is over, or enough has happened."""
+        """Wait until the time of faults is over, or enough events have happened."""
         end, events_max = self.options.seconds, self.options.events_max
         while self._loop.time() < end and (events_max is None or self.trace.events < events_max):
             await asyncio.sleep(0.05)
@@ -284,10 +284,10 @@ class Simulation:
         return (self._start_ms + int(self._loop.time() * 1000)) // MS_IN_HOUR
 
     def _add(self, agency: str, name: str, config: Config) -> Host:
-        clock = Clock(self._loop.time, self._start_ms)
+        clock = MachineClock(self._loop.time, self._start_ms)
         host = Host(name, config, self.options, self.network, clock, self.trace, self.fail)
         self.ledger.hosts[name] = host
-        self.ledger.staff[name] = Staff(
+        self.ledger.staff[name] = AgencyStaff(
             self._agencies[agency], name, self.options, self.network, self.trace, self.fail, clock.true_ms
         )
         return host
@@ -301,15 +301,15 @@ class Simulation:
         return twin
 
     def close(self) -> None:
-        """Close what is still open."""
+        """End all nodes, and close their databases."""
         for host in self.ledger.hosts.values():
             if host.life is not None:
                 host.life.end()
             host.disk.close()
 
-    def outcome(self) -> Outcome:
-        """What came of it."""
-        return Outcome(
+    def outcome(self) -> RunOutcome:
+        """Return the result of the run."""
+        return RunOutcome(
             options=self.options,
             failure=self.failed,
             digest=self.trace.digest,
@@ -322,7 +322,7 @@ class Simulation:
 
 
 def _start_first(host: Host) -> None:
-    """The first start, unless a crash that came before it has led to one."""
+    """Start a machine, unless a restart after an early crash has already started it."""
     if not host.is_up:
         host.start()
 
@@ -343,7 +343,7 @@ class _Events(logging.Handler):
 
 
 def _end_tasks(loop: OwnedLoop) -> None:
-    """Let every task that is left end, so that none is collected later with a complaint."""
+    """Cancel and finish all remaining tasks, so that the garbage collector does not warn about them."""
     loop.set_exception_handler(lambda loop, context: None)
     for _ in range(20):
         tasks = asyncio.all_tasks(loop)

@@ -1,19 +1,19 @@
-"""From a schedule that fails to a smaller one that still fails: fewer faults, fewer nodes, a shorter run."""
+"""Shrinks a failing schedule: fewer faults, fewer nodes, and a shorter run."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from dataclasses import replace
 
-from tests.simulator.options import Options
-from tests.simulator.run import Outcome
+from tests.simulator.options import RunOptions
+from tests.simulator.run import RunOutcome
 
 RERUNS_MAX = 40
-"""A minute or so; whoever wants less shrinks on by hand with the same switches."""
+"""About a minute of reruns; the options of the command can shrink further by hand."""
 NODES_MIN = 3
 
 
-def shrink(outcome: Outcome, play: Callable[[Options], Outcome]) -> Outcome:
+def shrink(outcome: RunOutcome, play: Callable[[RunOptions], RunOutcome]) -> RunOutcome:
     """Return the smallest failing outcome found within `RERUNS_MAX` runs; it may fail for another reason."""
     left, is_smaller = RERUNS_MAX, True
     while is_smaller and left:
@@ -29,14 +29,16 @@ def shrink(outcome: Outcome, play: Callable[[Options], Outcome]) -> Outcome:
     return outcome
 
 
-def _smaller(outcome: Outcome) -> Iterator[Options]:
-    """Simpler schedules, the greatest steps first."""
+def _smaller(outcome: RunOutcome) -> Iterator[RunOptions]:
+    """Yield simpler schedules, the greatest steps first."""
     options = outcome.options
     if len(options.faults) > 1:
         for fault in options.faults:
             yield replace(options, faults=(fault,))
     for fault in options.faults:
-        yield replace(options, faults=tuple(one for one in options.faults if one != fault))
+        yield replace(
+            options, faults=tuple(kept_fault for kept_fault in options.faults if kept_fault != fault)
+        )
     if options.nodes > NODES_MIN:
         yield replace(options, nodes=NODES_MIN)
         yield replace(options, nodes=options.nodes - 1)

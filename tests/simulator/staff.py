@@ -1,6 +1,6 @@
-"""Staff of one agency: they submit through the network, send again until answered, and keep every receipt.
+"""Simulates an agency's staff, who submit entries until they get an answer, and keep every receipt.
 
-What a receipt acknowledges is what the invariants ask for later. What was refused must never be in a log.
+The invariants later look for every acknowledged entry, and must find no refused entry.
 """
 
 from __future__ import annotations
@@ -20,8 +20,8 @@ from node.protocol.client import check_receipt, submit
 from node.protocol.environment import drive
 from node.protocol.messages import ProblemAnswer, Request, Response
 from node.protocol.submission import Submission, format_submission
-from tests.simulator.network import SCHEME, Network
-from tests.simulator.options import Options
+from tests.simulator.network import SCHEME, SimulatedNetwork
+from tests.simulator.options import RunOptions
 from tests.simulator.trace import Trace
 from tests.support.agencies import Agency
 from tests.support.memory_ledger import key, seed
@@ -31,7 +31,7 @@ BUSY = {429, 503}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Acknowledged:
+class AcknowledgedEntry:
     """An entry whose receipt somebody holds."""
 
     origin: Origin
@@ -39,22 +39,22 @@ class Acknowledged:
     index: int
     receipt: bytes
     machine: str
-    """Who gave it: of two machines of one agency each answers for its own branch."""
+    """The machine that gave the receipt; each machine of a fork answers for its own branch."""
 
 
 @dataclass
-class Staff:
-    """The registrar and the clerks of one agency, before one machine of it."""
+class AgencyStaff:
+    """The registrar and the clerks of an agency, who use a single machine."""
 
     agency: Agency
     machine: str
-    options: Options
-    network: Network
+    options: RunOptions
+    network: SimulatedNetwork
     trace: Trace
     fail: Callable[[str, BaseException | None], None]
     now_ms: Callable[[], int]
     """The clock of their computers, which is right."""
-    acknowledged: list[Acknowledged] = field(default_factory=list)
+    acknowledged: list[AcknowledgedEntry] = field(default_factory=list)
     sent: dict[bytes, Submission] = field(default_factory=dict)
     """All that was ever signed, by entry id."""
     receipts: set[bytes] = field(default_factory=set)
@@ -63,7 +63,7 @@ class Staff:
     """Entry ids that were refused, and never sent again."""
     is_done: bool = False
     is_trusting: bool = True
-    """Off where the node may rightly refuse what is good (it forked) or its answers are lies."""
+    """False where the node may refuse valid entries (after a fork), or its answers are lies."""
 
     def __post_init__(self) -> None:
         self._chance = self.options.chance(self.machine, "staff")
@@ -86,21 +86,21 @@ class Staff:
         self.is_done = True
 
     async def post_again(self, entry_ids: Iterable[bytes]) -> None:
-        """Post what the log lacks of what was signed once, until all is answered; grants come first.
+        """Post missing entries again until all are answered, grants first.
 
-        What only a lost disk had is refused where staff wrote the same fact anew: its receipt is void then.
-        Any other refusal is a fault.
+        An entry that only a lost disk held is refused if staff have recorded the same fact anew; its receipt
+        is then void. Any other refusal fails the run.
         """
-        lacking = [self.sent[one] for one in entry_ids]
+        lacking = [self.sent[entry_id] for entry_id in entry_ids]
         for submission in sorted(lacking, key=lambda one: one.private is not None):
             if refusal := await self._deliver(submission):
                 if refusal.problem.code != "record.identity":
                     self.fail(f"{self._wire}: what was acknowledged is refused: {refusal.problem}", refusal)
                 lost = submission.entry.header.entry_id
-                self.acknowledged = [one for one in self.acknowledged if one.entry_id != lost]
+                self.acknowledged = [entry for entry in self.acknowledged if entry.entry_id != lost]
 
     async def go_on(self, number: int) -> None:
-        """Write one entry more, under a new clerk's key."""
+        """Write a further entry with a new clerk's key."""
         clerk = f"clerk {number} after {self.machine}"
         await self._deliver(self.agency.grant(clerk))
         pupil = self.agency.enrol(f"{self.machine} {number} after", by=clerk, number=number)
@@ -111,27 +111,27 @@ class Staff:
         public = key(f"{origin.agency} {office}").public_key
         self.verifiers[origin] = verifier_of(str(origin), public)
 
-    def take_over(self, other: Staff) -> None:
-        """Go on for the staff before another machine of the agency."""
+    def take_over(self, other: AgencyStaff) -> None:
+        """Take over the entries and receipts of the staff at the agency's other machine."""
         self.sent |= other.sent
         self.receipts |= other.receipts
-        self.acknowledged += [replace(one, machine=self.machine) for one in other.acknowledged]
+        self.acknowledged += [replace(entry, machine=self.machine) for entry in other.acknowledged]
 
     def _entry(self, clerk: str, number: int) -> Submission:
-        """A pupil nobody knew; each sixth is one known already, which must be refused or come first."""
+        """Return the enrolment of a new pupil; every sixth entry repeats a pupil, to cause a conflict."""
         pupil = number - 1 if number % 6 == 5 else number
         return self.agency.enrol(f"{self.machine} {pupil}", by=clerk, number=number)
 
     async def place(self, submission: Submission) -> Place:
-        """Send what must be accepted; return where it stands."""
+        """Send an entry that must be accepted; return the entry's place."""
         if refusal := await self._deliver(submission):
             raise refusal
         entry_id = submission.entry.header.entry_id
-        found = next(one for one in reversed(self.acknowledged) if one.entry_id == entry_id)
+        found = next(entry for entry in reversed(self.acknowledged) if entry.entry_id == entry_id)
         return Place(found.origin.era, found.index)
 
     async def attempt(self, submission: Submission) -> str:
-        """Send what may be refused under any rule; return the rule, or "" for a receipt."""
+        """Send an entry that may be refused; return the rule, or "" for a receipt."""
         refusal = await self._deliver(submission, finally_refused=(403, 409))
         return refusal.problem.code if refusal else ""
 
@@ -179,7 +179,7 @@ class Staff:
         self.receipts.add(entry_id)
         self.trace.note("acknowledged", self.machine, proof.index, checkpoint.size, entry_id.hex()[:8])
         self.acknowledged.append(
-            Acknowledged(
+            AcknowledgedEntry(
                 origin=origin,
                 entry_id=entry_id,
                 index=proof.index,
@@ -194,5 +194,5 @@ class Staff:
 
 
 def origin_of(receipt: bytes) -> Origin:
-    """Return the log that a receipt says it is of; `Malformed` if it says none."""
+    """Return the origin that a receipt names; raise `Malformed` if there is none."""
     return parse_origin(parse_checkpoint(parse_note(parse_proof(receipt).checkpoint).text).origin)

@@ -1,42 +1,39 @@
-"""Which stories a run tells: what operators and thieves of keys do, beside what goes wrong by itself.
-
-Each class of them picks its agencies by a chance of its own, among those that nothing else befalls.
-"""
+"""Chooses the stories of a run: acts of operators and thieves, in agencies that have no other fault."""
 
 from __future__ import annotations
 
 from collections.abc import Callable
 
 from node.startup import answers_needed
-from tests.simulator.changes import Change
+from tests.simulator.changes import ChangeStory
 from tests.simulator.couriers import Courier
 from tests.simulator.host import Host
-from tests.simulator.ledger import Ledger, Story
-from tests.simulator.network import Network
-from tests.simulator.operators import Operator
-from tests.simulator.options import Options
-from tests.simulator.restorations import Restorations
-from tests.simulator.thefts import Theft
+from tests.simulator.ledger import Participants, Story
+from tests.simulator.network import SimulatedNetwork
+from tests.simulator.operators import AgencyOperator
+from tests.simulator.options import RunOptions
+from tests.simulator.restorations import RestorationStory
+from tests.simulator.thefts import TheftStory
 from tests.simulator.trace import Trace
 
 
 def begin(
-    options: Options,
+    options: RunOptions,
     trace: Trace,
-    ledger: Ledger,
-    network: Network,
+    ledger: Participants,
+    network: SimulatedNetwork,
     sound: list[str],
     admit: Callable[[str], Host],
 ) -> list[Story]:
-    """Return what a run tells; ``sound`` are the agencies that nothing else befalls.
+    """Return the stories of a run.
 
-    ``admit`` starts the machine of an agency that joins.
+    ``sound`` are the agencies without another fault, and ``admit`` starts a newcomer's machine.
     """
 
-    def operator_of(name: str) -> Operator:
-        return Operator(ledger.hosts[name], ledger.staff[name], trace)
+    def operator_of(name: str) -> AgencyOperator:
+        return AgencyOperator(ledger.hosts[name], ledger.staff[name], trace)
 
-    def admitted(name: str) -> Operator:
+    def admitted(name: str) -> AgencyOperator:
         admit(name)
         return operator_of(name)
 
@@ -52,18 +49,18 @@ def begin(
             operator.host.on_word = True
     if options.has("thefts") and operators:
         robbed = options.chance("robbed").choice(list(operators))
-        stories.append(Theft(options, trace, ledger, operators.pop(robbed)))
+        stories.append(TheftStory(options, trace, ledger, operators.pop(robbed)))
     if options.has("changes") and operators:
-        stories.append(Change(options, trace, ledger, operators, admitted))
+        stories.append(ChangeStory(options, trace, ledger, operators, admitted))
     if options.has("restored") and len(operators) > 2:
-        stories.append(Restorations(options, trace, ledger, operators, admitted))
+        stories.append(RestorationStory(options, trace, ledger, operators, admitted))
     return stories
 
 
-def _is_unheard(options: Options, islands: int) -> bool:
-    """Whether a node that starts again may hear too few others, and needs its operator's word.
+def _is_unheard(options: RunOptions, islands: int) -> bool:
+    """Return whether a restarted node may hear too few other nodes, and needs its operator's word.
 
-    An island, a machine made to fork, and a liar (who need not give one true answer) are silent.
+    An island, a machine that is forced to fork, and a liar count as silent.
     """
     silent = islands + (options.has("liars") or options.has("stolen")) + options.has("forced")
     return options.nodes - 1 - silent < answers_needed(options.nodes)

@@ -1,13 +1,18 @@
-"""What must always hold for families, whatever they, staff and machines do, in whatever order.
+"""Tests six promises to families under random acts of families, staff and machines.
 
-1. What an official was shown, refused or told is shown to every guardian's key, with the hour.
+1. Every guardian sees each time that an official was shown, refused or told a record, with the hour.
+
 2. No family's request, answer or act concerns another child.
-3. Nothing destroyed opens again, whoever posts it anew and whichever older database is put back.
-4. Each act is signed by its family, dates from its own day, and survives a kill once it was answered.
+
+3. A destroyed record never opens again, even if it is posted anew or an older database is restored.
+
+4. Each act is signed by its family, has its own day, and survives a kill once it was answered.
+
 5. Of a family's acts, only allowing and taking back a no show anybody more than before.
+
 6. Once a slip is open, its printed key opens nothing.
 
-Two real agencies with their databases, on virtual time: killed, cut off from each other, restored.
+Two real agencies run on virtual time, and are killed, cut off and restored.
 """
 
 from __future__ import annotations
@@ -78,11 +83,11 @@ SCOPES = [
 ]
 FINDER = SigningKey(seed("finder"))
 HOURS_TO_ENTER_MAX = 24
-"""Of equal acts, and of keys that follow each other, the log takes one an hour."""
+"""The log takes only one of several equal acts or successive keys in each hour."""
 guardians, children, staff = map(st.sampled_from, (sorted(GUARDIANS), CHILDREN, sorted(STAFF)))
 
 
-class Reader(Person):
+class StaffReader(Person):
     """A member of staff whose clock is right."""
 
     def asker(self) -> Asker:
@@ -90,15 +95,15 @@ class Reader(Person):
 
 
 @dataclass
-class Known:
-    """What was answered, so it must still be so."""
+class AnsweredFacts:
+    """The facts that the node has answered, and that must still hold."""
 
     acts: dict[bytes, str] = field(default_factory=dict)
     """Record hash to child."""
     undone: set[bytes] = field(default_factory=set)
-    """Those that their family took back."""
+    """The acts that their family has taken back."""
     looks: dict[str, Counter[tuple[str, str, int]]] = field(
-        default_factory=lambda: {one: Counter() for one in CHILDREN}
+        default_factory=lambda: {pupil: Counter() for pupil in CHILDREN}
     )
     """Of each child: outcome, role and hour."""
     shared: dict[str, bytes] = field(default_factory=dict)
@@ -107,8 +112,8 @@ class Known:
     """The families' own keys."""
 
 
-class Families(RuleBasedStateMachine):
-    """A school with two children and three guardians, and an agency beside it."""
+class FamiliesMachine(RuleBasedStateMachine):
+    """A school with two children and three guardians, and a second agency."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -119,8 +124,8 @@ class Families(RuleBasedStateMachine):
         self.net.start_all()
         self.net.wait(2)
         self.agency, self.lives = self.peer.agency, 0
-        self.known, self.destroyed = Known(), set[bytes]()
-        self.backup: tuple[Path, Known] | None = None
+        self.known, self.destroyed = AnsweredFacts(), set[bytes]()
+        self.backup: tuple[Path, AnsweredFacts] | None = None
         self.records = {child: self._records(child) for child in CHILDREN}
         self.slips = {name: Parent(self.agency, self.node, seed=seed(name)[:16]) for name in GUARDIANS}
         grants = [self.agency.grant(name, role=role, unit=unit) for name, (role, unit) in STAFF.items()]
@@ -129,9 +134,11 @@ class Families(RuleBasedStateMachine):
             for name, child in GUARDIANS.items()
             if name != SECOND and (slip := self.slips[name])
         ]
-        self.lists = [self.agency.entry(some, number=at) for at, some in enumerate(self.records.values())]
-        for one in (*grants, *self.lists, self.agency.entry(keys, number=9)):
-            assert self.peer.submit(one) == 200
+        self.lists = [
+            self.agency.entry(records, number=at) for at, records in enumerate(self.records.values())
+        ]
+        for submission in (*grants, *self.lists, self.agency.entry(keys, number=9)):
+            assert self.peer.submit(submission) == 200
         assert self.net.peers["sport"].submit(self.net.agencies["sport"].grant()) == 200
         for name in sorted(GUARDIANS, key=lambda name: name == SECOND):
             if name == SECOND:
@@ -157,7 +164,7 @@ class Families(RuleBasedStateMachine):
         return [notice, enrolment, result, paper]
 
     def teardown(self) -> None:
-        """A week later everything still holds, and whoever looks is seen."""
+        """Check that everything still holds a week later, and that each reader is seen."""
         try:
             self.let_time_pass(7 * 24)
             if self.is_answering():
@@ -192,7 +199,7 @@ class Families(RuleBasedStateMachine):
     @precondition(is_answering)
     @rule(name=guardians)
     def open(self, name: str) -> None:
-        """With new digits, after the first time."""
+        """Open a slip; after the first time, with new digits."""
         one = self.guardian(name)
         assert one.open() == {"opened": ""}
         self.known.opened[name] = one.own
@@ -208,13 +215,13 @@ class Families(RuleBasedStateMachine):
 
     @rule(name=guardians, child=children)
     def dispute(self, name: str, child: str) -> None:
-        """Perhaps what is recorded of another child."""
+        """Dispute a mark, perhaps of another child."""
         done = self.act(name, "dispute", record=self.records[child][2].hash, reason="wrong_fact")
         assert not done or child == GUARDIANS[name]
 
     @rule(name=guardians)
     def allow(self, name: str) -> None:
-        """The other agency, by a number that its staff is given."""
+        """Share records with the other agency by a number."""
         number = draw_digits(os.urandom)
         share = share_of(number, self.agency.world.ledger_id, self.agency.name)
         terms = TERMS | {"kinds": list(ERASABLE), "share": share.hex()}
@@ -224,7 +231,7 @@ class Families(RuleBasedStateMachine):
     @precondition(lambda self: self.known.shared and self.is_answering())
     @rule(data=st.data())
     def query(self, data: st.DataObject) -> None:
-        """The other agency's clerk sees what one family shares, until it ends that."""
+        """Let the other agency's clerk read a family's shared records, until the family ends the share."""
         number = data.draw(st.sampled_from(list(self.known.shared)), "number")
         consent = self.known.shared[number]
         child = self.known.acts[consent]
@@ -232,7 +239,9 @@ class Families(RuleBasedStateMachine):
         if isinstance(answer, str) or "records" not in answer:
             return
         assert consent not in self.known.undone, "what has ended is shown"
-        papers = {one["fields"]["document_no"] for one in answer["records"] if one["kind"] == "certificate"}
+        papers = {
+            item["fields"]["document_no"] for item in answer["records"] if item["kind"] == "certificate"
+        }
         assert papers <= {child}, "another child's"
         self.known.looks[child]["shown", "clerk", self.peer.now_ms() // HOUR_MS] += 1
 
@@ -242,23 +251,25 @@ class Families(RuleBasedStateMachine):
     @precondition(lambda self: self.known.acts)
     @rule(name=guardians, data=st.data())
     def withdraw(self, name: str, data: st.DataObject) -> None:
-        """Perhaps what another family wanted."""
+        """Withdraw an act, perhaps of another family."""
         target = data.draw(st.sampled_from(list(self.known.acts)), "act")
         done = self.act(name, "withdraw", record=target)
         assert not done or self.known.acts[target] == GUARDIANS[name]
 
     def act(self, name: str, action: str, **arguments: Any) -> bool:
-        """Ask for something; whoever may see more by it, it must be this action's to allow."""
+        """Make a family's request, and assert that only an opening act shows anybody more."""
         if not self.is_answering() or name not in self.known.opened:
             return False
         child, before = GUARDIANS[name], self.shown()
         target = self.held(child).live.get(arguments.get("record", b""))
         answer, after = self.guardian(name).ask(action, **arguments), self.shown()
         is_opening = action == "allow" or (action == "withdraw" and target and target.kind != "consent")
-        for one in CHILDREN:
-            if one != child:
-                assert after[one] == before[one], "another child's records are shown to others than before"
-            assert is_opening or after[one] <= before[one], f"{action} shows somebody more"
+        for pupil in CHILDREN:
+            if pupil != child:
+                assert after[pupil] == before[pupil], (
+                    "another child's records are shown to others than before"
+                )
+            assert is_opening or after[pupil] <= before[pupil], f"{action} shows somebody more"
         if not isinstance(answer, dict):
             return False
         if action == "withdraw":
@@ -271,10 +282,10 @@ class Families(RuleBasedStateMachine):
         return portfolio_records(self.node.requests.release.portfolio(self.records[child][0].subject))
 
     def shown(self) -> dict[str, set[tuple[int, bytes]]]:
-        """What staff and the other agency would be shown of each child, beside what its family said."""
+        """Return the records of each child that staff and the other agency would be shown."""
         portfolios = {
-            child: self.node.requests.release.portfolio(some[0].subject)
-            for child, some in self.records.items()
+            child: self.node.requests.release.portfolio(records[0].subject)
+            for child, records in self.records.items()
         }
         return {
             child: {
@@ -287,23 +298,23 @@ class Families(RuleBasedStateMachine):
         }
 
     def shown_of(self, portfolio: Portfolio) -> Iterator[set[bytes]]:
-        """What each scope and purpose, and each consent, shows of one child."""
+        """Yield what each scope and purpose, and each consent, shows of one child."""
         for scope, purpose in product(SCOPES, PURPOSES):
-            yield {name for name, one in portfolio.live.items() if is_shown(portfolio, one, scope, purpose)}
+            yield {name for name, held in portfolio.live.items() if is_shown(portfolio, held, scope, purpose)}
         yield from (set(shared_with(portfolio, recipient)) for recipient in self.recipients())
 
     def recipients(self) -> list[Recipient]:
-        """Staff of the other agency, by each consent that was ever given."""
+        """Return staff of the other agency, by each consent that was ever given."""
         day = self.peer.now_ms() // HOUR_MS // 24
         return [
-            Recipient(agency="sport", role="clerk", consent=one, day=day)
-            for one in self.known.shared.values()
+            Recipient(agency="sport", role="clerk", consent=consent, day=day)
+            for consent in self.known.shared.values()
         ]
 
     # Staff.
 
-    def reader(self, name: str) -> Reader:
-        return Reader(self.agency, self.node, name, self.peer.now_ms())
+    def reader(self, name: str) -> StaffReader:
+        return StaffReader(self.agency, self.node, name, self.peer.now_ms())
 
     @precondition(is_answering)
     @rule(name=staff, child=children, which=st.integers(0, 3))
@@ -321,7 +332,7 @@ class Families(RuleBasedStateMachine):
     @precondition(is_answering)
     @rule(name=staff, child=children)
     def compare(self, name: str, child: str) -> None:
-        """Whoever did not write it learns that a mark stands."""
+        """Check a mark; staff who did not write the mark learn that a mark exists."""
         answer = self.reader(name).check(mark(child, number=5))
         if (
             not isinstance(answer, ProblemDocument)
@@ -337,21 +348,23 @@ class Families(RuleBasedStateMachine):
     @precondition(is_answering)
     @rule(child=children, number=st.sampled_from((0, 7)))
     def record_again(self, child: str, number: int) -> None:
-        """The same entry from an outbox, or the same list imported anew."""
+        """Post the same entry again, or import the same list anew."""
         again = self.lists[CHILDREN.index(child)]
         if number:
             again = self.agency.entry(self._records(child, number)[2:], number=40 + CHILDREN.index(child))
         self.peer.submit(again)
         if number:
-            facts = {one.kind for one in self.records[child] if one.hash in self.destroyed}
-            new = [one for one in self._records(child, number) if one.kind in facts]
-            assert not any(self.node.bodies.get(one.hash) for one in new), "what was erased is recorded anew"
+            facts = {record.kind for record in self.records[child] if record.hash in self.destroyed}
+            new = [held for held in self._records(child, number) if held.kind in facts]
+            assert not any(self.node.bodies.get(held.hash) for held in new), (
+                "what was erased is recorded anew"
+            )
 
     # Machines.
 
     @rule()
     def kill(self) -> None:
-        """In the middle of whatever it does; it starts from its disk."""
+        """Kill the node at any point, and start it from its disk."""
         self.net.abandon("district")
         self.begin()
 
@@ -371,7 +384,7 @@ class Families(RuleBasedStateMachine):
 
     @rule(hours=st.sampled_from((1, 7 * 24)))
     def let_time_pass(self, hours: int) -> None:
-        """What was to be destroyed by then is gone."""
+        """Let time pass, and assert that the records due by then are destroyed."""
         if not self.is_answering():
             self.sleep(hours)
             return
@@ -382,19 +395,19 @@ class Families(RuleBasedStateMachine):
         due = self.due(self.peer.now_ms() + hours * HOUR_MS)
         self.sleep(hours)
         self.destroyed |= due
-        assert {self.node.bodies.state(one) for one in due} <= {"erased"}
+        assert {self.node.bodies.state(record_hash) for record_hash in due} <= {"erased"}
 
     def sleep(self, hours: int) -> None:
-        for one in self.net.peers.values():
-            one.slept_s += hours * 3600
+        for peer in self.net.peers.values():
+            peer.slept_s += hours * 3600
         self.net.wait(1)
         self.node.enter_journal(self.peer.now_ms())
 
     def due(self, at_ms: int) -> set[bytes]:
-        """What the node promises to have destroyed by then."""
+        """Return the records that the node promises to have destroyed by then."""
         day = (date(1970, 1, 1) + timedelta(milliseconds=at_ms)).isoformat()
-        seen = [one for name in self.known.opened for one in self.guardian(name).see()["records"]]
-        return {one["record"] for one in seen if "" < one["destroyed_on"] <= day}
+        seen = [item for name in self.known.opened for item in self.guardian(name).see()["records"]]
+        return {item["record"] for item in seen if "" < item["destroyed_on"] <= day}
 
     @precondition(lambda self: self.backup is None)
     @rule()
@@ -408,7 +421,7 @@ class Families(RuleBasedStateMachine):
     @precondition(lambda self: self.backup is not None)
     @rule(names=st.sampled_from((["log.db"], ["log.db", "keys.db"])))
     def put_back(self, names: list[str]) -> None:
-        """Older databases: the node goes on where the log is no longer than that, and they still open."""
+        """Restore older databases; the node goes on only if the log has not grown and they still open."""
         assert self.backup is not None
         data, newest = self.agency.directory / "data", Path(self.folder.name) / "newest"
         (old, known), self.backup = self.backup, None
@@ -434,32 +447,39 @@ class Families(RuleBasedStateMachine):
     def holds(self) -> None:
         for child in CHILDREN:
             held = self.held(child)
-            for one in held.known.values():
-                assert request_fault(one, held) == ""
-                if one.request is not None:
-                    assert envelope_of(one).created_ms <= self.peer.now_ms()
-        assert not any(self.node.bodies.get(one) for one in self.destroyed), "what was destroyed opens"
+            for known in held.known.values():
+                assert request_fault(known, held) == ""
+                if known.request is not None:
+                    assert envelope_of(known).created_ms <= self.peer.now_ms()
+        assert not any(self.node.bodies.get(record_hash) for record_hash in self.destroyed), (
+            "what was destroyed opens"
+        )
         for name in self.known.opened:
             self._holds_for(name, GUARDIANS[name])
 
     def _holds_for(self, name: str, child: str) -> None:
         seen = self.guardian(name).see()
-        shown = {one["record"] for one in seen["records"]}
-        others = {one.hash for other, some in self.records.items() if other != child for one in some}
-        others |= {one for one, of in self.known.acts.items() if of != child}
+        shown = {item["record"] for item in seen["records"]}
+        others = {
+            held.hash
+            for other, other_records in self.records.items()
+            if other != child
+            for held in other_records
+        }
+        others |= {act for act, of in self.known.acts.items() if of != child}
         assert not shown & (others | self.destroyed), "another child's, or what was destroyed"
-        states = {one["record"]: one["state"] for one in seen["records"]}
-        for one in [one for one, of in self.known.acts.items() if of == child]:
-            is_over = one in self.known.undone and one not in self.known.shared.values()
-            assert (states.get(one) == "live") != is_over, "an act is lost"
-        looks = Counter((one["outcome"], one["hour"]) for one in seen["looks"])
+        states = {item["record"]: item["state"] for item in seen["records"]}
+        for act in [act for act, of in self.known.acts.items() if of == child]:
+            is_over = act in self.known.undone and act not in self.known.shared.values()
+            assert (states.get(act) == "live") != is_over, "an act is lost"
+        looks = Counter((look["outcome"], look["hour"]) for look in seen["looks"])
         known = Counter[tuple[str, int]]()  # by whose consent, and in which role, one slip alone is told
         for (outcome, _, hour), count in self.known.looks[child].items():
             known[outcome, hour] += count
         assert known <= looks, "somebody looked, and the family does not see it"
 
     def printed_opens_nothing(self, name: str) -> None:
-        """To whoever finds a slip, or its address in a browser."""
+        """Assert that a finder of the printed slip can do nothing."""
         printed = replace(self.guardian(name), own=None)
         assert printed.ask("see") == printed.ask("restrict", scope="showing") == "node.unreadable"
         proof = FINDER.sign(OPEN_DOMAIN + printed.signer.public_key)
@@ -469,9 +489,9 @@ class Families(RuleBasedStateMachine):
 
 @pytest.mark.parametrize("examples", [2, pytest.param(20, marks=pytest.mark.slow)])
 def test_what_families_were_promised_always_holds(examples: int) -> None:
-    """The schedules are the same each time: what fails here fails for everybody."""
+    """The schedules are the same each time, so a failure here fails for everybody."""
     run_state_machine_as_test(
-        Families,
+        FamiliesMachine,
         settings=settings(
             max_examples=examples,
             stateful_step_count=20,

@@ -1,11 +1,10 @@
-"""Stolen staff and registrar keys: what a thief writes with them, and what the agency does about it.
+"""Simulates stolen keys of clerks and registrars, and the agency's response.
 
-- A *clerk's* key writes on until the registrar revokes it, suspect from what the clerk did not write himself.
-- A *registrar's* key grants an accomplice, who writes, until the next card replaces it, voiding what it
-  granted from there on.
+A *clerk's* key writes on until the registrar revokes it. A *registrar's* key grants an accomplice, who writes
+until the next card replaces the registrar and voids the grant.
 
-The thief is in a hurry: what he posts races with the revocation. What stands before it stays, and is marked;
-nothing of his stands after it, and whoever wrote under a right of his own goes on.
+The thief's entries race with the revocation. Entries before the revocation stay and are marked, no entry of
+the thief stands after it, and staff with their own rights go on.
 """
 
 from __future__ import annotations
@@ -20,9 +19,9 @@ from ledger.origin import Place
 from ledger.records.entry import Entry
 from node.agency_node import Node
 from node.protocol.submission import Submission
-from tests.simulator.ledger import Broken, Ledger
-from tests.simulator.operators import REGISTRAR, Operator
-from tests.simulator.options import Options
+from tests.simulator.ledger import Broken, Participants
+from tests.simulator.operators import REGISTRAR, AgencyOperator
+from tests.simulator.options import RunOptions
 from tests.simulator.positions import rules_at
 from tests.simulator.rereading import reread
 from tests.simulator.trace import Trace
@@ -30,25 +29,27 @@ from tests.support.memory_ledger import key
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class _Ended:
-    """A key that a thief had: nothing of it stands beyond ``end``."""
+class _StolenKey:
+    """A stolen key, which must have no entry behind ``end``."""
 
     office: str
     end: Place
     rule: str
-    """What it breaks from there on."""
+    """The rule that the key's entries break from there on."""
     mark: str
-    """What an auditor warns of."""
+    """The words of the auditor's warning."""
     late: Entry
-    """Something that it signed and that never came in."""
+    """An entry that the key signed, and that the log never took."""
 
 
-class Theft:
-    """The thefts in one agency, one after the other."""
+class TheftStory:
+    """The thefts in an agency, in sequence."""
 
     name = "theft"
 
-    def __init__(self, options: Options, trace: Trace, ledger: Ledger, operator: Operator) -> None:
+    def __init__(
+        self, options: RunOptions, trace: Trace, ledger: Participants, operator: AgencyOperator
+    ) -> None:
         self.is_done = False
         self._trace = trace
         self._ledger = ledger
@@ -57,7 +58,7 @@ class Theft:
         self._agency = operator.staff.agency
         self._seconds = options.seconds
         self._chance = options.chance("thefts")
-        self._ended: list[_Ended] = []
+        self._ended: list[_StolenKey] = []
         self._pupils = 0
 
     @property
@@ -98,7 +99,7 @@ class Theft:
             raise Broken(f"a replaced registrar of {self._agency.name} grants on: {rule or 'accepted'}")
 
     async def _race(self, office: str, rule: str, end_right: Callable[[], Awaitable[Place]]) -> Place:
-        """Let the thief write while the agency ends his right; return where that stands."""
+        """Let the thief write while the agency ends the right; return the place of the end."""
         self._trace.note("theft", self._agency.name, office)
         posts = [
             asyncio.create_task(self._staff.attempt(self._entry(office)))
@@ -111,13 +112,13 @@ class Theft:
         return end
 
     async def _end(self, office: str, end: Place, rule: str, mark: str) -> None:
-        """The thief tries once more, in vain; somebody else goes on."""
+        """Let the thief try again in vain, and a successor write."""
         late = self._entry(office)
         if (found := await self._staff.attempt(late)) != rule:
             raise Broken(
                 f"{self._agency.name}: after {end} the {office} key writes on: {found or 'accepted'}"
             )
-        self._ended.append(_Ended(office=office, end=end, rule=rule, mark=mark, late=late.entry))
+        self._ended.append(_StolenKey(office=office, end=end, rule=rule, mark=mark, late=late.entry))
         successor = f"successor of the {office}"
         await self._staff.place(self._agency.grant(successor, by=self._operator.registrar))
         await self._staff.place(self._entry(successor))
@@ -131,24 +132,28 @@ class Theft:
         for host in self._ledger.honest_hosts():
             assert host.node is not None
             warnings = "\n".join(reread(host, self._ledger).warnings)
-            for one in self._ended:
-                self._check_nothing_beyond(host.node, one)
-                if one.mark not in warnings:
-                    raise Broken(f"{host.name}: its auditor does not mark what the {one.office} key wrote")
-        for one in self._ended:
-            self._check_positions(self._chance.choice(self._ledger.honest_hosts()).node, one)
+            for stolen_key in self._ended:
+                self._check_nothing_beyond(host.node, stolen_key)
+                if stolen_key.mark not in warnings:
+                    raise Broken(
+                        f"{host.name}: its auditor does not mark what the {stolen_key.office} key wrote"
+                    )
+        for stolen in self._ended:
+            self._check_positions(self._chance.choice(self._ledger.honest_hosts()).node, stolen)
 
-    def _check_nothing_beyond(self, node: Node, one: _Ended) -> None:
-        author, origin = one.late.header.author, str(self._agency.origin)
+    def _check_nothing_beyond(self, node: Node, stolen: _StolenKey) -> None:
+        author, origin = stolen.late.header.author, str(self._agency.origin)
         for index, raw in enumerate(node.store.leaves(origin, 0, node.store.size(origin))):
-            if index > one.end.index and parse_leaf(raw).header.author == author:
-                raise Broken(f"{node.config.agency}: the {one.office} key wrote index {index} of {origin}")
+            if index > stolen.end.index and parse_leaf(raw).header.author == author:
+                raise Broken(f"{node.config.agency}: the {stolen.office} key wrote index {index} of {origin}")
 
-    def _check_positions(self, node: Node | None, one: _Ended) -> None:
-        """Before the end the key may write, after it never again, whoever judges."""
+    def _check_positions(self, node: Node | None, stolen: _StolenKey) -> None:
+        """Raise `Broken` unless node and auditor let the key write before the end, and never after."""
         assert node is not None
-        origin, end = self._agency.origin, one.end.index
+        origin, end = self._agency.origin, stolen.end.index
         for size in {end, end + 1, node.store.size(str(origin))}:
-            expected = (one.rule,) if size > end else ()
-            if (found := rules_at(node, self._ledger.world, origin, size, one.late)) != expected:
-                raise Broken(f"{origin}: the {one.office} key at index {size} breaks {found}, not {expected}")
+            expected = (stolen.rule,) if size > end else ()
+            if (found := rules_at(node, self._ledger.world, origin, size, stolen.late)) != expected:
+                raise Broken(
+                    f"{origin}: the {stolen.office} key at index {size} breaks {found}, not {expected}"
+                )

@@ -1,4 +1,4 @@
-"""What happened, as one running hash, a few counters and the last lines: same seed, same hash."""
+"""Records the events of a run as a running hash, counters and the last lines."""
 
 from __future__ import annotations
 
@@ -11,10 +11,10 @@ LINES_KEPT = 40
 
 
 class Trace:
-    """Takes note of each step; knows virtual time, never the machine's."""
+    """The events of a run, on virtual time."""
 
     def __init__(self, now_s: Callable[[], float], show: Callable[[str], None] | None = None) -> None:
-        """``show`` is given each line as it comes."""
+        """``show`` is called with each line."""
         self.counts: Counter[str] = Counter()
         self.events = 0
         self.last: deque[str] = deque(maxlen=LINES_KEPT)
@@ -23,7 +23,7 @@ class Trace:
         self._hash = hashlib.sha256()
 
     def note(self, what: str, *words: object) -> None:
-        """Count one event ``what`` and let its words into the hash."""
+        """Count an event, and add its words to the hash."""
         self.counts[what] += 1
         self.events += 1
         line = f"{self._now_s():10.6f} {what} {' '.join(map(str, words))}"

@@ -1,6 +1,6 @@
-"""What befalls machines while a run is disturbed: crashes, restarts, partitions, wrong clocks, slow disks.
+"""Simulates faults of machines: crashes, restarts, partitions, wrong clocks and slow disks.
 
-Each is a task with a stream of chance of its own; `Weather.heal` ends them all.
+Each fault is a task with its own random stream; `MachineFaults.heal` ends them all.
 """
 
 from __future__ import annotations
@@ -11,21 +11,21 @@ from random import Random
 
 from tests.simulator.clock import MS_IN_HOUR
 from tests.simulator.host import Host
-from tests.simulator.network import Network
-from tests.simulator.options import Options
+from tests.simulator.network import SimulatedNetwork
+from tests.simulator.options import RunOptions
 from tests.simulator.trace import Trace
 
 STEPS_MAX = 400
 """A crash comes within so many steps of a node: ten seconds of its life, or in the midst of its start."""
 
 
-class Weather:
-    """The disturbances of one run."""
+class MachineFaults:
+    """The faults of the machines in a run."""
 
     def __init__(
         self,
-        options: Options,
-        network: Network,
+        options: RunOptions,
+        network: SimulatedNetwork,
         trace: Trace,
         spawn: Callable[[Coroutine[None, None, None]], asyncio.Task[None]],
     ) -> None:
@@ -54,11 +54,11 @@ class Weather:
             self.add(self._partition(names, options.chance("partitions")))
 
     def add(self, disturbance: Coroutine[None, None, None]) -> None:
-        """Let it go on until `heal`."""
+        """Run a fault until `heal`."""
         self._tasks.append(self._spawn(disturbance))
 
     async def heal(self, hosts: list[Host]) -> None:
-        """End all of it; then every machine is up, on time and reachable."""
+        """End all faults, so that every machine is up, on time and reachable."""
         for task in self._tasks:
             task.cancel()
         self.network.heal()

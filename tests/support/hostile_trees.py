@@ -21,7 +21,7 @@ from tests.support.memory_ledger import DAY, HOUR, Log, MemorySource, World, rec
 
 
 @dataclass
-class Tree:
+class HostileTree:
     """Files, and the ledger id under which they are verified."""
 
     files: dict[str, bytes]
@@ -31,7 +31,7 @@ class Tree:
         return verify(MemorySource(self.files), self.ledger_id)
 
 
-Maker: TypeAlias = Callable[[int], Tree]
+Maker: TypeAlias = Callable[[int], HostileTree]
 
 
 def alone() -> Log:
@@ -39,14 +39,14 @@ def alone() -> Log:
     return World(("school",)).logs["school"]
 
 
-def tree_of(log: Log, eras: Iterable[Log] = (), forks: Iterable[Log] = (), shared: int = 0) -> Tree:
+def tree_of(log: Log, eras: Iterable[Log] = (), forks: Iterable[Log] = (), shared: int = 0) -> HostileTree:
     """Return the log with its later eras, and branches that part from theirs after ``shared`` leaves."""
     files = log.world.tree()
     for era in eras:
         files |= era.files()
     for fork in forks:
         files |= fork.files(branch=leaf_hash(fork.leaves[shared]))
-    return Tree(files, log.world.ledger_id)
+    return HostileTree(files, log.world.ledger_id)
 
 
 def forked(log: Log, count: int) -> Log:
@@ -71,13 +71,13 @@ def write(log: Log, count: int) -> None:
         log.append(log.leaf(entry, hour=max(HOUR, log.state.hour)))
 
 
-def eras_beside(count: int) -> Tree:
+def eras_beside(count: int) -> HostileTree:
     """Return a tree in which many eras continue the same state."""
     log = alone()
     return tree_of(log, (opened(log.state, log, era) for era in range(2, count + 2)))
 
 
-def eras_in_line(count: int) -> Tree:
+def eras_in_line(count: int) -> HostileTree:
     """Return a tree in which each era continues the era before."""
     log = alone()
 
@@ -92,14 +92,14 @@ def line_of(log: Log, count: int, closes: Sequence[Head] = ()) -> Iterator[Log]:
         yield last
 
 
-def eras_of_noise(count: int) -> Tree:
+def eras_of_noise(count: int) -> HostileTree:
     """Return a tree in which each era is an empty file, which needs no key."""
     log = alone()
     files = {f"log/school/{era}/checkpoint": b"" for era in range(2, count + 2)}
-    return Tree(log.world.tree() | files, log.world.ledger_id)
+    return HostileTree(log.world.tree() | files, log.world.ledger_id)
 
 
-def branches(count: int) -> Tree:
+def branches(count: int) -> HostileTree:
     """Return a tree in which the log key has signed many histories."""
     log = alone()
     return tree_of(
@@ -107,7 +107,7 @@ def branches(count: int) -> Tree:
     )
 
 
-def registrars(count: int) -> Tree:
+def registrars(count: int) -> HostileTree:
     """Return a tree in which each card swaps the registrar, and a clerk with twenty grants writes."""
     log = alone()
     for number in range(count):
@@ -122,7 +122,7 @@ def registrars(count: int) -> Tree:
     return tree_of(log)
 
 
-def versions(count: int) -> Tree:
+def versions(count: int) -> HostileTree:
     """Return a tree whose log adopts many roster versions, with a certified checkpoint under each."""
     record_schema = default_schema_json()
     record_schema["kinds"] = {"notice": record_schema["kinds"]["notice"]}
@@ -135,7 +135,7 @@ def versions(count: int) -> Tree:
     return tree_of(log)
 
 
-def closed_again(count: int) -> Tree:
+def closed_again(count: int) -> HostileTree:
     """Return a tree in which many eras close the same branch and some of its prefixes."""
     log = alone()
     fork = forked(log, count)
@@ -144,7 +144,7 @@ def closed_again(count: int) -> Tree:
     return tree_of(log, line_of(log, count, heads), [fork], shared=len(log.leaves))
 
 
-def eras_with_branches(count: int) -> Tree:
+def eras_with_branches(count: int) -> HostileTree:
     """Return a tree in which each era has two branches that share the opening."""
     log = alone()
     eras = list(line_of(log, count))

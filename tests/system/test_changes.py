@@ -182,7 +182,7 @@ def agency_stays() -> ChangedWorld:
 
 
 def root_changed() -> ChangedWorld:
-    """ChangedWorld a root key: the old key is unknown after the adopt, and the new key is unknown before."""
+    """Change a root key: the old key is unknown after the adopt, and the new key is unknown before."""
     world = founded()
     log = world.logs["sport"]
     end = log.end()

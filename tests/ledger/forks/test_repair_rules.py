@@ -29,7 +29,7 @@ from ledger.log.state import reconcile_of
 from ledger.origin import Head
 from ledger.tlog.merkle import EMPTY_ROOT
 from tests.ledger.log.test_state import second_signature
-from tests.simulator.reading_order import Read, reading_order
+from tests.simulator.reading_order import ReadEntry, reading_order
 from tests.support.attacks import covers
 from tests.support.forked_logs import (
     Branch,
@@ -381,8 +381,8 @@ def test_the_reading_order_is_the_same_whatever_arrived_first(
 
 def test_the_reading_order_skips_a_leaf_without_an_entry() -> None:
     assert reading_order([[(b"a", b"1"), (b"b", None)], [(b"a", b"1"), (b"c", b"2")]]) == [
-        Read(0, b"1"),
-        Read(1, b"2", True),
+        ReadEntry(0, b"1"),
+        ReadEntry(1, b"2", True),
     ]
     assert reading_order([]) == []
 
