@@ -21,7 +21,6 @@ from tests.browser.stub_node import FAMILY_PATH
 from tests.browser.test_office import Session
 from tests.browser.test_office import clerk as clerk
 from tests.browser.test_office import sit as sit
-from tests.support.agencies import nodes as nodes
 from tests.support.clerks import RESULTS, Clerk, clerk_of, grant
 from tests.support.family_slips import HeldSlip, slips_of
 from tests.support.pupil_changes import at_work

@@ -28,10 +28,12 @@ from tests.browser.stub_node import FAMILY_PATH, slip_key
 from tests.browser.test_family_page import HOME
 from tests.browser.test_family_with_node import browser as browser
 from tests.browser.test_family_with_node import open_first
-from tests.cli.web.test_family import ALENA, at_the_office, open_alena, two_clerks
 from tests.support.agencies import Nodes, ServedNode, found_agencies, mark, open_client, post, records_of
+from tests.support.clerks import RESULTS, enrolled_clerk
 from tests.support.family_slips import HeldSlip
 from tests.support.memory_ledger import record
+from tests.support.office_client import unlocked_office
+from tests.support.office_pages import open_pupil
 
 pytestmark = pytest.mark.slow
 
@@ -175,14 +177,16 @@ def test_a_file_for_a_wallet_has_the_ledgers_own_proof(family: Family, tmp_path:
 
 def test_the_office_prints_the_same_certificate(browser: Browser, nodes: Nodes, tmp_path: Path) -> None:
     """Chosen on the pupil's page; the paper leads to the page that it was printed from."""
-    clerk, _ = two_clerks(tmp_path, nodes)
-    with at_the_office(clerk) as office:
-        open_alena(office, "A certificate to print")
+    clerk = enrolled_clerk(tmp_path, nodes)
+    clerk.type("import", clerk.file("marks.csv", RESULTS), "--yes")
+    with unlocked_office(clerk.home) as office:
+        open_pupil(office, NAME)
+        office.follow("A certificate to print")
         [year] = re.findall('name="records" value="([^"]+)"', office.html)
         assert "The family sees that you made it" in office.press("Next", records=year)
         [address] = re.findall('href="([^"]+/check#[0-9a-f]{32})"', office.html)
     browser.resize(PHONE)
-    assert heard(browser, address) == ALENA and "Genuine, and in force" in browser.text
+    assert heard(browser, address) == NAME and "Genuine, and in force" in browser.text
     assert code_in(browser.one(".code img").screenshot_as_png) == address
     assert browser.overflow() == 0 and browser.faults() == []
 

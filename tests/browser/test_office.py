@@ -20,7 +20,6 @@ from cli.web.run import ROUTES
 from ledger.records.record_types import school_year
 from tests.browser.chromium import Browser
 from tests.support.agencies import DEADLINE_S, REPOSITORY, Nodes
-from tests.support.agencies import nodes as nodes
 from tests.support.canaries import found_in
 from tests.support.clerks import RESULTS, Clerk, enrolled_clerk, other_marks
 from tests.support.office_client import OfficeClient

@@ -14,7 +14,6 @@ from tests.browser.chromium import Browser
 from tests.browser.test_office import Session, start
 from tests.browser.test_office import clerk as clerk
 from tests.browser.test_office import sit as sit
-from tests.support.agencies import nodes as nodes
 from tests.support.clerks import Clerk
 from tests.support.office_client import OfficeClient
 from tests.support.staff_workspace import PASSPHRASE

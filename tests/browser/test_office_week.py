@@ -17,7 +17,6 @@ from ledger.sentence import Sentence
 from tests.browser.chromium import Browser
 from tests.browser.test_office import Session, start
 from tests.support.agencies import Nodes, found_agencies
-from tests.support.agencies import nodes as nodes
 from tests.support.clerks import Clerk, clerk_of, grant
 from tests.support.staff_workspace import PASSPHRASE
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 import ast
 import re
 from collections.abc import Iterator
-from functools import cache
 
 import click
 import pytest
@@ -13,24 +12,11 @@ import pytest
 from cli.i18n import in_language
 from cli.main import pledger
 from tests import texts
-from tests.cli.test_texts import OF_OPERATORS
-from tests.support.advised_options import unknown_options
+from tests.cli.test_texts import OF_OPERATORS, sentences
+from tests.support.advised_options import all_commands, unknown_options
 from tests.support.source_texts import trees, walk
 
-
-@cache
-def said() -> set[str]:
-    """Return all sentences that people read."""
-    return {form for one in texts.said() for form in (one.text, one.plural) if form}
-
-
-def commands(group: click.Group) -> Iterator[click.Command]:
-    """The commands that do something."""
-    for one in group.commands.values():
-        yield from commands(one) if isinstance(one, click.Group) else (one,)
-
-
-COMMANDS = list(commands(pledger))
+COMMANDS = [command for command in all_commands().values() if not isinstance(command, click.Group)]
 READING = [one for one in COMMANDS if any(param.name == "encoding" for param in one.params)]
 
 
@@ -45,7 +31,7 @@ def said_by(command: click.Command, tree: ast.Module) -> Iterator[str]:
             met.add(name)
             parts = list(walk(functions[name]))
             waiting += [one.id for one in parts if isinstance(one, ast.Name)]
-            yield from said() & {str(one.value) for one in parts if isinstance(one, ast.Constant)}
+            yield from sentences() & {str(one.value) for one in parts if isinstance(one, ast.Constant)}
 
 
 @pytest.mark.parametrize("command", COMMANDS, ids=lambda one: str(one.name))

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
@@ -22,8 +21,9 @@ from ledger.errors import Refused
 from ledger.rules import RULES, violation
 from ledger.sentence import Sentence
 from node.protocol.messages import Obstacle, ProblemAnswer, ProblemDocument, format_problem, parse_problem
+from tests.support.advised_options import all_commands
+from tests.support.clerks import NOTICE_2026
 from tests.support.memory_ledger import World
-from tests.support.memory_ledger import key as public_key
 from tests.support.source_texts import has_cyrillic
 from tests.support.staff_workspace import PASSPHRASE, connected
 
@@ -42,11 +42,10 @@ from tests.support.staff_workspace import PASSPHRASE, connected
 def test_a_russian_number_takes_its_form(count: int, said: str) -> None:
     """The catalogue has three."""
     i18n.use("ru")
-    one, more = (
-        "{count} record stands in the ledger.",
-        "{count} records stand in the ledger.",
+    assert (
+        say("{count} record stands in the ledger.", count, plural="{count} records stand in the ledger.")
+        == said
     )
-    assert say(one, count, plural=more) == said
 
 
 def test_sentences_within_sentences_are_said_in_russian() -> None:
@@ -165,25 +164,7 @@ def run(*words: str, env: dict[str, str] | None = None) -> Result:
     return CliRunner().invoke(pledger, words, env=env or {})
 
 
-def leaf_commands(made: click.Command = pledger, path: str = "") -> Iterator[tuple[str, click.Command]]:
-    """Every command of the tree."""
-    yield path, made
-    if isinstance(made, click.Group):
-        for name, command in made.commands.items():
-            yield from leaf_commands(command, f"{path} {name}".strip())
-
-
-COMMANDS = dict(leaf_commands())
-
-
-@pytest.mark.parametrize("path", COMMANDS)
-def test_every_command_takes_a_language(path: str) -> None:
-    """Groups too: their help is read as well."""
-    names = {name for param in COMMANDS[path].params for name in param.opts}
-    assert "--lang" in names
-
-
-@pytest.mark.parametrize("path", COMMANDS)
+@pytest.mark.parametrize("path", all_commands())
 def test_the_help_of_every_command_is_in_russian(path: str) -> None:
     """What click adds to it, too."""
     shown = run(*path.split(), "--help", "--lang", "ru").stdout
@@ -218,26 +199,17 @@ def shape(value: Any) -> Any:
     return type(value).__name__
 
 
-ENROL = (
-    "import",
-    "--yes",
-    "ROSTER",
-    "--notice-hash",
-    "ab" * 32,
-    "--shown-on",
-    "2026-09-01",
-    "--offline",
-)
+def enrol(home: Path) -> Result:
+    return typed(home, "import", "--yes", home / "roster.csv", *NOTICE_2026, "--offline")
 
 
 def test_a_first_morning_is_in_russian(home: Path) -> None:
     """What a secretary reads from the first command on; every line of it."""
-    words = [str(home / "roster.csv") if word == "ROSTER" else word for word in ENROL]
-    enrolled = typed(home, *words)
+    enrolled = enrol(home)
     assert "будет зачислен 1 ученик, по классам: 7 (1)" in enrolled.stdout
     assert "2 подписаны и лежат в исходящих" in enrolled.stdout
     assert "ждёт" in typed(home, "outbox", "list").stdout
-    again = typed(home, *words)
+    again = enrol(home)
     assert "1 уже стоял в нём и оставлен без изменений" in again.stdout
     wrong = typed(home, "append", "subject_result", "--pupil", "7a-02", "value=good", "mark=5")
     assert "нет в реестре класса" in wrong.stderr
@@ -248,7 +220,6 @@ def test_a_first_morning_is_in_russian(home: Path) -> None:
         assert has_cyrillic(line), line
 
 
-KEY = public_key("another").public_key.hex()
 YEAR = (
     (
         *("append", "transfer", "--pupil", "7a-01", "from_org=school-1", "exit_type=other"),
@@ -267,13 +238,13 @@ YEAR = (
 
 def test_a_year_of_the_register_and_its_mistakes_is_in_russian(home: Path) -> None:
     """No command of the staff's answers a line in English, whether it works or is refused."""
-    typed(home, *(str(home / "roster.csv") if word == "ROSTER" else word for word in ENROL))
+    enrol(home)
     [entry] = json.loads(typed(home, "outbox", "list", "--json").stdout)["entries"]
     records = json.loads(typed(home, "show", entry["entry_id"], "--json").stdout)["records"]
     record = next(one["record"] for one in records if one["kind"] == "enrolment")
     for *words, code in YEAR:
         last = json.loads(typed(home, "outbox", "list", "--json").stdout)["entries"][-1]["entry_id"]
-        line = "\n".join(map(str, words)).replace("HOME", str(home)).replace("RECORD", record)
+        line = "\n".join(map(str, words)).replace("RECORD", record)
         result = typed(home, *line.replace("ENTRY", last).split("\n"))
         assert result.exit_code == code, result.output
         said = [one for one in (result.stdout + result.stderr).splitlines() if one.strip()]
@@ -281,29 +252,25 @@ def test_a_year_of_the_register_and_its_mistakes_is_in_russian(home: Path) -> No
         assert [one for one in said if not has_cyrillic(one)] == [], line
 
 
-@pytest.mark.parametrize(
-    "words",
-    [
+def test_json_has_the_same_keys_and_codes_in_both_languages(home: Path) -> None:
+    """A script reads the same whatever language its user speaks."""
+    for words in (
         ("outbox", "list"),
         (),
         ("append", "subject_result", "--pupil", "7a-02", "value=6"),
         ("show", "ffffff"),
         ("prove", "ffffff"),
-    ],
-)
-def test_json_has_the_same_keys_and_codes_in_both_languages(home: Path, words: tuple[str, ...]) -> None:
-    """A script reads the same whatever language its user speaks."""
-    found = [typed(home, *words, "--json", lang=lang) for lang in ("en", "ru")]
-    values = [json.loads(one.stdout) for one in found]
-    assert found[0].exit_code == found[1].exit_code
-    assert shape(values[0]) == shape(values[1])
-    assert values[0].get("error") == values[1].get("error")
+    ):
+        found = [typed(home, *words, "--json", lang=lang) for lang in ("en", "ru")]
+        values = [json.loads(one.stdout) for one in found]
+        assert found[0].exit_code == found[1].exit_code
+        assert shape(values[0]) == shape(values[1])
+        assert values[0].get("error") == values[1].get("error")
 
 
 def test_a_bad_list_comes_back_in_russian(home: Path) -> None:
     """What is wrong, and what to answer."""
-    words = [str(home / "roster.csv") if word == "ROSTER" else word for word in ENROL]
-    typed(home, *words)
+    enrol(home)
     path = home / "results.csv"
     path.write_text(
         "local_id;school_year;term;subject_code;scale;value;result_type\n"

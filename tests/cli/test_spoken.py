@@ -16,7 +16,7 @@ from ledger.rules import RULES, Fault
 from node.api import routes
 from tests import texts as catalogue
 from tests.docs.kinds_page import RECORD_SCHEMA, parts, words_of
-from tests.support.source_texts import ROOT
+from tests.support.source_texts import trees, walk
 
 ENGLAND = parse_record_schema(default_schema_json("england"))
 KINDS = [
@@ -35,9 +35,9 @@ BOASTS = re.compile(r"\b(guarantee\w*|always|absolutely|unbreakable|гарант
 def node_codes() -> set[str]:
     """The codes that a node answers with: those of its table, and those that it writes out."""
     found = {row[2] for row in routes._STATUS}
-    for path in (ROOT / "node").rglob("*.py"):
-        for call in ast.walk(ast.parse(path.read_text(encoding="utf-8"))):
-            if isinstance(call, ast.Call) and ast.unparse(call.func) == "ProblemDocument":
+    for path, tree in trees().items():
+        for call in walk(tree) if path.startswith("node/") else ():
+            if isinstance(call, ast.Call) and catalogue.called(call) == "ProblemDocument":
                 codes = [word.value for word in call.keywords if word.arg == "code"]
                 found |= {str(one.value) for one in codes if isinstance(one, ast.Constant)}
     return found
@@ -80,8 +80,9 @@ def known(value: Any = None, path: tuple[str, ...] = ()) -> Iterator[tuple[str, 
 def test_everything_that_has_a_name_has_its_text_and_nothing_else() -> None:
     """Fails on a new kind, field, word, rule or code without its text, and on a text of a removed one."""
     in_kinds = {("in", kind.name, field) for kind in RECORD_SCHEMA.kinds.values() for field in kind.fields}
-    assert set(needed()) - set(known()) == set(), "cli/spoken.toml lacks these"
-    assert set(known()) - set(needed()) - in_kinds == set(), "cli/spoken.toml has these for nothing"
+    wanted = set(needed())
+    assert wanted - set(known()) == set(), "cli/spoken.toml lacks these"
+    assert set(known()) - wanted - in_kinds == set(), "cli/spoken.toml has these for nothing"
 
 
 def test_no_text_boasts() -> None:

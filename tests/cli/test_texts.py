@@ -7,6 +7,7 @@ import json
 import re
 import tomllib
 from collections.abc import Iterator
+from functools import cache
 
 import pytest
 
@@ -47,6 +48,12 @@ NOT_SAID = {
 
 TYPED = re.compile(" *(pledger |CREATE TABLE |INSERT INTO |SELECT |WITHOUT )")
 """Commands to be typed, the same in every language, and those of a database."""
+
+
+@cache
+def sentences() -> set[str]:
+    """Return all sentences that people read."""
+    return {form for said in texts.said() for form in (said.text, said.plural) if form}
 
 
 def test_the_catalogue_has_what_is_said_now_and_nothing_else() -> None:
@@ -161,8 +168,7 @@ def test_no_sentence_is_put_together_before_it_is_said() -> None:
 
 def test_what_the_staff_s_commands_say_stands_in_the_catalogue() -> None:
     """A string that reads like a sentence, and is said nowhere: `say` is missing around it."""
-    known = {form for one in texts.said() for form in (one.text, one.plural)}
-    known |= {word for words in WORDS.values() for word in words.split(", ")}
+    known = sentences() | {word for words in WORDS.values() for word in words.split(", ")}
     for path, tree in trees().items():
         if not path.startswith("cli/") or path in WITHOUT_WORDS or OF_OPERATORS.fullmatch(path):
             continue

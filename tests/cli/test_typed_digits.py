@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from pathlib import Path
-
 import click
 import pytest
 from click.testing import CliRunner
@@ -11,9 +9,7 @@ from click.testing import CliRunner
 from cli.imports.reader import parse_sheets
 from cli.terminal.options import ADDRESS, HEX32, ISO_DATE, LOG_PLACE, command
 from cli.web.answers import PageRequest
-from tests.support.agencies import Nodes, found_agencies
-from tests.support.agencies import nodes as nodes
-from tests.support.clerks import RESULTS, ROSTER, clerk_of, grant
+from tests.support.clerks import RESULTS, ROSTER, Clerk
 from tests.support.list_files import book
 
 KEYBOARDS = {"Arabic": "٠١٢٣٤٥٦٧٨٩", "Persian": "۰۱۲۳۴۵۶۷۸۹", "wide": "０１２３４５６７８９"}
@@ -24,13 +20,8 @@ def on_keyboard(text: str, keyboard: str = "Persian") -> str:
     return text.translate(str.maketrans("0123456789", KEYBOARDS[keyboard]))
 
 
-def test_lists_mean_the_same_pupils(tmp_path: Path, nodes: Nodes) -> None:
+def test_lists_mean_the_same_pupils(clerk: Clerk) -> None:
     """One child has one local id, one class and one mark, whichever keyboard the school has."""
-    agency = found_agencies(tmp_path / "agencies")["district"]
-    nodes.serve(agency)
-    grant(agency, "clerk")
-    clerk = clerk_of(agency, tmp_path / "home")
-    clerk.enrol()
     before = clerk.register()
     clerk.enrol(roster=on_keyboard(ROSTER))
     assert clerk.register() == before and len(clerk.entries()) == 1
@@ -52,7 +43,7 @@ def test_the_office_reads_them_too_but_leaves_a_passphrase() -> None:
     assert sent.texts("passphrase") == [on_keyboard("7")]
 
 
-def test_a_sheet_is_found_by_its_name(tmp_path: Path) -> None:
+def test_a_sheet_is_found_by_its_name() -> None:
     """The class on its tab is the class that somebody types."""
     data = book([["local_id"]], lambda made: setattr(made.active, "title", on_keyboard("7а")))
     assert parse_sheets(data, "classes.xlsx", sheet="7а")[0].sheet == "7а"

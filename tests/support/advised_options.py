@@ -33,3 +33,11 @@ def unknown_options(command: click.Command, text: str) -> Iterator[str]:
             named = command
         elif mention["option"] not in {"--help", *(name for one in named.params for name in one.opts)}:
             yield f"{named.name} {mention['option']}"
+
+
+def all_commands(command: click.Command = pledger, path: str = "") -> dict[str, click.Command]:
+    """Return every command and group, by the words that are typed after ``pledger``."""
+    found = {path: command}
+    for name, below in command.commands.items() if isinstance(command, click.Group) else ():
+        found |= all_commands(below, f"{path} {name}".strip())
+    return found

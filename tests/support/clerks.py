@@ -9,7 +9,8 @@ import json
 import os
 import subprocess
 import sys
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
+from contextlib import closing, contextmanager
 from dataclasses import dataclass
 from itertools import count
 from pathlib import Path
@@ -20,17 +21,21 @@ from click.testing import CliRunner, Result
 from cli.imports.subjects import curricula
 from cli.main import pledger
 from cli.workspace.colleagues import file_for, names_for, take_file
+from cli.workspace.corrections import read_signed
 from cli.workspace.outbox import Outbox, Stored
 from cli.workspace.register import Register, read_register
 from cli.workspace.settings import Settings, Workspace, connect_workspace, make_workspace, open_workspace
+from ledger.crypto import SigningKey
 from ledger.governance.events import Grant, format_governance, scope_commitment
-from node.protocol.http_client import HttpClient
-from node.protocol.messages import ProblemDocument
+from ledger.records.record import Record
+from ledger.records.record_types import is_withdrawal
+from node.agency_node import Node
 from node.protocol.sources import DirectorySource
 from node.protocol.submission import Submission
 from tests.support.advised_options import command_of, unknown_options
-from tests.support.agencies import REPOSITORY, Agency, Nodes, found_agencies, post
+from tests.support.agencies import REPOSITORY, Agency, Nodes, found_agencies
 from tests.support.memory_ledger import DAY, key, seed
+from tests.support.operator_commands import accept
 from tests.support.pupil_changes import at_work
 from tests.support.staff_workspace import PASSPHRASE, UNIT, attended, register_of, target
 
@@ -46,6 +51,17 @@ RESULTS = (
     "7a-02;2024/2025;q1;Алгебра;ru5;4;term\n"
 )
 NOTICE = ("--notice-hash", "ab" * 32, "--shown-on", "2024-09-01")
+NOTICE_2026 = ("--notice-hash", "ab" * 32, "--shown-on", "2026-09-01")
+MARK_FIELDS = (
+    "school_year=2024/2025",
+    "term=q1",
+    "subject_code=Алгебра",
+    "scale=ru5",
+    "result_type=term",
+    "value=5",
+)
+"""The first row of `RESULTS`, as ``pledger append`` takes it."""
+AWARD_FIELDS = ("event_code=VSOSH", "level=school", "status=winner", "date=2024-11-12")
 
 
 def other_marks(rows: str, number: int) -> str:
@@ -62,18 +78,20 @@ def awards(count: int, first: int = 0) -> str:
     return "\n".join(["local_id;event_code;subject_code;level;status;date", *rows])
 
 
-@dataclass
-class Clerk:
-    """One staff member's computer."""
+class Computer:
+    """A computer of a member of staff, with a workspace in the folder ``home``."""
 
-    agency: Agency
-    name: str
-    home: Path
+    def __init__(self, home: Path) -> None:
+        self.home = home
 
     @property
-    def key(self) -> str:
-        """The public key as one tells it to a colleague."""
-        return key(f"{self.agency.name} {self.name}").public_key.hex()
+    def folder(self) -> Path:
+        """The folder around the workspace, for other files."""
+        return self.home.parent
+
+    @property
+    def signer(self) -> SigningKey:
+        return self.workspace.unlock(PASSPHRASE)
 
     @property
     def workspace(self) -> Workspace:
@@ -114,27 +132,63 @@ class Clerk:
         )
 
     def file(self, name: str, text: str) -> Path:
-        path = self.home.with_name(f"{self.name}-{name}")
+        path = self.home.with_name(name)
         path.write_text(text)
         return path
 
-    def enrol(self, *words: str, roster: str = ROSTER) -> dict[str, Any]:
-        return self.ask("import", "--yes", self.file("roster.csv", roster), *NOTICE, *words)
-
     def register(self) -> Register:
         """The class register as a command sees it: after what waits."""
-        return register_of(self.workspace, key(f"{self.agency.name} {self.name}"))
+        return register_of(self.workspace, self.signer)
 
     def settled(self) -> Register:
         """The class register as it lies on the disk."""
-        return read_register(self.workspace.register_path, key(f"{self.agency.name} {self.name}"))
+        return read_register(self.workspace.register_path, self.signer)
 
     def entries(self) -> list[Stored]:
-        signer = key(f"{self.agency.name} {self.name}")
-        return Outbox(self.workspace.outbox_path, signer, os.urandom).entries()
+        return Outbox(self.workspace.outbox_path, self.signer, os.urandom).entries()
+
+    def records(self) -> list[Record]:
+        return [record for stored in self.entries() for record in stored.records]
+
+    def classes(self) -> dict[str, str]:
+        """Return the class of each pupil, by local id."""
+        return {pupil.local_id: pupil.class_name for pupil in self.register().pupils.values()}
+
+    def marks(self, *fields: str) -> list[tuple[str, ...]]:
+        """Return the local id and these fields of each signed mark, sorted."""
+        local_ids = {pseudonym: local_id for local_id, pseudonym in self.register().pseudonyms().items()}
+        return sorted(
+            (local_ids[record.subject], *(record.fields[name] for name in fields))
+            for record in self.records()
+            if record.kind == "subject_result"
+        )
 
     def states(self) -> list[str]:
         return [one.state for one in self.entries()]
+
+
+@dataclass
+class Clerk(Computer):
+    """The computer of a clerk of an agency. The clerk's key follows from the name."""
+
+    agency: Agency
+    name: str
+    home: Path
+
+    @property
+    def signer(self) -> SigningKey:
+        return key(f"{self.agency.name} {self.name}")
+
+    @property
+    def key(self) -> str:
+        """The public key in hex, as a colleague types it."""
+        return self.signer.public_key.hex()
+
+    def file(self, name: str, text: str) -> Path:
+        return super().file(f"{self.name}-{name}", text)
+
+    def enrol(self, *words: str, roster: str = ROSTER) -> dict[str, Any]:
+        return self.ask("import", "--yes", self.file("roster.csv", roster), *NOTICE, *words)
 
 
 def clerk_of(
@@ -159,18 +213,10 @@ def grant(agency: Agency, *clerks: str, until: int = DAY + 36_500, **scope: Any)
 
 def grant_keys(agency: Agency, keys: Mapping[str, bytes], until: int = DAY + 36_500, **scope: Any) -> None:
     """The same for any keys, by names of their owners."""
-    with HttpClient(agency.url) as client:
-        for name, public_key in keys.items():
-            opening = agency.scope_opening(name, **scope)
-            given = Grant(
-                key=public_key,
-                scope=scope_commitment(opening),
-                valid_from=0,
-                valid_until=until,
-            )
-            entry = agency.public([format_governance(given)])
-            answer = post(client, agency, Submission(entry=entry, scopes=(opening,)))
-            assert not isinstance(answer, ProblemDocument), answer
+    for name, public_key in keys.items():
+        opening = agency.scope_opening(name, **scope)
+        given = Grant(key=public_key, scope=scope_commitment(opening), valid_from=0, valid_until=until)
+        accept(agency, Submission(entry=agency.public([format_governance(given)]), scopes=(opening,)))
 
 
 def enrolled_clerk(folder: Path, nodes: Nodes, home: str = "clerk") -> Clerk:
@@ -198,3 +244,34 @@ def exchange(giver: Clerk, taker: Clerk) -> None:
         data = file_for(session, bytes.fromhex(taker.key))
     with at_work(taker) as session:
         take_file(session, data, bytes.fromhex(giver.key))
+
+
+def colleague_of(clerk: Clerk, name: str = "colleague") -> Clerk:
+    """Return another clerk of the school, with rights and with the first clerk's names and records."""
+    grant(clerk.agency, name)
+    colleague = clerk_of(clerk.agency, clerk.home.with_name(name), name)
+    exchange(clerk, colleague)
+    return colleague
+
+
+def go_online(clerk: Clerk, nodes: Nodes) -> None:
+    """Serve the node of the clerk's agency, and grant the clerk's key."""
+    nodes.serve(clerk.agency)
+    grant(clerk.agency, clerk.name)
+
+
+def live_records(clerk: Clerk, kind: str) -> list[Record]:
+    """Return the live records of a kind that the clerk has signed or has taken from colleagues."""
+    with at_work(clerk) as session:
+        entries = [*session.outbox.entries(), *session.shared.entries()]
+        live = read_signed(entries, session.record_schema).live()
+        return [record for record in live if record.kind == kind and not is_withdrawal(record.fields)]
+
+
+@contextmanager
+def stopped_node(agency: Agency, nodes: Nodes) -> Iterator[Node]:
+    """Stop the served nodes, and open the databases of an agency's node."""
+    for served in nodes.served:
+        served.stop()
+    with closing(agency.node(found=False)) as node:
+        yield node

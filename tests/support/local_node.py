@@ -16,6 +16,7 @@ from node.protocol.http_client import HttpClient
 from node.protocol.messages import Procedure, Request, Response, Unreachable
 from node.protocol.signed_request import REQUESTS_PATH
 from node.protocol.submission import BATCH_PATH, ENTRIES_PATH, format_answers, parse_batch
+from tests.support.staff_workspace import drive
 
 Result = TypeVar("Result")
 
@@ -32,20 +33,9 @@ class LocalNode:
 
     def run(self, procedure: Procedure[Result]) -> Result:
         """Return a procedure's result."""
-        try:
-            request = next(procedure)
-            while True:
-                try:
-                    response = self._exchange(request)
-                except Unreachable as error:
-                    request = procedure.throw(error)
-                else:
-                    request = procedure.send(response)
-        except StopIteration as stop:
-            result: Result = stop.value
-            return result
+        return drive(procedure, self._exchange)
 
-    def _exchange(self, request: Request) -> Response:
+    def _exchange(self, request: Request) -> Response | Unreachable:
         if request.meanwhile is not None:
             request.meanwhile()
         if self.left is None:
@@ -54,7 +44,7 @@ class LocalNode:
         if self.left < 0:
             if self.left == -1 and self.is_heard:
                 self._answer(request)
-            raise Unreachable("no answer from the node")
+            return Unreachable("no answer from the node")
         return self._answer(request)
 
     def _answer(self, request: Request) -> Response:

@@ -11,6 +11,7 @@ import io
 import threading
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
+from functools import lru_cache
 from html.parser import HTMLParser
 from pathlib import Path
 from typing import Any
@@ -33,7 +34,7 @@ _PARTS = {"p", "div", "h1", "h2", "tr", "li", "label", "button", "legend", "opti
 
 
 @dataclass
-class Form:
+class PageForm:
     """A form as it stands on a page."""
 
     action: str
@@ -45,7 +46,7 @@ class Form:
 
 
 @dataclass(frozen=True)
-class Field:
+class PageField:
     """Something to fill in or tick."""
 
     name: str
@@ -55,17 +56,17 @@ class Field:
     """Text of a choice to its value."""
 
 
-class Reader(HTMLParser):
+class ParsedPage(HTMLParser):
     """What a page says, its links and forms, and its fields by their labels."""
 
     def __init__(self, html: str) -> None:
         super().__init__()
-        self.lines, self.forms, self.links = [""], list[Form](), dict[str, str]()
+        self.lines, self.forms, self.links = [""], list[PageForm](), dict[str, str]()
         self._open: list[tuple[str, Mapping[str, str]]] = []
         self._select, self._text = "", ""
-        self.labels, self._by_id = dict[str, Field](), dict[str, Field]()
-        self._labelled, self._last = dict[str, str](), Field("", "")
-        self._headings, self._below = dict[str, str](), dict[str, Field]()
+        self.labels, self._by_id = dict[str, PageField](), dict[str, PageField]()
+        self._labelled, self._last = dict[str, str](), PageField("", "")
+        self._headings, self._below = dict[str, str](), dict[str, PageField]()
         """Of rows: the text of each, and the field that it is the label of."""
         self.feed(html)
         self.labels |= {text: self._by_id[id_] for id_, text in self._labelled.items() if id_ in self._by_id}
@@ -79,14 +80,14 @@ class Reader(HTMLParser):
             self._open.append((tag, about))
         name, self._text = about.get("name", ""), "" if tag in ("a", "button", "textarea") else self._text
         if tag == "form":
-            self.forms.append(Form(about["action"]))
+            self.forms.append(PageForm(about["action"]))
         elif name and self.forms:
             form = self.forms[-1]
             form.names.add(name)
             is_choice = about.get("type") in ("checkbox", "radio")
             if tag == "input" and about.get("type") != "file" and (not is_choice or "checked" in about):
                 form.fields.append((name, about.get("value", "on" if is_choice else "")))
-            self._last = self._by_id[about.get("id", "")] = Field(
+            self._last = self._by_id[about.get("id", "")] = PageField(
                 name, about.get("type", tag), about.get("value", "on")
             )
             if "aria-labelledby" in about:
@@ -137,6 +138,10 @@ class Reader(HTMLParser):
     def text(self) -> str:
         """All that is to be read, a line a part."""
         return "\n".join(line for one in self.lines if (line := " ".join(one.split())))
+
+
+_read_page = lru_cache(maxsize=4)(ParsedPage)
+"""Tests look at a page several times."""
 
 
 class OfficeClient:
@@ -191,6 +196,12 @@ class OfficeClient:
         patience = aiohttp.ClientTimeout(total=DEADLINE_S)
         return aiohttp.ClientSession(cookie_jar=jar, timeout=patience, headers={"Accept-Language": language})
 
+    def __enter__(self) -> OfficeClient:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
     def close(self) -> None:
         """Quit."""
         if self._thread is not None:
@@ -216,14 +227,19 @@ class OfficeClient:
         self.html, self.url = page
 
     @property
-    def page(self) -> Reader:
+    def page(self) -> ParsedPage:
         """The open page."""
-        return Reader(self.html)
+        return _read_page(self.html)
 
     @property
     def text(self) -> str:
         """What the open page says."""
         return self.page.text
+
+    @property
+    def buttons(self) -> list[str]:
+        """The texts of all buttons on the open page."""
+        return [text for form in self.page.forms for text, _, _ in form.buttons]
 
     @property
     def number(self) -> str:
@@ -274,7 +290,7 @@ class OfficeClient:
         with contextlib.suppress(TimeoutError):
             self._runner.run(asyncio.wait_for(self._pressing(button), after_s))
 
-    def _form_of(self, button: str) -> Form:
+    def _form_of(self, button: str) -> PageForm:
         """The form that has a button with this text or value."""
         return next(
             form
@@ -325,3 +341,10 @@ class OfficeClient:
                 self.html, self.url, self.method = content.decode(), str(answer.url), answer.method
             else:
                 self.saved = content
+
+
+def unlocked_office(home: Path) -> OfficeClient:
+    """Start the office of a workspace in this process, and type the passphrase."""
+    office = OfficeClient(home)
+    office.press("Open", passphrase=PASSPHRASE)
+    return office

@@ -12,6 +12,12 @@ def open_pupil(office: OfficeClient, name: str) -> str:
     return office.press("Find", typed=name[:5].upper())
 
 
+def open_class(office: OfficeClient, name: str = "7а") -> str:
+    """Open the page of a class, and return its text."""
+    office.get("classes")
+    return office.follow(name)
+
+
 def new_record(office: OfficeClient, name: str, kind: str) -> str:
     """Open the form for a new record of a pupil."""
     open_pupil(office, name)

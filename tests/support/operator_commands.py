@@ -12,7 +12,10 @@ from click.testing import CliRunner
 
 from cli.main import pledger
 from node.keyfile import COST_MIN, write_key_file
-from tests.support.agencies import PASSPHRASE, ROOT_PASSPHRASE, Agency, found_agencies
+from node.protocol.http_client import HttpClient
+from node.protocol.messages import ProblemDocument
+from node.protocol.submission import Submission
+from tests.support.agencies import PASSPHRASE, ROOT_PASSPHRASE, Agency, found_agencies, post
 from tests.support.memory_ledger import key, seed
 
 
@@ -58,3 +61,24 @@ def public(agency: str, base: Path, *, url: str = "http://127.0.0.1:1", root: st
     path = base / f"{agency}.json"
     path.write_text(json.dumps(value | {"url": url}))
     return path
+
+
+def grant_by_command(agency: Agency, name: str, *scope: str) -> str:
+    """Grant a clerk's key with ``staff grant``, by default for all kinds at school-1; return the output."""
+    staff = key(f"{agency.name} {name}").public_key.hex()
+    rights = ("--role", "clerk", *(scope or ("--school", "school-1", "--kinds", "all")))
+    days = ("--from", "2024-01-01", "--until", "2099-01-01")
+    return say("staff", "grant", staff, *rights, *days, "--agency-dir", agency.directory)
+
+
+def answer_to(agency: Agency, submission: Submission) -> bytes | ProblemDocument:
+    """Submit an entry to the agency's running node; return the receipt or the problem document."""
+    with HttpClient(agency.url) as client:
+        return post(client, agency, submission)
+
+
+def accept(agency: Agency, *submissions: Submission) -> None:
+    """Submit entries to the agency's running node, which must accept them."""
+    for submission in submissions:
+        answer = answer_to(agency, submission)
+        assert isinstance(answer, bytes), answer

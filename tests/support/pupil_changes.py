@@ -20,26 +20,26 @@ from cli.workspace.submit import record_drafts
 from tests.support.staff_workspace import PASSPHRASE
 
 
-class Computer(Protocol):
+class WorkspaceOwner(Protocol):
     """A clerk's computer."""
 
     @property
     def workspace(self) -> Workspace: ...
 
 
-def at_work(clerk: Computer) -> AbstractContextManager[Session]:
+def at_work(clerk: WorkspaceOwner) -> AbstractContextManager[Session]:
     """The open workspace of a clerk."""
     workspace = clerk.workspace
     return hold_session(workspace, workspace.unlock(PASSPHRASE), output, lambda: prompts.now())
 
 
-def record(clerk: Computer, drafted: Callable[[Session], Draft], *, offline: bool = False) -> Answer:
+def record(clerk: WorkspaceOwner, drafted: Callable[[Session], Draft], *, offline: bool = False) -> Answer:
     """Sign and send one record."""
     with at_work(clerk) as session:
         return record_drafts(session, [drafted(session)], offline=offline)
 
 
-def leave(clerk: Computer, local_id: str, date: str, *, offline: bool = False, **other: str) -> Answer:
+def leave(clerk: WorkspaceOwner, local_id: str, date: str, *, offline: bool = False, **other: str) -> Answer:
     """Let a pupil leave for another school."""
     cells = {"exit_type": "transferred", "date": date, **other}
     return record(
@@ -47,7 +47,7 @@ def leave(clerk: Computer, local_id: str, date: str, *, offline: bool = False, *
     )
 
 
-def join(clerk: Computer, local_id: str, other: str, *, offline: bool = False) -> Answer:
+def join(clerk: WorkspaceOwner, local_id: str, other: str, *, offline: bool = False) -> Answer:
     """Say that two local ids are one child."""
     return record(
         clerk,
@@ -56,14 +56,14 @@ def join(clerk: Computer, local_id: str, other: str, *, offline: bool = False) -
     )
 
 
-def rename(clerk: Computer, local_id: str, name: str) -> None:
+def rename(clerk: WorkspaceOwner, local_id: str, name: str) -> None:
     """Give a pupil another name."""
     with at_work(clerk) as session:
         session.rename(session.known_pupil(local_id), name)
 
 
 def move_up(
-    clerk: Computer,
+    clerk: WorkspaceOwner,
     from_class: str,
     to_class: str,
     day: str,
@@ -88,7 +88,7 @@ def move_up(
         return record_plan(session, plan, named=Named(classes=move.classes), offline=offline)
 
 
-def refile(clerk: Computer, name: str, local_id: str, *, offline: bool = False) -> list[dict[str, Any]]:
+def refile(clerk: WorkspaceOwner, name: str, local_id: str, *, offline: bool = False) -> list[dict[str, Any]]:
     """Move a record to the pupil whose it is; return what was signed for that: hash and fields."""
     with at_work(clerk) as session:
         right = session.child(local_id)

@@ -65,28 +65,6 @@ def strings(tree: ast.AST) -> Iterator[ast.AST]:
             yield node
 
 
-def templates(*folders: str | Path) -> set[str]:
-    """Return every template in the modules of these folders (or files)."""
-    found: set[str] = set()
-    for folder in map(Path, folders):
-        path = folder if folder.is_absolute() else ROOT / folder
-        for file in sorted(path.rglob("*.py")) if path.is_dir() else [path]:
-            tree = ast.parse(file.read_text(encoding="utf-8"))
-            found |= {str(template_of(node)) for node in strings(tree)}
-    return found
-
-
-def holds(template: str, literals: list[str]) -> bool:
-    """Return whether these literals stand in a template, in order."""
-    at = 0
-    for literal in literals:
-        at = template.find(literal, at)
-        if at < 0:
-            return False
-        at += len(literal)
-    return True
-
-
 def has_cyrillic(text: str) -> bool:
     """Return whether a text has a Russian letter."""
     return re.search("[А-Яа-яЁё]", text) is not None

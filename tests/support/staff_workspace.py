@@ -2,7 +2,7 @@
 
 `ScriptedNode` drives the real client procedures and opens what is really submitted; only its answers are
 written down beforehand. What is asked before that (`/v1/requests`) the real door answers, over what the
-script has accepted (`Foresight`).
+script has accepted (`RequestAnswerer`).
 """
 
 from __future__ import annotations
@@ -90,6 +90,18 @@ def randomness() -> Callable[[int], bytes]:
     return draw
 
 
+def drive(procedure: Procedure[Result], answer: Callable[[Request], Response | Exception]) -> Result:
+    """Run a client procedure to its end. An exception that ``answer`` returns is raised in the procedure."""
+    try:
+        request = next(procedure)
+        while True:
+            given = answer(request)
+            request = procedure.throw(given) if isinstance(given, Exception) else procedure.send(given)
+    except StopIteration as stop:
+        result: Result = stop.value
+        return result
+
+
 def author(
     signer: SigningKey, world: World, random: Callable[[int], bytes], *, now_ms: int = 1
 ) -> EntrySigner:
@@ -140,7 +152,7 @@ class NoAwards:
         """Answer as about a record that nobody may be shown."""
 
 
-class Foresight:
+class RequestAnswerer:
     """The real door for signed requests, over a log in memory and the bodies that were accepted for it."""
 
     waiting = None
@@ -167,12 +179,12 @@ class Foresight:
             ),
             on_commit=lambda size, root: None,
         )
-        self.requests = self._door()
+        self.requests = self._router()
         opening = log.scope_opening()
         scopes = {scope_commitment(opening): opening}
         self._take(StoredEntry(entry_id=seed("a grant"), place=Place(log.origin.era, 1), scopes=scopes))
 
-    def _door(self) -> RequestRouter:
+    def _router(self) -> RequestRouter:
         release = Release(
             database=self._database,
             sequencer=self.sequencer,
@@ -235,7 +247,7 @@ class ScriptedNode:
 
     log: Log
     answers: list[Answer]
-    foresight: Foresight | None = None
+    answerer: RequestAnswerer | None = None
     got: list[Submission] = field(default_factory=list)
     shows_cards: bool = False
     """Whether it shows what the agencies' root keys have signed, as every node does."""
@@ -244,22 +256,12 @@ class ScriptedNode:
 
     def run(self, procedure: Procedure[Result]) -> Result:
         """Drive a procedure to its end."""
-        try:
-            request = next(procedure)
-            while True:
-                answer = self._answer(request)
-                if isinstance(answer, Exception):
-                    request = procedure.throw(answer)
-                else:
-                    request = procedure.send(answer)
-        except StopIteration as stop:
-            result: Result = stop.value
-            return result
+        return drive(procedure, self._answer)
 
     def _answer(self, request: Request) -> Response | Exception:
-        if request.path == REQUESTS_PATH and self.foresight is not None:
+        if request.path == REQUESTS_PATH and self.answerer is not None:
             self.asked += 1
-            return self.foresight.answer(request.body)
+            return self.answerer.answer(request.body)
         if request.method == "GET":
             return self._shown(request.path)
         if request.path == BATCH_PATH:
@@ -296,8 +298,8 @@ class ScriptedNode:
         if submission.entry.header.entry_id not in entry_ids:
             self.log.append(self.log.leaf(submission.entry))
             entry_ids.append(submission.entry.header.entry_id)
-            if self.foresight is not None:
-                self.foresight.accept(submission, len(self.log.leaves) - 1)
+            if self.answerer is not None:
+                self.answerer.accept(submission, len(self.log.leaves) - 1)
         index = entry_ids.index(submission.entry.header.entry_id)
         return Response(status=200, body=receipt(self.log, index))
 

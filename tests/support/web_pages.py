@@ -10,6 +10,8 @@ from dataclasses import dataclass, field
 from types import TracebackType
 
 PAGE = b"<html><title>Welcome</title>Log in to the guest network</html>"
+POLL_S = 0.01
+"""How soon a server of the standard library notices that it shall end; its default is half a second."""
 
 
 @dataclass
@@ -51,7 +53,7 @@ class WebPages:
         self._server = http.server.ThreadingHTTPServer(("127.0.0.1", self.port), Handler)
         if self.tls is not None:
             self._server.socket = self.tls.wrap_socket(self._server.socket, server_side=True)
-        self._thread = threading.Thread(target=self._server.serve_forever)
+        self._thread = threading.Thread(target=self._server.serve_forever, args=(POLL_S,))
         self._thread.start()
         return self
 

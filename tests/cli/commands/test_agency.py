@@ -2,27 +2,34 @@
 
 from __future__ import annotations
 
-import datetime
 import shutil
+from functools import partial
 from pathlib import Path
 from typing import Any
 
 import pytest
 
-from ledger.crypto import sealing_public_key
 from ledger.verify.ledger import verify
 from node.keyfile import read_key_file, read_public_keys
 from node.ops.health import card_in_force
+from node.protocol.client import submit
 from node.protocol.http_client import HttpClient
 from node.protocol.messages import ProblemDocument
 from node.protocol.sources import HttpSource
 from node.protocol.submission import format_submission
-from tests.support.agencies import PASSPHRASE, Agency, Nodes, nodes, post, records_of
-from tests.support.memory_ledger import key, seed
-from tests.support.operator_commands import ask, founded, registrar, say
+from tests.support.agencies import PASSPHRASE, Agency, Nodes, records_of
+from tests.support.memory_ledger import key
+from tests.support.operator_commands import (
+    accept,
+    answer_to,
+    ask,
+    founded,
+    grant_by_command,
+    registrar,
+    say,
+    write_secret,
+)
 from tests.support.staff_workspace import attended
-
-__all__ = ["nodes"]
 
 
 @pytest.fixture
@@ -50,8 +57,8 @@ def signed(agency: Agency, draft: Path) -> Path:
 def issued(agency: Agency, nodes: Nodes, *options: object) -> dict[str, Any]:
     """Draft, restart, sign, post."""
     draft = drafted(agency, *options)
-    nodes.started[-1].stop()
-    nodes.start(agency)
+    nodes.served[-1].stop()
+    nodes.serve(agency)
     return ask("agency", "post", signed(agency, draft), "--dir", agency.directory)
 
 
@@ -60,9 +67,8 @@ ALL = [word for name in ("witness", "node", "desk", "sealing") for word in ("--r
 
 def test_a_card_rotates_every_key_of_a_node_and_it_goes_on(district: Agency, nodes: Nodes) -> None:
     """New witness, node, desk and sealing keys; the old desk key stays behind the new; the log verifies."""
-    nodes.start(district)
-    with HttpClient(district.url) as client:
-        assert isinstance(post(client, district, district.grant()), bytes)
+    nodes.serve(district)
+    accept(district, district.grant())
     before = card_in_force(district.config()).card
     assert issued(district, nodes, *ALL)["index"] == 2
     now = card_in_force(district.config()).card
@@ -70,47 +76,33 @@ def test_a_card_rotates_every_key_of_a_node_and_it_goes_on(district: Agency, nod
     for name in ("witness_key", "node_key", "sealing_key"):
         assert getattr(now, name) != getattr(before, name)
     assert now.desk_keys[1:] == before.desk_keys and now.log_key == before.log_key
+    accept(district, district.enrol("vera"))  # sealed to the old key, as in an outbox that was filled before
     with HttpClient(district.url) as client:
         taken = format_submission(district.enrol("anna"), now.sealing_key)
-        from node.protocol.client import submit
-
         assert client.run(submit(taken)).startswith(b"c2sp.org/tlog-proof")
         assert verify(HttpSource(client), district.world.ledger_id).verdict == "verified"
 
 
 @pytest.mark.slow
-def test_what_was_sealed_to_the_key_before_still_opens(district: Agency, nodes: Nodes) -> None:
-    """An outbox that was filled before the rotation is sent after it."""
-    nodes.start(district)
-    with HttpClient(district.url) as client:
-        post(client, district, district.grant())
-    issued(district, nodes, "--rotate", "sealing")
-    old = sealing_public_key(seed("district sealing"))
-    assert card_in_force(district.config()).card.sealing_key != old
-    with HttpClient(district.url) as client:  # `post` seals to the old key
-        assert isinstance(post(client, district, district.entry(records_of("anna"))), bytes)
-
-
-@pytest.mark.slow
 def test_a_node_that_has_not_the_new_keys_refuses_their_card(district: Agency, nodes: Nodes) -> None:
     """It would stop at its own next leaf: it says to start it again, and nothing is sequenced."""
-    node = nodes.start(district)
+    node = nodes.serve(district)
     entry = signed(district, drafted(district, "--rotate", "desk"))
     said = say("agency", "post", entry, "--dir", district.directory, code=5)
     assert "start it again" in said and "desk" in said
     assert node.status()["size"] == 1
     node.stop()
-    nodes.start(district)
+    nodes.serve(district)
     assert ask("agency", "post", entry, "--dir", district.directory)["index"] == 1
 
 
 @pytest.mark.slow
 def test_a_node_without_the_keys_in_force_does_not_start(district: Agency, nodes: Nodes) -> None:
     """An old key file put back is noticed before anything is signed with it."""
-    nodes.start(district)
+    nodes.serve(district)
     kept = (district.directory / "keys" / "node.key").read_bytes()
     issued(district, nodes, "--rotate", "witness", "--rotate", "desk")
-    nodes.started[-1].stop()
+    nodes.served[-1].stop()
     (district.directory / "keys" / "node.key").write_bytes(kept)
     node = nodes.start(district, wait=False)
     assert node.process.wait(30) != 0
@@ -120,23 +112,17 @@ def test_a_node_without_the_keys_in_force_does_not_start(district: Agency, nodes
 @pytest.mark.slow
 def test_a_registrar_is_replaced_and_his_late_grants_end(district: Agency, nodes: Nodes) -> None:
     """void_from: a grant before it goes on, one from it on ends, and the new registrar grants."""
-    nodes.start(district)
-    with HttpClient(district.url) as client:
-        assert isinstance(post(client, district, district.grant("early")), bytes)
-        assert isinstance(post(client, district, district.grant("late")), bytes)
+    nodes.serve(district)
+    accept(district, district.grant("early"))
+    accept(district, district.grant("late"))
     draft = drafted(district, "--rotate", "registrar", "--void-from", "1:2")
     assert ask("agency", "post", signed(district, draft), "--dir", district.directory)["index"] == 3
-    with HttpClient(district.url) as client:
-        assert isinstance(post(client, district, district.entry(records_of("anna"), by="early")), bytes)
-        refused = post(client, district, district.entry(records_of("vera"), by="late"))
-        assert isinstance(refused, ProblemDocument) and refused.code == "author.late", refused
-        refused = post(client, district, district.grant("third"))
-        assert isinstance(refused, ProblemDocument) and refused.code == "author.unknown"
-    today = datetime.date.today()
-    days = ("--from", today, "--until", today + datetime.timedelta(300))
-    who = ("--role", "clerk", "--school", "school-1", "--kinds", "all")
-    staff = key("district third").public_key.hex()
-    ask("staff", "grant", staff, *who, *days, "--agency-dir", district.directory)
+    accept(district, district.entry(records_of("anna"), by="early"))
+    refused = answer_to(district, district.entry(records_of("vera"), by="late"))
+    assert isinstance(refused, ProblemDocument) and refused.code == "author.late", refused
+    refused = answer_to(district, district.grant("third"))
+    assert isinstance(refused, ProblemDocument) and refused.code == "author.unknown"
+    grant_by_command(district, "third")
     with HttpClient(district.url) as client:
         assert verify(HttpSource(client), district.world.ledger_id).verdict == "verified"
 
@@ -144,13 +130,8 @@ def test_a_registrar_is_replaced_and_his_late_grants_end(district: Agency, nodes
 @pytest.mark.slow
 def test_the_registrar_hears_which_school_has_one_key(district: Agency, nodes: Nodes) -> None:
     """Some things take two keys of the school; the second may do nothing but confirm."""
-    nodes.start(district)
-
-    def give(name: str, *scope: str) -> str:
-        words = (key(f"district {name}").public_key.hex(), "--role", "clerk", *scope)
-        days = ("--from", "2024-01-01", "--until", "2099-01-01")
-        return say("staff", "grant", *words, *days, "--agency-dir", district.directory)
-
+    nodes.serve(district)
+    give = partial(grant_by_command, district)
     assert "school-1 has one key so far" in give("clerk", "--school", "school-1", "--kinds", "all")
     assert "has one key" in give("federation", "--office", "sport", "--kinds", "sport_award")
     assert "has one key" not in give("head", "--school", "school-1", "--kinds", "none")
@@ -161,14 +142,14 @@ def test_the_registrar_hears_which_school_has_one_key(district: Agency, nodes: N
 @pytest.mark.slow
 def test_a_revoked_member_of_staff_is_marked_from_a_place_on(district: Agency, nodes: Nodes) -> None:
     """staff revoke --suspect-from: what stands stays valid, what comes is refused."""
-    nodes.start(district)
+    nodes.serve(district)
+    accept(district, district.grant())
+    accept(district, district.enrol("anna"))
+    clerk = key("district clerk").public_key.hex()
+    ask("staff", "revoke", clerk, "--suspect-from", "1:2", "--agency-dir", district.directory)
+    refused = answer_to(district, district.enrol("vera"))
+    assert isinstance(refused, ProblemDocument) and refused.code == "author.revoked"
     with HttpClient(district.url) as client:
-        post(client, district, district.grant())
-        assert isinstance(post(client, district, district.enrol("anna")), bytes)
-        clerk = key("district clerk").public_key.hex()
-        ask("staff", "revoke", clerk, "--suspect-from", "1:2", "--agency-dir", district.directory)
-        refused = post(client, district, district.enrol("vera"))
-        assert isinstance(refused, ProblemDocument) and refused.code == "author.revoked"
         report = verify(HttpSource(client), district.world.ledger_id)
     assert report.verdict == "verified"
 
@@ -176,13 +157,12 @@ def test_a_revoked_member_of_staff_is_marked_from_a_place_on(district: Agency, n
 @pytest.mark.slow
 def test_a_revocation_typed_again_after_the_node_was_down_is_sent(district: Agency, nodes: Nodes) -> None:
     """A stolen key ends when the registrar is told so, not a day later."""
-    node = nodes.start(district)
-    with HttpClient(district.url) as client:
-        post(client, district, district.grant())
+    node = nodes.serve(district)
+    accept(district, district.grant())
     node.stop()
     revoke = ("staff", "revoke", key("district clerk").public_key.hex(), "--agency-dir", district.directory)
     say(*revoke, code=5)
-    nodes.start(district)
+    nodes.serve(district)
     ask(*revoke)
     assert ask("staff", "list", "--agency-dir", district.directory)["staff"][0]["revoked_at"] == "1:2"
 
@@ -190,7 +170,7 @@ def test_a_revocation_typed_again_after_the_node_was_down_is_sent(district: Agen
 @pytest.mark.slow
 def test_a_draft_made_twice_names_the_same_keys(district: Agency, nodes: Nodes) -> None:
     """Nothing is made anew for a card that is not sequenced, and nothing in the file is written over."""
-    nodes.start(district)
+    nodes.serve(district)
     first = drafted(district, "--rotate", "node").read_bytes()
     assert drafted(district, "--rotate", "node").read_bytes() == first
     assert sorted(read_public_keys(district.directory / "keys" / "node.key").keys)[-2:] == [
@@ -204,7 +184,7 @@ def test_secrets_of_keys_long_out_of_force_are_dropped_but_not_what_opens_old_bo
     district: Agency, nodes: Nodes
 ) -> None:
     """After two rotations: one old witness key at most, every sealing and desk key."""
-    nodes.start(district)
+    nodes.serve(district)
     for _ in range(2):
         issued(district, nodes, *ALL)
     drafted(district, "--rotate", "witness")
@@ -213,33 +193,26 @@ def test_secrets_of_keys_long_out_of_force_are_dropped_but_not_what_opens_old_bo
     assert {name for name in names if name.startswith("witness")} == {"witness.3", "witness.4"}
 
 
-@pytest.mark.parametrize(
-    ("options", "words"),
-    [
+def test_a_card_that_makes_no_sense_is_refused(district: Agency) -> None:
+    """Said before anything is written."""
+    kept = (district.directory / "keys" / "node.key").read_bytes()
+    target = district.directory / "card.draft"
+    for options, words in (
         ((), "nothing would change"),
         (("--void-from", "1:1"), "--void-from is for registrars who go"),
         (("--drop-registrar", key("district registrar").public_key.hex()), "at least one registrar"),
         (("--url", "not an address"), "no plain http"),
-    ],
-)
-def test_a_card_that_makes_no_sense_is_refused(
-    district: Agency, options: tuple[str, ...], words: str
-) -> None:
-    """Said before anything is written."""
-    kept = (district.directory / "keys" / "node.key").read_bytes()
-    target = district.directory / "card.draft"
-    said = say("agency", "card", *options, "--dir", district.directory, "-o", target, code=2)
-    assert words in said and not target.exists()
-    assert (district.directory / "keys" / "node.key").read_bytes() == kept
+    ):
+        said = say("agency", "card", *options, "--dir", district.directory, "-o", target, code=2)
+        assert words in said and not target.exists()
+        assert (district.directory / "keys" / "node.key").read_bytes() == kept
 
 
 @pytest.mark.slow
 def test_a_card_of_another_root_key_is_refused(district: Agency, nodes: Nodes, tmp_path: Path) -> None:
     """Whoever has the draft only cannot put it in the log."""
-    nodes.start(district)
+    nodes.serve(district)
     draft = drafted(district, "--url", "http://127.0.0.1:2")
-    from tests.support.operator_commands import write_secret
-
     write_secret(tmp_path / "other.key", "a thief", "root")
     entry = tmp_path / "card.entry"
     ask("agency", "sign", draft, "--root-key", tmp_path / "other.key", "-o", entry, *registrar())

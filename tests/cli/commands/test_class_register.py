@@ -12,28 +12,22 @@ from cli.errors import ListRefused
 from cli.terminal.options import now
 from cli.web.moves import doubts_about, move_pupils
 from cli.workspace.outbox import Outbox
-from tests.support.agencies import Nodes
-from tests.support.agencies import nodes as nodes
-from tests.support.clerks import NOTICE, Clerk, clerk_of, enrolled_clerk, exchange, grant
+from tests.support.clerks import (
+    AWARD_FIELDS,
+    NOTICE,
+    Clerk,
+    colleague_of,
+)
 from tests.support.pupil_changes import at_work, leave, move_up, rename
-
-
-@pytest.fixture
-def clerk(tmp_path: Path, nodes: Nodes) -> Clerk:
-    """A clerk whose three pupils a running node has taken."""
-    return enrolled_clerk(tmp_path, nodes, "home")
-
-
-def classes(clerk: Clerk) -> dict[str, str]:
-    return {one.local_id: one.class_name for one in clerk.register().pupils.values()}
 
 
 def moved(clerk: Clerk, local_id: str) -> str:
     """The newest enrolment of a pupil, as one types its record."""
     pseudonym = clerk.register().pseudonyms()[local_id]
-    found = [one for stored in clerk.entries() for one in stored.records]
     return next(
-        one.hash.hex() for one in reversed(found) if (one.subject, one.kind) == (pseudonym, "enrolment")
+        one.hash.hex()
+        for one in reversed(clerk.records())
+        if (one.subject, one.kind) == (pseudonym, "enrolment")
     )
 
 
@@ -41,7 +35,7 @@ def test_what_the_node_refuses_moves_nobody(clerk: Clerk) -> None:
     """A day to come, typed without a network: moved as long as it waits, and back once it is refused."""
     before = clerk.register()
     move_up(clerk, "7", "8", "2089-09-01", offline=True)
-    assert set(classes(clerk).values()) == {"8а", "8б"} and clerk.settled() == before
+    assert set(clerk.classes().values()) == {"8а", "8б"} and clerk.settled() == before
     clerk.type("outbox", "send", code=4)
     assert clerk.register() == clerk.settled() == before
 
@@ -50,9 +44,9 @@ def test_a_withdrawn_enrolment_puts_the_pupil_back(clerk: Clerk) -> None:
     """Next autumn the class moves on without the child who was moved by mistake."""
     move_up(clerk, "7", "8", "2025-09-01")
     clerk.type("withdraw", moved(clerk, "7a-02"), "--reason", "entered_in_error", "--yes")
-    assert classes(clerk) == {"7a-01": "8а", "7a-02": "7а", "7b-01": "8б"}
+    assert clerk.classes() == {"7a-01": "8а", "7a-02": "7а", "7b-01": "8б"}
     assert move_up(clerk, "8", "9", "2026-09-01").value["recorded"] == 2
-    assert classes(clerk)["7a-02"] == "7а"
+    assert clerk.classes()["7a-02"] == "7а"
 
 
 def test_a_corrected_enrolment_changes_the_register(clerk: Clerk) -> None:
@@ -137,18 +131,16 @@ def enrol(clerk: Clerk, *rows: str) -> tuple[str | Path, ...]:
     return ("import", clerk.file("class.csv", HEAD + text), *NOTICE)
 
 
-@pytest.mark.parametrize("kind", ["new", "transfer", "re_entry", "next_year"])
 @pytest.mark.parametrize("has_left", [True, False])
-def test_a_newcomer_never_gets_the_pseudonym_of_whose_number_it_was(
-    clerk: Clerk, kind: str, has_left: bool
-) -> None:
+def test_a_newcomer_never_gets_the_pseudonym_of_whose_number_it_was(clerk: Clerk, has_left: bool) -> None:
     """Refused with the name that is known, before anything is signed."""
     if has_left:
         leave(clerk, "7a-02", "2025-06-01")
     before = clerk.register(), clerk.entries()
-    refused = clerk.type(*enrol(clerk, f"7a-02;Иноземцева Ярослава;{kind}"), "--yes", code=4).stderr
-    assert "Небывалов Тихон" in refused and "another number" in refused
-    assert (clerk.register(), clerk.entries()) == before
+    for kind in ("new", "transfer", "re_entry", "next_year"):
+        refused = clerk.type(*enrol(clerk, f"7a-02;Иноземцева Ярослава;{kind}"), "--yes", code=4).stderr
+        assert "Небывалов Тихон" in refused and "another number" in refused
+        assert (clerk.register(), clerk.entries()) == before
 
 
 def asked(clerk: Clerk, *words: str | Path) -> list[str]:
@@ -157,22 +149,16 @@ def asked(clerk: Clerk, *words: str | Path) -> list[str]:
     return [found[1] for one in refused if (found := re.search(r'--set "(.+)=\.\.\."', one["text"]))]
 
 
-@pytest.mark.parametrize(
-    ("name", "is_same"),
-    [
-        ("НЕБЫВАЛОВ  Тихон", True),
-        ("Небывалов Тихон Петрович", True),
-        ("Небывалова Тихона", False),
-        ("Небывалов Тихон Второй", False),
-    ],
-)
-def test_the_same_name_otherwise_written_is_the_same_child(clerk: Clerk, name: str, is_same: bool) -> None:
-    """Who came back is enrolled again; another name is refused."""
+@pytest.mark.parametrize("name", ["НЕБЫВАЛОВ  Тихон", "Небывалов Тихон Петрович"])
+def test_the_same_name_otherwise_written_is_the_same_child(clerk: Clerk, name: str) -> None:
+    """A pupil who came back is enrolled again; another name is refused."""
     leave(clerk, "7a-02", "2025-06-01")
     pseudonym = clerk.register().pseudonyms()["7a-02"]
-    clerk.type(*enrol(clerk, f"7a-02;{name};re_entry"), "--yes", code=0 if is_same else 4)
-    pupil = clerk.settled().pupils["7a-02"]
-    assert (pupil.pseudonym != pseudonym, pupil.name, pupil.is_here) == (is_same, "Небывалов Тихон", is_same)
+    for typed, is_same in (("Небывалова Тихона", False), ("Небывалов Тихон Второй", False), (name, True)):
+        clerk.type(*enrol(clerk, f"7a-02;{typed};re_entry"), "--yes", code=0 if is_same else 4)
+        pupil = clerk.settled().pupils["7a-02"]
+        assert (pupil.pseudonym != pseudonym, pupil.is_here) == (is_same, is_same)
+        assert pupil.name == "Небывалов Тихон"
 
 
 def test_a_known_name_under_another_number_is_asked_about(clerk: Clerk) -> None:
@@ -184,12 +170,10 @@ def test_a_known_name_under_another_number_is_asked_about(clerk: Clerk) -> None:
     assert len(set(clerk.register().pseudonyms().values())) == 5
 
 
-@pytest.mark.parametrize(
-    "name", ["Алёна Сказкина", "Сказкина, Алёна", "Сказкина А.", "Алёна Юрьевна Сказкина"]
-)
-def test_whatever_the_order_of_the_words(clerk: Clerk, name: str) -> None:
+def test_whatever_the_order_of_the_words(clerk: Clerk) -> None:
     """A list of another program writes the same child's name in its own way."""
-    assert asked(clerk, *enrol(clerk, f"8b-17;{name}")) == ["enrol:8b-17"]
+    for name in ("Алёна Сказкина", "Сказкина, Алёна", "Сказкина А.", "Алёна Юрьевна Сказкина"):
+        assert asked(clerk, *enrol(clerk, f"8b-17;{name}")) == ["enrol:8b-17"]
 
 
 def test_a_list_without_numbers_gives_nobody_the_pseudonym_of_who_left(clerk: Clerk) -> None:
@@ -205,9 +189,9 @@ def test_a_list_without_numbers_gives_nobody_the_pseudonym_of_who_left(clerk: Cl
 def test_next_year_s_class_list_moves_nobody_and_says_what_does(clerk: Clerk) -> None:
     """The program exports everybody a year on; they stay where they are until the class is moved."""
     path = clerk.file("next.csv", "local_id;name;class\n7a-01;Сказкина Алёна;8а\n")
-    before = classes(clerk)
+    before = clerk.classes()
     assert "move the class up" in clerk.type("import", path, *NOTICE, "--yes").output
-    assert classes(clerk) == before
+    assert clerk.classes() == before
 
 
 def test_one_name_twice_in_a_list_is_asked_about_too(clerk: Clerk) -> None:
@@ -244,29 +228,25 @@ def test_marks_for_somebody_who_left_are_recorded_only_if_that_pupil_is_meant(cl
     words = ("import", clerk.file("marks.csv", f"{MARKS}\n{MARK}\n"))
     [name] = asked(clerk, *words)
     assert clerk.ask(*words, "--yes", "--set", f"{name}=7a-02")["recorded"] == 1
-    award = ("event_code=VSOSH", "level=school", "status=winner", "date=2024-11-12")
-    typed = ("append", "contest_award", *award, "--pupil", "7a-02")
+    typed = ("append", "contest_award", *AWARD_FIELDS, "--pupil", "7a-02")
     assert "--left 7a-02" in clerk.type(*typed, code=4).stderr
     assert clerk.ask(*typed, "--left", "7a-02")["recorded"] == 1
 
 
-@pytest.mark.parametrize("written", ["Небывалов Тихон", "Небывалов Т.", "Т. П. Небывалов", "НЕБЫВАЛОВ"])
-def test_names_beside_local_ids_are_compared_and_never_recorded(clerk: Clerk, written: str) -> None:
-    """A list whose rows slipped by one gives nobody the marks of another child."""
-    for column in ("ФИО", "Ученик"):
-        slipped = clerk.file("marks.csv", f"{column};{MARKS}\nСказкина Алёна;{MARK}\n")
+def test_names_beside_local_ids_are_compared_and_never_recorded(clerk: Clerk) -> None:
+    """A list whose rows have slipped gives no pupil the marks of another pupil."""
+    for header, name in (
+        ("ФИО", "Сказкина Алёна"),
+        ("Ученик", "Сказкина Алёна"),
+        ("Фамилия;Имя", "Иноземцев;Тихон"),
+    ):
+        slipped = clerk.file("marks.csv", f"{header};{MARKS}\n{name};{MARK}\n")
         assert "Небывалов Тихон" in clerk.type("import", slipped, "--yes", code=4).stderr
-    right = clerk.file("marks.csv", f"ФИО;{MARKS}\n{written};{MARK}\n")
-    assert clerk.ask("import", right, "--yes")["recorded"] == 1
-    record = clerk.entries()[-1].records[0]
-    assert written.encode() not in record.owner_part + record.shown_part
-
-
-def test_each_part_of_a_name_is_compared(clerk: Clerk) -> None:
-    """Two children of one first name differ by their surnames."""
-    head = MARKS.replace("local_id", "local_id;Фамилия;Имя")
-    path = clerk.file("marks.csv", f"{head}\n{MARK.replace('7a-02', '7a-02;Иноземцев;Тихон')}\n")
-    assert "Небывалов Тихон" in clerk.type("import", path, "--yes", code=4).stderr
+    for term, name in enumerate(("Небывалов Тихон", "Небывалов Т.", "Т. П. Небывалов", "НЕБЫВАЛОВ"), 1):
+        right = clerk.file("marks.csv", f"ФИО;{MARKS}\n{name};{MARK.replace('q1', f'q{term}')}\n")
+        assert clerk.ask("import", right, "--yes")["recorded"] == 1
+        record = clerk.records()[-1]
+        assert name.encode() not in record.owner_part + record.shown_part
 
 
 # Shown, asked about once, and taken back.
@@ -293,16 +273,18 @@ def test_what_the_node_would_refuse_is_not_signed(clerk: Clerk) -> None:
     assert clerk.entries() == before
 
 
-@pytest.mark.parametrize(
-    ("to", "date", "is_odd"),
-    [("9", "2025-09-01", 1), ("6", "2025-09-01", 1), ("8", "2024-10-01", 1), ("8", "2025-09-01", 0)],
-)
-def test_a_move_that_is_no_next_year_is_asked_about(clerk: Clerk, to: str, date: str, is_odd: bool) -> None:
+def test_a_move_that_is_no_next_year_is_asked_about(clerk: Clerk) -> None:
     """Over two years, back, and on within the school year in which the pupils came into the class."""
-    with at_work(clerk) as session:
-        pupils = [one for one in session.register.pupils.values() if one.class_name == "7а"]
-        asked = doubts_about(session, move_pupils(session, pupils, to, date))
-    assert len(asked) == is_odd and all("7a-01, 7a-02" in one for one in asked)
+    for to, date, is_odd in (
+        ("9", "2025-09-01", 1),
+        ("6", "2025-09-01", 1),
+        ("8", "2024-10-01", 1),
+        ("8", "2025-09-01", 0),
+    ):
+        with at_work(clerk) as session:
+            pupils = [one for one in session.register.pupils.values() if one.class_name == "7а"]
+            asked = doubts_about(session, move_pupils(session, pupils, to, date))
+        assert len(asked) == is_odd and all("7a-01, 7a-02" in one for one in asked)
 
 
 @pytest.mark.slow
@@ -322,25 +304,19 @@ def test_a_whole_entry_is_taken_back_by_its_name(clerk: Clerk) -> None:
 
 
 @pytest.mark.slow
-def test_a_colleague_who_moves_the_class_again_has_it_in_the_register_too(
-    clerk: Clerk, tmp_path: Path
-) -> None:
+def test_a_colleague_who_moves_the_class_again_has_it_in_the_register_too(clerk: Clerk) -> None:
     """All is recorded already and nothing signed; the colleague's register follows the log all the same."""
-    grant(clerk.agency, "colleague")
-    colleague = clerk_of(clerk.agency, tmp_path / "other", "colleague")
-    exchange(clerk, colleague)
+    colleague = colleague_of(clerk)
     move_up(clerk, "7", "8", "2025-09-01")
     assert move_up(colleague, "7", "8", "2025-09-01").value["already_recorded"] == 3
-    assert colleague.entries() == [] and classes(colleague) == classes(clerk)
+    assert colleague.entries() == [] and colleague.classes() == clerk.classes()
     clerk.type("withdraw", moved(clerk, "7a-02"), "--reason", "entered_in_error", "--yes")
 
 
-def test_a_class_is_not_moved_on_from_where_a_colleague_took_it_back(clerk: Clerk, tmp_path: Path) -> None:
+def test_a_class_is_not_moved_on_from_where_a_colleague_took_it_back(clerk: Clerk) -> None:
     """The class register of one computer does not hear what another records: the node is asked."""
-    grant(clerk.agency, "colleague")
     move_up(clerk, "7", "8", "2025-09-01")
-    colleague = clerk_of(clerk.agency, tmp_path / "other", "colleague")
-    exchange(clerk, colleague)
+    colleague = colleague_of(clerk)
     colleague.type("withdraw", moved(clerk, "7a-02"), "--reason", "decision_changed", "--yes")
     with pytest.raises(ListRefused) as refused:
         move_up(clerk, "8", "9", "2026-09-01")
@@ -348,13 +324,9 @@ def test_a_class_is_not_moved_on_from_where_a_colleague_took_it_back(clerk: Cler
     assert "7a-02" in problem.text and "7a-01" not in problem.text and "Take over from" in problem.text
 
 
-def test_nobody_moves_up_in_a_school_that_a_colleague_saw_the_pupil_leave(
-    clerk: Clerk, tmp_path: Path
-) -> None:
+def test_nobody_moves_up_in_a_school_that_a_colleague_saw_the_pupil_leave(clerk: Clerk) -> None:
     """The node refuses it, with the day."""
-    grant(clerk.agency, "colleague")
-    colleague = clerk_of(clerk.agency, tmp_path / "other", "colleague")
-    exchange(clerk, colleague)
+    colleague = colleague_of(clerk)
     leave(colleague, "7a-02", "2025-06-01")
     refused = move_up(clerk, "7", "8", "2025-09-01").value["refused"]
     assert "record.enrolment" in refused[0]["text"] and "2025-06-01" in refused[0]["text"]

@@ -8,10 +8,8 @@ from pathlib import Path
 import pytest
 
 from node.keyfile import COST_MIN, read_key_file, read_public_keys, write_key_file
-from tests.support.agencies import PASSPHRASE, Nodes, nodes, wait_for
+from tests.support.agencies import PASSPHRASE, Nodes, wait_for
 from tests.support.operator_commands import ask, founded, registrar, say
-
-__all__ = ["nodes"]
 
 
 def test_one_machine_mends_a_lost_log_key(tmp_path: Path, nodes: Nodes) -> None:

@@ -14,30 +14,19 @@ import pytest
 
 from cli.terminal import import_dialog
 from ledger.records.entry import RECORDS_MAX
-from tests.support.agencies import DEADLINE_S, Nodes, found_agencies
-from tests.support.clerks import RESULTS, Clerk, awards, clerk_of, exchange, give_names, grant, other_marks
+from tests.support.agencies import DEADLINE_S, Nodes
+from tests.support.clerks import (
+    RESULTS,
+    Clerk,
+    awards,
+    clerk_of,
+    colleague_of,
+    give_names,
+    other_marks,
+)
 
 HEAD, FIVE, FOUR = RESULTS.splitlines(keepends=True)
 NEW = FIVE.replace("Алгебра", "География")
-
-
-@pytest.fixture
-def clerk(tmp_path: Path, nodes: Nodes) -> Clerk:
-    """A clerk whose pupils are enrolled at a running node."""
-    agency = found_agencies(tmp_path / "agencies")["district"]
-    nodes.serve(agency)
-    grant(agency, "clerk", "colleague")
-    made = clerk_of(agency, tmp_path / "clerk")
-    made.enrol()
-    return made
-
-
-@pytest.fixture
-def colleague(clerk: Clerk, tmp_path: Path) -> Clerk:
-    """With the same class register, at another computer."""
-    made = clerk_of(clerk.agency, tmp_path / "other", "colleague")
-    exchange(clerk, made)
-    return made
 
 
 def marks(clerk: Clerk, *rows: str) -> tuple[str | Path, ...]:
@@ -61,14 +50,14 @@ def test_what_the_file_does_not_say_is_asked_first(clerk: Clerk) -> None:
     assert [record.fields["value"] for record in clerk.entries()[-1].records] == ["5", "4"]
 
 
-@pytest.mark.parametrize("answer", ["n\n", "\n", None])
-def test_without_a_yes_nothing_is_signed_or_kept(clerk: Clerk, answer: str | None) -> None:
+def test_without_a_yes_nothing_is_signed_or_kept(clerk: Clerk) -> None:
     """No, only Enter, and nobody there: exit code 2, and the same list goes later."""
     before = clerk.entries()
-    result = clerk.type(*marks(clerk, FIVE), answer=answer, code=2)
-    assert "1 new" in result.stderr
-    assert ("--yes" in result.stderr) == (answer is None)
-    assert clerk.entries() == before
+    for answer in ("n\n", "\n", None):
+        result = clerk.type(*marks(clerk, FIVE), answer=answer, code=2)
+        assert "1 new" in result.stderr
+        assert ("--yes" in result.stderr) == (answer is None)
+        assert clerk.entries() == before
     assert clerk.ask(*marks(clerk, FIVE), "--yes")["recorded"] == 1
 
 
@@ -94,8 +83,9 @@ def test_a_list_with_three_new_rows_signs_three(clerk: Clerk) -> None:
 
 
 @pytest.mark.slow
-def test_a_list_of_which_all_stands_asks_and_signs_nothing(clerk: Clerk, colleague: Clerk) -> None:
+def test_a_list_of_which_all_stands_asks_and_signs_nothing(clerk: Clerk) -> None:
     """Twice is once, from a second computer too, without a terminal and without --yes."""
+    colleague = colleague_of(clerk)
     clerk.type(*marks(clerk, FIVE, FOUR), "--yes")
     own, other = clerk.type(*marks(clerk, FIVE, FOUR)), colleague.type(*marks(colleague, FIVE, FOUR))
     assert "nothing to add" in own.stdout and "nothing to add" in other.stdout
@@ -131,11 +121,10 @@ def test_with_skip_bad_the_conflict_is_told_and_the_rest_signed(clerk: Clerk) ->
 
 @pytest.mark.slow
 def test_a_clerk_who_wins_between_question_and_sending_doubles_nothing(
-    clerk: Clerk, colleague: Clerk, monkeypatch: pytest.MonkeyPatch
+    clerk: Clerk, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The other's records are dropped after the node's refusal, and the rest is signed again."""
-
-    record = import_dialog.sign
+    colleague, record = colleague_of(clerk), import_dialog.sign
 
     def overtaken(*given: Any, **more: Any) -> Any:
         process = colleague.start(*marks(colleague, FIVE), "--yes")

@@ -3,174 +3,150 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
 import pytest
 
-from tests.cli.commands.test_staff_commands import NOTICE, Session
+from tests.support.clerks import NOTICE_2026, Computer
 from tests.support.list_files import book
-from tests.support.memory_ledger import World
 from tests.support.pupil_changes import move_up
-from tests.support.staff_workspace import connected
 
 LISTS = Path(__file__).parents[2] / "vectors" / "lists"
 HEAD = "local_id;school_year;term;subject_code;scale;value;result_type\n"
 GOOD = "7a-01;2026/2027;q1;Алгебра;ru5;5;term\n"
 BAD = "7a-02;2026/2027;q1;Алгебра;ru5;=2+3;term\n7a-02;2026/2027;q2;Алгебра;ru5;9;term\n"
 MORE = "7a-01;2026/2027;q2;Алгебра;ru5;5;term\n7a-03;2026/2027;q1;Алгебра;ru5;4;term\n"
-ROSTER = """local_id;name;class;stage;class_level;entry_type;date
-7a-01;Сказкина Алёна Баюновна;7а;basic;7;next_year;2026-09-01
-7a-02;Небывалов Тихон Тридевятович;7а;basic;7;next_year;2026-09-01
-7a-03;Выдумкина Варвара;7а;basic;7;next_year;2026-09-01
-5b-09;Тридевятов Иван;5б;basic;5;next_year;2026-09-01
-"""
 JOURNAL = "Ученик;Отметка за 1 четверть\nСказкина Алёна;5\nНебывалов Тихон;4\nВыдумкина Варвара;4\n"
 FACTS = ("--set=subject_code=Алгебра", "--set=school_year=2026/2027", "--set=scale=ru5")
 
 
-@pytest.fixture
-def session(tmp_path: Path) -> Iterator[Session]:
-    """A clerk with four pupils enrolled."""
-    world = World()
-    made = Session(world, tmp_path, connected(tmp_path / "home", world))
-    made.type("import", "--yes", made.file("roster.csv", ROSTER), *NOTICE, "--offline")
-    yield made
-    made.foresight.close()
-
-
-def imported(session: Session, text: str, *words: str | Path, code: int = 0) -> dict[str, Any]:
+def imported(computer: Computer, text: str, *words: str | Path, code: int = 0) -> dict[str, Any]:
     """What the command answers to a list."""
-    return session.ask("import", session.file("list.csv", text), "--offline", "--yes", *words, code=code)
-
-
-def signed(session: Session) -> list[tuple[str, ...]]:
-    """Whose marks are signed, of which year and term, and which."""
-    names = {pupil.pseudonym: pupil.local_id for pupil in session.register().pupils.values()}
-    return sorted(
-        (names[record.subject], *(record.fields[name] for name in ("school_year", "term", "value")))
-        for entry in session.entries()
-        for record in entry.records
-        if record.kind == "subject_result"
-    )
+    return computer.ask("import", computer.file("list.csv", text), "--offline", "--yes", *words, code=code)
 
 
 # What is left out
 
 
-def test_nothing_of_a_list_with_a_wrong_cell_is_signed(session: Session) -> None:
+def test_nothing_of_a_list_with_a_wrong_cell_is_signed(computer: Computer) -> None:
     """All or nothing, and all that is wrong with it, by its cell."""
-    value = imported(session, HEAD + GOOD + BAD + MORE, code=4)
+    value = imported(computer, HEAD + GOOD + BAD + MORE, code=4)
     problems = [(problem["row"], problem["column"], problem["cell"]) for problem in value["left_out"]]
     assert problems == [(3, "value", "F3"), (4, "value", "F4")]
-    assert signed(session) == []
+    assert computer.marks("school_year", "term", "value") == []
 
 
-def test_with_skip_bad_the_clear_rows_are_signed_and_the_others_told(session: Session) -> None:
+def test_with_skip_bad_the_clear_rows_are_signed_and_the_others_told(computer: Computer) -> None:
     """Exit code 3: something is left to do."""
-    value = imported(session, HEAD + GOOD + BAD + MORE, "--skip-bad", code=3)
+    value = imported(computer, HEAD + GOOD + BAD + MORE, "--skip-bad", code=3)
     assert (value["waiting"], [problem["row"] for problem in value["left_out"]]) == (3, [3, 4])
     assert "a formula" in value["left_out"][0]["text"]
 
 
-def test_a_list_in_which_every_row_is_wrong_is_refused(session: Session) -> None:
+def test_a_list_in_which_every_row_is_wrong_is_refused(computer: Computer) -> None:
     """With --skip-bad too: there is nothing to sign."""
-    imported(session, HEAD + GOOD.replace(";5;", ";9;"), "--skip-bad", code=4)
-    assert signed(session) == []
+    imported(computer, HEAD + GOOD.replace(";5;", ";9;"), "--skip-bad", code=4)
+    assert computer.marks("school_year", "term", "value") == []
 
 
-def test_a_dry_run_says_the_same_and_writes_nothing(session: Session) -> None:
+def test_a_dry_run_says_the_same_and_writes_nothing(computer: Computer) -> None:
     """Neither an entry nor a file."""
-    path = session.file("list.csv", HEAD + GOOD + BAD + MORE)
-    before = sorted(session.folder.iterdir())
-    value = session.ask("import", path, "--offline", "--skip-bad", "--dry-run", code=3)
+    path = computer.file("list.csv", HEAD + GOOD + BAD + MORE)
+    before = sorted(computer.folder.iterdir())
+    value = computer.ask("import", path, "--offline", "--skip-bad", "--dry-run", code=3)
     assert (value["entries"], [problem["row"] for problem in value["left_out"]]) == (1, [3, 4])
-    assert (sorted(session.folder.iterdir()), signed(session)) == (before, [])
+    assert (sorted(computer.folder.iterdir()), computer.marks("school_year", "term", "value")) == (before, [])
 
 
-def test_a_thousand_errors_do_not_fill_the_terminal(session: Session) -> None:
+def test_a_thousand_errors_do_not_fill_the_terminal(computer: Computer) -> None:
     """The table is cut and says so; JSON has all."""
     text = HEAD + "".join(GOOD.replace("7a-01", f"x-{number}") for number in range(1000))
-    result = session.type("import", session.file("list.csv", text), "--yes", "--offline", code=4)
+    result = computer.type("import", computer.file("list.csv", text), "--yes", "--offline", code=4)
     assert "… and 800 more" in result.stderr
-    assert len(imported(session, text, code=4)["left_out"]) == 1000
+    assert len(imported(computer, text, code=4)["left_out"]) == 1000
 
 
-@pytest.mark.parametrize("name", ["gibbon-markbook.xlsx", "google-classroom.csv", "vpr-protocol.xlsx"])
-def test_a_file_without_anything_for_the_ledger_says_so(session: Session, name: str) -> None:
+def test_a_file_without_anything_for_the_ledger_says_so(computer: Computer) -> None:
     """Single tasks, and codes in the place of pupils: nothing is signed."""
-    assert "Nothing in this file" in session.type("import", LISTS / name, "--yes", "--offline").output
-    assert signed(session) == []
+    for name in ("gibbon-markbook.xlsx", "google-classroom.csv", "vpr-protocol.xlsx"):
+        assert "Nothing in this file" in computer.type("import", LISTS / name, "--yes", "--offline").output
+    assert computer.marks("school_year", "term", "value") == []
 
 
 # Questions
 
 
-def test_a_kind_that_a_file_does_not_hold_finds_nothing(session: Session) -> None:
+def test_a_kind_that_a_file_does_not_hold_finds_nothing(computer: Computer) -> None:
     """Somebody says that it has marks; it has no pupil."""
-    file = session.file("marks.csv", "Ученик;Оценка\nНикто;9\nНекто;8\n")
+    file = computer.file("marks.csv", "Ученик;Оценка\nНикто;9\nНекто;8\n")
     for words in ((), ("--set", "kind=subject_result")):
-        assert "Nothing in this file" in session.type("import", file, *words).output
+        assert "Nothing in this file" in computer.type("import", file, *words).output
 
 
-def test_what_the_file_does_not_say_is_asked_for_by_its_option(session: Session) -> None:
+def test_what_the_file_does_not_say_is_asked_for_by_its_option(computer: Computer) -> None:
     """Nothing is assumed about subject and year; the message has what to type."""
-    problems = imported(session, JOURNAL, code=4)["left_out"]
+    problems = imported(computer, JOURNAL, code=4)["left_out"]
     asked = {problem["column"]: problem["text"] for problem in problems}
     assert asked.keys() == {"subject_code", "school_year", "scale"}
     assert '--set "subject_code=..."' in asked["subject_code"]
-    assert imported(session, JOURNAL, *FACTS)["waiting"] == 3
-    assert {mark[1:3] for mark in signed(session)} == {("2026/2027", "q1")}
+    assert imported(computer, JOURNAL, *FACTS)["waiting"] == 3
+    assert {mark[1:3] for mark in computer.marks("school_year", "term", "value")} == {("2026/2027", "q1")}
 
 
-def test_a_saved_reading_reads_the_next_file_and_names_no_pupil(session: Session) -> None:
+def test_a_saved_reading_reads_the_next_file_and_names_no_pupil(computer: Computer) -> None:
     """For scripts; a file with other headers is refused."""
     text = JOURNAL.replace("Небывалов Тихон;4", "Чужой Прохор;4")
-    saved = session.folder / "journal.json"
-    imported(session, text, *FACTS, "--set=pupil:3=-", "--save-reading", saved)
+    saved = computer.folder / "journal.json"
+    imported(computer, text, *FACTS, "--set=pupil:3=-", "--save-reading", saved)
     assert "Чужой" not in saved.read_text() and len(json.loads(saved.read_text())["answers"]) == 3
-    assert imported(session, JOURNAL, "--reading", saved)["waiting"] == 1
-    other = imported(session, JOURNAL.replace("Ученик", "Кто"), "--reading", saved, code=2)
+    assert imported(computer, JOURNAL, "--reading", saved)["waiting"] == 1
+    other = imported(computer, JOURNAL.replace("Ученик", "Кто"), "--reading", saved, code=2)
     assert "other headers" in other["text"]
-    imported(session, JOURNAL, "--reading", session.file("none.json", "[]"), code=2)
+    imported(computer, JOURNAL, "--reading", computer.file("none.json", "[]"), code=2)
 
 
 # Whose a row is
 
 
-def test_a_pupil_who_is_not_sure_is_never_guessed(session: Session) -> None:
+def test_a_pupil_who_is_not_sure_is_never_guessed(computer: Computer) -> None:
     """Two rows of one name are two children, and the class register knows one of them."""
     text = JOURNAL.replace("Небывалов Тихон", "Сказкина Алёна")
-    problems = imported(session, text, *FACTS, code=4)["left_out"]
+    problems = imported(computer, text, *FACTS, code=4)["left_out"]
     assert {problem["row"] for problem in problems} == {2, 3}
-    imported(session, text, *FACTS, "--set=pupil:2=7a-01", "--set=pupil:3=-")
-    assert signed(session) == [("7a-01", "2026/2027", "q1", "5"), ("7a-03", "2026/2027", "q1", "4")]
+    imported(computer, text, *FACTS, "--set=pupil:2=7a-01", "--set=pupil:3=-")
+    assert computer.marks("school_year", "term", "value") == [
+        ("7a-01", "2026/2027", "q1", "5"),
+        ("7a-03", "2026/2027", "q1", "4"),
+    ]
 
 
-def test_a_class_is_that_of_its_school_year(session: Session) -> None:
+def test_a_class_is_that_of_its_school_year(computer: Computer) -> None:
     """The Майя of last year's 7а is in 8а now: the one of this year's 7а is another child."""
     head = "local_id;name;class;stage;class_level;entry_type;date\n"
-    listed = session.file("r.csv", f"{head}x1;Лунина Майя;7а;basic;7;next_year;2025-08-28\n")
-    session.type("import", "--yes", listed, *NOTICE, "--offline")
-    move_up(session, "7а", "8а", "2026-08-28", local_id="x1", offline=True)
+    listed = computer.file("r.csv", f"{head}x1;Лунина Майя;7а;basic;7;next_year;2025-08-28\n")
+    computer.type("import", "--yes", listed, *NOTICE_2026, "--offline")
+    move_up(computer, "7а", "8а", "2026-08-28", local_id="x1", offline=True)
     rows = ("7а;2025/2026;Алгебра;1 четверть;5", "8а;2026/2027;Алгебра;1 четверть;4")
     wrong = ("7а;2026/2027;Алгебра;2 четверть;3", "8а;2025/2026;Алгебра;2 четверть;3")
     text = "ФИО;Класс;Учебный год;Предмет;Период;Итоговая оценка\n"
     text += "".join(f"Лунина Майя;{row}\n" for row in (*rows, *wrong))
-    value = imported(session, text, "--set=scale=ru5", "--skip-bad", code=3)
+    value = imported(computer, text, "--set=scale=ru5", "--skip-bad", code=3)
     assert {problem["row"] for problem in value["left_out"]} == {4}
-    assert signed(session) == [("x1", "2025/2026", "q1", "5"), ("x1", "2026/2027", "q1", "4")]
+    assert computer.marks("school_year", "term", "value") == [
+        ("x1", "2025/2026", "q1", "5"),
+        ("x1", "2026/2027", "q1", "4"),
+    ]
 
 
-def test_one_child_may_be_named_in_several_ways(session: Session) -> None:
+def test_one_child_may_be_named_in_several_ways(computer: Computer) -> None:
     """Nobody is asked whether Тихон is Тихон; but two patronymics are two children."""
     names = ("Небывалов Тихон", "Небывалов Тихон Тридевятович", "Небывалов Т. Т.", "Тихон Небывалов")
     head = "ФИО;Класс;Учебный год;Предмет;Период;Итоговая оценка\n"
     rows = (f"{name};7а;2026/2027;Алгебра;{term} четверть;5\n" for term, name in enumerate(names, 1))
-    assert imported(session, head + "".join(rows), "--set=scale=ru5")["waiting"] == 4
+    assert imported(computer, head + "".join(rows), "--set=scale=ru5")["waiting"] == 4
     rows = (f"Тридевятов Иван {name};5б;2026/2027;Алгебра;1 четверть;5\n" for name in ("Львович", "Петрович"))
-    problems = imported(session, head + "".join(rows), "--set=scale=ru5", code=4)["left_out"]
+    problems = imported(computer, head + "".join(rows), "--set=scale=ru5", code=4)["left_out"]
     assert {problem["row"] for problem in problems} == {2, 3}
 
 
@@ -181,33 +157,30 @@ def test_one_child_may_be_named_in_several_ways(session: Session) -> None:
     ("name", "classes"), [("asu-pupils.xlsx", ["7А"] * 4), ("oneroster-users.csv", ["7"] * 3)]
 )
 def test_a_class_list_is_enrolled_once_and_only_with_a_notice(
-    tmp_path: Path, name: str, classes: list[str]
+    new_computer: Computer, name: str, classes: list[str]
 ) -> None:
     """Families are told first; the same list again enrols nobody."""
-    world = World()
-    session = Session(world, tmp_path, connected(tmp_path / "home", world))
-    assert "--notice-file" in session.ask("import", LISTS / name, "--offline", "--yes", code=2)["text"]
+    assert "--notice-file" in new_computer.ask("import", LISTS / name, "--offline", "--yes", code=2)["text"]
     for enrolled in (len(classes), 0):
-        value = session.ask("import", LISTS / name, *NOTICE, "--yes", "--offline")
+        value = new_computer.ask("import", LISTS / name, *NOTICE_2026, "--yes", "--offline")
         assert value["enrolled"] == enrolled
-    assert [pupil.class_name for pupil in session.register().pupils.values()] == classes
-    session.foresight.close()
+    assert [pupil.class_name for pupil in new_computer.register().pupils.values()] == classes
 
 
 # Files
 
 
-def test_a_guessed_encoding_is_said_aloud(session: Session) -> None:
+def test_a_guessed_encoding_is_said_aloud(computer: Computer) -> None:
     """On standard error, with a word to look at."""
-    path = session.folder / "list.csv"
+    path = computer.folder / "list.csv"
     path.write_bytes(JOURNAL.encode("cp1251"))
-    result = session.type("import", path, "--yes", "--offline", *FACTS)
+    result = computer.type("import", path, "--yes", "--offline", *FACTS)
     assert "read as windows-1251" in result.stderr and "Ученик" in result.stderr
-    named = session.type("import", path, "--dry-run", *FACTS, "--encoding", "windows-1251")
+    named = computer.type("import", path, "--dry-run", *FACTS, "--encoding", "windows-1251")
     assert "windows-1251" not in named.stderr
 
 
-def test_a_wrong_row_takes_no_row_of_another_sheet_along(session: Session) -> None:
+def test_a_wrong_row_takes_no_row_of_another_sheet_along(computer: Computer) -> None:
     """Each sheet has a row 2: only the wrong one is left out."""
     head = ["Ученик", "Предмет", "Период", "Учебный год", "Итоговая оценка"]
     same = ["Алгебра", "1 четверть", "2026/2027"]
@@ -217,17 +190,17 @@ def test_a_wrong_row_takes_no_row_of_another_sheet_along(session: Session) -> No
         for row in (head, ["Сказкина Алёна", *same, 5], ["Небывалов Тихон", *same, 4]):
             other.append(row)
 
-    path = session.folder / "classes.xlsx"
+    path = computer.folder / "classes.xlsx"
     path.write_bytes(book([head, ["Выдумкина Варвара", *same, 7], ["Тридевятов Иван", *same, 5]], more))
     words = ("--yes", "--offline", "--skip-bad", "--set=scale=ru5")
-    assert len(session.ask("import", path, *words, code=3)["left_out"]) == 1
-    assert [mark[0] for mark in signed(session)] == ["5b-09", "7a-01", "7a-02"]
+    assert len(computer.ask("import", path, *words, code=3)["left_out"]) == 1
+    assert [mark[0] for mark in computer.marks("school_year", "term", "value")] == ["5b-09", "7a-01", "7a-02"]
 
 
-def test_200_megabytes_are_refused(session: Session) -> None:
+def test_200_megabytes_are_refused(computer: Computer) -> None:
     """A file that is no list is not read to its end."""
-    path = session.folder / "big.csv"
+    path = computer.folder / "big.csv"
     with path.open("wb") as stream:
         stream.write((HEAD + GOOD).encode())
         stream.truncate(200_000_000)
-    assert "larger than" in json.dumps(session.ask("import", path, "--yes", "--offline", code=2))
+    assert "larger than" in json.dumps(computer.ask("import", path, "--yes", "--offline", code=2))

@@ -6,7 +6,6 @@ Real directories, real processes, a real small disk; the words are looked at in 
 from __future__ import annotations
 
 import contextlib
-import http.server
 import json
 import os
 import resource
@@ -15,7 +14,6 @@ import signal
 import sqlite3
 import subprocess
 import sys
-import threading
 import time
 from collections.abc import Callable
 from pathlib import Path
@@ -34,8 +32,7 @@ from ledger.origin import Head
 from ledger.tlog.proof import parse_proof
 from node.api.routes import answer
 from node.keyfile import COST_MIN, write_key_file
-from node.ops.health import STATES, of_status
-from node.protocol.http_client import HttpClient
+from node.ops.health import STATES, of_files, of_status
 from node.protocol.messages import Request
 from node.protocol.submission import Submission
 from tests.node.store.test_disk_failures import (
@@ -57,28 +54,34 @@ from tests.support.agencies import (
     Nodes,
     RunningNode,
     free_ports,
-    nodes,
-    post,
     wait_for,
 )
 from tests.support.clerks import clerk_of, grant
 from tests.support.forking_nodes import late_branch, plan
 from tests.support.memory_ledger import HOUR, seed
 from tests.support.memory_ledger import key as key_of
-from tests.support.operator_commands import ask, founded, registrar, say
+from tests.support.operator_commands import accept, answer_to, ask, founded, registrar, say
 from tests.support.source_texts import has_cyrillic
 from tests.support.virtual_network import net_of
 from tests.support.web_pages import WebPages
 
-__all__ = ["nodes", "small_disk"]
+__all__ = ["small_disk"]
+Damage = Callable[[Agency], object]
 FOUR = ("centre", "district", "north", "sport")
+
+
+@pytest.fixture
+def agency(tmp_path: Path) -> Agency:
+    return founded(tmp_path)["district"]
 
 
 def examined(agency: Agency, *options: object) -> dict[str, dict[str, Any]]:
     """The findings by state, after checking exit code, both languages and that nothing was changed."""
     before = stored(agency)
     words = ("node", "doctor", "--dir", agency.directory, *options)
-    value = ask(*words, code=0 if not states(words) else 3)
+    done = CliRunner().invoke(pledger, [*map(str, words), "--json"], env={"PLEDGER_PASSPHRASE": PASSPHRASE})
+    value = json.loads(done.stdout)
+    assert done.exit_code == (3 if value["findings"] else 0)
     assert stored(agency) == before
     for one in value["findings"]:
         assert "pledger " in one["do"], one
@@ -93,15 +96,10 @@ def examined(agency: Agency, *options: object) -> dict[str, dict[str, Any]]:
     return by_state
 
 
-def states(words: tuple[object, ...]) -> list[str]:
-    """The states that one run of the doctor finds, whatever its exit code."""
-    done = CliRunner().invoke(pledger, [*map(str, words), "--json"], env={"PLEDGER_PASSPHRASE": PASSPHRASE})
-    return [one["state"] for one in json.loads(done.stdout)["findings"]]
-
-
 def seen(agency: Agency) -> list[str]:
     """The states now; while a network comes up they change from one look to the next."""
-    return states(("node", "doctor", "--dir", agency.directory))
+    findings = ask("node", "doctor", "--dir", agency.directory, code=None)["findings"]
+    return [finding["state"] for finding in findings]
 
 
 def stored(agency: Agency) -> dict[str, bytes]:
@@ -124,21 +122,17 @@ def told(agency: Agency, state: str) -> str:
 # Where no node runs.
 
 
-def spoil_config(agency: Agency) -> None:
-    (agency.directory / "node.toml").write_text("lisen = 1\n")
+def removing(path: str) -> Damage:
+    return lambda agency: (agency.directory / path).unlink()
 
 
-def remove_roster(agency: Agency) -> None:
-    (agency.directory / "roster" / "1.json").unlink()
+def writing(path: str, text: str) -> Damage:
+    return lambda agency: (agency.directory / path).write_text(text)
 
 
 def spoil_roster(agency: Agency) -> None:
     path = agency.directory / "roster" / "1.note"
     path.write_bytes(path.read_bytes().replace(b"test/roster", b"text/roster"))
-
-
-def remove_key(agency: Agency) -> None:
-    (agency.directory / "keys" / "node.key").unlink()
 
 
 def spoil_key(agency: Agency) -> None:
@@ -154,43 +148,19 @@ def put_other_key(agency: Agency) -> None:
     write_key_file(path, "x", secrets, PASSPHRASE, os.urandom, cost=COST_MIN)
 
 
-def remove_opening(agency: Agency) -> None:
-    (agency.directory / "opening.entry").unlink()
-
-
-def spoil_database(agency: Agency) -> None:
-    _history(agency)
-    agency.log_path.write_bytes(b"no database at all" * 100)
-
-
-def remove_key_database(agency: Agency) -> None:
-    _history(agency)
-    agency.log_path.with_name("keys.db").unlink()
-
-
-def remove_wrapping_keys(agency: Agency) -> None:
-    _history(agency)
-    (agency.directory / "keys" / "data.key").unlink()
-
-
 def put_other_key_database(agency: Agency) -> None:
     """As a node makes it that starts without one, and then refuses to go on."""
-    remove_key_database(agency)
+    after_history(removing("data/keys.db"))(agency)
     with pytest.raises(StoreError, match="the key database is new"):
         agency.node()
 
 
-def after_history(spoil: Callable[[Agency], None]) -> Callable[[Agency], None]:
+def after_history(spoil: Damage) -> Damage:
     def both(agency: Agency) -> None:
         _history(agency)
         spoil(agency)
 
     return both
-
-
-def spoil_record(agency: Agency) -> None:
-    _history(agency)
-    agency.log_path.with_suffix(".instance").write_text("here\n")
 
 
 def be_ahead(agency: Agency) -> None:
@@ -199,25 +169,21 @@ def be_ahead(agency: Agency) -> None:
     node.close()
 
 
-def nothing(agency: Agency) -> None:
-    """A directory as ``roster finish`` leaves it."""
-
-
-AT_REST: list[tuple[Callable[[Agency], None], str, str]] = [
-    (nothing, "start", "does not run"),
+AT_REST: list[tuple[Damage, str, str]] = [
+    (lambda agency: None, "start", "does not run"),
     (_history, "start", "does not run"),
-    (spoil_config, "settings", "did you mean listen"),
-    (remove_roster, "roster", "no roster"),
+    (writing("node.toml", "lisen = 1\n"), "settings", "did you mean listen"),
+    (removing("roster/1.json"), "roster", "no roster"),
     (spoil_roster, "roster", "roster/1"),
-    (remove_key, "keys", "node.key is not there"),
+    (removing("keys/node.key"), "keys", "node.key is not there"),
     (spoil_key, "keys", "damaged or cut short"),
     (put_other_key, "keys", "log, witness, node, desk, sealing key"),
-    (remove_opening, "roster", "no opening"),
-    (spoil_database, "disk", "log.db"),
-    (remove_key_database, "keys", "keys.db"),
-    (remove_wrapping_keys, "keys", "data.key, without which"),
+    (removing("opening.entry"), "roster", "no opening"),
+    (after_history(writing("data/log.db", "no database at all" * 100)), "disk", "log.db"),
+    (after_history(removing("data/keys.db")), "keys", "keys.db"),
+    (after_history(removing("keys/data.key")), "keys", "data.key, without which"),
     (put_other_key_database, "keys", "is new, or another node's"),
-    (spoil_record, "restored", "not an instance record"),
+    (after_history(writing("data/log.instance", "here\n")), "restored", "not an instance record"),
     (after_history(_restore_without_record), "restored", "its log has 4 entries"),
     (after_history(_move_to_another_path), "moved", "last ran as"),
     (after_history(_restore_older_log), "restored", "has 3 entries, but this node has signed 4"),
@@ -230,11 +196,8 @@ AT_REST: list[tuple[Callable[[Agency], None], str, str]] = [
 @pytest.mark.parametrize(
     ("spoil", "state", "words"), AT_REST, ids=[f"{n}-{row[1]}" for n, row in enumerate(AT_REST)]
 )
-def test_a_node_at_rest_is_explained(
-    tmp_path: Path, spoil: Callable[[Agency], None], state: str, words: str
-) -> None:
+def test_a_node_at_rest_is_explained(agency: Agency, spoil: Damage, state: str, words: str) -> None:
     """What the files show, in words, with the next command; nothing is changed by looking."""
-    agency = founded(tmp_path)["district"]
     spoil(agency)
     found = examined(agency)
     assert state in found, found
@@ -242,17 +205,15 @@ def test_a_node_at_rest_is_explained(
     assert set(found) <= {state, "start"}
 
 
-def test_a_wrong_passphrase_is_said_where_one_is_given(tmp_path: Path) -> None:
+def test_a_wrong_passphrase_is_said_where_one_is_given(agency: Agency, tmp_path: Path) -> None:
     """Without one the file is only looked at."""
-    agency = founded(tmp_path)["district"]
     (tmp_path / "wrong").write_text("open barley\n")
     found = examined(agency, "--passphrase-file", tmp_path / "wrong")
     assert "does not open it" in found["keys"]["text"]
 
 
-def test_a_full_and_a_read_only_disk_are_told_apart(tmp_path: Path, small_disk: Path) -> None:
+def test_a_full_and_a_read_only_disk_are_told_apart(agency: Agency, small_disk: Path) -> None:
     """4 MB are below what a node needs; mounted read-only it says that instead."""
-    agency = founded(tmp_path)["district"]
     _put_data_on(small_disk, agency)
     agency.node().close()
     _fill(small_disk)
@@ -273,8 +234,6 @@ def test_a_folder_of_another_user_is_told(tmp_path_factory: pytest.TempPathFacto
         pid = os.fork()
         if pid == 0:  # a child of its own, because a user given up does not come back
             os.setresuid(65534, 65534, 65534)
-            from node.ops.health import of_files
-
             seen = {one.state for one in of_files(agency.config(), HOUR, None)}
             os._exit(0 if "disk" in seen else 1)
         assert os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1]) == 0
@@ -340,27 +299,18 @@ def test_a_misspelt_agency_among_the_peers_is_told(tmp_path: Path) -> None:
     assert "sprot" in examined(agency)["settings"]["text"]
 
 
-def test_another_program_on_the_port_is_told(tmp_path: Path) -> None:
+def test_another_program_on_the_port_is_told(agency: Agency) -> None:
     """A web server that is no node."""
-    agency = founded(tmp_path)["district"]
     agency.node().close()
-    server = http.server.ThreadingHTTPServer(("127.0.0.1", agency.port), http.server.BaseHTTPRequestHandler)
-    thread = threading.Thread(target=server.serve_forever)
-    thread.start()
-    try:
+    with WebPages(agency.port, 501):
         assert str(agency.port) in examined(agency)["busy"]["text"]
-    finally:
-        server.shutdown()
-        thread.join()
-        server.server_close()
 
 
 # Where a node runs.
 
 
-def test_a_healthy_node_is_healthy(tmp_path: Path, nodes: Nodes) -> None:
+def test_a_healthy_node_is_healthy(agency: Agency, nodes: Nodes) -> None:
     """Exit code 0, by directory and by address, and what it holds."""
-    agency = founded(tmp_path)["district"]
     nodes.start(agency)
     assert examined(agency) == {}
     assert "is healthy: 1 entries published" in say("node", "doctor", "--url", agency.url)
@@ -368,9 +318,8 @@ def test_a_healthy_node_is_healthy(tmp_path: Path, nodes: Nodes) -> None:
 
 
 @pytest.mark.slow
-def test_a_node_that_is_stuck_is_told_from_one_that_does_not_run(tmp_path: Path, nodes: Nodes) -> None:
+def test_a_node_that_is_stuck_is_told_from_one_that_does_not_run(agency: Agency, nodes: Nodes) -> None:
     """Its process lives and holds the database, but no answer comes."""
-    agency = founded(tmp_path)["district"]
     node = nodes.start(agency)
     node.process.send_signal(signal.SIGSTOP)
     try:
@@ -380,9 +329,8 @@ def test_a_node_that_is_stuck_is_told_from_one_that_does_not_run(tmp_path: Path,
 
 
 @pytest.mark.slow
-def test_a_web_server_that_does_not_pass_on_is_told_from_a_stuck_node(tmp_path: Path, nodes: Nodes) -> None:
+def test_a_web_server_that_does_not_pass_on_is_told_from_a_stuck_node(agency: Agency, nodes: Nodes) -> None:
     """The node runs behind it: nothing is to be ended or started again."""
-    agency = founded(tmp_path)["district"]
     nodes.start(agency)
     [port] = free_ports(1)
     toml = agency.directory / "node.toml"
@@ -413,7 +361,7 @@ def test_an_address_that_leads_elsewhere_is_told_and_no_way_round_the_others(
 def test_the_node_of_another_agency_at_the_address_is_told(tmp_path: Path, nodes: Nodes) -> None:
     """Two agencies on one machine with one port."""
     made = founded(tmp_path, ("district", "sport"))
-    nodes.start(made["sport"])
+    nodes.serve(made["sport"])
     toml = made["district"].directory / "node.toml"
     toml.write_text(toml.read_text().replace(f":{made['district'].port}", f":{made['sport'].port}"))
     assert "node of sport" in examined(made["district"])["settings"]["text"]
@@ -446,15 +394,13 @@ def test_a_roster_version_that_a_running_node_has_not_read_is_told(tmp_path: Pat
 def test_a_database_older_than_what_others_hold_is_told(tmp_path: Path, nodes: Nodes) -> None:
     """Restored with its instance record: only the others know."""
     made = founded(tmp_path, ("centre", "district", "sport"))
-    running = {name: nodes.start(agency) for name, agency in made.items()}
+    running = start_all(made, nodes)
     district = made["district"]
-    wait_for(lambda: running["district"].status()["is_sequencing"], "all to have heard")
     running["district"].stop()
     shutil.copytree(district.config().data, tmp_path / "older")
     running["district"] = nodes.start(district)
     wait_for(lambda: running["district"].status()["is_sequencing"], "all to have heard")
-    with HttpClient(district.url) as client:
-        receipt = post(client, district, district.grant())
+    receipt = answer_to(district, district.grant())
     assert isinstance(receipt, bytes)
     size = parse_proof(receipt).index + 1  # the status shows what is published, a moment later
     wait_for(lambda: held(running["sport"], "district") >= size, "the others")
@@ -501,35 +447,19 @@ def test_an_older_key_database_is_told_and_what_it_lacks_comes_back(
     assert examined(district) == {}
 
 
+def start_all(agencies: dict[str, Agency], nodes: Nodes) -> dict[str, Any]:
+    """Start the district's node as a process, which the doctor examines, and the other nodes in threads."""
+    running = {
+        name: (nodes.start if name == "district" else nodes.serve)(agency)
+        for name, agency in agencies.items()
+    }
+    wait_for(lambda: running["district"].status()["is_sequencing"], "all to have heard")
+    return running
+
+
 def held(node: Any, agency: str) -> int:
     sizes = {log["origin"].split("/")[1]: log["size"] for log in node.status()["logs"]}
     return int(sizes[agency])
-
-
-@pytest.mark.slow
-@pytest.mark.long
-def test_another_history_is_told_at_both_ends(tmp_path: Path, nodes: Nodes) -> None:
-    """The owner: its log has forked, and what mends it. The holder: whose log, and where."""
-    made = founded(tmp_path, ("district", "sport"))
-    running = {name: nodes.start(agency) for name, agency in made.items()}
-    district = made["district"]
-    wait_for(lambda: running["district"].status()["is_sequencing"], "both to have heard")
-    wait_for(lambda: held(running["sport"], "district") >= 2, "the first history")
-    running["district"].stop()
-    running["sport"].stop()
-    shutil.rmtree(district.config().data)
-    running["district"] = nodes.start(district, "--alone")
-    with HttpClient(district.url) as client:
-        for number in range(4):
-            assert isinstance(post(client, district, district.grant(f"clerk {number}")), bytes)
-    sport = nodes.start(made["sport"], "--alone")
-    wait_for(lambda: any(log["fork"] for log in sport.status()["logs"]), "the fork")
-    listed = ask("forks", "list", "--dir", made["sport"].directory, code=3)["forks"]
-    assert [one["origin"] for one in listed] == ["test/district/1"]
-    running["district"].stop()
-    nodes.start(district)
-    wait_for(lambda: "forked" in seen(district), "what the other says")
-    assert "two histories of test/district/1" in told(district, "forked")
 
 
 @pytest.mark.slow
@@ -537,17 +467,16 @@ def test_a_copy_that_does_not_go_on_is_told(tmp_path: Path, nodes: Nodes) -> Non
     """The owner's disk has lost a bit of a leaf: nobody takes it, and each says of which log."""
     made = founded(tmp_path, ("district", "sport"))
     sport = made["sport"]
-    running = nodes.start(sport, "--alone")
-    with HttpClient(sport.url) as client:
-        for number in range(2):
-            assert isinstance(post(client, sport, sport.grant(f"clerk {number}")), bytes)
+    running = nodes.serve(sport, on_word=True)
+    for number in range(2):
+        accept(sport, sport.grant(f"clerk {number}"))
     running.stop()
     with contextlib.closing(sqlite3.connect(sport.log_path)) as database, database:
         database.execute("DROP TRIGGER leaf_never_update")
         [(leaf,)] = database.execute("SELECT leaf FROM leaf WHERE place & 0xffffff = 1").fetchall()
         spoiled = leaf[:-200] + bytes([leaf[-200] ^ 1]) + leaf[-199:]
         database.execute("UPDATE leaf SET leaf = ? WHERE place & 0xffffff = 1", (spoiled,))
-    nodes.start(sport, "--alone")
+    nodes.serve(sport, on_word=True)
     nodes.start(made["district"])
     wait_for(lambda: "others" in seen(made["district"]), "the fault")
     assert "test/sport/1" in told(made["district"], "others")
@@ -557,29 +486,30 @@ def test_a_copy_that_does_not_go_on_is_told(tmp_path: Path, nodes: Nodes) -> Non
 def test_a_fork_is_led_through_to_a_new_era(tmp_path: Path, nodes: Nodes) -> None:
     """Forked, its opening put but not open, then healthy: each look names the next command, and it works."""
     made = founded(tmp_path, ("district", "sport"))
-    running = {name: nodes.start(agency) for name, agency in made.items()}
+    running = start_all(made, nodes)
     district = made["district"]
-    wait_for(lambda: running["district"].status()["is_sequencing"], "both to have heard")
     running["district"].stop()
     shutil.copytree(district.config().data, tmp_path / "older")
     running["district"] = nodes.start(district)
     wait_for(lambda: running["district"].status()["is_sequencing"], "both to have heard")
     size = running["district"].status()["size"]
-    with HttpClient(district.url) as client:
-        assert isinstance(post(client, district, district.grant()), bytes)
+    accept(district, district.grant())
     wait_for(lambda: held(running["sport"], "district") > size, "the first history")
     running["district"].stop()
     running["sport"].stop()
     shutil.rmtree(district.config().data)
     shutil.copytree(tmp_path / "older", district.config().data)
     running["district"] = nodes.start(district, "--alone")
-    with HttpClient(district.url) as client:
-        for number in range(3):
-            assert isinstance(post(client, district, district.grant(f"clerk {number}")), bytes)
-    nodes.start(made["sport"])
+    for number in range(3):
+        accept(district, district.grant(f"clerk {number}"))
+    sport = nodes.serve(made["sport"])
     wait_for(lambda: "forked" in seen(district), "the fork")
     wait_for(lambda: len(branches(running["district"])) == 1, "the other branch")
-    assert "era plan" in examined(district)["forked"]["do"]
+    forked = examined(district)["forked"]
+    assert "two histories of test/district/1" in forked["text"] and "era plan" in forked["do"]
+    wait_for(lambda: any(log["fork"] for log in sport.status()["logs"]), "the fork at the other node")
+    listed = ask("forks", "list", "--dir", made["sport"].directory, code=3)["forks"]
+    assert [fork["origin"] for fork in listed] == ["test/district/1"]
     draft, entry = tmp_path / "era.draft", tmp_path / "era.entry"
     ask("era", "plan", "--dir", district.directory, "-o", draft)
     ask("era", "sign", draft, "--dir", district.directory, "-o", entry, *registrar())
@@ -613,9 +543,8 @@ def test_an_entry_that_a_rule_keeps_out_is_no_late_entry(tmp_path: Path) -> None
 
 
 @pytest.mark.slow
-def test_a_lease_taken_by_another_process_is_told(tmp_path: Path, nodes: Nodes) -> None:
+def test_a_lease_taken_by_another_process_is_told(agency: Agency, nodes: Nodes) -> None:
     """Two processes on one database: the first writes nothing more."""
-    agency = founded(tmp_path)["district"]
     nodes.start(agency)
     other = agency.node(found=False)
     try:
@@ -625,17 +554,15 @@ def test_a_lease_taken_by_another_process_is_told(tmp_path: Path, nodes: Nodes) 
 
 
 @pytest.mark.slow
-def test_a_commit_that_cannot_be_written_is_told_until_one_can(tmp_path: Path, nodes: Nodes) -> None:
+def test_a_commit_that_cannot_be_written_is_told_until_one_can(agency: Agency, nodes: Nodes) -> None:
     """The process may write no byte further in any file; freed, the next entry clears it."""
-    agency = founded(tmp_path)["district"]
     node = nodes.start(agency)
     soft, hard = resource.prlimit(node.process.pid, resource.RLIMIT_FSIZE)
-    with HttpClient(agency.url) as client:
-        resource.prlimit(node.process.pid, resource.RLIMIT_FSIZE, (4096, hard))
-        assert not isinstance(post(client, agency, agency.grant()), bytes)
-        assert "keys.db" in examined(agency)["disk"]["text"]
-        resource.prlimit(node.process.pid, resource.RLIMIT_FSIZE, (soft, hard))
-        assert isinstance(post(client, agency, agency.grant()), bytes)
+    resource.prlimit(node.process.pid, resource.RLIMIT_FSIZE, (4096, hard))
+    assert not isinstance(answer_to(agency, agency.grant()), bytes)
+    assert "keys.db" in examined(agency)["disk"]["text"]
+    resource.prlimit(node.process.pid, resource.RLIMIT_FSIZE, (soft, hard))
+    accept(agency, agency.grant())
     assert examined(agency) == {}
 
 
@@ -643,18 +570,16 @@ def test_a_commit_that_cannot_be_written_is_told_until_one_can(tmp_path: Path, n
 def test_witnesses_that_do_not_cosign_are_named(tmp_path: Path, nodes: Nodes) -> None:
     """Certification stands while two of three are away: who, since when, the last answer; then it heals."""
     made = founded(tmp_path, ("centre", "district", "sport"))
-    running = {name: nodes.start(agency) for name, agency in made.items()}
+    running = start_all(made, nodes)
     district = made["district"]
-    wait_for(lambda: running["district"].status()["is_sequencing"], "all to have heard")
     running["centre"].stop()
     running["sport"].stop()
-    with HttpClient(district.url) as client:
-        assert isinstance(post(client, district, district.grant()), bytes)
+    accept(district, district.grant())
     wait_for(lambda: "others" in seen(district), "the witnesses' silence")
     wait_for(lambda: told(district, "others").count("no answer") == 2, "the last answers")
     assert "sport" in told(district, "others")
-    nodes.start(made["centre"])
-    nodes.start(made["sport"])
+    nodes.serve(made["centre"])
+    nodes.serve(made["sport"])
     wait_for(lambda: seen(district) == [], "certification", 2 * DEADLINE_S)
 
 
@@ -670,7 +595,7 @@ def test_a_clock_that_stands_off_is_told_with_whose_answers(tmp_path: Path, node
     """Its own says one thing, those of both others another."""
     made = founded(tmp_path, ("centre", "district", "sport"))
     for name in ("centre", "sport"):
-        nodes.start(made[name])
+        nodes.serve(made[name])
     district = made["district"]
     log = district.directory / "node.log"
     with log.open("ab") as stderr:

@@ -16,25 +16,32 @@ from cli.commands.outbox import FIRST_S, LONGEST_S, is_passing, pauses
 from cli.terminal.options import now
 from ledger.errors import Unproven
 from node.protocol.messages import ProblemAnswer, ProblemDocument
-from tests.support.agencies import DEADLINE_S, Nodes, RunningNode, found_agencies, wait_for
-from tests.support.agencies import nodes as nodes
-from tests.support.clerks import RESULTS, Clerk, awards, clerk_of, exchange, give_names, grant, other_marks
+from tests.support.agencies import DEADLINE_S, Agency, Nodes, RunningNode, wait_for
+from tests.support.clerks import (
+    MARK_FIELDS,
+    RESULTS,
+    Clerk,
+    awards,
+    clerk_of,
+    exchange,
+    give_names,
+    go_online,
+    grant,
+    other_marks,
+)
 from tests.support.memory_ledger import DAY
 from tests.support.staff_workspace import down
 
 
 @pytest.fixture
-def clerks(tmp_path: Path) -> dict[str, Clerk]:
-    """Two clerks of one agency; its node does not run yet."""
-    agency = found_agencies(tmp_path / "agencies")["district"]
-    return {name: clerk_of(agency, tmp_path / name, name) for name in ("clerk", "colleague", "stranger")}
+def colleague(agency: Agency, tmp_path: Path) -> Clerk:
+    """A second clerk of the school, without pupils and without a grant."""
+    return clerk_of(agency, tmp_path / "colleague", "colleague")
 
 
 @pytest.fixture
-def clerk(clerks: dict[str, Clerk]) -> Clerk:
-    """A clerk with a class enrolled offline."""
-    clerks["clerk"].enrol("--offline")
-    return clerks["clerk"]
+def clerk(offline_clerk: Clerk) -> Clerk:
+    return offline_clerk
 
 
 def import_results(clerk: Clerk, *words: str, code: int = 0) -> dict[str, Any]:
@@ -51,10 +58,10 @@ def name_of(clerk: Clerk, number: int = -1) -> str:
 
 @pytest.mark.slow
 def test_five_days_offline_then_everything_is_sent_in_its_order(
-    clerks: dict[str, Clerk], nodes: Nodes, monkeypatch: pytest.MonkeyPatch
+    new_clerk: Clerk, nodes: Nodes, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Signed on five days, listed with since when, then one send; a second send adds nothing."""
-    clerk = clerks["clerk"]
+    clerk = new_clerk
     for days in (5, 4, 3, 2, 1):
         then = now() - datetime.timedelta(days=days)
         monkeypatch.setattr("cli.terminal.prompts.now", lambda then=then: then)
@@ -66,8 +73,7 @@ def test_five_days_offline_then_everything_is_sent_in_its_order(
     assert import_results(clerk, code=5)["waiting"] == 2
     waits = [one["waits"] for one in clerk.ask("outbox", "list")["entries"]]
     assert waits == ["5 days", "5 days", "4 days", "3 days", "2 days", "24 hours", "0 hours"]
-    nodes.serve(clerk.agency)
-    grant(clerk.agency, "clerk")
+    go_online(clerk, nodes)
     value = clerk.ask("outbox", "send")
     assert (value["recorded"], value["waiting"], value["refused"]) == (6 + 6 * 2, 0, [])
     assert set(clerk.states()) == {"accepted"}
@@ -77,9 +83,8 @@ def test_five_days_offline_then_everything_is_sent_in_its_order(
 @pytest.mark.slow
 def test_waiting_goes_on_by_itself_when_the_node_is_back(clerk: Clerk, nodes: Nodes) -> None:
     """Started while the node is down; ends with 0 when everything is recorded, and holds nothing between."""
-    node = nodes.start(clerk.agency)
-    grant(clerk.agency, "clerk")
-    node.stop()
+    go_online(clerk, nodes)
+    nodes.served[-1].stop()
     with clerk.start("outbox", "send", "--wait", "--json") as process:
         try:
             assert process.stderr is not None
@@ -111,8 +116,7 @@ def test_a_try_while_another_window_works_is_tried_again(
     clerk: Clerk, nodes: Nodes, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """A workspace that is held is no reason to give up, and the waiting itself holds nothing."""
-    nodes.serve(clerk.agency)
-    grant(clerk.agency, "clerk")
+    go_online(clerk, nodes)
     held = clerk.workspace.locked()
     held.__enter__()
     slept: list[float] = []
@@ -155,10 +159,9 @@ def test_only_what_is_no_judgement_is_tried_again(error: Any, passes: bool) -> N
 
 @pytest.mark.slow
 def test_a_list_that_cannot_go_is_imported_by_a_colleague_and_nothing_is_recorded_twice(
-    clerk: Clerk, clerks: dict[str, Clerk], nodes: Nodes
+    clerk: Clerk, colleague: Clerk, nodes: Nodes
 ) -> None:
     """Refused with what to type; the colleague imports the same file; the first author sends all the same."""
-    colleague = clerks["colleague"]
     clerk.type("outbox", "discard", name_of(clerk), "--yes")
     nodes.serve(clerk.agency)
     grant(clerk.agency, "colleague")
@@ -179,10 +182,9 @@ def test_a_list_that_cannot_go_is_imported_by_a_colleague_and_nothing_is_recorde
 
 
 def test_a_class_that_a_colleague_enrols_after_a_refusal_has_one_pseudonym_a_child(
-    clerk: Clerk, clerks: dict[str, Clerk], nodes: Nodes
+    clerk: Clerk, colleague: Clerk, nodes: Nodes
 ) -> None:
     """The author discards the refused list, and takes the register from the colleague who enrolled it."""
-    colleague = clerks["colleague"]
     nodes.serve(clerk.agency)
     grant(clerk.agency, "clerk", until=DAY - 1000)
     grant(clerk.agency, "colleague")
@@ -205,8 +207,7 @@ def test_discarding_asks_and_throws_away_only_what_was_not_accepted(clerk: Clerk
     assert "names a record: name its entry" in clerk.type("outbox", "discard", record, "--yes", code=2).stderr
     assert "class register is as it was" in clerk.type("outbox", "discard", name, "--yes").stdout
     assert clerk.entries() == [] and clerk.register().pupils == {}
-    nodes.serve(clerk.agency)
-    grant(clerk.agency, "clerk")
+    go_online(clerk, nodes)
     assert clerk.enrol()["recorded"] == 6
     assert (
         "the log forgets nothing" in clerk.type("outbox", "discard", name_of(clerk), "--yes", code=2).stderr
@@ -217,11 +218,6 @@ def test_discarding_asks_and_throws_away_only_what_was_not_accepted(clerk: Clerk
 # Killed, and two at once.
 
 
-def mark(code: str) -> list[str]:
-    fields = {"school_year": "2024/2025", "term": "q1", "scale": "ru5", "value": "5", "result_type": "term"}
-    return [f"{name}={value}" for name, value in (fields | {"subject_code": code}).items()]
-
-
 @pytest.mark.slow
 def test_kill_9_between_signing_and_sending_is_mended_by_the_next_send(clerk: Clerk, nodes: Nodes) -> None:
     """The tool dies while it sends to a node that is stopped; what it signed goes out once, as it was."""
@@ -229,7 +225,7 @@ def test_kill_9_between_signing_and_sending_is_mended_by_the_next_send(clerk: Cl
     grant(clerk.agency, "clerk")
     clerk.type("outbox", "send")
     node.process.send_signal(signal.SIGSTOP)
-    process = clerk.start("append", "subject_result", "--pupil", "7a-01", *mark("Алгебра"))
+    process = clerk.start("append", "subject_result", "--pupil", "7a-01", *MARK_FIELDS)
     wait_for(lambda: list(clerk.workspace.outbox_path.glob("[0-9a-f]*.sealed")), "the signed entry")
     wait_for(lambda: clerk.states() == ["accepted", "waiting"], "the whole entry")
     process.kill()
@@ -272,17 +268,15 @@ def size_of(node: RunningNode) -> int:
 
 
 @pytest.mark.slow
-def test_two_clerks_at_once_record_each_fact_once(
-    clerk: Clerk, clerks: dict[str, Clerk], nodes: Nodes
-) -> None:
+def test_two_clerks_at_once_record_each_fact_once(clerk: Clerk, colleague: Clerk, nodes: Nodes) -> None:
     """Both import the same list at the same moment: what one recorded, the other is told is recorded."""
     nodes.serve(clerk.agency)
     grant(clerk.agency, "clerk", "colleague")
     clerk.type("outbox", "send")
-    exchange(clerk, clerks["colleague"])
+    exchange(clerk, colleague)
     head, *rows = RESULTS.splitlines()
     lines = [other_marks(row, number) for number in range(20) for row in rows]
-    both = [clerk, clerks["colleague"]]
+    both = [clerk, colleague]
     started = [
         one.start("import", one.file("r.csv", "\n".join([head, *lines])), "--yes", "--json") for one in both
     ]

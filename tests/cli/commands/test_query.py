@@ -10,7 +10,6 @@ from pathlib import Path
 import pytest
 
 from tests.support.agencies import Nodes, found_agencies, wait_for
-from tests.support.agencies import nodes as nodes
 from tests.support.clerks import RESULTS, Clerk, clerk_of, grant
 from tests.support.family_slips import HeldSlip, slips_of
 

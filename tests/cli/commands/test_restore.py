@@ -3,23 +3,14 @@
 from __future__ import annotations
 
 import shutil
-from collections.abc import Callable
 from pathlib import Path
 
 import pytest
 
-from node.protocol.http_client import HttpClient
-from tests.support.agencies import Agency, Nodes, nodes, post, wait_for
-from tests.support.operator_commands import ask, founded, say
+from tests.support.agencies import Nodes, wait_for
+from tests.support.operator_commands import accept, ask, founded, say
 
-__all__ = ["nodes"]
 THREE = ("centre", "district", "sport")
-
-
-def record(agency: Agency, office: str) -> None:
-    """Let a registrar grant a key: an entry of the log."""
-    with HttpClient(agency.url) as client:
-        assert isinstance(post(client, agency, agency.grant(office)), bytes)
 
 
 def certify(nodes: Nodes, size: int = 1) -> None:
@@ -33,34 +24,21 @@ def certify(nodes: Nodes, size: int = 1) -> None:
     wait_for(is_at_rest, "certification", 120)
 
 
-def lose_key_file(agency: Agency) -> None:
-    (agency.directory / "keys" / "node.key").unlink()
-
-
-def lose_disk(agency: Agency) -> None:
-    shutil.rmtree(agency.directory)
-
-
-def lose_database(agency: Agency) -> None:
-    shutil.rmtree(agency.directory / "data")
-
-
 @pytest.mark.slow
-@pytest.mark.parametrize("lose", [lose_key_file, lose_disk, lose_database])
-def test_the_root_key_alone_brings_a_node_back(
-    tmp_path: Path, nodes: Nodes, lose: Callable[[Agency], None]
-) -> None:
+@pytest.mark.parametrize("lost", ["keys/node.key", ".", "data"])
+def test_the_root_key_alone_brings_a_node_back(tmp_path: Path, nodes: Nodes, lost: str) -> None:
     """One command, then a start: every entry is there, the others certify more, and nothing has forked."""
     made = founded(tmp_path, THREE)
     running = {name: nodes.serve(agency) for name, agency in made.items()}
     district, root = made["district"], tmp_path / "root.key"
     wait_for(lambda: running["district"].status()["is_sequencing"], "all to have heard")
-    record(district, "clerk")
+    accept(district, district.grant())
     certify(nodes)
     size = running["district"].status()["size"]
     (district.directory / "keys" / "root.key").rename(root)
     running["district"].stop()
-    lose(district)
+    path = district.directory / lost
+    (shutil.rmtree if path.is_dir() else Path.unlink)(path)
     there = ("--from", made["sport"].url, "--ledger", district.world.ledger_id.hex())
     value = ask("restore", "--dir", district.directory, "--root-key", root, *there, "--yes")
     assert value["origin"] == "test/district/2"
@@ -73,9 +51,8 @@ def test_the_root_key_alone_brings_a_node_back(
     def states() -> list[str]:
         return [one["state"] for one in ask("node", "doctor", "--url", again.url, code=None)["findings"]]
 
-    wait_for(
-        lambda: states() == ["keys_behind"], "certification", 120
-    )  # the grant's scope went with the keys
+    # The scope of the grant was lost with the keys.
+    wait_for(lambda: states() == ["keys_behind"], "certification", 120)
 
 
 @pytest.mark.slow
@@ -88,7 +65,7 @@ def test_a_backup_and_the_root_key_bring_a_node_back(tmp_path: Path, nodes: Node
     (tmp_path / "disk").mkdir()
     copy = ("--keys", tmp_path / "apart")
     backup = ask("backup", "--dir", district.directory, "--to", tmp_path / "disk", *copy)["backup"]
-    record(district, "clerk")
+    accept(district, district.grant())
     certify(nodes)
     size = running["district"].status()["size"]
     running["district"].stop()
@@ -102,7 +79,7 @@ def test_a_backup_and_the_root_key_bring_a_node_back(tmp_path: Path, nodes: Node
     assert [(one["state"], one["detail"]) for one in found if one["state"] == "keys_behind"] == [
         ("keys_behind", "1")
     ]
-    record(district, "clerk")
+    accept(district, district.grant())
     wait_for(lambda: ask("node", "doctor", "--dir", district.directory, code=None)["healthy"], "all", 120)
 
 
@@ -110,7 +87,7 @@ def test_alone_with_its_database_an_agency_gets_new_keys(tmp_path: Path, nodes: 
     """A forgotten passphrase: the log is taken over from the database, which is kept aside."""
     district = founded(tmp_path)["district"]
     running = nodes.serve(district)
-    record(district, "clerk")
+    accept(district, district.grant())
     running.stop()
     root = tmp_path / "root.key"
     (district.directory / "keys" / "root.key").rename(root)

@@ -17,11 +17,10 @@ from node.protocol.http_client import HttpClient
 from node.protocol.sources import HttpSource
 from node.store.rosters import check_following, load_rosters
 from tests.ledger.governance import test_roster
-from tests.support.agencies import Agency, Nodes, free_ports, nodes, post, wait_for
+from tests.support.agencies import Agency, Nodes, ServedNode, free_ports, wait_for
 from tests.support.memory_ledger import key
-from tests.support.operator_commands import ask, founded, public, say, write_secret
+from tests.support.operator_commands import accept, ask, founded, public, say, write_secret
 
-__all__ = ["nodes"]
 NAMES = ("centre", "district", "sport")
 
 
@@ -54,7 +53,7 @@ def test_an_agency_joins_founds_its_log_under_the_new_version_and_is_mirrored(
     """Drafted from its public file, signed by all three, finished; its opening adopts version 2."""
     made = founded(tmp_path, NAMES)
     for agency in made.values():
-        nodes.start(agency)
+        nodes.serve(agency)
     port = free_ports(1)[0]
     north = Agency(made["centre"].world, "north", tmp_path / "north", port)
     words = ("--ledger", "test", "--url", north.url, "--dir", north.directory)
@@ -70,15 +69,15 @@ def test_an_agency_joins_founds_its_log_under_the_new_version_and_is_mirrored(
     finish(roster, signatures, north, "--from", made["sport"].url, *wrong, *peers, code=1)
     assert not (north.directory / "roster" / "1.json").exists()
     finish(roster, signatures, north, "--from", made["sport"].url, *ledger, *peers)
-    for node, agency in zip(list(nodes.started), made.values(), strict=True):
+    for node, agency in zip(list(nodes.served), made.values(), strict=True):
         node.stop()
         finish(roster, signatures, agency, f"--peer=north={north.url}")
         assert load_config(agency.directory).peers["north"] == (north.url,)
         assert len(load_config(agency.directory).peers) == 3
-    running = [nodes.start(agency, "--alone") for agency in (*made.values(), north)]
+    running = [nodes.serve(agency, on_word=True) for agency in (*made.values(), north)]
 
-    def sizes(node: object) -> list[int]:
-        return [log["size"] for log in node.status()["logs"]]  # type: ignore[attr-defined]
+    def sizes(node: ServedNode) -> list[int]:
+        return [log["size"] for log in node.status()["logs"]]
 
     wait_for(lambda: all(len(sizes(one)) == 4 and min(sizes(one)) >= 1 for one in running), "all to hold all")
     with HttpClient(made["sport"].url) as client:
@@ -90,10 +89,9 @@ def test_an_agency_joins_founds_its_log_under_the_new_version_and_is_mirrored(
 def test_an_agency_leaves_where_its_log_ends(tmp_path: Path, nodes: Nodes) -> None:
     """Its head is read from a node; those who sign compare it with their own copy."""
     made = founded(tmp_path, (*NAMES, "north"))
-    running = {name: nodes.start(agency) for name, agency in made.items()}
+    running = {name: nodes.serve(agency) for name, agency in made.items()}
     wait_for(lambda: running["north"].status()["is_sequencing"], "all to have heard")
-    with HttpClient(made["north"].url) as client:
-        assert isinstance(post(client, made["north"], made["north"].grant()), bytes)
+    accept(made["north"], made["north"].grant())
     rest = [made[name] for name in NAMES]
 
     def ends() -> set[int]:
@@ -109,28 +107,14 @@ def test_an_agency_leaves_where_its_log_ends(tmp_path: Path, nodes: Nodes) -> No
     roster = drafted(made["centre"], "--leave", "north")
     end = parse_roster(roster.read_bytes()).ends["north"]
     assert end.head.size == min(ends()) and end.next_era == 2
+    false, target = json.loads(roster.read_bytes()), tmp_path / "false.sig"
+    false["ends"]["north"]["root"] = "ab" * 32
+    (path := tmp_path / "false.json").write_text(json.dumps(false))
+    said = say("roster", "sign", path, "--dir", made["sport"].directory, "-o", target, code=1)
+    assert "do not sign it" in said and not target.exists()
     signatures = signed(roster, rest)
     assert "has version 2" in finish(roster, signatures, made["centre"])
     assert versions(made["centre"]) == [1, 2]
-
-
-@pytest.mark.slow
-def test_a_false_end_is_not_signed(tmp_path: Path, nodes: Nodes) -> None:
-    """Whoever drafts cannot cut a log short with a root of his own: the signer's copy has another."""
-    made = founded(tmp_path, (*NAMES, "north"))
-    running = {name: nodes.start(agency) for name, agency in made.items()}
-    for name in ("sport", "centre"):
-        wait_for(
-            lambda name=name: all(log["size"] for log in running[name].status()["logs"]),
-            f"{name} to hold every opening",
-        )
-    roster = drafted(made["centre"], "--leave", "north")
-    value = json.loads(roster.read_bytes())
-    value["ends"]["north"]["root"] = "ab" * 32
-    roster.write_text(json.dumps(value))
-    target = tmp_path / "x.sig"
-    said = say("roster", "sign", roster, "--dir", made["sport"].directory, "-o", target, code=1)
-    assert "do not sign it" in said and not target.exists()
 
 
 def test_an_id_given_out_again_is_not_taken_from_a_peer() -> None:
@@ -185,17 +169,9 @@ def test_a_ledger_of_two_changes_with_its_recovery_key(tmp_path: Path) -> None:
     made = founded(tmp_path, ("district", "sport"))
     outside = tmp_path / "recovery.key"
     write_secret(outside, "recovery", "recovery")
-    roster = drafted(made["district"], public("north", tmp_path))
-    assert "needs 2 signatures of: test/district/root, test/sport/root, test/recovery" in say(
-        "roster",
-        "draft",
-        "--next",
-        tmp_path / "north.json",
-        "--dir",
-        made["district"].directory,
-        "-o",
-        roster,
-    )
+    roster, here = tmp_path / "next.json", ("--dir", made["district"].directory)
+    said = say("roster", "draft", "--next", public("north", tmp_path), *here, "-o", roster)
+    assert "needs 2 signatures of: test/district/root, test/sport/root, test/recovery" in said
     signatures = signed(roster, [made["district"]])
     finish(roster, signatures, made["district"], code=1)
     ask("roster", "sign", roster, "--recovery-key-file", outside, "-o", tmp_path / "recovery.sig")
@@ -217,7 +193,7 @@ def test_a_recovery_key_is_made_and_shown(tmp_path: Path) -> None:
 def test_an_agency_with_a_new_root_key_ends_and_goes_on_in_the_next_era(tmp_path: Path, nodes: Nodes) -> None:
     """A lost root key: the others vote it in, by its new agency.json."""
     made = founded(tmp_path, NAMES)
-    running = [nodes.start(agency) for agency in made.values()]
+    running = [nodes.serve(agency) for agency in made.values()]
     wait_for(lambda: all(log["size"] for log in running[0].status()["logs"]), "the openings")
     roster = drafted(made["centre"], public("sport", tmp_path, root="sport root 2"))
     value = parse_roster(roster.read_bytes())
@@ -228,25 +204,14 @@ def test_an_agency_with_a_new_root_key_ends_and_goes_on_in_the_next_era(tmp_path
     assert versions(made["centre"]) == [1, 2]
 
 
-@pytest.mark.parametrize(
-    ("words", "text"),
-    [
-        (("--leave", "nobody"), "nobody"),
-        (("--leave", "sport"), "no answer"),
-        ((), "has version"),
-    ],
-)
-def test_a_draft_that_cannot_be_is_refused(tmp_path: Path, words: tuple[str, ...], text: str) -> None:
-    """An unknown agency; an end that no node says; a version that is an answer to nothing still is one."""
-    made = founded(tmp_path, (*NAMES, "north"))
-    target = tmp_path / "next.json"
-    options = ("roster", "draft", "--next", *words, "--dir", made["centre"].directory, "-o", target)
-    if not words:
-        ask(*options)
-        finish(target, signed(target, made.values()), made["centre"])
-        return
-    said = say(*options, code=2 if text == "nobody" else 5)
-    assert text in said and not target.exists()
+def test_no_end_is_drafted_for_an_unknown_agency_or_without_a_node(tmp_path: Path) -> None:
+    """A version that changes nothing can be drafted and finished."""
+    made, target = founded(tmp_path, (*NAMES, "north")), tmp_path / "next.json"
+    words = ("roster", "draft", "--next", "--dir", made["centre"].directory, "-o", target)
+    for leaver, text, code in (("nobody", "nobody", 2), ("sport", "no answer", 5)):
+        assert text in say(*words, "--leave", leaver, code=code) and not target.exists()
+    ask(*words)
+    finish(target, signed(target, made.values()), made["centre"])
 
 
 def test_an_agency_s_file_nested_without_end_is_refused(tmp_path: Path) -> None:

@@ -7,17 +7,10 @@ from pathlib import Path
 
 import pytest
 
-from tests.support.agencies import Nodes
-from tests.support.agencies import nodes as nodes
-from tests.support.clerks import NOTICE, ROSTER, Clerk, enrolled_clerk, exchange
+from tests.support.clerks import AWARD_FIELDS, NOTICE, ROSTER, Clerk, exchange
 from tests.support.pupil_changes import move_up
 
 NEW = ROSTER.splitlines(keepends=True)[0] + "8a-01;Новичков Яков;basic;8;new;2024-09-01;8а\n"
-
-
-@pytest.fixture
-def clerk(tmp_path: Path, nodes: Nodes) -> Clerk:
-    return enrolled_clerk(tmp_path, nodes, "first")
 
 
 @pytest.fixture
@@ -32,11 +25,10 @@ def test_one_child_does_not_get_two_pseudonyms_from_two_copies(clerk: Clerk, cop
     """Enrolled at one computer, the child is enrolled at the other only after the registers are one."""
     clerk.enrol(roster=NEW)
     pseudonym = clerk.register().pseudonyms()["8a-01"]
-    award = ("event_code=VSOSH", "level=school", "status=winner", "date=2024-11-12")
     before = copy.entries()
     for words in (
         ("import", copy.file("new.csv", NEW), *NOTICE, "--yes"),
-        ("append", "contest_award", *award, "--pupil", "7a-01"),
+        ("append", "contest_award", *AWARD_FIELDS, "--pupil", "7a-01"),
         ("withdraw", before[0].records[0].hash.hex(), "--reason", "court", "--yes"),
         ("outbox", "send"),
     ):
@@ -46,10 +38,10 @@ def test_one_child_does_not_get_two_pseudonyms_from_two_copies(clerk: Clerk, cop
         assert copy.entries() == before
     exchange(clerk, copy)
     assert copy.enrol(roster=NEW)["left_alone"] == 1 and copy.register().pseudonyms()["8a-01"] == pseudonym
-    assert copy.ask("append", "contest_award", *award, "--pupil", "7a-01")["recorded"] == 1
+    assert copy.ask("append", "contest_award", *AWARD_FIELDS, "--pupil", "7a-01")["recorded"] == 1
     assert (
         "another workspace"
-        in clerk.type("append", "contest_award", *award, "--pupil", "7a-01", code=4).stderr
+        in clerk.type("append", "contest_award", *AWARD_FIELDS, "--pupil", "7a-01", code=4).stderr
     )
 
 

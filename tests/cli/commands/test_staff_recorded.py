@@ -9,11 +9,8 @@ import pytest
 
 from cli.commands import staff as staff_command
 from cli.terminal.options import now
-from node.protocol.http_client import HttpClient
-from tests.support.agencies import Nodes, post
-from tests.support.agencies import nodes as nodes
-from tests.support.memory_ledger import key
-from tests.support.operator_commands import ask, founded
+from tests.support.agencies import Nodes
+from tests.support.operator_commands import accept, ask, founded, grant_by_command
 
 
 @pytest.mark.slow
@@ -22,21 +19,10 @@ def test_the_registrar_hears_which_schools_have_recorded(
 ) -> None:
     """Two schools, one of which has signed two records: a term later it has signed nothing yet."""
     district = founded(tmp_path)["district"]
-    nodes.start(district)
-    for name, school in (("clerk", "school-1"), ("other", "school-2")):
-        words = (
-            key(f"district {name}").public_key.hex(),
-            "--role",
-            "clerk",
-            "--school",
-            school,
-            "--kinds",
-            "all",
-        )
-        days = ("--from", "2024-01-01", "--until", "2099-01-01")
-        ask("staff", "grant", *words, *days, "--agency-dir", district.directory)
-    with HttpClient(district.url) as client:
-        assert isinstance(post(client, district, district.enrol("anna")), bytes)
+    nodes.serve(district)
+    grant_by_command(district, "clerk")
+    grant_by_command(district, "other", "--school", "school-2", "--kinds", "all")
+    accept(district, district.enrol("anna"))
     today = now().date()
 
     def states(since: datetime.date, like: datetime.date, file: str) -> dict[str, tuple[str, int, int]]:

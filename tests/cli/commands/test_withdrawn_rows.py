@@ -11,26 +11,19 @@ import pytest
 
 from cli.workspace import outbox
 from cli.workspace.outbox import Outbox, Stored
-from tests.support.agencies import Nodes, found_agencies
-from tests.support.agencies import nodes as nodes
-from tests.support.clerks import RESULTS, Clerk, clerk_of, exchange, grant
+from tests.support.clerks import MARK_FIELDS, RESULTS, Clerk, colleague_of
 from tests.support.pupil_changes import move_up, refile
 
 
-@pytest.fixture(params=["index", "all opened"])
-def clerk(
-    request: pytest.FixtureRequest, tmp_path: Path, nodes: Nodes, monkeypatch: pytest.MonkeyPatch
-) -> Clerk:
-    """A clerk with two marks recorded, in an outbox worth an index or not."""
-    if request.param == "index":
+@pytest.fixture(autouse=True)
+def _marks(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Record two marks, in an outbox that has an index unless the test says otherwise."""
+    if getattr(request, "param", "index") == "index":
         monkeypatch.setattr(outbox, "WORTH_INDEXING_BYTES", 0)
-    agency = found_agencies(tmp_path / "agencies")["district"]
-    nodes.serve(agency)
-    grant(agency, "clerk", "colleague")
-    made = clerk_of(agency, tmp_path / "clerk")
-    made.enrol()
-    made.type(*marks(made))
-    return made
+    request.getfixturevalue("two_marks")
+
+
+with_and_without_index = pytest.mark.parametrize("_marks", ["index", "all opened"], indirect=True)
 
 
 def marks(clerk: Clerk, rows: int = 2) -> tuple[str | Path, ...]:
@@ -41,18 +34,15 @@ def marks(clerk: Clerk, rows: int = 2) -> tuple[str | Path, ...]:
 
 def recorded(clerk: Clerk) -> list[str]:
     """The records of the list, as one types them."""
-    [stored] = [
-        one for one in clerk.entries() if {record.kind for record in one.records} == {"subject_result"}
-    ]
-    return [one.hash.hex() for one in stored.records]
+    return [record.hash.hex() for record in clerk.records() if record.kind == "subject_result"]
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("rows", [1, 2])
-def test_not_even_if_all_of_it_was_withdrawn(clerk: Clerk, tmp_path: Path, rows: int) -> None:
+@with_and_without_index
+def test_not_even_if_all_of_it_was_withdrawn(clerk: Clerk, rows: int) -> None:
     """Online, offline and from a colleague's computer, until somebody says that it is right after all."""
-    colleague = clerk_of(clerk.agency, tmp_path / "other", "colleague")
-    exchange(clerk, colleague)
+    colleague = colleague_of(clerk)
     clerk.type("withdraw", *recorded(clerk), "--reason", "decision_changed", "--yes")
     for one, words in ((clerk, ()), (clerk, ("--offline",)), (colleague, ())):
         before = one.entries()
@@ -64,6 +54,7 @@ def test_not_even_if_all_of_it_was_withdrawn(clerk: Clerk, tmp_path: Path, rows:
     assert clerk.ask(*marks(clerk, rows))["already_recorded"] == rows
 
 
+@with_and_without_index
 def test_no_earlier_list_is_read_for_that(clerk: Clerk, monkeypatch: pytest.MonkeyPatch) -> None:
     """An import takes as long after a hundred lists as after none."""
     clerk.type("withdraw", recorded(clerk)[0], "--reason", "court", "--yes")
@@ -79,10 +70,9 @@ def test_no_earlier_list_is_read_for_that(clerk: Clerk, monkeypatch: pytest.Monk
 
 
 @pytest.mark.slow
-def test_not_by_what_a_colleague_signed_without_a_network(clerk: Clerk, tmp_path: Path) -> None:
+def test_not_by_what_a_colleague_signed_without_a_network(clerk: Clerk) -> None:
     """What waits is asked about before it goes; whoever says so sends it all the same."""
-    colleague = clerk_of(clerk.agency, tmp_path / "other", "colleague")
-    exchange(clerk, colleague)
+    colleague = colleague_of(clerk)
     clerk.type("withdraw", *recorded(clerk), "--reason", "decision_changed", "--yes")
     colleague.type(*marks(colleague), "--offline")
     held = colleague.type("outbox", "send")
@@ -105,10 +95,10 @@ def test_who_took_it_back_signs_it_anew_without_a_network(clerk: Clerk) -> None:
 
 
 @pytest.mark.slow
-def test_not_after_it_was_moved_to_its_right_pupil(clerk: Clerk, tmp_path: Path) -> None:
+@with_and_without_index
+def test_not_after_it_was_moved_to_its_right_pupil(clerk: Clerk) -> None:
     """The content is gone at the node and here; that it stood with the wrong child is still known."""
-    colleague = clerk_of(clerk.agency, tmp_path / "other", "colleague")
-    exchange(clerk, colleague)
+    colleague = colleague_of(clerk)
     first, second = recorded(clerk)
     clerk.type("withdraw", second, "--reason", "court", "--yes")  # the right pupil has one of this subject
     refile(clerk, first, "7a-02")
@@ -117,6 +107,7 @@ def test_not_after_it_was_moved_to_its_right_pupil(clerk: Clerk, tmp_path: Path)
         assert "withdrawn from this pupil since" in refused.output
 
 
+@with_and_without_index
 def test_a_list_that_waits_is_not_contradicted_by_the_next(clerk: Clerk) -> None:
     """The node would refuse the second as a whole, days later."""
     rows = "".join(RESULTS.splitlines(keepends=True)[:2]).replace(";q1;", ";q2;")
@@ -129,14 +120,11 @@ def test_a_list_that_waits_is_not_contradicted_by_the_next(clerk: Clerk) -> None
 
 
 @pytest.mark.slow
-def test_a_single_fact_typed_again_is_refused_too(clerk: Clerk, tmp_path: Path) -> None:
+def test_a_single_fact_typed_again_is_refused_too(clerk: Clerk) -> None:
     """Whoever types it once more is told, a colleague too, and says that it is meant."""
-    colleague = clerk_of(clerk.agency, tmp_path / "other", "colleague")
-    exchange(clerk, colleague)
+    colleague = colleague_of(clerk)
     clerk.type("withdraw", recorded(clerk)[0], "--reason", "court", "--yes")
-    fields = dict(zip(*(one.split(";") for one in RESULTS.splitlines()[:2]), strict=True))
-    pupil = fields.pop("local_id")
-    typed = ("append", "subject_result", *(f"{name}={one}" for name, one in fields.items()), "--pupil", pupil)
+    typed = ("append", "subject_result", *MARK_FIELDS, "--pupil", "7a-01")
     for one in (clerk, colleague):
         assert "--again" in one.type(*typed, code=4).stderr
     assert clerk.ask(*typed, "--again")["recorded"] == 1

@@ -24,30 +24,20 @@ from cli.imports.reading import Reading, read_file
 from cli.imports.rows import Row
 from cli.imports.subjects import NOTHING, Subjects
 from cli.imports.words import plain
-from ledger.records.record_types import default_schema_json, parse_record_schema
+from tests.support.list_files import RECORD_SCHEMA
 
 LISTS = Path(__file__).parents[2] / "vectors" / "lists"
 EXPECTED: Mapping[str, Any] = json.loads((LISTS / "expected.json").read_text())
 FILES: Mapping[str, Mapping[str, Any]] = EXPECTED["files"]
-RECORD_SCHEMA = parse_record_schema(default_schema_json())
 YEAR = "2026/2027"
+ABROAD = {"register-3", "r-cs", "r-de", "r-es", "r-fr", "r-nl", "r-pl", "r-uk", "r-us"}
 
 
 def school_of(expected: Mapping[str, Any]) -> SchoolData:
     """The school that a file is read in: it has given marks from 2 to 5 before, if it is a Russian one."""
     lines = (line.split(";") for line in EXPECTED["registers"][expected["register"]])
     pupils = [KnownPupil(local_id, name, ((YEAR, class_name),)) for local_id, name, class_name in lines]
-    is_abroad = expected["register"] in (
-        "register-3",
-        "r-cs",
-        "r-de",
-        "r-es",
-        "r-fr",
-        "r-nl",
-        "r-pl",
-        "r-uk",
-        "r-us",
-    )
+    is_abroad = expected["register"] in ABROAD
     scales = frozenset[str]() if is_abroad else frozenset(["ru5"])
     return SchoolData(
         pupils=PupilFinder(pupils), subjects=Subjects({}), kinds=RECORD_SCHEMA.kinds, scales=scales
@@ -112,9 +102,11 @@ def test_a_file_gives_what_stands_in_it_and_asks_for_the_rest(name: str) -> None
 
 Cell: TypeAlias = tuple[int, int, int]
 """Sheet, row and column."""
+Rows: TypeAlias = list[tuple[int, list[tuple[str, int]]]]
+"""For each row its old number (0 if it is new), and its cells with their old places."""
 
 
-class Sheet(NamedTuple):
+class BrokenSheet(NamedTuple):
     """A sheet that somebody broke; ``origin`` has the cell that each of its cells was."""
 
     source: FileRows
@@ -122,22 +114,22 @@ class Sheet(NamedTuple):
     origin: dict[tuple[int, int], tuple[int, int]]
 
 
-def broken(source: FileRows, rows: Sequence[tuple[int, Sequence[tuple[str, int]]]], tab: str) -> Sheet:
+def broken(source: FileRows, rows: Rows, tab: str) -> BrokenSheet:
     """A sheet of these rows: the old number of each (0 if new), and its cells with their old places."""
     lines, origin = list[CsvLine](), {}
     for number, (old, cells) in enumerate(rows, 1):
         lines.append(CsvLine(number, [text for text, _ in cells]))
         origin |= {(number, place): (old, was) for place, (_, was) in enumerate(cells) if old}
     made = replace(source, lines=lines, merges=(), sheet=tab)
-    return Sheet(made, lines, origin)
+    return BrokenSheet(made, lines, origin)
 
 
-def attacks_on(reading: Reading, sources: Sequence[FileRows]) -> Iterator[tuple[str, list[Sheet]]]:
+def attacks_on(reading: Reading, sources: Sequence[FileRows]) -> Iterator[tuple[str, list[BrokenSheet]]]:
     """Yield each way to break a file, by what it is called."""
     table_of = {table.grid.sheet: table for table in reading.tables}
     chance = random.Random(1)
 
-    def rows_of(source: FileRows, keep: Callable[[str], bool]) -> list[tuple[int, list[tuple[str, int]]]]:
+    def rows_of(source: FileRows, keep: Callable[[str], bool] = lambda _: True) -> Rows:
         table = table_of[source.sheet]
         return [
             (number, [(text, place) for place, text in enumerate(cells)])
@@ -145,31 +137,26 @@ def attacks_on(reading: Reading, sources: Sequence[FileRows]) -> Iterator[tuple[
             if keep(table.lines.roles.get(number, "out"))
         ]
 
-    def each(
-        change: Callable[[FileRows], tuple[list[tuple[int, list[tuple[str, int]]]], str]],
-    ) -> list[Sheet]:
+    def changed(change: Callable[[FileRows], tuple[Rows, str]]) -> list[BrokenSheet]:
         return [broken(source, *change(source)) for source in sources if source.sheet in table_of]
 
-    def nonsense(source: FileRows) -> tuple[list[tuple[int, list[tuple[str, int]]]], str]:
-        roles = table_of[source.sheet].lines.roles
-        return [
-            (
-                number,
-                [
-                    (f"Бряк{place}" if text and roles.get(number) == "header" else text, place)
-                    for text, place in cells
-                ],
-            )
-            for number, cells in rows_of(source, lambda _: True)
-        ], source.sheet
+    def nonsense(source: FileRows) -> tuple[Rows, str]:
+        rows = rows_of(source)
+        for number, cells in rows:
+            if table_of[source.sheet].lines.roles.get(number) == "header":
+                cells[:] = [(text and f"Бряк{place}", place) for text, place in cells]
+        return rows, source.sheet
 
-    def shuffled(source: FileRows) -> tuple[list[tuple[int, list[tuple[str, int]]]], str]:
-        rows = rows_of(source, lambda _: True)
+    def shuffled(source: FileRows) -> tuple[Rows, str]:
+        rows = rows_of(source)
         order = chance.sample(range(len(rows[0][1])), len(rows[0][1]))
         return [(number, [cells[place] for place in order]) for number, cells in rows], source.sheet
 
-    def with_stranger(source: FileRows) -> tuple[list[tuple[int, list[tuple[str, int]]]], str]:
-        rows, table = rows_of(source, lambda _: True), table_of[source.sheet]
+    def shifted(source: FileRows) -> tuple[Rows, str]:
+        return [(number, [("", 99), *cells]) for number, cells in rows_of(source)], source.sheet
+
+    def with_stranger(source: FileRows) -> tuple[Rows, str]:
+        rows, table = rows_of(source), table_of[source.sheet]
         first = next((at for at, (number, _) in enumerate(rows) if number in table.lines.pupils), None)
         if first is None or not table.lines.names:
             return rows, source.sheet
@@ -179,26 +166,18 @@ def attacks_on(reading: Reading, sources: Sequence[FileRows]) -> Iterator[tuple[
         new = [(name.get(place, text), place) for text, place in rows[first][1]]
         return [*rows[:first], (0, new), *rows[first:]], source.sheet
 
-    yield "no titles", each(lambda source: (rows_of(source, lambda role: role != "title"), ""))
-    yield "no header", each(lambda source: (rows_of(source, lambda role: role != "header"), source.sheet))
-    yield "nonsense headers", each(nonsense)
-    yield "columns shuffled", each(shuffled)
-    yield (
-        "an empty column first",
-        each(
-            lambda source: (
-                [(n, [("", 99), *cells]) for n, cells in rows_of(source, lambda _: True)],
-                source.sheet,
-            )
-        ),
-    )
-    yield "an unknown pupil on top", each(with_stranger)
+    yield "no titles", changed(lambda source: (rows_of(source, lambda role: role != "title"), ""))
+    yield "no header", changed(lambda source: (rows_of(source, lambda role: role != "header"), source.sheet))
+    yield "nonsense headers", changed(nonsense)
+    yield "columns shuffled", changed(shuffled)
+    yield "an empty column first", changed(shifted)
+    yield "an unknown pupil on top", changed(with_stranger)
 
 
-class Witness:
+class TruthfulClerk:
     """A person who has seen the whole file, and answers what is asked about the broken one."""
 
-    def __init__(self, reading: Reading, sources: Sequence[FileRows], sheets: Sequence[Sheet]) -> None:
+    def __init__(self, reading: Reading, sources: Sequence[FileRows], sheets: Sequence[BrokenSheet]) -> None:
         self._sheets, known = sheets, {}
         files = {source.file: at for at, source in enumerate(sources)}
         for row in reading.rows:
@@ -280,13 +259,13 @@ def name_of(place: int) -> str:
     return (name_of(place // 26 - 1) if place > 25 else "") + chr(ord("A") + place % 26)
 
 
-def answered(sheets: Sequence[Sheet], school: SchoolData, witness: Witness) -> Reading:
+def answered(sheets: Sequence[BrokenSheet], school: SchoolData, clerk: TruthfulClerk) -> Reading:
     """What a broken file gives after all answers."""
     sources, said = [sheet.source for sheet in sheets], dict[tuple[str, str], str]()
     for _ in range(12):
         reading = read_file(sources, school, said)
         questions = [one for one in (*reading.questions, *reading.unsure) if one.key not in said]
-        new = {one.key: answer for one in questions if (answer := witness.answer(one, reading))}
+        new = {one.key: answer for one in questions if (answer := clerk.answer(one, reading))}
         if not new:
             break
         said |= new
@@ -306,6 +285,6 @@ def test_a_broken_file_gives_no_wrong_record(name: str) -> None:
         sources, school, {(field, about): value for field, about, value in expected.get("answers", ())}
     )
     for attack, sheets in attacks_on(whole, sources):
-        witness = Witness(whole, sources, sheets)
-        wrong = marks_in(answered(sheets, school, witness)) - expected_marks(expected)
+        clerk = TruthfulClerk(whole, sources, sheets)
+        wrong = marks_in(answered(sheets, school, clerk)) - expected_marks(expected)
         assert (name, attack) in MISLEADING or (attack, wrong) == (attack, set())

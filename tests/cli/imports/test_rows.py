@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import datetime
 from collections.abc import Mapping
 from dataclasses import replace
 from pathlib import Path
@@ -14,17 +13,12 @@ from hypothesis import strategies as st
 from cli.imports.reader import parse_sheets
 from cli.imports.rows import Draft, Row, Writer, draft_row, draft_rows, make_records
 from ledger.records.portfolio import Portfolio, RecordAuthor, judge
-from ledger.records.record_types import default_schema_json, parse_record_schema
 from ledger.rules import RULES
 from tests.support import list_files
+from tests.support.list_files import PUPILS, RECORD_SCHEMA, WRITER
 from tests.support.memory_ledger import DAY, portfolio_of
 from tests.support.staff_workspace import randomness
 
-RECORD_SCHEMA = parse_record_schema(default_schema_json())
-PUPILS = {name: portfolio_of(name) for name in ("7a-01", "7a-02")}
-WRITER = Writer(
-    record_schema=RECORD_SCHEMA, unit="school-1", pseudonyms=PUPILS, today=datetime.date(2026, 9, 4)
-)
 MARK = {
     "local_id": "7a-01",
     "school_year": "2026/2027",
@@ -72,6 +66,7 @@ def test_the_shipped_lists_become_records_that_the_rules_accept(path: Path) -> N
     assert (found.problems, found.reading.questions) == ([], ())
     assert len(found.records) == len(ids) > 1
     about_the_row = {"record.fields", "record.period", "record.basis", "record.kind"}
+    assert about_the_row <= set(RULES)
     for record in make_records(found.records, randomness()):
         verdict = judge(
             Portfolio(record_schema=RECORD_SCHEMA), record, RecordAuthor(office="staff"), day=DAY + 120
@@ -190,8 +185,3 @@ def test_no_cells_give_a_traceback(name: str, value: str, names: set[int]) -> No
     cells = {field: value for number, field in enumerate(kind.fields) if number in names}
     found = draft_row(Row(number=2, cells={"local_id": "7a-01", **cells}), kind, WRITER)
     assert isinstance(found, Draft) or found
-
-
-def test_the_rules_named_here_are_in_the_table() -> None:
-    """A rule renamed there must not make the checks above empty."""
-    assert {"record.fields", "record.period", "record.basis", "record.kind"} <= set(RULES)

@@ -13,12 +13,10 @@ from cli.imports.values import value_of
 from ledger.records.record_types import (
     Kind,
     check_fields,
-    default_schema_json,
     identity_of,
-    parse_record_schema,
 )
+from tests.support.list_files import RECORD_SCHEMA
 
-RECORD_SCHEMA = parse_record_schema(default_schema_json())
 FIRST_DAY, LAST_DAY = "2026-09-01", "2026-11-20"
 
 # list: kind, roster of the same agency, rows, columns as KINDS has them
@@ -62,11 +60,14 @@ def fields_of(kind: Kind, row: dict[str, str]) -> dict[str, Any]:
 @pytest.mark.parametrize("name", LISTS)
 def test_every_row_of_a_sample_list_is_valid(name: str) -> None:
     """A first import of the shipped lists has no refused row."""
-    kind, _, count = LISTS[name]
-    header, rows = read(name)
-    assert header == COLUMNS[kind] and len(rows) == count
+    kind_name, roster, count = LISTS[name]
+    kind, (header, rows) = RECORD_SCHEMA.kinds[kind_name], read(name)
+    assert header == COLUMNS[kind_name] and len(rows) == count
+    assert {row["local_id"] for row in rows} <= {row["local_id"] for row in read(roster)[1]}
     for row in rows:
-        assert check_fields(RECORD_SCHEMA.kinds[kind], fields_of(RECORD_SCHEMA.kinds[kind], row)) == [], row
+        assert check_fields(kind, fields_of(kind, row)) == [], row
+        assert all(FIRST_DAY <= row[field] <= LAST_DAY for field in kind.past_dates), row
+    assert len({(row["local_id"], identity_of(kind, fields_of(kind, row))) for row in rows}) == count
 
 
 @pytest.mark.parametrize("name", ROSTERS)
@@ -82,25 +83,6 @@ def test_every_pupil_of_a_sample_roster_can_be_enrolled(name: str) -> None:
         ), row
         assert row["date"] == FIRST_DAY
         assert re.fullmatch("[А-ЯЁ][а-яё]+(-[А-ЯЁ][а-яё]+)? [А-ЯЁ][а-яё]+", row["name"])
-
-
-@pytest.mark.parametrize("name", LISTS)
-def test_a_sample_list_speaks_of_its_roster_between_enrolment_and_today(name: str) -> None:
-    """Dates of what happened lie after the enrolment and before the demo's day."""
-    kind, roster, _ = LISTS[name]
-    pupils = {row["local_id"] for row in read(roster)[1]}
-    for row in read(name)[1]:
-        assert row["local_id"] in pupils
-        for field in RECORD_SCHEMA.kinds[kind].past_dates:
-            assert FIRST_DAY <= row[field] <= LAST_DAY
-
-
-@pytest.mark.parametrize("name", LISTS)
-def test_no_sample_list_says_one_fact_twice(name: str) -> None:
-    """No two rows of one pupil share an identity: a first import has no conflict."""
-    kind = RECORD_SCHEMA.kinds[LISTS[name][0]]
-    facts = [(row["local_id"], identity_of(kind, fields_of(kind, row))) for row in read(name)[1]]
-    assert len(set(facts)) == len(facts)
 
 
 def test_some_children_stand_in_several_rosters_under_other_local_ids() -> None:

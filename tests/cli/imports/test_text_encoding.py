@@ -4,16 +4,13 @@ from __future__ import annotations
 
 import random
 from collections.abc import Callable
-from pathlib import Path
 
 import pytest
 
 from cli.errors import ListMalformed
 from cli.imports.csv_text import ENCODINGS, decode
-from tests.cli.commands.test_staff_commands import NOTICE, ROSTER, Session
-from tests.cli.test_i18n import COMMANDS
-from tests.support.memory_ledger import World
-from tests.support.staff_workspace import connected
+from cli.main import pledger
+from tests.support.clerks import NOTICE, ROSTER, Computer
 
 SURNAMES = "Иванов Кузнецов Смирнов Фёдоров Семёнов Яковлев Щербаков Юдин Эйхман Хасанов Жуков Уваров Рябов"
 NAMES = "Иван Артём Михаил Егор Илья Юрий Фёдор Яков Эдуард Шамиль Хасан Лев Тихон Кирилл"
@@ -92,14 +89,16 @@ def test_what_is_no_text_is_refused(data: bytes) -> None:
         decode(data, "list.csv")
 
 
-def test_a_list_is_read_in_the_encoding_that_the_message_advises(tmp_path: Path) -> None:
+def test_a_list_is_read_in_the_encoding_that_the_message_advises(new_computer: Computer) -> None:
     """Each that there is can be typed."""
-    [option] = [one for one in COMMANDS["import"].params if one.name == "encoding"]
+    [option] = [one for one in pledger.commands["import"].params if one.name == "encoding"]
     assert option.type.choices == ENCODINGS
-    world = World()
-    session = Session(world, tmp_path, connected(tmp_path / "home", world))
-    path = tmp_path / "roster.csv"
+    path = new_computer.folder / "roster.csv"
     path.write_bytes(ROSTER.encode("koi8-r"))
-    assert "--encoding koi8-r" in session.type("import", "--yes", path, *NOTICE, "--offline", code=2).stderr
-    assert session.ask("import", "--yes", path, *NOTICE, "--offline", "--encoding", "koi8-r")["enrolled"] == 2
-    session.foresight.close()
+    assert (
+        "--encoding koi8-r" in new_computer.type("import", "--yes", path, *NOTICE, "--offline", code=2).stderr
+    )
+    assert (
+        new_computer.ask("import", "--yes", path, *NOTICE, "--offline", "--encoding", "koi8-r")["enrolled"]
+        == 3
+    )

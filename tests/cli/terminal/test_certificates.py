@@ -41,16 +41,23 @@ def self_signed(folder: Path) -> ssl.SSLContext:
     return context
 
 
-def trusting(folder: Path, *words: str) -> subprocess.CompletedProcess[str]:
-    """Run Python, trusting one authority."""
-    return subprocess.run(
-        [sys.executable, *words],
-        env=os.environ | {"SSL_CERT_FILE": str(folder / "authority.pem")},
-        cwd=REPOSITORY,
-        capture_output=True,
-        text=True,
-        check=False,
+RUNNING = """
+import json, sys
+from click.testing import CliRunner
+from cli.main import pledger
+results = [CliRunner().invoke(pledger, words) for words in json.load(sys.stdin)]
+print(json.dumps([(result.exit_code, result.stdout, result.stderr) for result in results]))
+"""
+
+
+def run_trusting(folder: Path, commands: list[list[str]]) -> list[tuple[int, str, str]]:
+    """Run commands in a process that trusts the folder's authority; return exit codes, output and errors."""
+    environment = os.environ | {"SSL_CERT_FILE": str(folder / "authority.pem")}
+    typed = json.dumps(commands).encode()
+    said = subprocess.check_output(
+        [sys.executable, "-c", RUNNING], input=typed, env=environment, cwd=REPOSITORY
     )
+    return list(json.loads(said))
 
 
 @pytest.fixture
@@ -69,15 +76,6 @@ WRONG = {
     "self-signed": ("its certificate is self-signed", "подписан им самим"),
     "no TLS": ("it does not speak https", "не по https"),
 }
-ASKING = """
-import json, sys
-from click.testing import CliRunner
-from cli.main import pledger
-asked = [["node", "status", "--url", url, "--lang", lang] for url in sys.argv[1:] for lang in ("en", "ru")]
-found = [CliRunner().invoke(pledger, words) for words in asked]
-print(json.dumps([(one.exit_code, one.stdout, one.stderr) for one in found]))
-"""
-"""All in one process: each takes a second to start."""
 
 
 def test_a_wrong_certificate_is_told_with_what_to_do(tmp_path: Path, authority: trustme.CA) -> None:
@@ -90,46 +88,39 @@ def test_a_wrong_certificate_is_told_with_what_to_do(tmp_path: Path, authority: 
         "self-signed": self_signed(tmp_path),
         "no TLS": None,
     }
-    ports = dict(zip(WRONG, free_ports(len(WRONG)), strict=True))
+    contexts["good"] = served(authority, "localhost")
+    commands = []
     with ExitStack() as pages:
-        for case, port in ports.items():
-            page = WebPages(port, body=STATUS, media_type="application/json", tls=contexts[case])
-            pages.enter_context(page)
-        urls = [f"https://localhost:{port}" for port in ports.values()]
-        answers = iter(json.loads(trusting(tmp_path, "-c", ASKING, *urls).stdout))
+        for context, port in zip(contexts.values(), free_ports(len(contexts)), strict=True):
+            pages.enter_context(WebPages(port, body=STATUS, media_type="application/json", tls=context))
+            url = f"https://localhost:{port}"
+            commands += [["node", "status", "--url", url, "--lang", language] for language in ("en", "ru")]
+        answers = iter(run_trusting(tmp_path, commands))
     for case, words in WRONG.items():
         for word in words:
             code, told, problem = next(answers)
             assert (case, code, told) == (case, UNREACHABLE, "")
             assert word in problem and "not permitted" not in problem, problem
+    assert [code for code, _, _ in answers] == [DONE, DONE], (
+        "SSL_CERT_FILE names the good certificate's authority"
+    )
 
 
-def test_an_authority_of_ones_own_is_trusted_as_the_advice_says(
+def test_the_doctor_names_the_nodes_own_certificate_two_weeks_before_its_end(
     tmp_path: Path, authority: trustme.CA
 ) -> None:
-    """Named in SSL_CERT_FILE."""
-    [port] = free_ports(1)
-    tls = served(authority, "localhost")
-    with WebPages(port, body=STATUS, media_type="application/json", tls=tls):
-        words = ("-m", "cli.main", "node", "status", "--url", f"https://localhost:{port}")
-        assert trusting(tmp_path, *words).returncode == DONE
-
-
-@pytest.mark.parametrize(("days", "is_told"), [(-1, True), (13, True), (15, False)])
-def test_the_doctor_names_the_nodes_own_certificate_two_weeks_before_its_end(
-    tmp_path: Path, authority: trustme.CA, days: int, *, is_told: bool
-) -> None:
-    """After it, too: then no process is in the way."""
-    agency, [port] = founded(tmp_path)["district"], free_ports(1)
-    settings = agency.directory / "node.toml"
-    settings.write_text(
-        settings.read_text().replace(f'url = "{agency.url}"', f'url = "https://localhost:{port}"')
-    )
-    tls = served(authority, "localhost", not_before=NOW - 9 * DAY, not_after=NOW + days * DAY)
-    body = b'{"agency": "district"}'
-    with WebPages(port, body=body, media_type="application/json", tls=tls):
-        words = ("-m", "cli.main", "node", "doctor", "--dir", str(agency.directory), "--json")
-        findings = json.loads(trusting(tmp_path, *words).stdout)["findings"]
-    assert [finding["state"] for finding in findings] == ["certificate"] * is_told
-    said = "its certificate ends on" if days > 0 else "its certificate has expired"
-    assert all(said in finding["text"] for finding in findings)
+    """An expired certificate is not taken for another process at the node's address."""
+    expected, commands = {-1: ["its certificate has expired"], 13: ["its certificate ends on"], 15: []}, []
+    with ExitStack() as pages:
+        for days, port in zip(expected, free_ports(len(expected)), strict=True):
+            agency = founded(tmp_path / str(days))["district"]
+            settings, url = agency.directory / "node.toml", f"https://localhost:{port}"
+            settings.write_text(settings.read_text().replace(f'url = "{agency.url}"', f'url = "{url}"'))
+            tls = served(authority, "localhost", not_before=NOW - 9 * DAY, not_after=NOW + days * DAY)
+            body = b'{"agency": "district"}'
+            pages.enter_context(WebPages(port, body=body, media_type="application/json", tls=tls))
+            commands.append(["node", "doctor", "--dir", str(agency.directory), "--json"])
+        answers = run_trusting(tmp_path, commands)
+    for texts, (_, output, _) in zip(expected.values(), answers, strict=True):
+        for text, finding in zip(texts, json.loads(output)["findings"], strict=True):
+            assert finding["state"] == "certificate" and text in finding["text"]

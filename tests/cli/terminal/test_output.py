@@ -9,7 +9,6 @@ import os
 import re
 import subprocess
 import sys
-from collections.abc import Iterator
 
 import click
 import pytest
@@ -27,6 +26,7 @@ from cli.terminal.prompts import take_passphrase
 from ledger import errors
 from ledger.rules import violation
 from node.protocol.messages import Obstacle, ProblemAnswer, ProblemDocument, Unreachable
+from tests.support.advised_options import all_commands
 from tests.support.agencies import REPOSITORY
 
 PROBLEM = CellProblem(file="list.csv", row=3, column="value", value="6", text="it must be one of 2, 3, 4, 5")
@@ -81,15 +81,9 @@ def test_each_error_has_its_exit_code_and_no_traceback(error: BaseException, cod
     assert result.stdout == ""
     assert "error: " in result.stderr
     assert "Traceback" not in result.stderr
-
-
-@pytest.mark.parametrize(("error", "code"), CODES.values(), ids=CODES)
-def test_with_json_an_error_is_one_object_on_standard_output(error: BaseException, code: int) -> None:
-    """A script reads the same object from a failure as from a success."""
     result = run(group_raising(error), "fail", "--json")
     value = json.loads(result.stdout)
-    assert (result.exit_code, value["exit_code"]) == (code, code)
-    assert value["text"]
+    assert (result.exit_code, value["exit_code"]) == (code, code) and value["text"]
 
 
 def test_every_class_of_error_of_the_ledger_has_a_line_in_the_table() -> None:
@@ -139,16 +133,8 @@ def test_problems_of_a_list_are_shown_with_row_column_and_value() -> None:
     for part in ("list.csv", "3", "value", "6", "it must be one of 2, 3, 4, 5"):
         assert part in result.stderr
     value = json.loads(run(group_raising(ListRefused([PROBLEM])), "fail", "--json").stdout)
-    assert value["problems"] == [
-        {
-            "file": "list.csv",
-            "row": 3,
-            "column": "value",
-            "value": "6",
-            "text": "it must be one of 2, 3, 4, 5",
-            "cell": "",
-        }
-    ]
+    place = {"file": "list.csv", "row": 3, "column": "value", "cell": ""}
+    assert value["problems"] == [place | {"value": "6", "text": "it must be one of 2, 3, 4, 5"}]
 
 
 def test_what_a_node_sends_cannot_drive_the_terminal() -> None:
@@ -286,39 +272,20 @@ def test_progress_is_not_shown_where_there_is_no_terminal() -> None:
     assert (result.stdout, result.stderr) == ("done\n", "")
 
 
-def commands(
-    made: click.Command, path: tuple[str, ...] = ()
-) -> Iterator[tuple[tuple[str, ...], click.Command]]:
-    if isinstance(made, click.Group):
-        for name, one in made.commands.items():
-            yield from commands(one, (*path, name))
-    else:
-        yield path, made
+COMMANDS = {path: found for path, found in all_commands().items() if not isinstance(found, click.Group)}
 
 
-COMMANDS = dict(commands(pledger))
-
-
-@pytest.mark.parametrize("path", COMMANDS, ids=" ".join)
-def test_every_command_has_help_with_an_example_json_and_exit_codes(path: tuple[str, ...]) -> None:
+@pytest.mark.parametrize("path", COMMANDS)
+def test_every_command_has_help_with_an_example_json_and_exit_codes(path: str) -> None:
     """The help alone is enough to type the command rightly."""
-    result = CliRunner().invoke(pledger, [*path, "--help"])
+    result = CliRunner().invoke(pledger, [*path.split(), "--help"])
     assert result.exit_code == 0
-    assert f"pledger {' '.join(path)}" in result.output.partition("Example")[2]
+    assert f"pledger {path}" in result.output.partition("Example")[2]
     assert "--json" in result.output
     assert "Exit codes" in result.output
-
-
-@pytest.mark.parametrize("path", COMMANDS, ids=" ".join)
-def test_the_examples_parse(path: tuple[str, ...]) -> None:
-    """Each example's options are options of the command."""
-    epilog = COMMANDS[path].epilog or ""
-    examples = [line.strip() for line in epilog.splitlines() if line.strip().startswith("pledger ")]
-    known = {name for one in COMMANDS[path].params for name in (*one.opts, *one.secondary_opts)}
-    assert examples
-    for example in examples:
-        options = [word.partition("=")[0] for word in example.split() if re.match("--?[a-z]", word)]
-        assert set(options) <= known
+    known = {name for param in COMMANDS[path].params for name in (*param.opts, *param.secondary_opts)}
+    examples = re.findall("(?m)^ *pledger .*", COMMANDS[path].epilog or "")
+    assert examples and set(re.findall(r" (--?[a-z][^\s=]*)", " ".join(examples))) <= known
 
 
 def test_pledger_alone_says_what_to_do_next(tmp_path: object) -> None:

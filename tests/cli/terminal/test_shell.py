@@ -5,17 +5,16 @@ from __future__ import annotations
 import ast
 import os
 import pty
+import re
 import subprocess
 import sys
-from collections.abc import Iterator, Mapping
 from pathlib import Path
 
-import click
 import pytest
 
-from cli.main import pledger
+from tests.support.advised_options import all_commands
 from tests.support.memory_ledger import World
-from tests.support.source_texts import ROOT
+from tests.support.source_texts import ROOT, trees, walk
 from tests.support.staff_workspace import connected
 
 DEADLINE_S = 60
@@ -84,10 +83,10 @@ def test_an_error_is_red_on_a_terminal_and_plain_with_no_color(folder: Path) -> 
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("more", [{}, {"FORCE_COLOR": "1"}, {"CLICOLOR_FORCE": "1"}])
-def test_where_there_is_no_terminal_nothing_is_coloured(folder: Path, more: Mapping[str, str]) -> None:
+def test_where_there_is_no_terminal_nothing_is_coloured(folder: Path) -> None:
     """A pipe or file gets text, whatever the environment says of colour."""
-    for words in ([], ["--help"], ["nonsense"]):
+    forced = {"FORCE_COLOR": "1", "CLICOLOR_FORCE": "1"}
+    for words, more in (([], forced), (["--help"], forced), (["nonsense"], forced), (["nonsense"], {})):
         done = subprocess.run(
             ["pledger", *words], env=environment(folder, **more), capture_output=True, timeout=DEADLINE_S
         )
@@ -103,24 +102,17 @@ ASKING = {"prompt", "confirm", "getchar", "pause", "input", "getpass", "Prompt",
 """What asks a person, in click, rich and Python."""
 
 
-def leaves(made: click.Command = pledger) -> Iterator[click.Command]:
-    """Every command of the tree."""
-    yield made
-    for one in made.commands.values() if isinstance(made, click.Group) else ():
-        yield from leaves(one)
-
-
 @pytest.mark.slow
 def test_questions_are_asked_in_one_place_and_each_has_a_flag() -> None:
     """A new question is added to the table, with the option that answers it."""
     asked: set[str] = set()
-    for path in sorted((ROOT / "cli").rglob("*.py")):
-        for function in ast.walk(ast.parse(path.read_text(encoding="utf-8"))):
+    for path, tree in trees().items():
+        for function in walk(tree) if path.startswith("cli/") else ():
             if isinstance(function, ast.FunctionDef) and any(map(is_question, ast.walk(function))):
-                assert path.name == "output.py", f"{path.name}: {function.name} asks something"
+                assert path == "cli/terminal/output.py", f"{path}: {function.name} asks something"
                 asked.add(function.name)
     assert asked == set(QUESTIONS)
-    options = {name for made in leaves() for param in made.params for name in param.opts}
+    options = {name for made in all_commands().values() for param in made.params for name in param.opts}
     assert set(QUESTIONS.values()) <= options
 
 
@@ -132,20 +124,22 @@ def is_question(node: ast.AST) -> bool:
 
 def test_no_option_asks_for_itself() -> None:
     """click can ask for a missing option; a script would wait for ever."""
-    assert not [one for made in leaves() for one in made.params if getattr(one, "prompt", None)]
+    assert not [
+        one for made in all_commands().values() for one in made.params if getattr(one, "prompt", None)
+    ]
 
 
 @pytest.mark.slow
 def test_every_command_that_needs_a_passphrase_takes_it_from_a_file() -> None:
     """Whatever function asks for it, its command has the flag. The demo's keys have no passphrase."""
     asking = {"take_passphrase", "open_session", "_made", "_publish", "read_root_key"}
-    for path in sorted({*(ROOT / "cli").rglob("*.py")} - {ROOT / "cli/commands/demo.py"}):
-        for function in ast.walk(ast.parse(path.read_text(encoding="utf-8"))):
+    for path, tree in trees().items():
+        for function in walk(tree) if re.match("cli/(?!commands/demo.py)", path) else ():
             if not isinstance(function, ast.FunctionDef):
                 continue
             called = {ast.unparse(one.func) for one in ast.walk(function) if isinstance(one, ast.Call)}
             names = [one.arg for one in ast.walk(function) if isinstance(one, ast.arg)]
-            assert not called & asking or "passphrase_file" in names, f"{path.name}: {function.name}"
+            assert not called & asking or "passphrase_file" in names, f"{path}: {function.name}"
 
 
 @pytest.mark.slow

@@ -181,14 +181,14 @@ def test_others_get_one_page(office: OfficeClient, headers: dict[str, str]) -> N
     assert ask(office, path, Cookie=cookie(office))[0] == 200
 
 
-@pytest.mark.parametrize("origin", ["http://127.0.0.1:1", "null", "https://school.example", ""])
-def test_no_other_page_posts(office: OfficeClient, origin: str) -> None:
+def test_no_other_page_posts(office: OfficeClient) -> None:
     """A page elsewhere in the browser may send forms here, but not as ours."""
-    body, form = f"number={office.number}&language=ru", "application/x-www-form-urlencoded"
-    path = urlsplit(office.at("language")).path
-    said = {"Cookie": cookie(office), "Content_Type": form} | ({"Origin": origin} if origin else {})
-    assert ask(office, path, "POST", body, **said)[0] == 403
-    assert "Passphrase" in office.get("classes"), "and nothing was changed"
+    for origin in ("http://127.0.0.1:1", "null", "https://school.example", ""):
+        body, form = f"number={office.number}&language=ru", "application/x-www-form-urlencoded"
+        path = urlsplit(office.at("language")).path
+        said = {"Cookie": cookie(office), "Content_Type": form} | ({"Origin": origin} if origin else {})
+        assert ask(office, path, "POST", body, **said)[0] == 403
+        assert "Passphrase" in office.get("classes"), "and nothing was changed"
 
 
 def test_a_form_that_no_page_had_does_nothing(office: OfficeClient) -> None:

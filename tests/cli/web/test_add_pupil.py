@@ -2,67 +2,65 @@
 
 from __future__ import annotations
 
-from datetime import date
-
 import pytest
 
-from tests.cli.commands.test_staff_commands import Session
 from tests.cli.web.test_pupils import ALENA
+from tests.support.clerks import Computer
 from tests.support.office_client import OfficeClient
+from tests.support.office_pages import open_class
 
 ZLATA = "Лукоморьева Злата"
 CHILD = {"name": ZLATA, "class": "7а", "date": "2026-12-01", "entry_type": "transfer"}
 
 
-def names(session: Session) -> list[str]:
+def names(computer: Computer) -> list[str]:
     """The pupils in the class register."""
-    return [one.name for one in session.register().pupils.values()]
+    return [one.name for one in computer.register().pupils.values()]
 
 
 @pytest.mark.slow
-def test_a_new_pupil_is_enrolled_by_one_form(session: Session, office: OfficeClient) -> None:
+def test_a_new_pupil_is_enrolled_by_one_form(computer: Computer, office: OfficeClient) -> None:
     """The class is known from the page before, and the notice is that of the other families."""
-    office.get("classes")
-    office.follow("7а")
+    open_class(office)
     office.follow("Add a pupil")
     assert ("class", "7а") in office.page.forms[-1].fields
     text = office.press("Check it", **CHILD)
     assert "Class 7а" in text and "First day in the class 1 Dec 2026" in text
-    assert ZLATA not in names(session)
+    assert ZLATA not in names(computer)
     text = office.press("Sign")
     assert "Recorded. Now make the family's slip" in text
-    [pupil] = [one for one in session.register().pupils.values() if one.name == ZLATA]
+    [pupil] = [one for one in computer.register().pupils.values() if one.name == ZLATA]
     assert (pupil.class_name, pupil.since) == ("7а", "2026-12-01")
-    kinds = {record.kind for record in session.entries()[-1].records}
-    notices = [record for entry in session.entries() for record in entry.records if record.kind == "notice"]
+    kinds = {record.kind for record in computer.entries()[-1].records}
+    notices = [record for record in computer.records() if record.kind == "notice"]
     assert kinds <= {"enrolment", "notice"}
     assert {one.fields["text_hash"] for one in notices} == {"ab" * 32}
 
 
 def test_a_namesake_is_asked_about_and_enrolled_as_another_child(
-    session: Session, office: OfficeClient
+    computer: Computer, office: OfficeClient
 ) -> None:
     """A second portfolio of one child would stay for good."""
     office.get("add")
     text = office.press("Check it", **CHILD | {"name": "Сказкина Алёна", "class": "5б"})
     assert "Yes, this is another child" in text
-    assert "Сказкина Алёна" not in names(session)
+    assert "Сказкина Алёна" not in names(computer)
     office.press("Check it", is_another="1")
     assert "Recorded." in office.press("Sign")
-    assert {"Сказкина Алёна", ALENA} <= {*names(session)}
+    assert {"Сказкина Алёна", ALENA} <= {*names(computer)}
 
 
-def test_who_is_enrolled_already_is_not_enrolled_again(session: Session, office: OfficeClient) -> None:
+def test_who_is_enrolled_already_is_not_enrolled_again(computer: Computer, office: OfficeClient) -> None:
     """The name and the class are the same."""
-    before = names(session)
+    before = names(computer)
     office.get("add")
     text = office.press("Check it", **CHILD | {"name": ALENA, "date": "2026-09-01"})
     assert "enrolled already" in text
-    assert "Sign" not in [button for form in office.page.forms for button, _, _ in form.buttons]
-    assert names(session) == before
+    assert "Sign" not in office.buttons
+    assert names(computer) == before
 
 
-def test_nobody_is_enrolled_without_a_notice(session: Session, office: OfficeClient) -> None:
+def test_nobody_is_enrolled_without_a_notice(computer: Computer, office: OfficeClient) -> None:
     """The form keeps what was typed, and asks for the day."""
     office.get("add")
     text = office.press("Check it", **CHILD, shown_on="")
@@ -70,11 +68,10 @@ def test_nobody_is_enrolled_without_a_notice(session: Session, office: OfficeCli
     assert ("name", ZLATA) in office.page.forms[-1].fields
 
 
-@pytest.mark.parametrize("field", ["date", "shown_on"])
-def test_a_day_that_is_none_is_said_to_be_wrong(office: OfficeClient, field: str) -> None:
+def test_a_day_that_is_none_is_said_to_be_wrong(office: OfficeClient) -> None:
     """An old browser has no calendar for it: somebody types."""
-    office.get("add")
-    text = office.press("Check it", **CHILD | {field: "1.12.26?"})
-    assert "The program itself has failed" not in text and office.status < 500
-    assert "Sign" not in [button for form in office.page.forms for button, _, _ in form.buttons]
-    assert date.today()
+    for field in ("date", "shown_on"):
+        office.get("add")
+        text = office.press("Check it", **CHILD | {field: "1.12.26?"})
+        assert "The program itself has failed" not in text and office.status < 500
+        assert "Sign" not in office.buttons

@@ -12,20 +12,12 @@ import pytest
 
 from cli.web import check
 from node.files import replace_file
-from tests.support.agencies import Nodes
-from tests.support.agencies import nodes as nodes
-from tests.support.clerks import Clerk, enrolled_clerk
+from tests.support.clerks import Clerk
 from tests.support.family_slips import in_json, slips_of
 from tests.support.list_files import archive, book
 from tests.support.office_client import OfficeClient
 
 VERDICTS = {"verified": "Verified", "incomplete": "Not all could be checked", "failed": "Not genuine"}
-
-
-@pytest.fixture
-def clerk(tmp_path: Path, nodes: Nodes) -> Clerk:
-    """A clerk whose class list is recorded."""
-    return enrolled_clerk(tmp_path, nodes)
 
 
 @pytest.fixture
@@ -104,7 +96,7 @@ def test_the_next_visitor_reads_nothing_of_a_proof(clerk: Clerk, has_key: bool) 
 @pytest.mark.slow
 @pytest.mark.parametrize("is_changed", [False, True])
 def test_a_family_brings_its_marks_from_another_school(
-    clerk: Clerk, nodes: Nodes, office: OfficeClient, is_changed: bool
+    clerk: Clerk, office: OfficeClient, is_changed: bool
 ) -> None:
     """The file that it saved there is shown and verified; one changed byte is found."""
     seen = slips_of(clerk, "7a-01")[0].open().ask("see", {"proofs": 1})
@@ -119,12 +111,13 @@ def test_a_family_brings_its_marks_from_another_school(
     assert ("Agency district" in said and "withdrawn since the file was saved" in said) != is_changed
 
 
-def test_a_family_s_file_without_end_is_not_read(
+def test_a_family_s_large_file_and_a_short_ledger_id_are_refused(
     office: OfficeClient, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Reading one takes many times its length of memory; a dossier may be larger."""
+    """Parsing a family's file takes many times its length in memory."""
     monkeypatch.setattr(check, "SAVED_BYTES_MAX", 100)
     assert "too large for this page" in office.press("Check", files={"file": ("a.json", b"{" + bytes(100))})
+    assert "63 of them are here" in office.press("Check", files={"file": ("a.zip", b"PK")}, ledger="a" * 63)
 
 
 def test_other_files_are_refused_before_they_are_written(
@@ -134,12 +127,6 @@ def test_other_files_are_refused_before_they_are_written(
     monkeypatch.setattr(check, "replace_file", lambda path, data: pytest.fail("written"))
     for data in (book([["Сказкина Алёна"]]), "Сказкина Алёна".encode(), b""):
         assert "neither a dossier nor a proof" in office.press("Check", files={"file": ("7a.xlsx", data)})
-
-
-def test_a_ledger_id_with_a_digit_less_is_told_so(clerk: Clerk, office: OfficeClient) -> None:
-    """Whoever copies 64 digits from a paper loses one now and then."""
-    digits = clerk.workspace.settings.ledger_id[1:]
-    assert "63 of them are here" in office.press("Check", files={"file": ("a.zip", b"PK")}, ledger=digits)
 
 
 def test_the_id_of_another_ledger_is_named_and_no_file_blamed(clerk: Clerk) -> None:

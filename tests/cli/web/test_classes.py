@@ -7,14 +7,13 @@ from datetime import date
 import pytest
 
 from cli.web.office import Office
-from tests.cli.commands.test_staff_commands import Session
 from tests.cli.web.test_pupils import ALENA, TIHON, award
+from tests.support.clerks import Computer
 from tests.support.office_client import OfficeClient
-from tests.support.office_pages import open_pupil, press_record
+from tests.support.office_pages import open_class, open_pupil, press_record
 from tests.support.pupil_changes import join, leave
 
 VARVARA = "Выдумкина Варвара"
-GAP = "{}: no mark"
 COLUMNS = "local_id;school_year;term;subject_code;scale;value;result_type"
 
 
@@ -24,18 +23,18 @@ def _in_december(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(Office, "today", property(lambda _: date(2026, 12, 21)))
 
 
-@pytest.fixture
-def marks(session: Session) -> None:
+@pytest.fixture(autouse=True)
+def _marks(computer: Computer) -> None:
     """Two subjects in the first quarter; in the second a mark is missing, and a whole subject."""
     rows = [f"7a-0{number};q1;{subject}" for subject in ("Алгебра", "Физика") for number in (1, 2, 3)]
-    sign_marks(session, *rows, "7a-01;q2;Алгебра", "7a-03;q2;Алгебра")
+    sign_marks(computer, *rows, "7a-01;q2;Алгебра", "7a-03;q2;Алгебра")
 
 
-def sign_marks(session: Session, *rows: str, value: str = "4") -> None:
+def sign_marks(computer: Computer, *rows: str, value: str = "4") -> None:
     """Sign marks: ``7a-01;q1;Алгебра``."""
     cells = (row.split(";") for row in rows)
     lines = [f"{pupil};2026/2027;{term};{subject};ru5;{value};term" for pupil, term, subject in cells]
-    session.type("import", "--yes", session.file("marks.csv", "\n".join([COLUMNS, *lines])), "--offline")
+    computer.type("import", "--yes", computer.file("marks.csv", "\n".join([COLUMNS, *lines])), "--offline")
 
 
 def row(office: OfficeClient, name: str) -> str:
@@ -43,7 +42,6 @@ def row(office: OfficeClient, name: str) -> str:
     return next(line for line in office.text.splitlines() if line.startswith(f"{name} ")).removeprefix(name)
 
 
-@pytest.mark.usefixtures("marks")
 def test_the_first_page_says_which_marks_each_class_lacks(office: OfficeClient) -> None:
     """A number where some are missing, "no" where all are, and the same in words."""
     assert "0 of 2 classes are complete. Nothing yet: 5б." in office.get("classes")
@@ -55,13 +53,11 @@ def test_the_first_page_says_which_marks_each_class_lacks(office: OfficeClient) 
     assert row(office, "7а") == " 3 nothing yet all subjects"
 
 
-@pytest.mark.usefixtures("marks")
-def test_who_left_or_came_later_says_so_in_the_class(session: Session, office: OfficeClient) -> None:
+def test_who_left_or_came_later_says_so_in_the_class(computer: Computer, office: OfficeClient) -> None:
     """As the paper form has it; a child with two numbers stands there once."""
-    leave(session, "7a-02", "2026-11-10", offline=True)
-    join(session, "7a-01", "5b-09", offline=True)
-    office.get("classes")
-    office.follow("7а")
+    leave(computer, "7a-02", "2026-11-10", offline=True)
+    join(computer, "7a-01", "5b-09", offline=True)
+    open_class(office)
     assert row(office, TIHON) == " left on 10 Nov 2026"
     assert row(office, VARVARA) == " 4 no marks yet"
     office.get("classes")
@@ -69,11 +65,9 @@ def test_who_left_or_came_later_says_so_in_the_class(session: Session, office: O
     assert "Nothing yet" not in office.text, "5б has no other pupil"
 
 
-@pytest.mark.usefixtures("marks")
 def test_a_missing_mark_is_typed_where_it_is_missing(office: OfficeClient) -> None:
     """And the class is shown again."""
-    office.get("classes")
-    office.follow("7а")
+    open_class(office)
     assert row(office, TIHON) == " ?"
     office.follow("?")
     assert "3 (satisfactory)" in office.press("Next", said="mark", value="3")
@@ -81,12 +75,10 @@ def test_a_missing_mark_is_typed_where_it_is_missing(office: OfficeClient) -> No
     assert row(office, TIHON) == " 3"
 
 
-@pytest.mark.usefixtures("marks")
-def test_nobody_looks_for_a_mark_that_will_not_come(session: Session, office: OfficeClient) -> None:
+def test_nobody_looks_for_a_mark_that_will_not_come(computer: Computer, office: OfficeClient) -> None:
     """A pupil is freed from a subject; that can be taken back, and stands in no record."""
-    office.get("classes")
-    office.follow("7а")
-    signed = len(session.entries())
+    open_class(office)
+    signed = len(computer.entries())
     office.follow("?")
     office.press("Next", said="term")
     assert row(office, TIHON) == " –"
@@ -96,14 +88,12 @@ def test_nobody_looks_for_a_mark_that_will_not_come(session: Session, office: Of
     office.follow("–")
     office.press("Next", said="undo")
     assert row(office, TIHON) == " ?"
-    assert len(session.entries()) == signed
+    assert len(computer.entries()) == signed
 
 
-@pytest.mark.usefixtures("marks")
 def test_a_subject_that_ended_is_missed_by_no_pupil(office: OfficeClient) -> None:
     """Physics was taught in the first quarter alone: one answer for the class, and for the school year."""
-    office.get("classes")
-    office.follow("7а")
+    open_class(office)
     office.follow("no marks yet")
     office.press("Next", said="year")
     for term in ("quarter 2", "year"):
@@ -112,12 +102,10 @@ def test_a_subject_that_ended_is_missed_by_no_pupil(office: OfficeClient) -> Non
         assert "Физика" not in row(office, "7а")
 
 
-@pytest.mark.usefixtures("marks")
-def test_the_same_is_said_of_all_who_have_no_mark(session: Session, office: OfficeClient) -> None:
+def test_the_same_is_said_of_all_who_have_no_mark(computer: Computer, office: OfficeClient) -> None:
     """Two of three have none."""
-    sign_marks(session, "7a-03;q2;Физика")
-    office.get("classes")
-    office.follow("7а")
+    sign_marks(computer, "7a-03;q2;Физика")
+    open_class(office)
     office.follow("?")
     assert "The same" not in office.text, "he is the only pupil without a mark in algebra"
     office.press("Next", said="term")
@@ -127,8 +115,9 @@ def test_the_same_is_said_of_all_who_have_no_mark(session: Session, office: Offi
     assert row(office, "7а") == " 3 ✓all ✓all complete"
 
 
-@pytest.mark.usefixtures("marks")
-def test_a_report_card_has_marks_gaps_days_missed_and_awards(session: Session, office: OfficeClient) -> None:
+def test_a_report_card_has_marks_gaps_days_missed_and_awards(
+    computer: Computer, office: OfficeClient
+) -> None:
     """Each leads to its record; a dash stands for a mark that is due."""
     missed = [
         "school_year=2026/2027",
@@ -138,7 +127,7 @@ def test_a_report_card_has_marks_gaps_days_missed_and_awards(session: Session, o
         "days_possible=40",
         "present=33",
     ]
-    session.type("append", "attendance_summary", "--pupil", "7a-02", *missed, "--offline")
+    computer.type("append", "attendance_summary", "--pupil", "7a-02", *missed, "--offline")
     award(office)
     open_pupil(office, TIHON)
     assert row(office, "Subject") == " quarter 1 quarter 2 quarter 3 quarter 4 year"
@@ -149,14 +138,12 @@ def test_a_report_card_has_marks_gaps_days_missed_and_awards(session: Session, o
     assert "Алгебра, quarter 1" in press_record(office, "4")
 
 
-@pytest.mark.usefixtures("marks")
 def test_the_report_cards_of_a_class_are_a_sheet_for_each_pupil(
-    session: Session, office: OfficeClient
+    computer: Computer, office: OfficeClient
 ) -> None:
     """Without a pupil who has left."""
-    leave(session, "7a-02", "2026-11-10", offline=True)
-    office.get("classes")
-    office.follow("7а")
+    leave(computer, "7a-02", "2026-11-10", offline=True)
+    open_class(office)
     text = office.follow("Report cards of all")
     assert "2 sheets" in text and ALENA in text and VARVARA in text and TIHON not in text
     assert office.html.count('<section class="report-card">') == 2

@@ -5,9 +5,6 @@ from __future__ import annotations
 import datetime
 import json
 import re
-from collections.abc import Iterator
-from contextlib import contextmanager
-from pathlib import Path
 
 import pytest
 
@@ -16,14 +13,13 @@ from cli.workspace.paper import family_of
 from cli.workspace.slips import OPENED_FILE
 from ledger.records.requests import number_of
 from ledger.records.slip import slip_key
-from tests.support.agencies import Nodes, found_agencies
-from tests.support.agencies import nodes as nodes
-from tests.support.clerks import RESULTS, Clerk, clerk_of, exchange, grant
+from tests.support.clerks import RESULTS, Clerk, colleague_of
 from tests.support.family_slips import HeldSlip, slips_of
-from tests.support.office_client import OfficeClient
+from tests.support.office_client import OfficeClient, unlocked_office
 from tests.support.office_pages import chosen, open_pupil, press_record
 from tests.support.pupil_changes import at_work
-from tests.support.staff_workspace import PASSPHRASE
+
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("two_marks")]
 
 ALENA = "Сказкина Алёна"
 TODAY = datetime.datetime.now(datetime.UTC).date().isoformat()
@@ -31,37 +27,14 @@ FORM = {"form": ("form.pdf", b"signed" * 3_000_000)}
 """A scan is larger than any list may be."""
 
 
-def two_clerks(tmp_path: Path, nodes: Nodes) -> tuple[Clerk, Clerk]:
-    """Two clerks of a school who have the same names, at a running node."""
-    agency = found_agencies(tmp_path / "agencies")["district"]
-    nodes.serve(agency)
-    grant(agency, "clerk", "colleague")
-    clerk, colleague = clerk_of(agency, tmp_path / "clerk"), clerk_of(agency, tmp_path / "two", "colleague")
-    clerk.enrol()
-    clerk.type("import", clerk.file("marks.csv", RESULTS), "--yes")
-    exchange(clerk, colleague)
-    return clerk, colleague
-
-
-@contextmanager
-def at_the_office(clerk: Clerk) -> Iterator[OfficeClient]:
-    """A clerk sits down, and leaves."""
-    office = OfficeClient(clerk.home)
-    office.press("Open", passphrase=PASSPHRASE)
-    yield office
-    office.close()
-
-
 def open_alena(office: OfficeClient, *links: str) -> str:
     """Find the pupil, and follow links from there."""
     return [open_pupil(office, ALENA), *(office.follow(link) for link in links)][-1]
 
 
-@pytest.mark.slow
-def test_who_has_opened_a_slip_has_one(tmp_path: Path, nodes: Nodes) -> None:
+def test_who_has_opened_a_slip_has_one(clerk: Clerk) -> None:
     """The sheets were handed out, and nobody had said that they came out of the printer."""
-    clerk, _ = two_clerks(tmp_path, nodes)
-    with at_the_office(clerk) as office:
+    with unlocked_office(clerk.home) as office:
         office.get("classes")
         office.press("7а: make and print 2")
         for printed in re.findall(r'class="groups">([\d <br>]+)<', office.html):
@@ -73,18 +46,17 @@ def test_who_has_opened_a_slip_has_one(tmp_path: Path, nodes: Nodes) -> None:
         assert len(json.loads((clerk.home / OPENED_FILE).read_bytes())) == 2
 
 
-@pytest.mark.slow
-def test_a_family_that_wants_nothing_recorded_is_left_out(tmp_path: Path, nodes: Nodes) -> None:
+def test_a_family_that_wants_nothing_recorded_is_left_out(clerk: Clerk) -> None:
     """One clerk enters the form; on the next day every computer of the school knows."""
-    clerk, colleague = two_clerks(tmp_path, nodes)
-    with at_the_office(clerk) as office:
+    colleague = colleague_of(clerk)
+    with unlocked_office(clerk.home) as office:
         open_alena(office, "A form the family signed", "Show or record less")
         text = office.press("Check it", FORM, scope="recording", signed_on=TODAY)
         assert "Record nothing that no law requires." in text
         assert "In force since" in office.press("Sign")
     with at_work(colleague) as session:
         session.send()
-    with at_the_office(colleague) as office:
+    with unlocked_office(colleague.home) as office:
         assert "the family wants nothing recorded" in open_alena(office)
         office.get("import")
         marks = RESULTS.replace("Алгебра", "География").encode()
@@ -92,16 +64,15 @@ def test_a_family_that_wants_nothing_recorded_is_left_out(tmp_path: Path, nodes:
         assert "Sign 1 mark" in text and "it says so on its page, or signs a form" in text
 
 
-@pytest.mark.slow
-def test_a_colleague_has_a_record_of_the_wrong_child_destroyed(tmp_path: Path, nodes: Nodes) -> None:
+def test_a_colleague_has_a_record_of_the_wrong_child_destroyed(clerk: Clerk) -> None:
     """By the number that the page shows to whoever moved the record."""
-    clerk, colleague = two_clerks(tmp_path, nodes)
-    with at_the_office(clerk) as office:
+    colleague = colleague_of(clerk)
+    with unlocked_office(clerk.home) as office:
         open_alena(office, "All years")
         press_record(office, "5")
         office.press("Check it", wrong="pupil", other=chosen(office, "Придумов Елисей · 7b-01"))
         [number] = re.findall("number ([0-9a-f]+)", office.press("Sign"))
-    with at_the_office(colleague) as office:
+    with unlocked_office(colleague.home) as office:
         office.get("classes")
         text = office.press("Show it", waiting=number)
         assert "Сказкина Алёна" in text and "entered for the wrong child: Final mark or exam result" in text
@@ -110,15 +81,11 @@ def test_a_colleague_has_a_record_of_the_wrong_child_destroyed(tmp_path: Path, n
         assert "nothing with this number waits" in office.press("Show it", waiting=number)
 
 
-@pytest.mark.slow
-def test_a_lost_slip_ends_before_the_new_one_is_made(
-    tmp_path: Path, nodes: Nodes, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_a_lost_slip_ends_before_the_new_one_is_made(clerk: Clerk, monkeypatch: pytest.MonkeyPatch) -> None:
     """Who has found it sees nothing more, though the office fails right after that."""
-    clerk, _ = two_clerks(tmp_path, nodes)
     lost = slips_of(clerk, "7a-01")[0].open()
     assert lost.ask("see")["records"]
-    with at_the_office(clerk) as office:
+    with unlocked_office(clerk.home) as office:
         open_alena(office, "Slip: lost, or one more")
         with monkeypatch.context() as patch:
             patch.setattr(slips, "make_slips", lambda *_, **__: 1 // 0)
@@ -129,12 +96,10 @@ def test_a_lost_slip_ends_before_the_new_one_is_made(
         assert office.html.count("<img") == 1
 
 
-@pytest.mark.slow
-def test_of_two_slips_only_the_lost_one_ends(tmp_path: Path, nodes: Nodes) -> None:
+def test_of_two_slips_only_the_lost_one_ends(clerk: Clerk) -> None:
     """The page asks which slip it is; the other parent's goes on."""
-    clerk, _ = two_clerks(tmp_path, nodes)
     [lost], [other] = slips_of(clerk, "7a-01"), slips_of(clerk, "7a-01")
-    with at_the_office(clerk) as office:
+    with unlocked_office(clerk.home) as office:
         open_alena(office, "Slip: lost, or one more")
         assert "Which slip?" in office.press("Next", happened="lost")
         number = number_of(slip_key(lost.seed).public_key)
@@ -145,12 +110,11 @@ def test_of_two_slips_only_the_lost_one_ends(tmp_path: Path, nodes: Nodes) -> No
     assert lost.ask("see", signer=slip_key(lost.seed))["ended"]
 
 
-@pytest.mark.slow
-def test_one_enters_it_and_another_confirms(tmp_path: Path, nodes: Nodes) -> None:
+def test_one_enters_it_and_another_confirms(clerk: Clerk) -> None:
     """Alone it opens and erases nothing; who confirms has read the same form."""
-    clerk, colleague = two_clerks(tmp_path, nodes)
+    colleague = colleague_of(clerk)
     slips_of(clerk, "7a-01")[0].open()
-    with at_the_office(clerk) as office:
+    with unlocked_office(clerk.home) as office:
         open_alena(office, "Slip: lost, or one more")
         [slip] = re.findall("number ([0-9a-f]+)", office.press("Next", happened="pupil"))
         office.press("Yes")
@@ -186,7 +150,7 @@ def test_one_enters_it_and_another_confirms(tmp_path: Path, nodes: Nodes) -> Non
         open_alena(office, "A form the family signed")
         office.press("Show what the family asked for")
         assert "The slip has ended." in office.press("It was lost")
-    with at_the_office(colleague) as office:
+    with unlocked_office(colleague.home) as office:
         office.get("classes")
         text = office.press("Show it", waiting=slip)
         assert "Сказкина Алёна" in text and "a further slip that only sees" in text

@@ -3,23 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
 from cli.workspace.settings import open_workspace
-from tests.support.agencies import Agency, Nodes, found_agencies
-from tests.support.agencies import nodes as nodes
+from tests.support.agencies import Agency, Nodes
 from tests.support.clerks import clerk_of, grant_keys
 from tests.support.office_client import OfficeClient
 from tests.support.staff_workspace import PASSPHRASE, UNIT
-
-
-@pytest.fixture
-def agency(tmp_path: Path) -> Agency:
-    """The node does not run yet."""
-    return found_agencies(tmp_path / "agencies")["district"]
 
 
 @pytest.fixture
@@ -49,31 +41,28 @@ def test_a_key_by_the_paper_is_that_of_the_command(
     assert "Give this page to the registrar" in said
     typed = clerk_of(agency, tmp_path / "typed")
     typed.type("staff", "connect", "--node", agency.url)
-    assert made.settings == replace(typed.workspace.settings)
+    assert made.settings == typed.workspace.settings
     assert "Give this page" in office.press("Is it granted?")
     grant_keys(agency, {"new": made.public_key()})
     assert "Begin with the list" in office.press("Is it granted?")
 
 
-@pytest.mark.parametrize(
-    ("typed", "told"),
-    [
+def test_no_key_is_made_by_what_is_wrong(
+    agency: Agency, office: OfficeClient, nodes: Nodes, tmp_path: Path
+) -> None:
+    """The node is checked by the paper, not the paper by the node; what was typed stands there still."""
+    nodes.serve(agency)
+    for typed, told in (
         ({"ledger": "ab" * 32}, "does not belong to the ledger on your paper"),
         ({"ledger": "ab"}, "2 of them are here"),
         ({"again": "another horse"}, "not the same"),
         ({"passphrase": "short", "again": "short"}, "at least 12 characters"),
         ({"unit": "our school!"}, "must be the code of a school"),
-    ],
-)
-def test_no_key_is_made_by_what_is_wrong(
-    agency: Agency, office: OfficeClient, nodes: Nodes, tmp_path: Path, typed: dict[str, str], told: str
-) -> None:
-    """The node is checked by the paper, not the paper by the node; what was typed stands there still."""
-    nodes.serve(agency)
-    assert told in office.press("Make the key", **paper(agency, **typed))
-    assert agency.url in office.html
-    assert office.method == "GET", "the browser has no passphrase that it would send again"
-    assert not (tmp_path / "home" / "staff.key").exists()
+    ):
+        assert told in office.press("Make the key", **paper(agency, **typed))
+        assert agency.url in office.html
+        assert office.method == "GET", "the browser has no passphrase that it would send again"
+        assert not (tmp_path / "home" / "staff.key").exists()
 
 
 def test_without_a_network_the_key_is_made_and_connected_later(

@@ -9,11 +9,11 @@ from pathlib import Path
 import pytest
 
 from node.protocol.http_client import HttpClient
-from node.protocol.messages import OtherAnswer, Procedure, Response
-from tests.cli.commands.test_staff_commands import Session
+from node.protocol.messages import OtherAnswer, Response
+from tests.support.clerks import Computer
 from tests.support.list_files import book
-from tests.support.office_client import OfficeClient, Reader
-from tests.support.staff_workspace import ScriptedNode, down, repetition
+from tests.support.office_client import OfficeClient
+from tests.support.staff_workspace import ScriptedNode, down, drive, repetition
 
 LISTS = Path(__file__).parents[2] / "vectors" / "lists"
 FACTS = {
@@ -31,15 +31,15 @@ def choose(office: OfficeClient, name: str, data: bytes) -> str:
     return office.press("Next", files={"file": (name, data)})
 
 
-def read(office: OfficeClient, rows: str, **other: str) -> str:
+def read(office: OfficeClient, rows: str) -> str:
     """Choose a list of names and marks, and answer what it does not say; ``term`` is another one."""
     choose(office, "marks.csv", f"Ученик;Отметка\n{rows}".encode())
-    return answer(office, {**FACTS, **({"Which term is it?": other["term"]} if other else {})})
+    return answer(office, FACTS)
 
 
 def answer(office: OfficeClient, facts: dict[str, str]) -> str:
     """Answer the questions of the page."""
-    labels = Reader(office.html).labels
+    labels = office.page.labels
     return office.press(
         "Next", **{labels[text].name: value for text, value in facts.items() if text in labels}
     )
@@ -51,18 +51,7 @@ def choose_class(office: OfficeClient, rows: str) -> str:
     return office.press("Next", {"notice": ("notice.txt", b"What we keep")}, shown_on="2026-09-01")
 
 
-def marks(session: Session) -> list[tuple[str, str, str]]:
-    """The marks that are signed: whose, for which term, and what."""
-    names = {pupil.pseudonym: pupil.local_id for pupil in session.register().pupils.values()}
-    return sorted(
-        (names[record.subject], record.fields["term"], record.fields["value"])
-        for entry in session.entries()
-        for record in entry.records
-        if record.kind == "subject_result"
-    )
-
-
-def test_a_file_is_shown_signed_and_known_afterwards(session: Session, office: OfficeClient) -> None:
+def test_a_file_is_shown_signed_and_known_afterwards(computer: Computer, office: OfficeClient) -> None:
     """Nothing is chosen beforehand; the same file again adds nothing, and asks nothing that it says."""
     data = (LISTS / "netschool-report-card.xlsx").read_bytes()
     text = choose(office, "report.xlsx", data)
@@ -73,37 +62,36 @@ def test_a_file_is_shown_signed_and_known_afterwards(session: Session, office: O
 
 
 @pytest.mark.slow
-def test_page_and_command_sign_the_same(session: Session, office: OfficeClient, tmp_path: Path) -> None:
+def test_page_and_command_sign_the_same(computer: Computer, office: OfficeClient, tmp_path: Path) -> None:
     """One reading for both."""
     data = (LISTS / "netschool-report-card.xlsx").read_bytes()
-    shutil.copytree(session.workspace.home, tmp_path / "other")
+    shutil.copytree(computer.home, tmp_path / "other")
     choose(office, "report.xlsx", data)
     answer(office, FACTS)
     office.press("Sign 45 marks")
-    by_page = Counter(marks(session))
-    twin = Session.__new__(Session)
-    twin.world, twin.folder, twin.workspace = (
-        session.world,
-        tmp_path,
-        session.workspace.__class__(home=tmp_path / "other", settings=session.workspace.settings),
-    )
+    by_page = Counter(computer.marks("term", "value"))
+    twin = Computer(tmp_path / "other")
     (tmp_path / "report.xlsx").write_bytes(data)
     twin.type("import", tmp_path / "report.xlsx", "--yes", "--offline", "--set=scale=ru5")
-    assert by_page == Counter(marks(twin))
+    assert by_page == Counter(twin.marks("term", "value"))
 
 
 def test_a_wrong_mark_is_shown_in_its_cell_and_the_others_are_signed(
-    session: Session, office: OfficeClient
+    computer: Computer, office: OfficeClient
 ) -> None:
     """The cell says what would be right."""
     text = read(office, "Сказкина Алёна;5\nНебывалов Тихон;7\nВыдумкина Варвара;4\nТридевятов Иван;5\n")
     assert "✗ 7" in text and "one of 2, 3, 4, 5" in text
     assert "Not everything in the file was signed." in office.press("Sign 3 marks")
-    assert marks(session) == [("5b-09", "q1", "5"), ("7a-01", "q1", "5"), ("7a-03", "q1", "4")]
+    assert computer.marks("term", "value") == [
+        ("5b-09", "q1", "5"),
+        ("7a-01", "q1", "5"),
+        ("7a-03", "q1", "4"),
+    ]
 
 
 @pytest.mark.slow
-def test_a_press_on_a_column_changes_what_is_taken_of_it(session: Session, office: OfficeClient) -> None:
+def test_a_press_on_a_column_changes_what_is_taken_of_it(computer: Computer, office: OfficeClient) -> None:
     """Said once, it holds for the next file with these headers; "Read it anew" forgets it."""
     text = "Ученик;Первая;Вторая\nВыдумкина Варвара;2;5\nСказкина Алёна;3;4\n".encode()
 
@@ -116,37 +104,31 @@ def test_a_press_on_a_column_changes_what_is_taken_of_it(session: Session, offic
     change("column 1!C", "value")
     answer(office, FACTS)
     office.press("Sign 2 marks")
-    assert marks(session) == [("7a-01", "q1", "4"), ("7a-03", "q1", "5")]
+    assert computer.marks("term", "value") == [("7a-01", "q1", "4"), ("7a-03", "q1", "5")]
     assert "as you said of an earlier file" in choose(office, "marks.csv", text)
     assert "as you said" not in office.press("Read it anew")
 
 
-def test_the_classes_name_a_list_that_was_left_unsigned(office: OfficeClient) -> None:
-    """The telephone rang before the last press."""
-    read(office, "Выдумкина Варвара;5\n")
-    assert "marks.csv is not signed yet." in office.get("classes")
-    office.follow("Show")
-    office.press("Sign 1 mark")
-    assert "not signed" not in office.get("classes")
-
-
-def test_a_stranger_is_named_and_keeps_nobody_from_signing(session: Session, office: OfficeClient) -> None:
+def test_a_stranger_is_named_and_keeps_nobody_from_signing(computer: Computer, office: OfficeClient) -> None:
     """The others can be signed; the names are those of nobody in the class register."""
     text = read(office, "Чужой Прохор;5\nНебывалов Тихон;4\nВыдумкина Варвара;4\n")
     assert "1 name is of nobody in the class register: Чужой Прохор" in text
+    assert "marks.csv is not signed yet." in office.get("classes")
+    office.follow("Show")
     office.press("Sign 2 marks")
-    assert [mark[0] for mark in marks(session)] == ["7a-02", "7a-03"]
+    assert "not signed" not in office.get("classes")
+    assert [mark[0] for mark in computer.marks("term", "value")] == ["7a-02", "7a-03"]
 
 
 @pytest.mark.slow
 def test_a_list_is_taken_back_though_a_part_of_it_was_signed_again(
-    session: Session, node: ScriptedNode, office: OfficeClient
+    computer: Computer, node: ScriptedNode, office: OfficeClient
 ) -> None:
     """It waited; a colleague had recorded one of its marks, and the rest went as another entry."""
     read(office, "Выдумкина Варвара;5\nСказкина Алёна;4\n")
     node.answers[:0] = [down()] * 2
     assert "2 signed records wait" in office.press("Sign 2 marks")
-    waiting = next(entry for entry in session.entries() if entry.records[0].kind == "subject_result")
+    waiting = next(entry for entry in computer.entries() if entry.records[0].kind == "subject_result")
     node.answers[:] = [repetition([waiting.records[0].hash]), *["accept"] * 9]
     office.get("signed")
     office.press("Send now")
@@ -156,18 +138,16 @@ def test_a_list_is_taken_back_though_a_part_of_it_was_signed_again(
     assert "The list is taken back." in office.press("Take it back")
 
 
-def test_whom_a_name_means_is_said_by_a_person(session: Session, office: OfficeClient) -> None:
+def test_whom_a_name_means_is_said_by_a_person(computer: Computer, office: OfficeClient) -> None:
     """Two namesakes, first taken for each other: their marks follow the last answer."""
     text = read(office, "Тридевятов Иван;5\nТридевятов Иван;3\nВыдумкина Варвара;4\n")
     assert "Who is it? Тридевятов Иван" in text
     office.press("Next", **{"pupil-0": "5b-09", "pupil-1": "-"})
     office.press("Sign 2 marks")
-    assert marks(session) == [("5b-09", "q1", "5"), ("7a-03", "q1", "4")]
+    assert computer.marks("term", "value") == [("5b-09", "q1", "5"), ("7a-03", "q1", "4")]
 
 
-def test_a_corrected_file_keeps_the_facts_and_asks_for_its_pupils(
-    session: Session, office: OfficeClient
-) -> None:
+def test_a_corrected_file_keeps_the_facts_and_asks_for_its_pupils(office: OfficeClient) -> None:
     """The wrong row above them is deleted, so their rows have moved."""
     rows = "Тридевятов Иван;5\nТридевятов Иван;3\nСказкина Алёна;4\n"
     read(office, f"Выдумкина Варвара;7\n{rows}")
@@ -176,7 +156,7 @@ def test_a_corrected_file_keeps_the_facts_and_asks_for_its_pupils(
     assert "Who is it? Тридевятов Иван" in text and "Which term is it?" not in text
 
 
-def test_an_older_page_signs_what_it_shows(session: Session, office: OfficeClient) -> None:
+def test_an_older_page_signs_what_it_shows(computer: Computer, office: OfficeClient) -> None:
     """Two tabs with one file: the term was corrected in the second, and the first is signed."""
     read(office, "Выдумкина Варвара;5\n")
     first = office.html, office.url
@@ -184,12 +164,10 @@ def test_an_older_page_signs_what_it_shows(session: Session, office: OfficeClien
     office.press("Change it", value="q2")
     office.html, office.url = first
     office.press("Sign 1 mark")
-    assert marks(session) == [("7a-03", "q1", "5")]
+    assert computer.marks("term", "value") == [("7a-03", "q1", "5")]
 
 
-def test_a_conflict_can_be_corrected_after_the_rest_was_signed(
-    session: Session, office: OfficeClient
-) -> None:
+def test_a_conflict_can_be_corrected_after_the_rest_was_signed(office: OfficeClient) -> None:
     """The cell says what the ledger has."""
     read(office, "Выдумкина Варвара;5\n")
     office.press("Sign 1 mark")
@@ -201,7 +179,7 @@ def test_a_conflict_can_be_corrected_after_the_rest_was_signed(
 
 
 def test_of_a_contest_s_protocol_only_the_own_pupils_are_taken(
-    session: Session, office: OfficeClient
+    computer: Computer, office: OfficeClient
 ) -> None:
     """The neighbours' winner has the name of a pupil here, and nothing of hers is recorded."""
     rows = [
@@ -216,9 +194,7 @@ def test_of_a_contest_s_protocol_only_the_own_pupils_are_taken(
     answer(office, {"Which of these is your school?": "Школа 7"})
     answer(office, {"Which contest is it?": "ВсОШ"})
     office.press("Sign 1 record")
-    awards = [
-        record for entry in session.entries() for record in entry.records if record.kind == "contest_award"
-    ]
+    awards = [record for record in computer.records() if record.kind == "contest_award"]
     assert [record.fields["status"] for record in awards] == ["prizewinner"]
 
 
@@ -232,7 +208,7 @@ def test_a_text_can_be_read_in_another_encoding(office: OfficeClient) -> None:
 # Class lists
 
 
-def test_a_class_list_needs_what_the_families_were_told(session: Session, office: OfficeClient) -> None:
+def test_a_class_list_needs_what_the_families_were_told(computer: Computer, office: OfficeClient) -> None:
     """Nobody is enrolled before the notice is named; then each child with a tick is."""
     roster = "Фамилия;Имя;Класс\nЛукоморьева;Злата;7а\nБаюнов;Савва;7а\n"
     assert "The notice that the families were shown" in choose(office, "7а.csv", roster.encode())
@@ -240,20 +216,20 @@ def test_a_class_list_needs_what_the_families_were_told(session: Session, office
     text = office.press("Enrol the children with a tick")
     assert "2 pupils are enrolled." in text, "their notices are records too, and are not counted as pupils"
     assert {"Лукоморьева Злата", "Баюнов Савва"} <= {
-        pupil.name for pupil in session.register().pupils.values()
+        pupil.name for pupil in computer.register().pupils.values()
     }
 
 
-def test_a_child_without_a_tick_is_not_enrolled(session: Session, office: OfficeClient) -> None:
+def test_a_child_without_a_tick_is_not_enrolled(computer: Computer, office: OfficeClient) -> None:
     """Who is in the class register already has none."""
     text = choose_class(office, "Сказкина;Алёна;7а\nЛукоморьева;Злата;7а\nБаюнов;Савва;7а\n")
     assert "enrolled already" in text
     office.press("Enrol the children with a tick", enrol="A4")
-    names = [pupil.name for pupil in session.register().pupils.values()]
+    names = [pupil.name for pupil in computer.register().pupils.values()]
     assert "Баюнов Савва" in names and "Лукоморьева Злата" not in names
 
 
-def test_two_tabs_with_a_class_list_enrol_each_child_once(session: Session, office: OfficeClient) -> None:
+def test_two_tabs_with_a_class_list_enrol_each_child_once(computer: Computer, office: OfficeClient) -> None:
     """Both pages were there before either was signed. A second portfolio of a child would stay for good."""
     choose_class(office, "Лукоморьева;Злата;7а\n")
     first = office.html, office.url
@@ -261,12 +237,10 @@ def test_two_tabs_with_a_class_list_enrol_each_child_once(session: Session, offi
     office.press("Enrol the children with a tick")
     office.html, office.url = first
     office.press("Enrol the children with a tick")
-    assert [pupil.name for pupil in session.register().pupils.values()].count("Лукоморьева Злата") == 1
+    assert [pupil.name for pupil in computer.register().pupils.values()].count("Лукоморьева Злата") == 1
 
 
-def test_without_a_node_nobody_is_called_enrolled(
-    session: Session, node: ScriptedNode, office: OfficeClient
-) -> None:
+def test_without_a_node_nobody_is_called_enrolled(node: ScriptedNode, office: OfficeClient) -> None:
     """The list waits, and the node may refuse it yet."""
     choose_class(office, "Лукоморьева;Злата;7а\n")
     node.answers[:] = [down()] * 9
@@ -278,7 +252,7 @@ def test_without_a_node_nobody_is_called_enrolled(
 
 
 def test_a_list_that_waits_is_not_signed_twice(
-    session: Session, node: ScriptedNode, office: OfficeClient
+    computer: Computer, node: ScriptedNode, office: OfficeClient
 ) -> None:
     """Without a node: back to the page that was signed, and the same file once more."""
     read(office, "Выдумкина Варвара;5\n")
@@ -290,11 +264,11 @@ def test_a_list_that_waits_is_not_signed_twice(
     assert waits in office.press("Sign 1 mark")
     assert waits in read(office, "Выдумкина Варвара;5\nСказкина Алёна;4\n")
     office.press("Sign 1 mark")
-    assert marks(session) == [("7a-01", "q1", "4"), ("7a-03", "q1", "5")]
+    assert computer.marks("term", "value") == [("7a-01", "q1", "4"), ("7a-03", "q1", "5")]
 
 
 def test_two_tabs_sign_no_two_marks_for_one_thing(
-    session: Session, node: ScriptedNode, office: OfficeClient
+    computer: Computer, node: ScriptedNode, office: OfficeClient
 ) -> None:
     """Without a node nobody else would say so before the evening."""
     read(office, "Выдумкина Варвара;5\n")
@@ -304,40 +278,29 @@ def test_two_tabs_sign_no_two_marks_for_one_thing(
     office.press("Sign 1 mark")
     office.html, office.url = first
     assert "waits here with other content" in office.press("Sign 1 mark")
-    assert marks(session) == [("7a-03", "q1", "4")]
+    assert computer.marks("term", "value") == [("7a-03", "q1", "4")]
 
 
 @pytest.mark.filterwarnings("ignore::aiohttp.BadContentDispositionHeader")
-def test_the_name_of_a_file_may_have_semicolons(office: OfficeClient) -> None:
-    """Aiohttp warns of it, and would lose the file."""
-    assert "7а; 7б; 7в.csv" in choose(office, "7а; 7б; 7в.csv", "Ученик;Отметка\nСказкина Алёна;5\n".encode())
-
-
-def test_what_is_no_list_says_so_and_changes_nothing(session: Session, office: OfficeClient) -> None:
+def test_what_is_no_list_says_so_and_changes_nothing(office: OfficeClient) -> None:
     """A PDF, an empty file, no file."""
     assert "save it as XLSX or CSV" in choose(office, "scan.pdf", b"%PDF-1.4")
     assert "empty" in choose(office, "empty.csv", b"")
     office.get("import")
     assert "choose a file first" in office.press("Next")
+    name = "7а; 7б; 7в.csv"  # aiohttp warns of the semicolons, and would lose the file
+    assert name in choose(office, name, "Ученик;Отметка\nСказкина Алёна;5\n".encode())
 
 
 def test_a_network_that_asks_to_log_in_loses_nothing(
     office: OfficeClient, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """A hotel's page answers in the place of the node: it is told from one, and the list goes afterwards."""
-
-    def answer_as_a_hotel(_: HttpClient, procedure: Procedure[object]) -> object:
-        welcome = Response(status=200, body=b"<h1>Welcome</h1>", content_type="text/html")
-        try:
-            next(procedure)
-            while True:
-                procedure.throw(OtherAnswer("http://hotel.example", welcome))
-        except StopIteration as end:
-            return end.value
-
+    welcome = Response(status=200, body=b"<h1>Welcome</h1>", content_type="text/html")
+    hotel = OtherAnswer("http://hotel.example", welcome)
     read(office, "Выдумкина Варвара;5\nСказкина Алёна;4\n")
     with monkeypatch.context() as away:
-        away.setattr(HttpClient, "run", answer_as_a_hotel)
+        away.setattr(HttpClient, "run", lambda _, procedure: drive(procedure, lambda _: hotel))
         said = office.press("Sign 2 marks")
         assert "If this network asks to log in" in said and "2 signed records wait" in said
     office.get("signed")

@@ -15,10 +15,10 @@ from cli.web.answers import Answer, GoTo, Page, PageRequest
 from cli.web.office import Office, Route
 from cli.workspace.settings import Workspace, open_workspace
 from ledger.crypto import SigningKey
-from tests.cli.commands.test_staff_commands import Session
 from tests.cli.web.test_pupils import AWARD, TIHON
+from tests.support.clerks import Computer
 from tests.support.memory_ledger import World, key
-from tests.support.office_client import OfficeClient
+from tests.support.office_client import OfficeClient, unlocked_office
 from tests.support.office_pages import new_record
 from tests.support.staff_workspace import PASSPHRASE, connected
 
@@ -29,9 +29,8 @@ OWN_KEY = key("visitor").public_key.hex()
 @pytest.fixture
 def tab(office: OfficeClient) -> Iterator[OfficeClient]:
     """Another tab of the same browser."""
-    made = OfficeClient(address=office.at("classes"), of=office)
-    yield made
-    made.close()
+    with OfficeClient(address=office.at("classes"), of=office) as made:
+        yield made
 
 
 def test_these_pages_alone_need_no_passphrase() -> None:
@@ -132,12 +131,12 @@ def test_a_number_is_good_for_its_own_form(office: OfficeClient) -> None:
     assert (office.status, office.saved) == (409, b"")
 
 
-def test_the_node_s_address_is_behind_the_passphrase(session: Session, office: OfficeClient) -> None:
+def test_the_node_s_address_is_behind_the_passphrase(computer: Computer, office: OfficeClient) -> None:
     """A visitor types the address of his relay, from a page that was left open."""
     office.get("connect")
     office.lock()
     office.press("Connect", url="https://relay.example")
-    assert open_workspace(session.workspace.home).settings.url == session.workspace.settings.url
+    assert open_workspace(computer.home).settings.url == computer.workspace.settings.url
     assert NOTHING_DONE in office.press("Open", passphrase=PASSPHRASE)
 
 
@@ -210,8 +209,7 @@ def test_a_page_that_is_ready_only_after_the_lock_is_not_shown(
     routes = [Route(path="slow", screen=slow, method=method) for method in ("GET", "POST")]
     monkeypatch.setattr(run, "ROUTES", (*run.ROUTES, *routes))
     connected(tmp_path / "home", World())
-    office = OfficeClient(tmp_path / "home")
-    office.press("Open", passphrase=PASSPHRASE)
+    office = unlocked_office(tmp_path / "home")
     tab = OfficeClient(address=office.at("classes"), of=office)
     assert "Your passphrase opens" in office.get("slow")
     tab.close()

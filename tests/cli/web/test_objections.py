@@ -4,31 +4,25 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from datetime import UTC, datetime
-from pathlib import Path
 from typing import Any
 
 import pytest
 
 from ledger.records.record_types import school_year
 from node.protocol.messages import ProblemAnswer
-from tests.support.agencies import Nodes
-from tests.support.agencies import nodes as nodes
-from tests.support.clerks import RESULTS, Clerk, enrolled_clerk
+from tests.support.clerks import RESULTS, Clerk
 from tests.support.family_slips import HeldSlip, slips_of
-from tests.support.office_client import OfficeClient
-from tests.support.staff_workspace import PASSPHRASE
+from tests.support.office_client import OfficeClient, unlocked_office
+
+pytestmark = pytest.mark.slow
 
 TODAY = datetime.now(UTC).date()
 SAID = "The family says: 4 is right, not 5."
 
 
-@pytest.fixture
-def clerk(tmp_path: Path, nodes: Nodes) -> Clerk:
-    """A clerk whose class has marks in algebra: Alyona a 5, Borya a 4."""
-    made = enrolled_clerk(tmp_path, nodes)
-    marks = RESULTS.replace("2024/2025", school_year(TODAY))
-    made.type("import", made.file("marks.csv", marks), "--yes")
-    return made
+@pytest.fixture(autouse=True)
+def _marks_of_this_year(clerk: Clerk) -> None:
+    clerk.type("import", clerk.file("marks.csv", RESULTS.replace("2024/2025", school_year(TODAY))), "--yes")
 
 
 @pytest.fixture
@@ -43,10 +37,8 @@ def office(clerk: Clerk, slip: HeldSlip) -> Iterator[OfficeClient]:
     slip.ask("dispute", {"record": slip.record("subject_result"), "reason": "wrong_fact", "right": "4"})
     assert "1 record signed here is wrong" in clerk.type("outbox", "send").stderr
     assert "is wrong" not in clerk.type("outbox", "send").stderr, "it is told once"
-    client = OfficeClient(clerk.home)
-    client.press("Open", passphrase=PASSPHRASE)
-    yield client
-    client.close()
+    with unlocked_office(clerk.home) as office:
+        yield office
 
 
 def mark(slip: HeldSlip) -> dict[str, Any]:
@@ -56,7 +48,6 @@ def mark(slip: HeldSlip) -> dict[str, Any]:
     return found
 
 
-@pytest.mark.slow
 def test_a_correction_to_the_named_value_closes_an_objection(
     clerk: Clerk, office: OfficeClient, slip: HeldSlip
 ) -> None:
@@ -70,7 +61,6 @@ def test_a_correction_to_the_named_value_closes_an_objection(
     assert "The family says" not in office.get("classes")
 
 
-@pytest.mark.slow
 def test_another_correction_closes_no_objection(clerk: Clerk, office: OfficeClient, slip: HeldSlip) -> None:
     """Until the family takes it back."""
     office.get("classes")
@@ -87,7 +77,6 @@ def test_another_correction_closes_no_objection(clerk: Clerk, office: OfficeClie
     assert "The family says" not in office.get("classes")
 
 
-@pytest.mark.slow
 def test_the_family_reads_the_schools_answer(clerk: Clerk, office: OfficeClient, slip: HeldSlip) -> None:
     """The objection stands all the same, but nobody in the office is asked again."""
     office.get("classes")
@@ -101,7 +90,6 @@ def test_the_family_reads_the_schools_answer(clerk: Clerk, office: OfficeClient,
     assert f"{SAID} The school answered on" in office.text
 
 
-@pytest.mark.slow
 def test_a_family_names_no_value_that_the_record_cannot_have(slip: HeldSlip) -> None:
     """Or it would write a text of its own."""
     target = slip.record("subject_result")
@@ -110,15 +98,13 @@ def test_a_family_names_no_value_that_the_record_cannot_have(slip: HeldSlip) -> 
             slip.ask("dispute", {"record": target, "reason": "wrong_fact", "right": right})
 
 
-@pytest.mark.slow
 def test_what_a_parent_has_erased_is_hidden_in_the_office(clerk: Clerk, slip: HeldSlip) -> None:
     """And no mark is called missing."""
     head, *rows = RESULTS.replace("2024/2025", school_year(TODAY)).splitlines()
     more = [row.replace("q1", term) for term in ("q2", "q3", "q4") for row in rows]
     more += [row.replace("q1", "year").replace(";term", ";year") for row in rows]
     clerk.type("import", clerk.file("more.csv", "\n".join([head, *more])), "--yes")
-    client = OfficeClient(clerk.home)
-    client.press("Open", passphrase=PASSPHRASE)
+    client = unlocked_office(clerk.home)
     client.press("Find", typed="Сказкина")
     assert "Алгебра" in client.text
     slip.ask("erase", {"kinds": ["subject_result"], "period": ""})

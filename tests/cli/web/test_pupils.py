@@ -7,26 +7,27 @@ import hashlib
 import os
 import time
 from collections.abc import Sequence
-from typing import Any, TypeVar, cast
+from typing import Any
 
 import pytest
 
 from cli.imports.reader import FILE_BYTES_MAX
 from ledger.records.record import Record
 from node.protocol.http_client import HttpClient
-from node.protocol.messages import ProblemDocument, Procedure
-from tests.cli.commands.test_staff_commands import Session
+from node.protocol.messages import ProblemDocument
+from tests.support.clerks import MARK_FIELDS, Computer
 from tests.support.office_client import OfficeClient
 from tests.support.office_pages import (
     chosen,
     fill_in,
     new_record,
+    open_class,
     open_pupil,
     press_record,
     say_what_is_wrong,
 )
 from tests.support.pupil_changes import join, refile
-from tests.support.staff_workspace import PASSPHRASE, ScriptedNode, down
+from tests.support.staff_workspace import PASSPHRASE, ScriptedNode, down, drive
 
 TIHON = "Небывалов Тихон Тридевятович"
 ALENA = "Сказкина Алёна Баюновна"
@@ -50,9 +51,9 @@ def said(records: Sequence[Record]) -> list[dict[str, Any]]:
     ]
 
 
-def by_hand(session: Session) -> list[Record]:
+def by_hand(computer: Computer) -> list[Record]:
     """All that was signed after the class list."""
-    return [record for entry in session.entries()[1:] for record in entry.records]
+    return [record for entry in computer.entries()[1:] for record in entry.records]
 
 
 def test_a_pupil_is_found_by_a_part_of_the_name_which_no_address_has(office: OfficeClient) -> None:
@@ -64,18 +65,18 @@ def test_a_pupil_is_found_by_a_part_of_the_name_which_no_address_has(office: Off
     assert "Nobody is called so" in office.press("Find", typed="Кощеев")
 
 
-def test_a_record_by_hand_is_that_of_the_command(session: Session, office: OfficeClient) -> None:
+def test_a_record_by_hand_is_that_of_the_command(computer: Computer, office: OfficeClient) -> None:
     """Shown before it is signed; signed once, though its page is sent again."""
     new_record(office, TIHON, "contest_award")
     assert "missing" in fill_in(office, AWARD | {"level": ""})
-    assert by_hand(session) == []
+    assert by_hand(computer) == []
     assert "Result won" in fill_in(office, AWARD)
     shown = office.url
     assert "Recorded." in office.press("Sign")
     office._go("GET", shown)
     assert "This was signed before." in office.press("Sign")
-    session.type("append", "contest_award", "--pupil", "7a-01", *TYPED)
-    page, command = by_hand(session)
+    computer.type("append", "contest_award", "--pupil", "7a-01", *TYPED)
+    page, command = by_hand(computer)
     assert said([page]) == said([command])
 
 
@@ -133,19 +134,19 @@ def test_today_is_the_day_at_this_computer(office: OfficeClient, monkeypatch: py
     time.tzset()
 
 
-def test_what_stands_otherwise_is_corrected(session: Session, office: OfficeClient) -> None:
+def test_what_stands_otherwise_is_corrected(computer: Computer, office: OfficeClient) -> None:
     """Nobody has to know that it was recorded before, nor by whom."""
     award(office)
     new_record(office, TIHON, "contest_award")
     text = fill_in(office, AWARD | {"status": "prizewinner"})
     assert "Something else is recorded" in text and "Result won won a prize" in text
     office.press("Sign")
-    first, second = by_hand(session)
+    first, second = by_hand(computer)
     assert second.supersedes == first.hash
 
 
 @pytest.mark.slow
-def test_mistakes_are_mended_as_by_command(session: Session, office: OfficeClient) -> None:
+def test_mistakes_are_mended_as_by_command(computer: Computer, office: OfficeClient) -> None:
     """Corrected, moved to the right pupil, withdrawn there; old and new stand side by side before."""
     award(office)
     say_what_is_wrong(office, "VSOSH", "fields")
@@ -157,29 +158,22 @@ def test_mistakes_are_mended_as_by_command(session: Session, office: OfficeClien
     open_pupil(office, "Выдумкина Варвара")
     say_what_is_wrong(office, "VSOSH", "record", reason="court")
     assert "Recorded." in office.press("Sign")
-    page = by_hand(session)
-    session.type("append", "contest_award", "--pupil", "7a-01", *TYPED)
-    session.type("correct", by_hand(session)[-1].hash.hex(), "status=participant", "--yes")
-    refile(session, by_hand(session)[-1].hash.hex(), "7a-03")
-    right = next(one for one in by_hand(session)[len(page) :] if one.subject == page[-1].subject)
-    session.type("withdraw", right.hash.hex(), "--reason", "court", "--yes")
-    assert said(page) == said(by_hand(session)[len(page) :])
+    page = by_hand(computer)
+    computer.type("append", "contest_award", "--pupil", "7a-01", *TYPED)
+    computer.type("correct", by_hand(computer)[-1].hash.hex(), "status=participant", "--yes")
+    refile(computer, by_hand(computer)[-1].hash.hex(), "7a-03")
+    right = next(one for one in by_hand(computer)[len(page) :] if one.subject == page[-1].subject)
+    computer.type("withdraw", right.hash.hex(), "--reason", "court", "--yes")
+    assert said(page) == said(by_hand(computer)[len(page) :])
 
 
 @pytest.mark.slow
-def test_what_a_form_does_not_offer_stays_as_it_was(session: Session, office: OfficeClient) -> None:
+def test_what_a_form_does_not_offer_stays_as_it_was(computer: Computer, office: OfficeClient) -> None:
     """A mark of years ago keeps its school year, a project the fingerprint of its file."""
-    mark = [
-        "school_year=2021/2022",
-        "term=q1",
-        "subject_code=Алгебра",
-        "scale=ru5",
-        "value=4",
-        "result_type=term",
-    ]
-    session.type("append", "subject_result", "--pupil", "7a-02", *mark)
+    mark = ["school_year=2021/2022", *MARK_FIELDS[1:-1], "value=4"]
+    computer.type("append", "subject_result", "--pupil", "7a-02", *mark)
     project = ["title_code=P1", "role_code=author", "date=2026-10-12", f"evidence_hash={'ab' * 32}"]
-    session.type("append", "project", "--pupil", "7a-02", *project)
+    computer.type("append", "project", "--pupil", "7a-02", *project)
     open_pupil(office, TIHON)
     say_what_is_wrong(office, "P1", "fields")
     fill_in(office, {"role_code": "leader"})
@@ -188,41 +182,39 @@ def test_what_a_form_does_not_offer_stays_as_it_was(session: Session, office: Of
     say_what_is_wrong(office, "4", "fields")
     fill_in(office, {"value": "5"})
     office.press("Sign")
-    project_now, mark_now = by_hand(session)[2:]
-    assert project_now.fields == by_hand(session)[1].fields | {"role_code": "leader"}
-    assert mark_now.fields == by_hand(session)[0].fields | {"value": "5"}
-    session.type("withdraw", mark_now.hash.hex(), "--reason", "court", "--yes")
+    project_now, mark_now = by_hand(computer)[2:]
+    assert project_now.fields == by_hand(computer)[1].fields | {"role_code": "leader"}
+    assert mark_now.fields == by_hand(computer)[0].fields | {"value": "5"}
+    computer.type("withdraw", mark_now.hash.hex(), "--reason", "court", "--yes")
     assert "marks from 2 to 5" in new_record(office, TIHON, "subject_result")
 
 
 @pytest.mark.slow
-def test_a_large_file_has_its_own_fingerprint(session: Session, office: OfficeClient) -> None:
+def test_a_large_file_has_its_own_fingerprint(computer: Computer, office: OfficeClient) -> None:
     """A project's film is larger than any list may be."""
     film = os.urandom(FILE_BYTES_MAX + 100_000)
     new_record(office, TIHON, "project")
     typed = {"field-title_code": "P1", "field-role_code": "author", "field-date": "2026-10-12"}
     office.press("Check it", {"field-evidence_hash": ("film.mp4", film)}, **typed)
     office.press("Sign")
-    assert by_hand(session)[0].fields["evidence_hash"] == hashlib.sha256(film).hexdigest()
+    assert by_hand(computer)[0].fields["evidence_hash"] == hashlib.sha256(film).hexdigest()
 
 
-def test_a_class_moves_up_without_who_repeats_the_year(session: Session, office: OfficeClient) -> None:
+def test_a_class_moves_up_without_who_repeats_the_year(computer: Computer, office: OfficeClient) -> None:
     """As by command, but for one tick."""
-    office.get("classes")
-    office.follow("7а")
+    open_class(office)
     assert ALENA in office.follow("Move up 7а")
     chosen = [value for name, value in office.page.forms[-1].fields if name == "chosen"]
     text = office.press("Check it", date="2026-11-02", chosen=chosen[:2])
     assert "7а 8а" in text and "Is that meant?" in text
     assert "Recorded." in office.press("Sign")
-    moved = {one.local_id: one.class_name for one in session.register().pupils.values()}
+    moved = {one.local_id: one.class_name for one in computer.register().pupils.values()}
     assert sorted(moved[name] for name in ("7a-01", "7a-02", "7a-03")) == ["7а", "8а", "8а"]
 
 
 def test_who_repeats_the_year_is_remembered(office: OfficeClient) -> None:
     """The page asks for another day, and nobody takes away the tick again."""
-    office.get("classes")
-    office.follow("7а")
+    open_class(office)
     office.follow("Move up 7а")
     ticked = [one for one in office.page.forms[-1].fields if one[0] == "chosen"][:2]
     text = office.press("Check it", date="2026-09-01", chosen=[value for _, value in ticked])
@@ -231,10 +223,9 @@ def test_who_repeats_the_year_is_remembered(office: OfficeClient) -> None:
     assert [one for one in office.page.forms[-1].fields if one[0] == "chosen"] == ticked
 
 
-def test_who_left_since_does_not_move_up(session: Session, office: OfficeClient) -> None:
+def test_who_left_since_does_not_move_up(computer: Computer, office: OfficeClient) -> None:
     """The page with the whole class was there before, in another tab."""
-    office.get("classes")
-    office.follow("7а")
+    open_class(office)
     office.follow("Move up 7а")
     office.press("Check it", date="2026-12-22")
     page = office.html, office.url
@@ -244,56 +235,44 @@ def test_who_left_since_does_not_move_up(session: Session, office: OfficeClient)
     office.press("Sign")
     office.html, office.url = page
     assert "Nothing was done" in office.press("Sign")
-    assert session.register().pupils["7a-02"].left
+    assert computer.register().pupils["7a-02"].left
 
 
-def test_a_pupil_has_two_numbers_leaves_and_is_renamed(session: Session, office: OfficeClient) -> None:
+def test_a_pupil_has_two_numbers_leaves_and_is_renamed(computer: Computer, office: OfficeClient) -> None:
     """What moves one pupil; the register follows."""
     open_pupil(office, TIHON)
     office.follow("Enrolled twice")
     office.press("Check it", other=chosen(office, "Тридевятов Иван · 5b-09"))
     assert "Recorded." in office.press("Sign")
-    assert session.register().pupils["5b-09"].alias_of == "7a-02"
+    assert computer.register().pupils["5b-09"].alias_of == "7a-02"
     office.follow("Leaves the school")
     fill_in(office, {"exit_type": "transferred", "date": "2026-12-12"})
     assert "left 12 Dec 2026" in office.press("Sign")
     office.follow("Another class or name")
     assert "Небывалов-Сказкин Тихон" in office.press("Change", name="Небывалов-Сказкин Тихон")
-    pupil = session.register().pupils["7a-02"]
+    pupil = computer.register().pupils["7a-02"]
     assert (pupil.name, pupil.left) == ("Небывалов-Сказкин Тихон", "2026-12-12, transferred")
 
 
-def test_nothing_is_recorded_under_a_second_number(session: Session, office: OfficeClient) -> None:
+def test_nothing_is_recorded_under_a_second_number(computer: Computer, office: OfficeClient) -> None:
     """A fact could stand under both."""
-    join(session, "7a-01", "7a-02", offline=True)
+    join(computer, "7a-01", "7a-02", offline=True)
     new_record(office, TIHON, "contest_award")
     assert "enrolled twice: see 7a-01" in fill_in(office, AWARD)
 
 
-Result = TypeVar("Result")
-
-
 def test_without_a_network_a_change_waits_and_is_not_called_done(
-    session: Session, office: OfficeClient, monkeypatch: pytest.MonkeyPatch
+    computer: Computer, office: OfficeClient, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The node has not judged it yet."""
-
-    def unreachable(_: object, procedure: Procedure[Result]) -> Result:
-        try:
-            next(procedure)
-            while True:
-                procedure.throw(down())
-        except StopIteration as stop:
-            return cast(Result, stop.value)
-
-    monkeypatch.setattr(HttpClient, "run", unreachable)
+    monkeypatch.setattr(HttpClient, "run", lambda _, procedure: drive(procedure, lambda _: down()))
     text = award(office)
     assert "It waits on this computer" in text and "waits to be sent" in text
     assert "Recorded." not in text
 
 
 def test_no_page_shows_a_pseudonym_or_a_hash(
-    session: Session, office: OfficeClient, node: ScriptedNode
+    computer: Computer, office: OfficeClient, node: ScriptedNode
 ) -> None:
     """Neither in what it says, nor in its addresses."""
     award(office)
@@ -305,6 +284,6 @@ def test_no_page_shows_a_pseudonym_or_a_hash(
         open_pupil(office, TIHON)
         office.follow(next(one for one in office.page.links if link in one))
         pages.append(office.html)
-    secrets = [one.pseudonym for one in session.register().pupils.values()]
-    secrets += [record.hash for entry in session.entries() for record in entry.records]
+    secrets = [one.pseudonym for one in computer.register().pupils.values()]
+    secrets += [record.hash for record in computer.records()]
     assert not [one for one in secrets if any(one.hex()[:8] in page for page in pages)]

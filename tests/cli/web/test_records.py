@@ -3,19 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from pathlib import Path
 
 import pytest
 
-from cli.workspace.corrections import read_signed
-from ledger.records.record_types import is_withdrawal
-from tests.support.agencies import Nodes
-from tests.support.agencies import nodes as nodes
-from tests.support.clerks import Clerk, enrolled_clerk
-from tests.support.office_client import OfficeClient
+from tests.support.clerks import Clerk, live_records
+from tests.support.office_client import OfficeClient, unlocked_office
 from tests.support.office_pages import chosen, open_pupil, press_record
-from tests.support.pupil_changes import at_work
-from tests.support.staff_workspace import PASSPHRASE
 
 ALENA, TIHON = "Сказкина Алёна", "Небывалов Тихон"
 AWARDS = (
@@ -26,28 +19,17 @@ AWARDS = (
 
 
 @pytest.fixture
-def clerk(tmp_path: Path, nodes: Nodes) -> Clerk:
-    """A clerk who has recorded the results of two pupils in one contest."""
-    made = enrolled_clerk(tmp_path, nodes)
-    made.type("import", made.file("awards.csv", AWARDS), "--yes")
-    return made
-
-
-@pytest.fixture
 def office(clerk: Clerk) -> Iterator[OfficeClient]:
-    client = OfficeClient(clerk.home)
-    client.press("Open", passphrase=PASSPHRASE)
-    yield client
-    client.close()
+    """The office of a clerk who has recorded the results of two pupils in one contest."""
+    clerk.type("import", clerk.file("awards.csv", AWARDS), "--yes")
+    with unlocked_office(clerk.home) as office:
+        yield office
 
 
 def awards(clerk: Clerk) -> dict[str, str]:
     """The results that stand, by pupil."""
-    with at_work(clerk) as session:
-        live = read_signed(session.outbox.entries(), session.record_schema).live()
-        names = {one.pseudonym: one.name for one in session.register.pupils.values()}
-        found = [one for one in live if one.kind == "contest_award" and not is_withdrawal(one.fields)]
-    return {names[one.subject]: one.fields["status"] for one in found}
+    names = {pupil.pseudonym: pupil.name for pupil in clerk.register().pupils.values()}
+    return {names[award.subject]: award.fields["status"] for award in live_records(clerk, "contest_award")}
 
 
 @pytest.mark.slow

@@ -8,49 +8,40 @@ from pathlib import Path
 import pytest
 
 from cli.web.office import read_preferences
-from tests.support.agencies import Nodes, found_agencies
-from tests.support.agencies import nodes as nodes
+from tests.support.agencies import Nodes
 from tests.support.clerks import Clerk, clerk_of, grant
-from tests.support.office_client import OfficeClient
-from tests.support.staff_workspace import PASSPHRASE
+from tests.support.memory_ledger import key
+from tests.support.office_client import OfficeClient, unlocked_office
+
+
+def public(name: str) -> str:
+    return key(f"district {name}").public_key.hex()
 
 
 @pytest.fixture
-def clerks(tmp_path: Path) -> dict[str, Clerk]:
-    """A clerk with a class that waits, and two colleagues."""
-    agency = found_agencies(tmp_path / "agencies")["district"]
-    made = {name: clerk_of(agency, tmp_path / name, name) for name in ("clerk", "colleague", "stranger")}
-    made["clerk"].enrol("--offline")
-    return made
-
-
-@pytest.fixture
-def office(clerks: dict[str, Clerk]) -> Iterator[OfficeClient]:
-    client = OfficeClient(clerks["clerk"].home)
-    client.press("Open", passphrase=PASSPHRASE)
-    yield client
-    client.close()
+def office(offline_clerk: Clerk) -> Iterator[OfficeClient]:
+    with unlocked_office(offline_clerk.home) as office:
+        yield office
 
 
 @pytest.mark.slow
 def test_a_colleague_takes_over_from_the_pages(
-    clerks: dict[str, Clerk], office: OfficeClient, nodes: Nodes, tmp_path: Path
+    offline_clerk: Clerk, office: OfficeClient, nodes: Nodes, tmp_path: Path
 ) -> None:
     """Until one is named the classes say so. A file goes by stick, and a stranger's key gets nothing."""
-    clerk, colleague, stranger = clerks.values()
+    clerk, stranger = offline_clerk, public("stranger")
+    colleague = clerk_of(clerk.agency, tmp_path / "colleague", "colleague")
     nodes.serve(clerk.agency)
     grant(clerk.agency, "clerk", "colleague")
     clerk.type("outbox", "send")
     assert "Nobody can go on if you fall ill" in office.get("classes")
     office.follow("Add a colleague")
-    assert "granted this key nothing" in office.press("Add", name="a stranger", key=stranger.key)
+    assert "granted this key nothing" in office.press("Add", name="a stranger", key=stranger)
     office.get("colleagues")
     assert "Marina gets your lists from now on" in office.press("Add", name="Marina", key=colleague.key)
     office.press("Save a file")
     assert "Сказкина".encode() not in office.saved
-    other = OfficeClient(colleague.home)
-    try:
-        other.press("Open", passphrase=PASSPHRASE)
+    with unlocked_office(colleague.home) as other:
         assert "Has somebody of your school worked with pledger before?" in other.get("classes")
         other.follow("Take over from a colleague")
         file = {"file": ("names.pledger", office.saved)}
@@ -58,17 +49,15 @@ def test_a_colleague_takes_over_from_the_pages(
         other.get("colleagues")
         assert "3 pupils are new here" in other.press("Take the file", files=file, key=clerk.key)
         assert "7а" in other.get("classes")
-    finally:
-        other.close()
     assert "Nobody can go on" not in office.get("classes")
 
 
 @pytest.mark.slow
 def test_a_school_sees_which_keys_have_a_right_to_its_records(
-    clerks: dict[str, Clerk], office: OfficeClient, nodes: Nodes
+    offline_clerk: Clerk, office: OfficeClient, nodes: Nodes
 ) -> None:
     """A key that nobody knows stands out; with one key alone, the classes say what then cannot be done."""
-    agency, alone = clerks["clerk"].agency, "Your school has one key"
+    agency, alone = offline_clerk.agency, "Your school has one key"
 
     def ask() -> str:
         office.get("settings")
@@ -83,14 +72,14 @@ def test_a_school_sees_which_keys_have_a_right_to_its_records(
     grant(agency, "stranger", unit="school-2")
     grant(agency, "colleague", kinds=())
     told = ask()
-    assert clerks["colleague"].key[:4] in told and "clerk, may only confirm" in told
-    assert clerks["stranger"].key[:4] not in told and "school-2" not in told
+    assert public("colleague")[:4] in told and "clerk, may only confirm" in told
+    assert public("stranger")[:4] not in told and "school-2" not in told
     assert alone not in told and alone not in office.get("classes")
 
 
-def test_language_and_time_are_as_somebody_wants_them(clerks: dict[str, Clerk], office: OfficeClient) -> None:
+def test_language_and_time_are_as_somebody_wants_them(offline_clerk: Clerk, office: OfficeClient) -> None:
     """What is chosen stands after the next start."""
     office.get("settings")
     assert "Настройки" in office.press("Save", language="ru", minutes="5", telephone="+7 000 555-01-23")
-    kept = read_preferences(clerks["clerk"].home / "office.toml")
+    kept = read_preferences(offline_clerk.home / "office.toml")
     assert (kept.lock_after_min, kept.telephone) == (5, "+7 000 555-01-23")

@@ -47,7 +47,7 @@ def erasure(kind: str) -> Envelope:
     return sign_request(action, **place, nonce=bytes(16), created_ms=HOUR * 3_600_000)  # type: ignore[arg-type]
 
 
-def desk_of(answer: object = None, unit: str = "school-1") -> Session:
+def session_with(answer: object = None, unit: str = "school-1") -> Session:
     """A workspace whose node gives one answer."""
     settings = SimpleNamespace(unit=unit)
     workspace = SimpleNamespace(settings=settings, record_schema=lambda: RECORD_SCHEMA)
@@ -59,7 +59,7 @@ def sheets_with(text: str) -> list[PrintedSheet]:
     """One sheet of each sort, with this text wherever a value of somebody else stands."""
     pupil = Pupil(local_id=text, pseudonym=bytes(32), name=text)
     made = EnteredRequest(record=b"\1" * 32)
-    wish = wish_sheet(desk_of(unit=text), pupil, [told_of(erasure(text))], made)
+    wish = wish_sheet(session_with(unit=text), pupil, [told_of(erasure(text))], made)
     slip = Slip(pupil=pupil, seed=bytes(16), link=f"https://node/{text}#00", entered=made)
     return [wish, blank_form(pupil), slip_sheet(slip, TODAY)]
 
@@ -98,4 +98,4 @@ def test_a_kind_that_is_not_in_the_list_is_refused() -> None:
         request = erasure(kind)
         answer = {"request": [request.raw, request.signature], "until": "2026-09-08"}
         with pytest.raises(Malformed, match="record schema"):
-            find_waiting(desk_of(answer), request.id.hex()[:8])
+            find_waiting(session_with(answer), request.id.hex()[:8])

@@ -5,38 +5,28 @@ from __future__ import annotations
 import socket
 import time
 from collections.abc import Iterator
-from pathlib import Path
 
 import pytest
 
 from cli.web import sender, server
-from cli.workspace.corrections import read_signed
-from ledger.records.record_types import is_withdrawal
-from tests.support.agencies import Nodes, found_agencies, wait_for
-from tests.support.agencies import nodes as nodes
-from tests.support.clerks import RESULTS, Clerk, clerk_of, grant
-from tests.support.office_client import OfficeClient
+from tests.support.agencies import Nodes, wait_for
+from tests.support.clerks import RESULTS, Clerk, go_online, grant, live_records
+from tests.support.office_client import OfficeClient, unlocked_office
 from tests.support.office_pages import say_what_is_wrong
-from tests.support.pupil_changes import at_work
 from tests.support.staff_workspace import PASSPHRASE
 
 SOON_S = 5.0
 
 
 @pytest.fixture
-def clerk(tmp_path: Path) -> Clerk:
-    """A clerk who has signed a class list without a network."""
-    clerk = clerk_of(found_agencies(tmp_path / "agencies")["district"], tmp_path / "clerk")
-    clerk.enrol("--offline")
-    return clerk
+def clerk(offline_clerk: Clerk) -> Clerk:
+    return offline_clerk
 
 
 @pytest.fixture
 def office(clerk: Clerk) -> Iterator[OfficeClient]:
-    client = OfficeClient(clerk.home)
-    client.press("Open", passphrase=PASSPHRASE)
-    yield client
-    client.close()
+    with unlocked_office(clerk.home) as office:
+        yield office
 
 
 def test_what_waits_is_said_and_sent(clerk: Clerk, office: OfficeClient, nodes: Nodes) -> None:
@@ -44,8 +34,7 @@ def test_what_waits_is_said_and_sent(clerk: Clerk, office: OfficeClient, nodes: 
     assert "These wait for the node" in office.text and "clerk-roster.csv, 6 records" in office.text
     said = office.press("Send now")
     assert "6 records wait" in said and "no answer from" in said and clerk.states() == ["waiting"]
-    nodes.serve(clerk.agency)
-    grant(clerk.agency, "clerk")
+    go_online(clerk, nodes)
     office.get("signed")
     assert "6 records are at the node now" in office.press("Send now")
     assert "recorded" in office.get("signed") and clerk.states() == ["accepted"]
@@ -72,19 +61,6 @@ def test_throwing_away_is_asked_about_first(clerk: Clerk, office: OfficeClient) 
     assert clerk.entries() == [] and not clerk.settled().pupils
 
 
-def test_what_waits_goes_by_itself(clerk: Clerk, nodes: Nodes, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Nobody has to press anything but what opens the office."""
-    monkeypatch.setattr(server, "SWEEP_S", 0.05)
-    nodes.serve(clerk.agency)
-    grant(clerk.agency, "clerk")
-    office = OfficeClient(clerk.home)
-    assert clerk.states() == ["waiting"]
-    office.press("Open", passphrase=PASSPHRASE)
-    wait_for(lambda: clerk.states() == ["accepted"], "the outbox")
-    wait_for(lambda: "everything is sent" in office.get("classes"), "the page to say so")
-    office.close()
-
-
 @pytest.mark.slow
 @pytest.mark.parametrize("is_asked", [False, True])
 def test_what_was_refused_goes_by_itself_once_the_key_is_granted(
@@ -95,8 +71,7 @@ def test_what_was_refused_goes_by_itself_once_the_key_is_granted(
     monkeypatch.setattr(sender, "PAUSE_S", 0.1)
     monkeypatch.setattr(sender, "GRANTED_S", 2.0)
     nodes.serve(clerk.agency)
-    office = OfficeClient(clerk.home)
-    office.press("Open", passphrase=PASSPHRASE)
+    office = unlocked_office(clerk.home)
     wait_for(lambda: "Your key has no rights now" in office.get("classes"), "the page to say so")
     assert clerk.states() == ["waiting"]
     assert "Your key has no rights yet" in office.press("Send now")
@@ -113,19 +88,17 @@ def test_why_nothing_goes_by_itself_is_said(clerk: Clerk, monkeypatch: pytest.Mo
     """Also of a fault that nobody has thought of: lists would else wait for ever, and nobody knew."""
     monkeypatch.setattr(server, "SWEEP_S", 0.05)
     monkeypatch.setattr(sender, "fetch_json", lambda path: 1 // 0)
-    office = OfficeClient(clerk.home)
-    office.press("Open", passphrase=PASSPHRASE)
+    office = unlocked_office(clerk.home)
     wait_for(lambda: "The program itself has failed (ZeroDivisionError" in office.get("classes"), "the page")
     office.close()
 
 
-def test_one_fault_ends_neither_sending_nor_locking(
+def test_waiting_entries_are_sent_automatically_even_after_a_fault(
     clerk: Clerk, nodes: Nodes, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The key would stay open for the rest of the day."""
     monkeypatch.setattr(server, "SWEEP_S", 0.05)
-    nodes.serve(clerk.agency)
-    grant(clerk.agency, "clerk")
+    go_online(clerk, nodes)
     send, faults = sender.OutboxSender.send_when_due, [RuntimeError()]
 
     def fail_once(self: sender.OutboxSender) -> None:
@@ -134,10 +107,11 @@ def test_one_fault_ends_neither_sending_nor_locking(
         send(self)
 
     monkeypatch.setattr(sender.OutboxSender, "send_when_due", fail_once)
-    office = OfficeClient(clerk.home)
-    office.press("Open", passphrase=PASSPHRASE)
-    wait_for(lambda: clerk.states() == ["accepted"], "the outbox")
-    office.close()
+    with OfficeClient(clerk.home) as office:
+        assert clerk.states() == ["waiting"]
+        office.press("Open", passphrase=PASSPHRASE)
+        wait_for(lambda: clerk.states() == ["accepted"], "the outbox")
+        wait_for(lambda: "everything is sent" in office.get("classes"), "the page to say so")
 
 
 def test_who_locks_and_opens_waits_for_no_node(clerk: Clerk, office: OfficeClient) -> None:
@@ -151,8 +125,7 @@ def test_who_locks_and_opens_waits_for_no_node(clerk: Clerk, office: OfficeClien
 
 def test_who_quits_waits_for_no_node(clerk: Clerk) -> None:
     """The icon would do nothing meanwhile."""
-    office = OfficeClient(clerk.home)
-    office.press("Open", passphrase=PASSPHRASE)
+    office = unlocked_office(clerk.home)
     with socket.create_server(("127.0.0.1", clerk.agency.port)):
         office.is_patient = False
         office.press("Send now")
@@ -180,8 +153,7 @@ def test_who_waits_for_a_silent_node_may_go_on(clerk: Clerk, office: OfficeClien
 @pytest.fixture
 def marks(clerk: Clerk, nodes: Nodes) -> Clerk:
     """The clerk after two marks of the first quarter are recorded."""
-    nodes.serve(clerk.agency)
-    grant(clerk.agency, "clerk")
+    go_online(clerk, nodes)
     clerk.type("import", clerk.file("marks.csv", RESULTS), "--yes")
     return clerk
 
@@ -194,12 +166,9 @@ def open_list(office: OfficeClient, title: str) -> str:
 
 def terms(clerk: Clerk) -> list[tuple[str, str]]:
     """Terms and marks that stand."""
-    with at_work(clerk) as session:
-        live = read_signed(session.outbox.entries(), session.record_schema).live()
-        fields = [
-            one.fields for one in live if one.kind == "subject_result" and not is_withdrawal(one.fields)
-        ]
-    return sorted((one["term"], one["value"]) for one in fields)
+    return sorted(
+        (mark.fields["term"], mark.fields["value"]) for mark in live_records(clerk, "subject_result")
+    )
 
 
 @pytest.mark.slow
@@ -229,7 +198,7 @@ def test_a_term_that_has_marks_already_takes_no_other_list(marks: Clerk, office:
     open_list(office, "clerk-marks.csv")
     text = office.press("Correct all 2", **{"field-term": "q2"})
     assert "take this list back" in text and "(2 records)" in text
-    assert "Sign" not in [button for form in office.page.forms for button, _, _ in form.buttons]
+    assert "Sign" not in office.buttons
     assert terms(marks) == [("q1", "4"), ("q1", "5"), ("q2", "4"), ("q2", "5")]
 
 

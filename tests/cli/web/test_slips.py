@@ -11,8 +11,7 @@ import pytest
 from cli.terminal.options import now
 from cli.workspace.slips import OPENED_FILE, without_slip
 from ledger.records.requests import number_of
-from tests.cli.commands.test_staff_commands import Session
-from tests.support.agencies import nodes as nodes
+from tests.support.clerks import Computer
 from tests.support.office_client import OfficeClient
 from tests.support.staff_workspace import PASSPHRASE
 
@@ -20,11 +19,10 @@ from tests.support.staff_workspace import PASSPHRASE
 def missing(office: OfficeClient) -> int:
     """How many families of class 7а have no slip, by the button that makes them."""
     office.get("classes")
-    buttons = [text for form in office.page.forms for text, _, _ in form.buttons]
-    return next((int(text.split()[-1]) for text in buttons if text.startswith("7а:")), 0)
+    return next((int(text.split()[-1]) for text in office.buttons if text.startswith("7а:")), 0)
 
 
-def test_slips_are_printed_once_and_forgotten(session: Session, office: OfficeClient) -> None:
+def test_slips_are_printed_once_and_forgotten(computer: Computer, office: OfficeClient) -> None:
     """After the yes no page and no file has their secrets, and nobody lacks one."""
     assert missing(office) == 3
     office.press("7а: make and print 3")
@@ -34,7 +32,7 @@ def test_slips_are_printed_once_and_forgotten(session: Session, office: OfficeCl
     assert "folded, to the family only" in office.press("Yes")
     assert missing(office) == 0
     assert "<img" not in (office._go("GET", page), office.html)[1]
-    kept = b"".join(one.read_bytes() for one in session.workspace.home.rglob("*") if one.is_file())
+    kept = b"".join(one.read_bytes() for one in computer.home.rglob("*") if one.is_file())
     assert not [one for one in seeds if one[:6].encode() in kept]
 
 
@@ -50,7 +48,7 @@ def test_the_sheets_are_there_after_the_lock(office: OfficeClient) -> None:
     assert missing(office) == 0
 
 
-def test_what_did_not_come_out_of_the_printer_is_made_anew(session: Session, office: OfficeClient) -> None:
+def test_what_did_not_come_out_of_the_printer_is_made_anew(computer: Computer, office: OfficeClient) -> None:
     """The tab was closed, the paper jammed: the secrets are gone, and the class still lacks its slips."""
     office.get("classes")
     office.press("7а: make and print 3")
@@ -60,19 +58,19 @@ def test_what_did_not_come_out_of_the_printer_is_made_anew(session: Session, off
     assert missing(office) == 3
     office.press("7а: make and print 3")
     office.press("Yes")
-    made = [one for entry in session.entries() for one in entry.records if one.kind == "family_key"]
+    made = [one for one in computer.records() if one.kind == "family_key"]
     assert len({one.fields["key"] for one in made}) == 6
     newest = {number_of(bytes.fromhex(one.fields["key"])) for one in made[3:]}
-    assert {one.slip for one in session.register().pupils.values() if one.class_name == "7а"} == newest
+    assert {one.slip for one in computer.register().pupils.values() if one.class_name == "7а"} == newest
 
 
-def test_a_slip_that_nobody_opened_is_made_anew_next_year(session: Session, office: OfficeClient) -> None:
+def test_a_slip_that_nobody_opened_is_made_anew_next_year(computer: Computer, office: OfficeClient) -> None:
     """It ended on 31 August. Whose family has opened one keeps it."""
     office.get("classes")
     office.press("7а: make and print 3")
     office.press("Yes")
-    home, today = session.workspace.home, now().date()
-    first, *others = (one for one in session.register().pupils.values() if one.class_name == "7а")
+    home, today = computer.home, now().date()
+    first, *others = (one for one in computer.register().pupils.values() if one.class_name == "7а")
     assert not without_slip(home, [first, *others], today)
     (home / OPENED_FILE).write_text(json.dumps([first.slip]))
     assert without_slip(home, [first, *others], today + timedelta(days=366)) == others

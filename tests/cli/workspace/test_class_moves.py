@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from pathlib import Path
-
 import pytest
 
 from cli.errors import ListRefused, Usage
@@ -12,96 +10,82 @@ from cli.workspace.file_import import school_of
 from cli.workspace.import_memory import ImportMemory
 from cli.workspace.outbox import refused
 from cli.workspace.pupil import search_pupils
-from tests.support.agencies import Nodes, found_agencies
-from tests.support.agencies import nodes as nodes
-from tests.support.clerks import NOTICE, RESULTS, ROSTER, Clerk, clerk_of, exchange, grant
+from tests.support.agencies import Nodes
+from tests.support.clerks import (
+    NOTICE,
+    RESULTS,
+    ROSTER,
+    Clerk,
+    colleague_of,
+    exchange,
+    go_online,
+    grant,
+)
 from tests.support.family_slips import slips_of
 from tests.support.pupil_changes import at_work, join, leave, move_up
 
 
-@pytest.fixture
-def clerk(tmp_path: Path) -> Clerk:
-    """A clerk of an agency whose node does not run."""
-    agency = found_agencies(tmp_path / "agencies")["district"]
-    return clerk_of(agency, tmp_path / "home")
-
-
-@pytest.fixture
-def enrolled(clerk: Clerk) -> Clerk:
-    clerk.enrol("--offline")
-    return clerk
-
-
-def online(clerk: Clerk, nodes: Nodes) -> Clerk:
-    nodes.serve(clerk.agency)
-    grant(clerk.agency, clerk.name)
-    return clerk
-
-
-def classes(clerk: Clerk) -> dict[str, str]:
-    return {one.local_id: one.class_name for one in clerk.register().pupils.values()}
-
-
-def test_a_year_of_a_class_is_taken_by_a_real_node(clerk: Clerk, nodes: Nodes) -> None:
+def test_a_year_of_a_class_is_taken_by_a_real_node(new_clerk: Clerk, nodes: Nodes) -> None:
     """Enrolled, moved on, transferred, enrolled twice: every record passes the rules, twice is once."""
-    online(clerk, nodes)
-    assert clerk.enrol()["recorded"] == 6
-    pseudonyms = clerk.register().pseudonyms()
-    assert move_up(clerk, "7", "8", "2025-09-01").value["recorded"] == 3
-    assert classes(clerk) == {"7a-01": "8а", "7a-02": "8а", "7b-01": "8б"}
-    assert leave(clerk, "7a-02", "2025-12-01").value["recorded"] == 1
-    again = leave(clerk, "7a-02", "2025-12-01").value
+    go_online(new_clerk, nodes)
+    assert new_clerk.enrol()["recorded"] == 6
+    pseudonyms = new_clerk.register().pseudonyms()
+    assert move_up(new_clerk, "7", "8", "2025-09-01").value["recorded"] == 3
+    assert new_clerk.classes() == {"7a-01": "8а", "7a-02": "8а", "7b-01": "8б"}
+    assert leave(new_clerk, "7a-02", "2025-12-01").value["recorded"] == 1
+    again = leave(new_clerk, "7a-02", "2025-12-01").value
     assert (again["recorded"], again["already_recorded"]) == (0, 1)
-    assert join(clerk, "7a-01", "7b-01").value["recorded"] == 1
-    assert clerk.register().pseudonyms() == pseudonyms
-    assert set(clerk.states()) == {"accepted"}
+    assert join(new_clerk, "7a-01", "7b-01").value["recorded"] == 1
+    assert new_clerk.register().pseudonyms() == pseudonyms
+    assert set(new_clerk.states()) == {"accepted"}
 
 
-def test_the_next_year_is_one_entry_with_what_the_register_knows(enrolled: Clerk) -> None:
+def test_the_next_year_is_one_entry_with_what_the_register_knows(offline_clerk: Clerk) -> None:
     """One signature; stage and level go on."""
-    value = move_up(enrolled, "7", "8", "2025-09-01", offline=True).value
+    value = move_up(offline_clerk, "7", "8", "2025-09-01", offline=True).value
     assert (value["waiting"], len(value["entries"])) == (3, 1)
-    records = enrolled.entries()[-1].records
+    records = offline_clerk.entries()[-1].records
     assert {one.fields["entry_type"] for one in records} == {"next_year"}
     assert {(one.fields["stage"], one.fields["class_level"]) for one in records} == {("basic", 8)}
 
 
-def test_an_enrolment_that_is_entered_late_is_no_move(clerk: Clerk, nodes: Nodes) -> None:
+def test_an_enrolment_that_is_entered_late_is_no_move(clerk: Clerk) -> None:
     """A colleague enters last year's enrolment after this year's: the pupil stays in this year's class."""
-    online(clerk, nodes)
-    clerk.enrol()
     move_up(clerk, "7а", "9а", "2026-09-01")
     move_up(clerk, "9а", "8а", "2025-09-01")
-    assert classes(clerk) == {"7a-01": "9а", "7a-02": "9а", "7b-01": "7б"}
+    assert clerk.classes() == {"7a-01": "9а", "7a-02": "9а", "7b-01": "7б"}
 
 
 @pytest.mark.parametrize(("level", "stage"), [("5", "basic"), ("10", "secondary"), ("4", "primary")])
-def test_the_stage_follows_from_the_level(enrolled: Clerk, level: str, stage: str) -> None:
+def test_the_stage_follows_from_the_level(offline_clerk: Clerk, level: str, stage: str) -> None:
     """Nobody types it."""
-    move_up(enrolled, "7", level, "2025-09-01", offline=True)
-    assert {one.fields["stage"] for one in enrolled.entries()[-1].records} == {stage}
+    move_up(offline_clerk, "7", level, "2025-09-01", offline=True)
+    assert {one.fields["stage"] for one in offline_clerk.entries()[-1].records} == {stage}
 
 
-def test_one_class_of_a_year_moves_alone(enrolled: Clerk) -> None:
+def test_one_class_of_a_year_moves_alone(offline_clerk: Clerk) -> None:
     """7а becomes what it is told to be called; 7б stays."""
-    move_up(enrolled, "7а", "8в", "2025-09-01", offline=True)
-    assert classes(enrolled) == {"7a-01": "8в", "7a-02": "8в", "7b-01": "7б"}
+    move_up(offline_clerk, "7а", "8в", "2025-09-01", offline=True)
+    assert offline_clerk.classes() == {"7a-01": "8в", "7a-02": "8в", "7b-01": "7б"}
 
 
-def test_a_class_without_a_year_is_refused(enrolled: Clerk) -> None:
+def test_a_class_without_a_year_is_refused(offline_clerk: Clerk) -> None:
     """The level of the next year is read from the name of the class."""
     with pytest.raises(Usage, match="must begin with the class level"):
-        move_up(enrolled, "7", "x", "2025-09-01", offline=True)
-    assert len(enrolled.entries()) == 1
+        move_up(offline_clerk, "7", "x", "2025-09-01", offline=True)
+    assert len(offline_clerk.entries()) == 1
 
 
-def test_who_leaves_by_a_record_stays_behind_too(enrolled: Clerk) -> None:
+def test_who_leaves_by_a_record_stays_behind_too(offline_clerk: Clerk) -> None:
     """The next year would enrol here a child who is at another school."""
     typed = ("from_org=school-1", "exit_type=transferred", "date=2025-06-01", "--offline")
-    assert "1 pupil is marked" in enrolled.type("append", "transfer", "--pupil", "7a-02", *typed).stdout
-    assert enrolled.register().pupils["7a-02"].left == "2025-06-01, transferred"
-    assert len(move_up(enrolled, "7а", "8а", "2025-09-01", offline=True).value["entries"][0]["records"]) == 1
-    assert classes(enrolled)["7a-02"] == "7а"
+    assert "1 pupil is marked" in offline_clerk.type("append", "transfer", "--pupil", "7a-02", *typed).stdout
+    assert offline_clerk.register().pupils["7a-02"].left == "2025-06-01, transferred"
+    assert (
+        len(move_up(offline_clerk, "7а", "8а", "2025-09-01", offline=True).value["entries"][0]["records"])
+        == 1
+    )
+    assert offline_clerk.classes()["7a-02"] == "7а"
 
 
 BACK = ROSTER.replace(
@@ -110,10 +94,8 @@ BACK = ROSTER.replace(
 
 
 @pytest.mark.slow
-def test_a_pupil_who_comes_back_gets_a_new_portfolio(clerk: Clerk, nodes: Nodes) -> None:
+def test_a_pupil_who_comes_back_gets_a_new_portfolio(clerk: Clerk) -> None:
     """A slip of the first stay shows nothing of the second; the former line keeps its records' names."""
-    online(clerk, nodes)
-    clerk.enrol()
     [slip] = slips_of(clerk, "7a-02")
     slip = slip.open()
     leave(clerk, "7a-02", "2025-06-01")
@@ -129,92 +111,84 @@ def test_a_pupil_who_comes_back_gets_a_new_portfolio(clerk: Clerk, nodes: Nodes)
     assert "subject_result" not in {record["kind"] for record in seen["records"]}
 
 
-def test_marks_signed_before_a_refused_return_is_mended_fit_it(enrolled: Clerk) -> None:
+def test_marks_signed_before_a_refused_return_is_mended_fit_it(offline_clerk: Clerk) -> None:
     """The return is typed again after a refusal, and has the portfolio for which marks wait."""
-    leave(enrolled, "7a-02", "2025-06-01", offline=True)
-    enrolled.enrol("--offline", roster=BACK)
-    pseudonym = enrolled.register().pseudonyms()["7a-02"]
-    with at_work(enrolled) as session:
+    leave(offline_clerk, "7a-02", "2025-06-01", offline=True)
+    offline_clerk.enrol("--offline", roster=BACK)
+    pseudonym = offline_clerk.register().pseudonyms()["7a-02"]
+    with at_work(offline_clerk) as session:
         session.outbox.update(refused(session.outbox.waiting()[-1], "author.unknown"))
-    assert enrolled.register().pseudonyms()["7a-02"] != pseudonym
-    enrolled.enrol("--offline", roster=BACK)
-    assert enrolled.register().pseudonyms()["7a-02"] == pseudonym
+    assert offline_clerk.register().pseudonyms()["7a-02"] != pseudonym
+    offline_clerk.enrol("--offline", roster=BACK)
+    assert offline_clerk.register().pseudonyms()["7a-02"] == pseudonym
 
 
-def test_a_file_with_names_means_the_portfolio_of_who_came_back(enrolled: Clerk) -> None:
+def test_a_file_with_names_means_the_portfolio_of_who_came_back(offline_clerk: Clerk) -> None:
     """Nobody is asked with each list which of two stays is meant."""
-    leave(enrolled, "7a-02", "2025-06-01", offline=True)
-    enrolled.enrol("--offline", roster=BACK)
-    with at_work(enrolled) as session:
+    leave(offline_clerk, "7a-02", "2025-06-01", offline=True)
+    offline_clerk.enrol("--offline", roster=BACK)
+    with at_work(offline_clerk) as session:
         found = school_of(session, ImportMemory()).pupils.called("Небывалов Тихон")
     assert [pupil.local_id for pupil in found] == ["7a-02"]
 
 
-def test_a_colleague_takes_the_names_after_a_pupil_came_back(
-    enrolled: Clerk, tmp_path: Path, nodes: Nodes
-) -> None:
+def test_a_colleague_takes_the_names_after_a_pupil_came_back(offline_clerk: Clerk, nodes: Nodes) -> None:
     """The colleague knows the first stay only: both stays are in the register afterwards, none is refused."""
-    online(enrolled, nodes)
-    grant(enrolled.agency, "colleague")
-    colleague = clerk_of(enrolled.agency, tmp_path / "other", "colleague")
-    exchange(enrolled, colleague)
-    leave(enrolled, "7a-02", "2025-06-01", offline=True)
-    exchange(enrolled, colleague)
-    enrolled.enrol("--offline", roster=BACK)
-    exchange(enrolled, colleague)
-    assert colleague.register().pseudonyms() == enrolled.register().pseudonyms()
+    go_online(offline_clerk, nodes)
+    colleague = colleague_of(offline_clerk)
+    leave(offline_clerk, "7a-02", "2025-06-01", offline=True)
+    exchange(offline_clerk, colleague)
+    offline_clerk.enrol("--offline", roster=BACK)
+    exchange(offline_clerk, colleague)
+    assert colleague.register().pseudonyms() == offline_clerk.register().pseudonyms()
 
 
-@pytest.mark.parametrize("wrong", [{"exit_type": "expelled"}, {"date": "2025-06-31"}, {"date": ""}])
-def test_a_leaving_that_cannot_be_changes_nothing(enrolled: Clerk, wrong: dict[str, str]) -> None:
+def test_a_leaving_that_cannot_be_changes_nothing(offline_clerk: Clerk) -> None:
     """Nobody is recorded as expelled, and no day is guessed."""
-    with pytest.raises(ListRefused):
-        leave(enrolled, "7a-02", offline=True, **{"date": "2025-06-01", **wrong})
-    assert not enrolled.register().pupils["7a-02"].left
-    assert len(enrolled.entries()) == 1
+    for wrong in ({"exit_type": "expelled"}, {"date": "2025-06-31"}, {"date": ""}):
+        with pytest.raises(ListRefused):
+            leave(offline_clerk, "7a-02", offline=True, **{"date": "2025-06-01", **wrong})
+    assert not offline_clerk.register().pupils["7a-02"].left
+    assert len(offline_clerk.entries()) == 1
 
 
-def test_what_the_node_refuses_leaves_the_register_as_it_was(clerk: Clerk, nodes: Nodes) -> None:
+def test_what_the_node_refuses_leaves_the_register_as_it_was(clerk: Clerk) -> None:
     """A pupil cannot leave before having come: refused by the rule, and nobody is marked as having left."""
-    online(clerk, nodes)
-    clerk.enrol()
     before = clerk.register()
     refused = leave(clerk, "7a-02", "2023-06-01")
     assert "record.date" in refused.value["refused"][0]["text"]
     assert clerk.register() == before
 
 
-def test_a_child_enrolled_twice_keeps_both_pseudonyms(enrolled: Clerk) -> None:
+def test_a_child_enrolled_twice_keeps_both_pseudonyms(offline_clerk: Clerk) -> None:
     """The record names the other pseudonym; the register says where to look, and no list moves the other."""
-    pseudonyms = enrolled.register().pseudonyms()
-    join(enrolled, "7a-01", "7a-02", offline=True)
-    [record] = enrolled.entries()[-1].records
+    pseudonyms = offline_clerk.register().pseudonyms()
+    join(offline_clerk, "7a-01", "7a-02", offline=True)
+    [record] = offline_clerk.entries()[-1].records
     assert (record.subject, record.fields["other_subject"]) == (
         pseudonyms["7a-01"],
         pseudonyms["7a-02"].hex(),
     )
-    assert enrolled.register().pupils["7a-02"].alias_of == "7a-01"
-    assert enrolled.register().pseudonyms() == pseudonyms
+    assert offline_clerk.register().pupils["7a-02"].alias_of == "7a-01"
+    assert offline_clerk.register().pseudonyms() == pseudonyms
     for one, other, says in (
         ("7a-01", "7a-01", "named twice"),
         ("7a-01", "7a-99", "not in the class register"),
         ("7a-02", "7a-01", "is itself another of 7a-01"),
     ):
         with pytest.raises(Usage, match=says):
-            join(enrolled, one, other, offline=True)
-    marks = enrolled.file("marks.csv", RESULTS.replace("7a-01", "7b-01"))
-    enrolled.type("import", marks, "--offline", "--yes")
-    assert {one.subject for one in enrolled.entries()[-1].records} == {
+            join(offline_clerk, one, other, offline=True)
+    marks = offline_clerk.file("marks.csv", RESULTS.replace("7a-01", "7b-01"))
+    offline_clerk.type("import", marks, "--offline", "--yes")
+    assert {one.subject for one in offline_clerk.entries()[-1].records} == {
         pseudonyms["7a-01"],
         pseudonyms["7b-01"],
     }
 
 
 @pytest.mark.slow
-def test_a_family_that_wants_nothing_recorded_is_left_out_of_lists(clerk: Clerk, nodes: Nodes) -> None:
+def test_a_family_that_wants_nothing_recorded_is_left_out_of_lists(clerk: Clerk) -> None:
     """The clerk's computer hears of it on the next day, and again when the family has taken it back."""
-    online(clerk, nodes)
-    clerk.enrol()
     [slip] = slips_of(clerk, "7b-01")
     slip = slip.open()
     no = slip.ask("restrict", {"scope": "recording"})["record"]
@@ -231,10 +205,8 @@ def test_a_family_that_wants_nothing_recorded_is_left_out_of_lists(clerk: Clerk,
 
 
 @pytest.mark.slow
-def test_the_node_refuses_it_too_before_the_register_knows(clerk: Clerk, nodes: Nodes) -> None:
+def test_the_node_refuses_it_too_before_the_register_knows(clerk: Clerk) -> None:
     """The family said so today: the list passes here, the rule does not, and says what to do."""
-    online(clerk, nodes)
-    clerk.enrol()
     slips_of(clerk, "7a-01")[0].open().ask("restrict", {"scope": "recording"})
     value = clerk.ask("import", clerk.file("results.csv", RESULTS), "--yes", code=4)
     [refused] = value["refused"]
@@ -242,45 +214,47 @@ def test_the_node_refuses_it_too_before_the_register_knows(clerk: Clerk, nodes: 
     assert "record.declined" in refused["text"]
 
 
-def test_a_pupil_is_found_by_name_number_and_class(enrolled: Clerk) -> None:
+def test_a_pupil_is_found_by_name_number_and_class(offline_clerk: Clerk) -> None:
     """By a part of the name, with е for ё; nothing finds nobody."""
-    pupils = enrolled.register().pupils.values()
+    pupils = offline_clerk.register().pupils.values()
     for typed, found in (("алена", ["7a-01"]), ("7a-02", ["7a-02"]), ("7а", ["7a-01", "7a-02"]), (" ", [])):
         assert [one.local_id for one in search_pupils(pupils, typed)] == found
 
 
-def test_a_lost_outbox_is_made_good_by_enrolling_again(clerk: Clerk, nodes: Nodes) -> None:
+def test_a_lost_outbox_is_made_good_by_enrolling_again(new_clerk: Clerk, nodes: Nodes) -> None:
     """The register came back, the signed entries did not: --again records them, and twice is once."""
-    clerk.enrol("--offline")
-    pseudonyms = clerk.register().pseudonyms()
-    with at_work(clerk) as session:
+    new_clerk.enrol("--offline")
+    pseudonyms = new_clerk.register().pseudonyms()
+    with at_work(new_clerk) as session:
         data = file_for(session, session.signer.public_key)
-    for path in clerk.workspace.outbox_path.glob("*.sealed"):
+    for path in new_clerk.workspace.outbox_path.glob("*.sealed"):
         path.unlink()
-    assert clerk.register().pseudonyms() == {}
-    with at_work(clerk) as session:
+    assert new_clerk.register().pseudonyms() == {}
+    with at_work(new_clerk) as session:
         take_file(session, data)
-    online(clerk, nodes)
-    assert clerk.enrol()["recorded"] == 0
-    assert clerk.enrol("--again")["recorded"] == 6
-    assert clerk.enrol("--again")["already_recorded"] == 6
-    assert clerk.register().pseudonyms() == pseudonyms
+    go_online(new_clerk, nodes)
+    assert new_clerk.enrol()["recorded"] == 0
+    assert new_clerk.enrol("--again")["recorded"] == 6
+    assert new_clerk.enrol("--again")["already_recorded"] == 6
+    assert new_clerk.register().pseudonyms() == pseudonyms
 
 
 @pytest.mark.slow
-def test_an_enrolment_that_was_refused_is_made_anew_by_the_same_command(clerk: Clerk, nodes: Nodes) -> None:
+def test_an_enrolment_that_was_refused_is_made_anew_by_the_same_command(
+    new_clerk: Clerk, nodes: Nodes
+) -> None:
     """Signed before the grant: typed again, and nothing refused is left. Marks signed meanwhile fit."""
-    clerk.enrol("--offline")
-    marks = ("import", clerk.file("marks.csv", RESULTS), "--yes")
-    clerk.type(*marks, "--offline")
-    pseudonyms = clerk.register().pseudonyms()
-    nodes.serve(clerk.agency)
-    clerk.type("outbox", "send", code=4)
-    assert clerk.register().pseudonyms() == {} and clerk.states() == ["refused", "refused"]
-    clerk.type("import", clerk.file("roster.csv", ROSTER), *NOTICE, "--yes", code=4)
-    grant(clerk.agency, clerk.name)
-    value = clerk.enrol()
+    new_clerk.enrol("--offline")
+    marks = ("import", new_clerk.file("marks.csv", RESULTS), "--yes")
+    new_clerk.type(*marks, "--offline")
+    pseudonyms = new_clerk.register().pseudonyms()
+    nodes.serve(new_clerk.agency)
+    new_clerk.type("outbox", "send", code=4)
+    assert new_clerk.register().pseudonyms() == {} and new_clerk.states() == ["refused", "refused"]
+    new_clerk.type("import", new_clerk.file("roster.csv", ROSTER), *NOTICE, "--yes", code=4)
+    grant(new_clerk.agency, new_clerk.name)
+    value = new_clerk.enrol()
     assert (value["enrolled"], value["left_alone"], value["recorded"]) == (3, 0, 6)
-    assert clerk.settled().pseudonyms() == pseudonyms and clerk.enrol()["left_alone"] == 3
-    assert clerk.ask("outbox", "send", "--again")["recorded"] == 2
-    assert set(clerk.states()) == {"accepted"}
+    assert new_clerk.settled().pseudonyms() == pseudonyms and new_clerk.enrol()["left_alone"] == 3
+    assert new_clerk.ask("outbox", "send", "--again")["recorded"] == 2
+    assert set(new_clerk.states()) == {"accepted"}

@@ -21,28 +21,20 @@ from cli.workspace.colleagues import (
     take_file,
     write_colleagues,
 )
-from cli.workspace.corrections import DEFAULT_REASON, open_tools, read_signed, record_mends
+from cli.workspace.corrections import DEFAULT_REASON, open_tools, record_mends
 from cli.workspace.gradebook import NoMark
 from cli.workspace.no_marks import note_no_marks, read_no_marks, say_no_marks, without_mark
 from cli.workspace.outbox import Stored
 from cli.workspace.pupil import enrolled_by_two
 from ledger.errors import LedgerError, Unproven
 from ledger.records.record import Record
-from tests.cli.commands.test_correct import opened
 from tests.support.agencies import Nodes
-from tests.support.agencies import nodes as nodes
-from tests.support.clerks import RESULTS, Clerk, clerk_of, enrolled_clerk, grant
+from tests.support.clerks import Clerk, clerk_of, grant, live_records, stopped_node
 from tests.support.memory_ledger import key
 from tests.support.pupil_changes import at_work, join, rename
 from tests.support.staff_workspace import UNIT
 
-
-@pytest.fixture
-def clerk(tmp_path: Path, nodes: Nodes) -> Clerk:
-    """A clerk with a class and two marks, at a running node."""
-    made = enrolled_clerk(tmp_path, nodes)
-    made.type("import", made.file("marks.csv", RESULTS), "--yes")
-    return made
+pytestmark = pytest.mark.usefixtures("two_marks")
 
 
 @pytest.fixture
@@ -64,28 +56,23 @@ def folder(clerk: Clerk, colleague: Clerk, tmp_path: Path) -> Path:
     return path
 
 
-def look(clerk: Clerk) -> int:
+def look(*clerks: Clerk) -> int:
     """Let the office look into the folder, as it does in the background."""
-    with at_work(clerk) as session:
-        session.check_alone()
-        return exchange(session)
+    for clerk in clerks:
+        with at_work(clerk) as session:
+            session.check_alone()
+            taken = exchange(session)
+    return taken
 
 
 def marks(clerk: Clerk) -> list[Record]:
     """The marks that stand, on this computer."""
-    with at_work(clerk) as session:
-        entries = [*session.outbox.entries(), *session.shared.entries()]
-        live = list(read_signed(entries, session.record_schema).live())
-    return [one for one in live if one.kind == "subject_result" and "value" in one.fields]
+    return live_records(clerk, "subject_result")
 
 
 def everything_on(clerk: Clerk) -> list[Stored]:
     with at_work(clerk) as session:
         return [*session.outbox.entries(), *session.shared.entries()]
-
-
-def snapshot(home: Path) -> dict[Path, bytes]:
-    return {path: path.read_bytes() for path in home.rglob("[!.]*") if path.is_file()}
 
 
 def test_a_colleague_goes_on_and_the_first_sees_it(clerk: Clerk, colleague: Clerk, folder: Path) -> None:
@@ -99,8 +86,7 @@ def test_a_colleague_goes_on_and_the_first_sees_it(clerk: Clerk, colleague: Cler
         mender, find = open_tools(session, [old.hash.hex()], offline=True)
         mend = mender.correct(find(old.hash.hex()), {"value": "3"}, DEFAULT_REASON, "by hand")
         assert record_mends(session, [mend], offline=False).value["recorded"] == 1
-    look(colleague)
-    look(clerk)
+    look(colleague, clerk)
     assert sorted(one.fields["value"] for one in marks(clerk)) == ["3", "5"]
     assert not list(folder.rglob("*.pledger")), "what is taken is deleted"
 
@@ -110,26 +96,11 @@ def marks_in(entries: list[Stored]) -> list[Record]:
 
 
 @pytest.mark.slow
-def test_a_new_name_reaches_the_colleague_and_no_older_one_comes_back(
-    clerk: Clerk, colleague: Clerk, folder: Path
-) -> None:
-    """Names stand in no record."""
-    look(clerk)
-    look(colleague)
-    rename(clerk, "7a-01", "Премудрова Алёна")
-    for one in (clerk, colleague, clerk, colleague):
-        look(one)
-    for one in (clerk, colleague):
-        assert one.register().pupils["7a-01"].name == "Премудрова Алёна"
-
-
-@pytest.mark.slow
 def test_what_a_family_has_erased_leaves_all_computers_and_the_folder(
     clerk: Clerk, colleague: Clerk, folder: Path, nodes: Nodes
 ) -> None:
     """Also a file that the colleague has not taken yet: with the next connection nobody has the record."""
-    look(clerk)
-    look(colleague)
+    look(clerk, colleague)
     marks_before = {one.subject: one.hash for one in marks(colleague)}
     erased = marks_before[clerk.register().pupils["7a-01"].pseudonym]
     late = clerk_of(clerk.agency, colleague.home.with_name("late"), "late")
@@ -138,7 +109,8 @@ def test_what_a_family_has_erased_leaves_all_computers_and_the_folder(
         add_colleague(session, bytes.fromhex(late.key), "late")
     look(clerk)
     assert holds(folder, late, erased)
-    opened(clerk.agency, nodes, lambda node: node.bodies.erase([erased]))
+    with stopped_node(clerk.agency, nodes) as node:
+        node.bodies.erase([erased])
     nodes.serve(clerk.agency)
     look(colleague)
     assert erased not in {one.hash for stored in everything_on(colleague) for one in stored.records}
@@ -213,13 +185,15 @@ def test_only_staff_of_the_school_is_named(clerk: Clerk, colleague: Clerk) -> No
         grant(clerk.agency, "elsewhere", unit="school-2")
         with pytest.raises(LedgerError, match="granted this key nothing"):
             add_colleague(session, key("district elsewhere").public_key, "another school")
+    grant(clerk.agency, "clerk", unit="school-2")  # nor may a clerk of both schools name that key
+    with at_work(clerk) as session, pytest.raises(LedgerError, match="granted this key nothing"):
+        add_colleague(session, key("district elsewhere").public_key, "another school")
 
 
 @pytest.mark.slow
 def test_who_lost_the_key_gets_names_and_records_back(clerk: Clerk, colleague: Clerk, folder: Path) -> None:
     """Also what the lost key had signed: the colleague has it."""
-    look(clerk)
-    look(colleague)
+    look(clerk, colleague)
     grant(clerk.agency, "new")
     new = clerk_of(clerk.agency, clerk.home.with_name("new"), "new")
     with at_work(colleague) as session:
@@ -252,26 +226,26 @@ def test_files_that_nobody_takes_are_deleted_after_a_month(
     look(clerk)
     own = folder / colleague.key[:16]
     assert len(list(own.glob("*.pledger"))) == 3
+    assert all(path.stat().st_mode & 0o044 == 0o044 for path in own.glob("*.pledger")), (
+        "other users read them"
+    )
     later = datetime.now(UTC) + timedelta(days=KEPT_DAYS + 1)
     with at_work(clerk) as session:
         session.now = lambda: later
         exchange(session)
     assert not [path for path in own.glob("*.pledger") if not path.name.startswith("names")]
-    look(colleague)
-    look(clerk)
+    look(colleague, clerk)
     assert look(colleague) == 2
 
 
 @pytest.mark.slow
 def test_a_newcomer_whom_two_have_enrolled_is_noticed(clerk: Clerk, colleague: Clerk, folder: Path) -> None:
     """Both gave the next free number of the class. Only a person knows whether they are one child."""
-    look(clerk)
-    look(colleague)
+    look(clerk, colleague)
     roster = "Фамилия Имя Отчество;Класс\nЛужайкин Савва Ильич;7а\n"
     for one in (clerk, colleague):
         one.enrol(roster=roster)
-    look(clerk)
-    look(colleague)
+    look(clerk, colleague)
     [(first, second)] = enrolled_by_two(colleague.register().pupils)
     assert first.name == second.name == "Лужайкин Савва Ильич" and first.pseudonym != second.pseudonym
     assert second.local_id == f"{first.local_id}-2"
@@ -300,13 +274,6 @@ def test_what_is_no_file_of_a_colleague_does_not_stop_the_others(
     assert marks(colleague) == marks(clerk)
 
 
-def test_only_staff_of_this_very_school_gets_its_records(clerk: Clerk, colleague: Clerk) -> None:
-    """A clerk of two schools does not name at one of them who works at the other."""
-    grant(clerk.agency, "elsewhere", "clerk", unit="school-2")
-    with at_work(clerk) as session, pytest.raises(LedgerError, match="granted this key nothing"):
-        add_colleague(session, key("district elsewhere").public_key, "of the other school")
-
-
 @pytest.mark.slow
 def test_records_of_another_school_are_not_taken(clerk: Clerk, colleague: Clerk, folder: Path) -> None:
     """Who works at two schools may not mix them: the colleagues here have no right to the other's."""
@@ -325,8 +292,7 @@ def test_who_is_no_colleague_any_more_gets_and_gives_nothing(
     clerk: Clerk, colleague: Clerk, folder: Path
 ) -> None:
     """After the last day nothing lies in the folder, no file is saved, and no name is taken."""
-    for one in (clerk, colleague, clerk):
-        look(one)
+    look(clerk, colleague, clerk)
     rename(clerk, "7a-02", "Небывалов Тихон Второй")
     look(clerk)
     own = folder / colleague.key[:16]
@@ -338,8 +304,7 @@ def test_who_is_no_colleague_any_more_gets_and_gives_nothing(
     look(clerk)
     assert list(own.glob("*.pledger")) == []
     rename(colleague, "7a-01", "Другая Алёна")
-    look(colleague)
-    look(clerk)
+    look(colleague, clerk)
     assert clerk.register().pupils["7a-01"].name == "Сказкина Алёна"
     with at_work(clerk) as session:
         with pytest.raises(LedgerError, match="is over"):
@@ -361,12 +326,10 @@ def test_a_child_enrolled_twice_is_the_same_child_on_all_computers(
     rows = "local_id;name;stage;class_level;entry_type;date;class\n7a-09;{};basic;7;new;2024-09-01;7а\n"
     clerk.enrol(roster=rows.format("Небылицына Аглая"))
     colleague.enrol(roster=rows.format("Присказкин Фрол"))
-    for one in (clerk, colleague, clerk, colleague):
-        look(one)
+    look(clerk, colleague, clerk, colleague)
     aglaya, tikhon = (clerk.register().pupils[one].pseudonym for one in ("7a-09", "7a-02"))
     join(clerk, "7a-09", "7a-02")
-    for one in (clerk, colleague):
-        look(one)
+    look(clerk, colleague)
     for one in (clerk, colleague):
         with at_work(one) as session:
             second = session.register.with_pupil(tikhon)
@@ -382,8 +345,7 @@ def test_an_older_file_brings_no_older_name_back(clerk: Clerk, colleague: Clerk,
     old = {path: path.read_bytes() for path in own.glob("names*.pledger")}
     look(colleague)
     rename(clerk, "7a-01", "Премудрова Алёна")
-    look(clerk)
-    look(colleague)
+    look(clerk, colleague)
     for path, data in old.items():
         path.write_bytes(data)
     look(colleague)
@@ -395,15 +357,11 @@ def test_the_answer_to_an_earlier_name_does_not_undo_a_later_one(
     clerk: Clerk, colleague: Clerk, folder: Path
 ) -> None:
     """A clerk who mistyped a name corrects it while the colleague's office takes the mistake."""
-    look(clerk)
-    look(colleague)
-    look(clerk)
+    look(clerk, colleague, clerk)
     rename(clerk, "7a-01", "Премудрова Алена")
-    look(clerk)
-    look(colleague)
+    look(clerk, colleague)
     rename(clerk, "7a-01", "Премудрова Алёна")
-    for one in (clerk, colleague, clerk, colleague):
-        look(one)
+    look(clerk, colleague, clerk, colleague)
     for one in (clerk, colleague):
         assert one.register().pupils["7a-01"].name == "Премудрова Алёна"
 
@@ -427,9 +385,7 @@ def test_a_file_that_cannot_be_kept_changes_nothing(clerk: Clerk, colleague: Cle
 @pytest.mark.slow
 def test_an_enrolment_that_was_taken_back_stays_so(clerk: Clerk, colleague: Clerk, folder: Path) -> None:
     """On the colleague's computer too, and by no name that comes from there."""
-    look(clerk)
-    look(colleague)
-    look(clerk)
+    look(clerk, colleague, clerk)
     pupil = clerk.register().pupils["7b-01"]
     assert pupil.enrolment is not None
     with at_work(clerk) as session:
@@ -439,8 +395,7 @@ def test_an_enrolment_that_was_taken_back_stays_so(clerk: Clerk, colleague: Cler
         assert record_mends(session, [mend], offline=False).value["recorded"] == 1
     assert "7b-01" not in clerk.register().pupils
     rename(colleague, "7b-01", "Придумов Елисей Первый")
-    for one in (colleague, clerk, colleague, clerk):
-        look(one)
+    look(colleague, clerk, colleague, clerk)
     for one in (clerk, colleague):
         assert "7b-01" not in one.register().pupils
 
@@ -458,15 +413,6 @@ def test_a_wrong_clock_keeps_nobody_from_expecting_a_mark(clerk: Clerk) -> None:
         note_no_marks(clerk.home, session.signer, {mark: (3 * now_ms, True)})
         say_no_marks(clerk.home, session.signer, [mark], now_ms, is_noted=False)
         assert not without_mark(read_no_marks(clerk.home, session.signer))
-
-
-@pytest.mark.slow
-def test_another_user_can_read_what_lies_in_the_folder(clerk: Clerk, colleague: Clerk, folder: Path) -> None:
-    """Two clerks are two users of the school's drive; each file is sealed for its reader."""
-    look(clerk)
-    files = list((folder / colleague.key[:16]).glob("*.pledger"))
-    assert files
-    assert all(path.stat().st_mode & 0o044 == 0o044 for path in files)
 
 
 @pytest.mark.slow

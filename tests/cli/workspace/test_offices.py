@@ -7,9 +7,7 @@ from pathlib import Path
 import pytest
 
 from ledger.records.rights import is_kept_by
-from tests.support.agencies import Nodes
-from tests.support.agencies import nodes as nodes
-from tests.support.clerks import RESULTS, Clerk, clerk_of, enrolled_clerk, give_names, grant
+from tests.support.clerks import RESULTS, Clerk, clerk_of, give_names, grant
 
 EXAMS = (
     RESULTS.replace("q1", "year")
@@ -19,11 +17,8 @@ EXAMS = (
 
 
 @pytest.fixture
-def school(tmp_path: Path, nodes: Nodes) -> Clerk:
-    """A clerk with a class and two marks, at a running node."""
-    made = enrolled_clerk(tmp_path, nodes, "school")
-    made.type("import", made.file("marks.csv", RESULTS), "--yes")
-    return made
+def school(clerk: Clerk, two_marks: None) -> Clerk:
+    return clerk
 
 
 @pytest.fixture

@@ -2,12 +2,10 @@
 
 from __future__ import annotations
 
-from pathlib import Path
-
 import pytest
 
-from tests.support.agencies import Agency, Nodes, found_agencies
-from tests.support.clerks import NOTICE, ROSTER, Clerk, clerk_of, grant
+from tests.support.agencies import Nodes
+from tests.support.clerks import NOTICE, ROSTER, Clerk, go_online
 from tests.support.web_pages import PAGE, WebPages
 
 GATEWAY = "application/problem+json; charset=utf-8"
@@ -28,19 +26,9 @@ ANSWERS = [
 ]
 
 
-@pytest.fixture
-def district(tmp_path: Path) -> Agency:
-    return found_agencies(tmp_path / "agencies")["district"]
-
-
-@pytest.fixture
-def clerk(tmp_path: Path, district: Agency) -> Clerk:
-    return clerk_of(district, tmp_path / "clerk")
-
-
 @pytest.mark.parametrize(("status", "headers", "media_type", "words"), ANSWERS)
 def test_what_is_no_node_refuses_nothing(
-    clerk: Clerk, status: int, headers: dict[str, str], media_type: str, words: str
+    new_clerk: Clerk, status: int, headers: dict[str, str], media_type: str, words: str
 ) -> None:
     """The list is good and waits; it is said what answered, and in both languages what to do."""
     body = b'{"title": "Forbidden", "status": 403, "code": "413", "detail": "too large"}'
@@ -48,22 +36,23 @@ def test_what_is_no_node_refuses_nothing(
         body = body.replace(b"{", b'{"type": "https://gateway.example/errors/413", ', 1)
     elif "json" not in media_type:
         body = PAGE
-    with WebPages(clerk.agency.port, status, headers, body, media_type):
-        value = clerk.ask("import", clerk.file("roster.csv", ROSTER), *NOTICE, "--yes", code=5)
-        assert clerk.states() == ["waiting"] and "error" not in value
-        said = clerk.type("outbox", "send", code=5).stderr
-        assert f"something else than the node answers at {clerk.agency.url}" in said and words in said, said
+    with WebPages(new_clerk.agency.port, status, headers, body, media_type):
+        value = new_clerk.ask("import", new_clerk.file("roster.csv", ROSTER), *NOTICE, "--yes", code=5)
+        assert new_clerk.states() == ["waiting"] and "error" not in value
+        said = new_clerk.type("outbox", "send", code=5).stderr
+        assert f"something else than the node answers at {new_clerk.agency.url}" in said and words in said, (
+            said
+        )
         assert "mend" not in said
-        russian = clerk.type("outbox", "send", "--lang", "ru", code=5).stderr
+        russian = new_clerk.type("outbox", "send", "--lang", "ru", code=5).stderr
         assert "отвечает не узел" in russian and "something" not in russian
-    assert clerk.states() == ["waiting"]
+    assert new_clerk.states() == ["waiting"]
 
 
-def test_it_goes_by_itself_once_the_node_answers(clerk: Clerk, nodes: Nodes) -> None:
+def test_it_goes_by_itself_once_the_node_answers(new_clerk: Clerk, nodes: Nodes) -> None:
     """As it was signed, with the next command."""
-    with WebPages(clerk.agency.port, 413):
-        clerk.ask("import", clerk.file("roster.csv", ROSTER), *NOTICE, "--yes", code=5)
-    nodes.serve(clerk.agency)
-    grant(clerk.agency, "clerk")
-    clerk.type("outbox", "send")
-    assert clerk.states() == ["accepted"]
+    with WebPages(new_clerk.agency.port, 413):
+        new_clerk.ask("import", new_clerk.file("roster.csv", ROSTER), *NOTICE, "--yes", code=5)
+    go_online(new_clerk, nodes)
+    new_clerk.type("outbox", "send")
+    assert new_clerk.states() == ["accepted"]

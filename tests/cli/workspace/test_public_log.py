@@ -6,20 +6,18 @@ from __future__ import annotations
 import pytest
 
 from cli.commands.registrar_directory import scope_for
-from cli.commands.staff import COMMANDS
 from cli.errors import Usage
 from cli.workspace.public_log import PublicLog, read_log, target_of
 from ledger.errors import LedgerError, Malformed, Undecided, Unproven
 from ledger.origin import Place
-from ledger.records.record_types import default_schema_json, parse_record_schema
 from ledger.records.vocabulary import Scope
 from ledger.verify.rosters import read_checked_rosters
+from tests.support.list_files import RECORD_SCHEMA
 from tests.support.memory_ledger import MemorySource, World, key
 from tests.support.staff_workspace import AGENCY, target
 
 WORLD = World()
 BASE = f"log/{AGENCY}/1"
-RECORD_SCHEMA = parse_record_schema(default_schema_json())
 
 
 def read(files: dict[str, bytes], agency: str = AGENCY) -> PublicLog:
@@ -124,8 +122,3 @@ def test_what_staff_cannot_be_given_is_refused_before_it_is_signed(role: str, ki
     """The message lists what there is."""
     with pytest.raises(Usage, match=says):
         scope(role, kinds)
-
-
-def test_the_staff_group_has_all_its_commands() -> None:
-    """key, connect, grant, revoke, list, recorded, lost."""
-    assert set(COMMANDS[0].commands) == {"key", "connect", "grant", "revoke", "list", "recorded", "lost"}

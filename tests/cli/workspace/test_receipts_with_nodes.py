@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import shutil
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
 from dataclasses import dataclass, field
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -13,11 +15,10 @@ import pytest
 from cli.commands.registrar_directory import open_agency
 from ledger.records.credential import proof_in
 from node.ops.health import open_files
-from node.protocol.http_client import HttpClient
-from tests.support.agencies import Agency, Nodes, RunningNode, found_agencies, post, wait_for
+from tests.support.agencies import Agency, Nodes, RunningNode, ServedNode, found_agencies, wait_for
 from tests.support.clerks import Clerk, clerk_of, exchange, grant
 from tests.support.memory_ledger import key
-from tests.support.operator_commands import say, write_secret
+from tests.support.operator_commands import answer_to, grant_by_command, write_secret
 
 pytestmark = pytest.mark.slow
 
@@ -32,7 +33,7 @@ class Town:
     folder: Path
     agencies: dict[str, Agency]
     nodes: Nodes
-    running: dict[str, RunningNode] = field(default_factory=dict)
+    running: dict[str, RunningNode | ServedNode] = field(default_factory=dict)
 
     @property
     def district(self) -> Agency:
@@ -41,9 +42,7 @@ class Town:
     def start(self, *names: str) -> None:
         """Start nodes, and wait until the district's says whether it sequences."""
         for name in names:
-            self.running[name] = self.nodes.start(self.agencies[name], wait=False)
-        for name in names:
-            self.nodes.wait_ready(self.running[name])
+            self.running[name] = self.nodes.serve(self.agencies[name])
 
     def stop(self, *names: str) -> None:
         for name in names:
@@ -84,6 +83,20 @@ class Town:
     def restore(self) -> None:
         shutil.rmtree(self.district.config().data)
         shutil.copytree(self.folder / "backup", self.district.config().data)
+
+    @contextmanager
+    def losing(self) -> Iterator[None]:
+        """Let the district's node lose the entries of the block, which no other node has seen."""
+        self.stop("district")
+        self.back_up()
+        self.start("district")
+        self.wait_sequencing()
+        self.stop("centre", "sport")
+        yield
+        self.stop("district")
+        self.restore()
+        self.start(*NAMES)
+        self.wait_sequencing()
 
     def times_recorded(self, clerk: Clerk) -> dict[str, int]:
         """How often each entry of a clerk stands in the log."""
@@ -165,17 +178,9 @@ def test_what_a_restored_node_lost_is_posted_again(town: Town) -> None:
     """Nobody else had it: what rests on it is refused with the command that sends it again; no doubles."""
     clerk, colleague = clerk_in(town), town.clerk("colleague")
     town.wait_certified(NAMES)
-    town.stop("district")
-    town.back_up()
-    town.start("district")
-    town.wait_sequencing()
-    town.stop("centre", "sport")
-    clerk.enrol()
-    exchange(clerk, colleague)
-    town.stop("district")
-    town.restore()
-    town.start(*NAMES)
-    town.wait_sequencing()
+    with town.losing():
+        clerk.enrol()
+        exchange(clerk, colleague)
     grant(town.district, "somebody")
     assert "type pledger outbox send" in clerk.type("append", *AWARD, "--pupil", "7a-01", code=4).stderr
     said = clerk.type("outbox", "send", "--again")
@@ -195,25 +200,11 @@ def test_the_registrars_next_command_looks_after_what_was_granted(town: Town) ->
     """As a clerk's does: receipts become certified, and a grant that the node has lost is sent again."""
     directory = town.district.directory
     write_secret(directory / "keys" / "registrar.key", "district registrar", "registrar")
-
-    def give(name: str) -> str:
-        public = key(f"district {name}").public_key.hex()
-        scope = ("--role", "clerk", "--school", "school-1", "--kinds", "all")
-        days = ("--from", "2024-01-01", "--until", "2099-01-01")
-        return say("staff", "grant", public, *scope, *days, "--agency-dir", directory)
-
+    give = partial(grant_by_command, town.district)
     give("first")
     town.wait_certified(NAMES)
-    town.stop("district")
-    town.back_up()
-    town.start("district")
-    town.wait_sequencing()
-    town.stop("centre", "sport")
-    give("second")
-    town.stop("district")
-    town.restore()
-    town.start(*NAMES)
-    town.wait_sequencing()
+    with town.losing():
+        give("second")
     told = give("third")
     agency = open_agency(directory)
     outbox = agency.outbox(key("district registrar"))
@@ -250,20 +241,11 @@ def test_what_the_others_hold_is_not_posted_again(town: Town) -> None:
 def test_a_node_that_shows_the_entry_in_another_history_is_told(town: Town) -> None:
     """An owner that signs twice: both receipts are in the clerk's hands, whole, and neither is lost."""
     clerk = clerk_in(town)
-    town.stop("district")
-    town.back_up()
-    town.start("district")
-    town.wait_sequencing()
-    town.stop("centre", "sport")
-    clerk.enrol()
-    [stored] = clerk.entries()
-    town.stop("district")
-    town.restore()
-    town.start(*NAMES)
-    town.wait_sequencing()
+    with town.losing():
+        clerk.enrol()
+        [stored] = clerk.entries()
     grant(town.district, "somebody")
-    with HttpClient(town.district.url) as client:
-        again = post(client, town.district, stored.submission)
+    again = answer_to(town.district, stored.submission)
     said = clerk.type("outbox", "send")
     assert f"entry {stored.entry_id.hex()[:16]} in another history" in said.stderr
     shown: dict[str, Any] = clerk.ask("show", stored.entry_id.hex())
@@ -284,16 +266,3 @@ def test_without_a_node_nothing_is_told_and_nothing_fails(town: Town) -> None:
     clerk.type("append", *AWARD, "--pupil", "7a-01", "--offline")
     clerk.type("outbox", "send", code=5)
     assert clerk.entries()[:1] == before
-
-
-def test_in_a_ledger_of_one_a_receipt_stays_accepted(tmp_path: Path, nodes: Nodes) -> None:
-    """Nobody can certify it, nobody is asked: nothing is said and nothing moves."""
-    agency = found_agencies(tmp_path / "agencies")["district"]
-    nodes.start(agency)
-    grant(agency, "clerk")
-    clerk = clerk_of(agency, tmp_path / "clerk")
-    clerk.enrol()
-    said = clerk.type("append", *AWARD, "--pupil", "7a-01")
-    assert said.stderr == "" and words(clerk) == [False, False]
-    assert clerk.ask("outbox", "send")["certified"] == []
-    assert clerk.states() == ["accepted", "accepted"]

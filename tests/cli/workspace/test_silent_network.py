@@ -5,7 +5,6 @@ from __future__ import annotations
 import socket
 import threading
 from collections.abc import Iterator
-from pathlib import Path
 
 import pytest
 
@@ -14,21 +13,21 @@ from node.protocol.client import fetch_json
 from node.protocol.http_client import HttpClient
 from node.protocol.messages import NoConnection, Request, Response, TooSlow
 from node.protocol.signed_request import REQUESTS_PATH
-from tests.support.agencies import found_agencies, free_ports
-from tests.support.clerks import NOTICE, ROSTER, Clerk, clerk_of
+from tests.support.agencies import free_ports
+from tests.support.clerks import NOTICE, ROSTER, Clerk
 from tests.support.web_pages import WebPages
 
 
 @pytest.fixture
-def swallowing(tmp_path: Path) -> Iterator[Clerk]:
+def swallowing(new_clerk: Clerk) -> Iterator[Clerk]:
     """A clerk whose node's address takes no further connection: the kernel drops what would begin one."""
-    district = found_agencies(tmp_path / "agencies")["district"]
+    district = new_clerk.agency
     listening = socket.create_server(("127.0.0.1", district.port), backlog=0)
     waiting = [socket.socket() for _ in range(4)]
     for one in waiting:
         one.setblocking(False)
         one.connect_ex(("127.0.0.1", district.port))
-    yield clerk_of(district, tmp_path / "clerk")
+    yield new_clerk
     for one in (listening, *waiting):
         one.close()
 
@@ -53,7 +52,7 @@ def test_a_network_that_swallows_packets_is_waited_for_once(
 
 
 def test_a_node_that_took_its_whole_time_is_asked_nothing_more(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    new_clerk: Clerk, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """One that answers byte by byte held a clerk for a minute with each question; what is signed waits."""
     asked = []
@@ -63,10 +62,9 @@ def test_a_node_that_took_its_whole_time_is_asked_nothing_more(
         raise TooSlow(f"no answer from {url}: it took too long")
 
     monkeypatch.setattr(http_exchange, "exchange", drip)
-    clerk = clerk_of(found_agencies(tmp_path / "agencies")["district"], tmp_path / "clerk")
-    said = clerk.type("import", clerk.file("roster.csv", ROSTER), *NOTICE, "--yes", code=5)
+    said = new_clerk.type("import", new_clerk.file("roster.csv", ROSTER), *NOTICE, "--yes", code=5)
     assert asked == ["/v1/cards", REQUESTS_PATH] and "it took too long" in said.stderr
-    assert clerk.states() == ["waiting"]
+    assert new_clerk.states() == ["waiting"]
 
 
 def test_a_name_that_is_never_found_does_not_hold_up_the_end(monkeypatch: pytest.MonkeyPatch) -> None:

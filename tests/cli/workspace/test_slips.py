@@ -18,20 +18,13 @@ from cli.workspace.slips import make_slips
 from ledger.records.record import hash_of_parts
 from ledger.records.record_types import default_schema_json
 from node.protocol.messages import Unreachable
-from tests.cli.commands.test_correct import opened
 from tests.support.agencies import Nodes
-from tests.support.agencies import nodes as nodes
-from tests.support.clerks import RESULTS, Clerk, enrolled_clerk
+from tests.support.clerks import RESULTS, Clerk, stopped_node
 from tests.support.family_slips import in_json, slips_of
 from tests.support.pupil_changes import at_work
+from tests.support.web_pages import POLL_S
 
-
-@pytest.fixture
-def clerk(tmp_path: Path, nodes: Nodes) -> Clerk:
-    """A clerk with a class and two marks, at a running node."""
-    made = enrolled_clerk(tmp_path, nodes)
-    made.type("import", made.file("marks.csv", RESULTS), "--yes")
-    return made
+pytestmark = pytest.mark.usefixtures("two_marks")
 
 
 @pytest.mark.slow
@@ -48,7 +41,8 @@ def test_a_list_passes_over_what_a_family_had_erased(clerk: Clerk) -> None:
 def test_what_the_node_destroyed_leaves_the_clerks_computer_too(clerk: Clerk, nodes: Nodes) -> None:
     """With the next thing that is sent; the entry's other record stays."""
     [first, second] = next(one for one in clerk.entries() if one.records[0].kind == "subject_result").records
-    opened(clerk.agency, nodes, lambda node: node.bodies.erase([first.hash]))
+    with stopped_node(clerk.agency, nodes) as node:
+        node.bodies.erase([first.hash])
     nodes.serve(clerk.agency)
     assert "1 record was destroyed in the outbox too" in clerk.type("outbox", "send").stderr
     left = {record.hash for one in clerk.entries() for record in one.records}
@@ -112,7 +106,7 @@ def test_a_slip_leads_to_the_address_that_the_agency_has_signed(clerk: Clerk) ->
     """Whoever makes the school connect to his own relay leads no family there."""
     Relay.node = clerk.agency.url
     with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Relay) as server:
-        threading.Thread(target=server.serve_forever, daemon=True).start()
+        threading.Thread(target=server.serve_forever, args=(POLL_S,), daemon=True).start()
         clerk.type("staff", "connect", "--node", f"http://127.0.0.1:{server.server_port}")
         with at_work(clerk) as session:
             pupil = session.known_pupil("7a-01")
