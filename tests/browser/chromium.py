@@ -23,6 +23,7 @@ from selenium.webdriver.support.ui import WebDriverWait
 
 PROGRAMS = ("chromium", "chromedriver")
 DEADLINE_S = 30
+TABS_MAX = 80
 OTHER_HOST = "school.example"
 """Leads to this machine, but is no loopback to the browser."""
 Found = TypeVar("Found")
@@ -51,6 +52,14 @@ for (const one of document.querySelectorAll("button, input, textarea, summary"))
 return faults;
 """
 """WCAG 2.2, 1.4.3 (contrast), 2.5.8 (size of a target) and 3.3.2 (labels), measured."""
+
+
+TEXT_OF = """
+const textOf = (element) =>
+  (element.checkVisibility() ? element.innerText.replaceAll("\\u00a0", " ").trim() : "");
+const all = (selector) => [...document.querySelectorAll(selector)];
+"""
+"""Reads texts within the page. Selenium would send a request and a long script for each element."""
 
 
 class Browser:
@@ -131,19 +140,34 @@ class Browser:
     @property
     def buttons(self) -> list[str]:
         """What can be pressed."""
-        return [one.text for one in self.driver.find_elements(By.CSS_SELECTOR, "#page button")]
+        return self.texts("#page button")
+
+    def texts(self, selector: str) -> list[str]:
+        """Return the visible text of each element of a CSS selector."""
+        return list(self.run(TEXT_OF + "return all(arguments[0]).map(textOf)", selector))
+
+    def click(self, selector: str, text: str) -> None:
+        """Click the first visible element of a CSS selector that has this text."""
+        script = "return all(arguments[0]).find((element) => textOf(element) === arguments[1])"
+        element = self.run(TEXT_OF + script, selector, text)
+        assert element is not None, f"{text!r} is none of {self.texts(selector)}"
+        element.click()
+
+    def wait_heading(self, heading: str) -> None:
+        self.wait(lambda: self.heading == heading, heading)
+
+    def wait_error(self, text: str) -> None:
+        self.wait(lambda: text in self.one(".error").text, text)
 
     def press(self, text: str, heading: str = "") -> None:
         """Press a button, and wait for the page of this heading."""
-        found = self.driver.find_elements(By.TAG_NAME, "button")
-        next(one for one in found if one.text == text and one.is_displayed()).click()
+        self.click("button", text)
         if heading:
-            self.wait(lambda: self.heading == heading, f"{heading} after {text}")
+            self.wait_heading(heading)
 
     def choose(self, label: str) -> None:
         """Choose one of the answers."""
-        found = self.driver.find_elements(By.TAG_NAME, "label")
-        next(one for one in found if one.text == label).click()
+        self.click("label", label)
 
     def type(self, name: str, text: str) -> None:
         """Type into a field."""
@@ -158,8 +182,18 @@ class Browser:
 
     def focused(self) -> str:
         """The text or name of what has the focus."""
-        active = self.driver.switch_to.active_element
-        return str(active.text or active.get_attribute("name") or active.tag_name)
+        script = (
+            "const active = document.activeElement; return textOf(active) || active.name || active.localName"
+        )
+        return str(self.run(TEXT_OF + script))
+
+    def reach(self, text: str = "", name: str = "") -> None:
+        """Press Tab until the element with this text, or the field with this name, has the focus."""
+        for _ in range(TABS_MAX):
+            if self.run("return document.activeElement.name") == name if name else self.focused() == text:
+                return
+            self.keys("TAB")
+        raise AssertionError(f"the keyboard does not reach {text or name} on this page: {self.text}")
 
     def complaints(self, but: Sequence[str] = ()) -> list[str]:
         """Return what the console says since it was asked last, except what has one of these words in it."""

@@ -3,11 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from contextlib import nullcontext
+from contextlib import ExitStack, nullcontext
+from pathlib import Path
 
 import pytest
 
 from tests.browser.chromium import Browser
+from tests.browser.office_window import Sit, open_window
+from tests.support.agencies import Nodes
+from tests.support.clerks import Clerk, enrolled_clerk
 
 OF_2017 = """
 if (crypto.subtle) {
@@ -27,3 +31,34 @@ def has_curves(browser: Browser, request: pytest.FixtureRequest) -> Iterator[boo
     """Whether the browser has Ed25519 and X25519. One of 2017 has neither, nor long integers."""
     with nullcontext() if request.param else browser.beforehand(OF_2017):
         yield request.param
+
+
+@pytest.fixture
+def clerk(tmp_path: Path, nodes: Nodes) -> Clerk:
+    """A clerk with rights and pupils, whose node runs."""
+    return enrolled_clerk(tmp_path, nodes)
+
+
+@pytest.fixture
+def sit(tmp_path: Path) -> Iterator[Sit]:
+    """A function that opens a clerk's office in a browser until the test ends."""
+    with ExitStack() as stack:
+        yield lambda clerk, language, **options: stack.enter_context(
+            open_window(clerk, tmp_path / f"{clerk.name} window", language, **options)
+        )
+
+
+@pytest.fixture(scope="package")
+def chromium() -> Iterator[Browser]:
+    """One browser for all tests: it takes a second to start."""
+    browser = Browser()
+    yield browser
+    browser.quit()
+
+
+@pytest.fixture
+def browser(chromium: Browser) -> Iterator[Browser]:
+    """The browser, in which no test may leave a word on the console: the policy complains there."""
+    chromium.resize(1280)
+    yield chromium
+    assert chromium.complaints() == []

@@ -14,11 +14,9 @@ from pathlib import Path
 
 from cli.commands.demo import SAMPLES
 from cli.i18n import LANGUAGES
-from tests.browser.chromium import Browser
-from tests.browser.test_office import Session, every_page, start
+from tests.browser.office_window import OfficeWindow, every_page, open_window
 from tests.support.agencies import REPOSITORY, Nodes, found_agencies
 from tests.support.clerks import clerk_of, grant
-from tests.support.staff_workspace import PASSPHRASE
 
 PICTURES = REPOSITORY / "docs" / "pictures"
 HEIGHT_MAX = 1400
@@ -27,26 +25,19 @@ MARKS = ("5", "4", "7", "5", "3", "4")
 
 
 @contextmanager
-def office(folder: Path, language: str, width: int) -> Iterator[Session]:
+def office(folder: Path, language: str, width: int) -> Iterator[OfficeWindow]:
     """A clerk's open office, with the sample class in it."""
     nodes, agency = Nodes(), found_agencies(folder / "agencies")["district"]
     nodes.serve(agency)
     clerk = clerk_of(agency, folder / "clerk")
     grant(agency, "clerk")
     clerk.enrol(roster=(SAMPLES / "roster.csv").read_text())
-    process, address = start(clerk, folder)
-    browser = Browser(language)
-    session = Session(clerk, process, browser, folder)
     try:
-        browser.open(address)
-        browser.resize(width)
-        browser.type("passphrase", PASSPHRASE)
-        session.go(lambda: browser.one("button.main").click())
-        yield session
+        with open_window(clerk, folder / "window", language) as window:
+            window.browser.resize(width)
+            window.unlock()
+            yield window
     finally:
-        browser.quit()
-        process.kill()
-        process.communicate()
         nodes.end()
 
 
@@ -56,33 +47,33 @@ def marks_of(names: list[str]) -> str:
     return "\n".join(["Ученик;Предмет;Период;Итоговая оценка;Учебный год", *rows, ""])
 
 
-def draw(session: Session, path: Path, width: int) -> None:
+def draw(window: OfficeWindow, path: Path, width: int) -> None:
     """Save the open page whole."""
-    driver = session.browser.driver
-    height = min(int(session.browser.run("return document.documentElement.scrollHeight")), HEIGHT_MAX)
+    driver = window.browser.driver
+    height = min(int(window.browser.run("return document.documentElement.scrollHeight")), HEIGHT_MAX)
     size = {"width": width, "height": height, "deviceScaleFactor": 1, "mobile": False}
     driver.execute_cdp_cmd("Emulation.setDeviceMetricsOverride", size)
     assert driver.save_screenshot(str(path))
-    session.browser.resize(width)
+    window.browser.resize(width)
 
 
 def pictures(folder: Path, language: str, pixels: int, *, all_pages: bool) -> None:
     """Draw the check of a list with one wrong mark, and a pupil; all pages, to look at them."""
     folder.mkdir(exist_ok=True)
-    with tempfile.TemporaryDirectory() as scratch, office(Path(scratch), language, pixels) as session:
-        browser = session.browser
+    with tempfile.TemporaryDirectory() as scratch, office(Path(scratch), language, pixels) as window:
+        browser = window.browser
         names = [line.split(";")[1] for line in (SAMPLES / "roster.csv").read_text().splitlines()[1:]]
-        session.choose("marks.csv", marks_of(names))
+        window.choose_file("marks.csv", marks_of(names))
         browser.one("option[value=ru5]").click()
-        session.go(lambda: browser.one("button.main").click())
-        draw(session, folder / f"import-{language}.png", pixels)
-        session.go(lambda: browser.one("button.main").click())
+        window.go(lambda: browser.one("button.main").click())
+        draw(window, folder / f"import-{language}.png", pixels)
+        window.go(lambda: browser.one("button.main").click())
         browser.type("typed", names[0].split()[0])
-        session.go(lambda: browser.one(".find button").click())
-        draw(session, folder / f"pupil-{language}.png", pixels)
-        for path in every_page(session) if all_pages else ():
+        window.go(lambda: browser.one(".find button").click())
+        draw(window, folder / f"pupil-{language}.png", pixels)
+        for path in every_page(window) if all_pages else ():
             name = re.sub(r"\W+", "-", path).strip("-")
-            draw(session, folder / f"page-{name}-{language}.png", pixels)
+            draw(window, folder / f"page-{name}-{language}.png", pixels)
 
 
 def main(*words: str) -> None:

@@ -16,10 +16,13 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import Any
 
 from ledger import codec, crypto
-from ledger.crypto import SigningKey, is_signature
+from ledger.crypto import is_signature
 from ledger.records.record import hash_of_parts
 from ledger.records.record_types import default_schema_json
+from ledger.records.requests import number_of
+from ledger.records.slip import slip_key
 from node.web.page import PAGE_TYPE, SCRIPTS, page_at, security_headers
+from tests.support.web_pages import POLL_S
 
 FAMILY_PATH = "/family"
 TODAY = "2026-12-20"
@@ -27,16 +30,6 @@ PARTS: dict[bytes, tuple[bytes, bytes]] = {}
 """Owner and shown part of each record, as random as its hash."""
 FILLED_BYTES = 1024
 ANSWER_BYTES = 16 * 1024
-
-
-def slip_key(seed: bytes) -> SigningKey:
-    """Return the key that an unopened slip has."""
-    return SigningKey(hashlib.sha256(b"pledger/slip/v1\0" + seed).digest())
-
-
-def number_of(public_key: bytes) -> str:
-    """Return the number of a key as people read it."""
-    return hashlib.sha256(public_key).hexdigest()[:8]
 
 
 def made_up(kind: str, period: str, /, on: str = "2026-11-02", **fields: Any) -> dict[str, Any]:
@@ -130,7 +123,7 @@ def some_looks() -> list[dict[str, Any]]:
 
 
 @dataclass
-class Child:
+class StubPupil:
     """One child, and the one slip of its family."""
 
     seed: bytes
@@ -184,7 +177,7 @@ class Child:
         return {"inventory": [], "proofs": rows}
 
 
-class Refusal(Exception):
+class StubRefusal(Exception):
     """A problem document."""
 
     def __init__(self, status: int, code: str, **more: Any) -> None:
@@ -196,7 +189,7 @@ class Refusal(Exception):
 class StubNode:
     """Answers the page's requests; tests change ``children``, ``ahead_ms`` and ``losing`` as they like."""
 
-    children: list[Child]
+    children: list[StubPupil]
     seed: bytes = field(default_factory=lambda: os.urandom(32))
     ledger_id: bytes = field(default_factory=lambda: os.urandom(32))
     ahead_ms: int = 0
@@ -225,7 +218,7 @@ class StubNode:
         assert is_signature(key, signed, signature)
         now_ms = int(time.time() * 1000) + self.ahead_ms
         if abs(now_ms - created_ms) > 300_000:
-            raise Refusal(403, "node.stale", now_ms=now_ms)
+            raise StubRefusal(403, "node.stale", now_ms=now_ms)
         if action in self.dropping:
             self.dropping.remove(action)
             return None
@@ -243,7 +236,7 @@ class StubNode:
     def _slip_state(self, key: bytes, _: dict[str, Any]) -> dict[str, Any]:
         child = next((one for one in self.children if slip_key(one.seed).public_key == key), None)
         if child is None:
-            raise Refusal(403, "node.unreadable")
+            raise StubRefusal(403, "node.unreadable")
         known = {"state": "ready", "on": "", "until": "2027-08-31", "hour": 0, "school": child.unit}
         opened = {"state": "opened", "on": child.opened, "hour": 499_000} if child.opened else {}
         return known | opened | child.state
@@ -251,7 +244,7 @@ class StubNode:
     def _open(self, key: bytes, arguments: dict[str, Any]) -> dict[str, Any]:
         child = next((one for one in self.children if key in (one.key, slip_key(one.seed).public_key)), None)
         if child is None:
-            raise Refusal(403, "node.unreadable")
+            raise StubRefusal(403, "node.unreadable")
         if child.opened and key != child.key:
             return {"opened": child.opened}
         assert is_signature(arguments["key"], b"pledger/open/v1\0" + key, arguments["proof"])
@@ -261,7 +254,7 @@ class StubNode:
     def _act(self, key: bytes, action: str, arguments: dict[str, Any]) -> dict[str, Any]:
         child = next((one for one in self.children if one.key == key), None)
         if child is None:
-            raise Refusal(403, "node.unreadable")
+            raise StubRefusal(403, "node.unreadable")
         if action == "see":
             return child.seen(key) | (child.proofs() if arguments else {})
         made = _record_of(action, arguments)
@@ -278,7 +271,7 @@ class StubNode:
             child.records.append(made)
         return {"record": made["record"]}
 
-    def _restore(self, child: Child, undone: dict[str, Any]) -> None:
+    def _restore(self, child: StubPupil, undone: dict[str, Any]) -> None:
         for one in child.records:
             if one["record"].hex() == undone["fields"].get("target"):
                 one["disputed"] = 0
@@ -303,7 +296,7 @@ def _record_of(action: str, arguments: dict[str, Any]) -> dict[str, Any]:
             return made_up("consent", "2026/2027", on=TODAY, **arguments)
         case "withdraw":
             return made_up("objection", "2026/2027", on=TODAY)
-    raise Refusal(400, "node.malformed")
+    raise StubRefusal(400, "node.malformed")
 
 
 class ServedStub:
@@ -314,7 +307,7 @@ class ServedStub:
         self.node = node
         self._server = ThreadingHTTPServer(("127.0.0.1", port), _requests_of(node))
         self.url = f"http://127.0.0.1:{self._server.server_port}"
-        self._thread = threading.Thread(target=self._server.serve_forever, daemon=True)
+        self._thread = threading.Thread(target=self._server.serve_forever, args=(POLL_S,), daemon=True)
         self._thread.start()
 
     def fall_silent(self) -> None:
@@ -345,7 +338,7 @@ def _requests_of(node: StubNode) -> type[BaseHTTPRequestHandler]:
             body = self.rfile.read(int(self.headers["Content-Length"]))
             try:
                 answer = node.answer(body)
-            except Refusal as refusal:
+            except StubRefusal as refusal:
                 self._send(refusal.status, json.dumps(refusal.value).encode(), "application/problem+json")
                 return
             if answer is None:
@@ -368,6 +361,6 @@ def _requests_of(node: StubNode) -> type[BaseHTTPRequestHandler]:
 
 
 if __name__ == "__main__":
-    served = ServedStub(StubNode([Child(bytes(range(16)))]), 8765)
+    served = ServedStub(StubNode([StubPupil(bytes(range(16)))]), 8765)
     print(f"{served.url}{FAMILY_PATH}#{bytes(range(16)).hex()}")  # noqa: T201
     threading.Event().wait()

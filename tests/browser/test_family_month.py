@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from pathlib import Path
 
@@ -17,14 +17,11 @@ from ledger.records.record_types import school_year
 from ledger.sentence import Sentence
 from tests.browser.chromium import Browser
 from tests.browser.conftest import OF_2017
+from tests.browser.office_window import Sit
 from tests.browser.stub_node import FAMILY_PATH
-from tests.browser.test_office import Session
-from tests.browser.test_office import clerk as clerk
-from tests.browser.test_office import sit as sit
 from tests.support.clerks import RESULTS, Clerk, clerk_of, grant
 from tests.support.family_slips import HeldSlip, slips_of
 from tests.support.pupil_changes import at_work
-from tests.support.staff_workspace import PASSPHRASE
 
 pytestmark = pytest.mark.slow
 
@@ -79,16 +76,16 @@ def further_slip(clerk: Clerk, folder: Path) -> HeldSlip:
     """Make a slip for the other parent, which takes two of the staff."""
     grant(clerk.agency, "colleague")
     colleague = clerk_of(clerk.agency, folder / "colleague", "colleague")
-    with at_work(clerk) as session:
-        pupil = session.known_pupil("7a-01")
-        _, [made] = make_slips(session, [pupil], holder="guardian", scope="full", with_further=True)
-    with at_work(colleague) as session:
-        countersign(session, find_waiting(session, made.entered.number))
+    with at_work(clerk) as window:
+        pupil = window.known_pupil("7a-01")
+        _, [made] = make_slips(window, [pupil], holder="guardian", scope="full", with_further=True)
+    with at_work(colleague) as window:
+        countersign(window, find_waiting(window, made.entered.number))
     return HeldSlip(clerk.agency.url, made.seed)
 
 
 def test_what_a_mother_says_reaches_the_school_and_the_father(
-    mother: Parent, clerk: Clerk, sit: Callable[..., Session], tmp_path: Path
+    mother: Parent, clerk: Clerk, sit: Sit, tmp_path: Path
 ) -> None:
     """She disputes a mark, the clerk answers; she has marks erased, which the father can prevent."""
     browser, say = mother.browser, mother.say
@@ -101,22 +98,18 @@ def test_what_a_mother_says_reaches_the_school_and_the_father(
     mother.press("Say that it is wrong", "It is marked as disputed")
 
     father = replace(mother, slip=further_slip(clerk, tmp_path), digits="")
-    session = sit(mother.language)
-    office = session.browser
-    office.type("passphrase", PASSPHRASE)
-    session.go(lambda: office.one("[name=passphrase]").submit())
+    window = sit(clerk, mother.language)
+    office = window.browser
+    window.unlock()
     said = say("The family says: {right} is right, not {value}.", right="4", value="5")
 
     def is_told() -> bool:
-        session.open("classes")
+        window.open("classes")
         return said in office.text
 
     office.wait(is_told, said)
-    shown = say("Show")
-    session.go(lambda: office.driver.find_element("link text", shown).click())
-    right = say("It is right: {value}", value="5")
-    session.go(lambda: office.driver.find_element("xpath", f"//button[.='{right}']").click())
-    session.go(lambda: office.driver.find_element("xpath", f"//button[.='{say('Sign')}']").click())
+    for button in (say("Show"), say("It is right: {value}", value="5"), say("Sign")):
+        window.click(button)
     assert said not in office.text or say("Recorded.") in office.text
 
     mother.open()

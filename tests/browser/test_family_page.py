@@ -14,19 +14,23 @@ import pytest
 from nacl.bindings import crypto_scalarmult
 
 from ledger import codec, crypto
-from ledger.records.slip import groups_of, share_of
+from ledger.records.requests import number_of
+from ledger.records.slip import groups_of, share_of, slip_key
 from node.web.page import page_at
 from tests.browser.chromium import OTHER_HOST, Browser
-from tests.browser.stub_node import (
-    FAMILY_PATH,
-    TODAY,
-    Child,
-    ServedStub,
-    StubNode,
-    made_up,
-    number_of,
-    slip_key,
+from tests.browser.family_steps import (
+    DIGITS_ASKED,
+    HOME,
+    LOOKED,
+    WAYS,
+    ask_to_erase,
+    begin,
+    open_new,
+    type_digits,
+    undo_all,
+    write_down,
 )
+from tests.browser.stub_node import FAMILY_PATH, TODAY, ServedStub, StubNode, StubPupil, made_up
 from tests.cli.test_typed_digits import KEYBOARDS, on_keyboard
 from tests.ledger.records.test_record_types import GOOD
 from tests.ledger.test_crypto import RFC8032, SMALL_ORDER_X25519
@@ -37,16 +41,6 @@ pytestmark = pytest.mark.slow
 SEED = bytes(range(16))
 DIGITS = "4539148803436467"
 """16 digits that pass the check of the last."""
-HOME, LOOKED = "Records of your child", "Who looked"
-DIGITS_ASKED = "Which 16 digits did you write on the slip?"
-WAYS = {
-    "Erase": ("Do not show, or erase", "Have records erased"),
-    "Say no": ("Do not show, or erase", "Show nothing outside the school, or record less"),
-    "Share": ("Show to others, or save", "Let one other office see some records"),
-    "Download": ("Show to others, or save", "Save everything as a file"),
-    "New digits": (LOOKED, "New digits"),
-}
-"""The two steps from the first page to what a family can do."""
 SIGN = """
 const [seed, message] = Array.from(arguments, unhex);
 return edwardsSecrets(seed)
@@ -70,22 +64,6 @@ RFC7748 = (
 LOST = ("ERR_EMPTY_RESPONSE",)
 
 
-@pytest.fixture(scope="module")
-def chromium() -> Iterator[Browser]:
-    """One browser for all tests: it takes a second to start."""
-    browser = Browser()
-    yield browser
-    browser.quit()
-
-
-@pytest.fixture
-def browser(chromium: Browser) -> Iterator[Browser]:
-    """The browser, in which no test may leave a word on the console: the policy complains there."""
-    chromium.resize(1280)
-    yield chromium
-    assert chromium.complaints() == []
-
-
 @pytest.fixture
 def stub() -> Iterator[ServedStub]:
     """A node with one child whose slip was opened."""
@@ -94,9 +72,9 @@ def stub() -> Iterator[ServedStub]:
     served.stop()
 
 
-def opened(seed: bytes, digits: str = DIGITS, **more: object) -> Child:
+def opened(seed: bytes, digits: str = DIGITS, **more: object) -> StubPupil:
     """A child whose family has its digits."""
-    return Child(seed, key=family_key(seed, digits).public_key, opened="2026-12-01", **more)  # type: ignore[arg-type]
+    return StubPupil(seed, key=family_key(seed, digits).public_key, opened="2026-12-01", **more)  # type: ignore[arg-type]
 
 
 def hour_of(day: str) -> int:
@@ -112,30 +90,7 @@ def address(stub: ServedStub, seed: bytes = SEED) -> str:
 def enter(browser: Browser, stub: ServedStub, seed: bytes = SEED) -> None:
     """Open the page with the digits of a slip."""
     browser.open(address(stub, seed))
-    browser.wait(lambda: browser.heading == DIGITS_ASKED)
-    browser.type("digits", DIGITS)
-    browser.press("Show the records", HOME)
-
-
-def open_new(browser: Browser) -> None:
-    """Go on from the page of a slip that nobody has opened yet."""
-    browser.wait(lambda: "Open it" in browser.buttons)
-    browser.press("Open it", "Write these 16 digits on your slip")
-
-
-def begin(browser: Browser, what: str, heading: str) -> None:
-    """Go from the first page to something that a family can do."""
-    entry, step = WAYS[what]
-    browser.press(entry, entry)
-    browser.press(step, heading)
-
-
-def undo_all(browser: Browser) -> None:
-    """Take back, from the first page, all that the family asked for."""
-    while "Undo" in browser.buttons:
-        browser.press("Undo", "Undo this?")
-        browser.press("Undo", "It is undone")
-        browser.press("Back", HOME)
+    type_digits(browser, DIGITS)
 
 
 # What page and node have to compute alike
@@ -258,34 +213,32 @@ def test_drawn_digits_pass_the_check_of_the_last(browser: Browser, stub: ServedS
 def test_a_slip_is_opened_once(browser: Browser, stub: ServedStub) -> None:
     """The digits are shown, written down, typed; whoever comes later is told when it was opened."""
     seed = os.urandom(16)
-    stub.node.children.append(Child(seed))
+    stub.node.children.append(StubPupil(seed))
     browser.open(address(stub, seed))
     open_new(browser)
     digits = browser.one(".digits").text.replace("\n", " ")
     browser.press("I have written them down")
     browser.type("digits", digits[:-1] + str((int(digits[-1]) + 1) % 10))
     browser.press("Open the slip")
-    browser.wait(lambda: "One of the digits is not as on the slip" in browser.one(".error").text)
+    browser.wait_error("One of the digits is not as on the slip")
     assert browser.focused() == "digits"
     browser.type("digits", digits)
     browser.press("Open the slip", HOME)
     assert stub.node.children[-1].key == family_key(seed, digits.replace(" ", "")).public_key
 
     browser.open(address(stub, seed))
-    browser.wait(lambda: browser.heading == DIGITS_ASKED)
+    browser.wait_heading(DIGITS_ASKED)
     assert "If that was not your family, ring the school today" in browser.text
 
 
 def test_who_writes_digits_down_too_late_is_told_so(browser: Browser, stub: ServedStub) -> None:
     """Somebody else opened the slip in that minute."""
     seed = os.urandom(16)
-    stub.node.children.append(Child(seed))
+    stub.node.children.append(StubPupil(seed))
     browser.open(address(stub, seed))
     open_new(browser)
-    digits = browser.one(".digits").text.replace("\n", " ")
+    write_down(browser)
     stub.node.children[-1] = opened(seed)
-    browser.press("I have written them down")
-    browser.type("digits", digits)
     browser.press("Open the slip", DIGITS_ASKED)
     assert "If that was not your family, ring the school today" in browser.text
 
@@ -316,32 +269,20 @@ def test_a_slip_that_no_school_knows_is_told_so(chromium: Browser, stub: ServedS
     """And one whose node gives no answer can be tried again."""
     stub.node.dropping.add("slip_state")
     chromium.open(address(stub))
-    chromium.wait(lambda: "No answer came" in chromium.one(".error").text)
+    chromium.wait_error("No answer came")
     chromium.press("Go on", DIGITS_ASKED)
     chromium.open(address(stub, bytes(16)))
-    chromium.wait(lambda: chromium.heading == "The school does not know this slip")
+    chromium.wait_heading("The school does not know this slip")
     assert chromium.complaints(but=["403", *LOST]) == []
 
 
-def test_new_digits_end_the_old_ones(browser: Browser, stub: ServedStub) -> None:
-    """Somebody looked over a shoulder: the family need not ask the school for another slip."""
-    enter(browser, stub)
-    begin(browser, "New digits", "Write these 16 digits on your slip")
-    digits = browser.one(".digits").text.replace("\n", " ")
-    browser.press("I have written them down")
-    browser.type("digits", digits)
-    browser.press("Open the slip", HOME)
-    assert stub.node.children[0].key == family_key(SEED, digits.replace(" ", "")).public_key
-
-
-@pytest.mark.usefixtures("has_curves")
 def test_a_family_sees_disputes_and_undoes(browser: Browser, stub: ServedStub) -> None:
     """Each act is asked for once, and is to be seen after it."""
     enter(browser, stub)
     browser.press("Math", "Math")
     browser.press("This is wrong", "What is wrong with this record?")
     browser.press("Say that it is wrong")
-    browser.wait(lambda: "Choose an answer" in browser.one(".error").text)
+    browser.wait_error("Choose an answer")
     assert stub.node.asked.count("dispute") == 0, "nothing is chosen beforehand"
     browser.choose("it holds no more")
     browser.press("Say that it is wrong", "It is marked as disputed")
@@ -366,10 +307,10 @@ def test_the_first_page_is_the_child(browser: Browser, stub: ServedStub) -> None
     enter(browser, stub)
     assert "New since 1 December 2026" in browser.text
     assert "Undo" not in browser.buttons, "only the other parent takes this no back"
-    news = [one.text for one in browser.driver.find_elements("css selector", ".news li")]
+    news = browser.texts(".news li")
     for text, expected in zip(news, ("The other parent", "social studies", "class teacher"), strict=True):
         assert expected in text
-    rows = [one.text.split() for one in browser.driver.find_elements("css selector", "tbody tr")]
+    rows = [row.split() for row in browser.texts("tbody tr")]
     assert ["Social", "studies", "5"] in rows and ["Biology", "3"] in rows
     assert "Won a prize · city mathematics olympiad" in browser.buttons
     assert "of a town or district, 21 November 2026" in browser.text
@@ -407,12 +348,7 @@ def test_erasing_and_restricting_are_checked_first(browser: Browser, stub: Serve
     browser.choose("Show the records to nobody outside the school")
     browser.press("Go on", "Forbid this?")
     browser.press("Leave it as it is", HOME)
-    begin(browser, "Erase", "What is to be erased?")
-    assert not browser.driver.find_elements("css selector", ":checked")
-    browser.choose("GTO fitness badge")
-    browser.press("Go on", "Of which school year?")
-    browser.choose("2025/2026")
-    browser.press("Go on", "Erase this?")
+    ask_to_erase(browser)
     assert "27 December 2026" in browser.text
     assert set(stub.node.asked) == {"slip_state", "see"}
     browser.press("Erase", "The records are hidden")
@@ -423,14 +359,11 @@ def test_no_day_is_promised_where_the_other_parent_decides_too(browser: Browser,
     """Neither before the records are hidden nor after."""
     stub.node.children[0].other_scope = "full"
     enter(browser, stub)
-    begin(browser, "Erase", "What is to be erased?")
-    browser.choose("GTO fitness badge")
-    browser.press("Go on", "Of which school year?")
-    browser.choose("2025/2026")
-    for button, title in (("Go on", "Erase this?"), ("Erase", "The records are hidden")):
-        browser.press(button, title)
-        assert "when the other parent has asked for it too" in browser.text
-        assert "December 2026" not in browser.text
+    ask_to_erase(browser)
+    before = browser.text
+    browser.press("Erase", "The records are hidden")
+    for text in (before, browser.text):
+        assert "when the other parent has asked for it too" in text and "December 2026" not in text
 
 
 def test_what_the_other_parent_has_hidden_can_be_shown_again_after_the_week(
@@ -480,7 +413,7 @@ def test_two_children_in_two_tabs_never_mix(browser: Browser, stub: ServedStub) 
         browser.driver.switch_to.window(first)
         assert "school-12" in browser.text and "No marks are recorded yet." not in browser.text
         browser.run("location.hash = arguments[0]", other.hex())
-        browser.wait(lambda: browser.heading == DIGITS_ASKED)
+        browser.wait_heading(DIGITS_ASKED)
         assert "school-12" not in browser.text and number_of(slip_key(other).public_key) in browser.text
         assert browser.run("return [tab.seen, tab.key]") == [None, None]
     finally:
@@ -587,9 +520,9 @@ def test_a_lost_answer_repeats_no_act(chromium: Browser, stub: ServedStub, is_do
     (stub.node.losing if is_done else stub.node.dropping).add("restrict")
     chromium.press("Forbid it")
     if is_done:
-        chromium.wait(lambda: chromium.heading == "It is forbidden")
+        chromium.wait_heading("It is forbidden")
     else:
-        chromium.wait(lambda: "so far nothing was done" in chromium.one(".error").text)
+        chromium.wait_error("so far nothing was done")
     acts = [one for one in stub.node.children[0].records if one["kind"] == "restriction"]
     assert len(acts) == is_done
     assert chromium.complaints(but=LOST) == []
@@ -599,16 +532,14 @@ def test_a_lost_answer_repeats_no_act(chromium: Browser, stub: ServedStub, is_do
 def test_an_opening_is_not_repeated(chromium: Browser, stub: ServedStub, lost: list[str]) -> None:
     """The line fails for a while after the slip was opened: its own family is not taken for a stranger."""
     seed = os.urandom(16)
-    stub.node.children.append(Child(seed))
+    stub.node.children.append(StubPupil(seed))
     chromium.open(address(stub, seed))
     open_new(chromium)
-    digits = chromium.one(".digits").text.replace("\n", " ")
-    chromium.press("I have written them down")
-    chromium.type("digits", digits)
+    write_down(chromium)
     stub.node.losing.update(lost)
     stub.node.dropping.add("see")
     chromium.press("Open the slip")
-    chromium.wait(lambda: "No answer came" in chromium.one(".error").text)
+    chromium.wait_error("No answer came")
     chromium.press("Open the slip", HOME)
     assert stub.node.asked.count("open") == 1
     assert chromium.complaints(but=LOST) == []
@@ -617,17 +548,13 @@ def test_an_opening_is_not_repeated(chromium: Browser, stub: ServedStub, lost: l
 def test_another_wish_after_a_lost_answer_is_asked_too(chromium: Browser, stub: ServedStub) -> None:
     """That the first was done makes nobody believe that the second was."""
     enter(chromium, stub)
-    begin(chromium, "Erase", "What is to be erased?")
-    chromium.choose("GTO fitness badge")
-    chromium.press("Go on", "Of which school year?")
-    chromium.choose("2025/2026")
-    chromium.press("Go on", "Erase this?")
+    ask_to_erase(chromium)
     stub.node.losing.add("erase")
     stub.node.dropping.add("see")
     chromium.press("Erase")
-    chromium.wait(lambda: "No answer came" in chromium.one(".error").text)
+    chromium.wait_error("No answer came")
     chromium.driver.back()
-    chromium.wait(lambda: chromium.heading == "Of which school year?")
+    chromium.wait_heading("Of which school year?")
     chromium.choose("All years, and those to come")
     chromium.press("Go on", "Erase this?")
     chromium.press("Erase", "The records are hidden")
@@ -645,7 +572,7 @@ def test_the_number_shown_after_a_lost_answer_is_the_one_shared(chromium: Browse
     stub.node.losing.add("allow")
     stub.node.dropping.add("see")
     chromium.press("Share")
-    chromium.wait(lambda: "No answer came" in chromium.one(".error").text)
+    chromium.wait_error("No answer came")
     chromium.press("Share", "Give them this number")
     [consent] = [one for one in stub.node.children[0].records if one["kind"] == "consent"]
     share = share_of(chromium.one(".tell").text.partition("\n")[2], stub.node.ledger_id, "north-district")
@@ -665,7 +592,7 @@ def test_a_wrong_clock_is_corrected_once(browser: Browser, stub: ServedStub) -> 
 def test_wrong_digits_are_said_beside_them(chromium: Browser, stub: ServedStub) -> None:
     """And not sent where the last one tells."""
     chromium.open(address(stub))
-    chromium.wait(lambda: chromium.heading == DIGITS_ASKED)
+    chromium.wait_heading(DIGITS_ASKED)
     for typed, said in (
         ("12 34", "You typed 4"),
         (DIGITS[::-1], "not as on the slip"),
@@ -673,7 +600,7 @@ def test_wrong_digits_are_said_beside_them(chromium: Browser, stub: ServedStub) 
     ):
         chromium.type("digits", typed)
         chromium.press("Show the records")
-        chromium.wait(lambda said=said: said in chromium.one(".error").text)  # type: ignore[misc]
+        chromium.wait_error(said)
         assert chromium.focused() == "digits"
     assert chromium.complaints(but=["403"]) == []
 
@@ -684,16 +611,14 @@ def test_wrong_digits_are_said_beside_them(chromium: Browser, stub: ServedStub) 
 def test_two_children_need_one_set_of_digits(browser: Browser, stub: ServedStub) -> None:
     """The link of each slip names child and school, and no node hears the names."""
     second = os.urandom(16)
-    stub.node.children.append(Child(second))
+    stub.node.children.append(StubPupil(second))
     names = ["Alyona Skazkina\nSchool No. 1234", "Ilya Skazkin\nCall +7 000 555-01-23"]
     links = [
         f"{seed.hex()}+{base64.urlsafe_b64encode(text.encode()).decode().rstrip('=')}"
         for seed, text in zip((SEED, second), names, strict=True)
     ]
     browser.open(f"{stub.url}{FAMILY_PATH}#{','.join(links)}")
-    browser.wait(lambda: browser.heading == DIGITS_ASKED)
-    browser.type("digits", DIGITS)
-    browser.press("Show the records", "Alyona Skazkina")
+    type_digits(browser, DIGITS, "Alyona Skazkina")
     assert "School No. 1234" in browser.one("#whose").text
     browser.press("Another child, or another school")
     browser.press("Ilya Skazkin")
@@ -726,9 +651,7 @@ def test_the_former_schools_node_does_not_hear_of_the_present_one(browser: Brows
         heard = len(former.node.heard)
         browser.driver.get("about:blank")
         browser.open(bookmark)
-        browser.wait(lambda: browser.heading == DIGITS_ASKED)
-        browser.type("digits", DIGITS)
-        browser.press("Show the records", HOME)
+        type_digits(browser, DIGITS)
         assert "school-12" in browser.one("#whose").text and len(former.node.heard) == heard
         told = json.dumps(former.node.heard)
         assert stub.url.rpartition(":")[2] not in told and SEED.hex() not in told
@@ -740,6 +663,21 @@ def test_the_former_schools_node_does_not_hear_of_the_present_one(browser: Brows
 # For everybody
 
 
+def every_page(browser: Browser) -> Iterator[str]:
+    """Unfold the first page and each page that it links to; yield their headings."""
+    home = browser.heading
+    browser.unfold()
+    yield home
+    for number in range(len(browser.texts(".link"))):
+        browser.unfold()
+        browser.driver.find_elements("css selector", ".link")[number].click()
+        browser.wait(lambda: browser.heading != home)
+        browser.unfold()
+        yield browser.heading
+        browser.driver.back()
+        browser.wait_heading(home)
+
+
 def test_the_page_works_from_disk(browser: Browser, stub: ServedStub, tmp_path: Path) -> None:
     """Saved once, it asks any node: the slip's groups and its address are typed."""
     saved = tmp_path / "family.html"
@@ -749,7 +687,7 @@ def test_the_page_works_from_disk(browser: Browser, stub: ServedStub, tmp_path: 
     groups = [f"{(high * 256 + low) * 11:06}" for high, low in pairs]
     browser.type("slip", " ".join([*groups[:7], "000001"]))
     browser.press("Go on")
-    browser.wait(lambda: "Group 8" in browser.one(".error").text)
+    browser.wait_error("Group 8")
     browser.type("slip", "".join(groups))
     browser.type("node", stub.url)
     browser.press("Go on", DIGITS_ASKED)
@@ -761,26 +699,19 @@ def test_the_keyboard_is_enough(browser: Browser, stub: ServedStub) -> None:
     """Tab, Space and Enter lead through an act; the focus is on the heading of each new page."""
     browser.open(address(stub))
 
-    def reach(text: str) -> None:
-        for _ in range(60):
-            if browser.focused() == text:
-                return
-            browser.keys("TAB")
-        raise AssertionError(f"{text} is not reached")
-
     def follow(text: str, heading: str) -> None:
-        reach(text)
+        browser.reach(text)
         browser.keys("ENTER")
-        browser.wait(lambda: browser.heading == heading)
+        browser.wait_heading(heading)
         assert browser.focused() == heading
 
-    browser.wait(lambda: browser.heading == DIGITS_ASKED)
-    reach("digits")
+    browser.wait_heading(DIGITS_ASKED)
+    browser.reach("digits")
     browser.keys(DIGITS, "ENTER")
-    browser.wait(lambda: browser.heading == HOME)
+    browser.wait_heading(HOME)
     for step in WAYS["Say no"]:
         follow(step, "What do you want to forbid?" if step != WAYS["Say no"][0] else step)
-    reach("choice")
+    browser.reach("choice")
     browser.keys("SPACE")
     follow("Go on", "Forbid this?")
     follow("Forbid it", "It is forbidden")
@@ -801,17 +732,9 @@ def test_everybody_can_read_press_and_find_it(browser: Browser, stub: ServedStub
     assert browser.faults() == []
     browser.type("digits", DIGITS)
     browser.keys("ENTER")
-    home = browser.wait(lambda: browser.one(".steps") and browser.heading)
-    browser.unfold()
-    assert browser.faults() == []
-    for number in range(len(browser.driver.find_elements("css selector", ".link"))):
-        browser.unfold()
-        browser.driver.find_elements("css selector", ".link")[number].click()
-        browser.wait(lambda: browser.heading != home)
-        browser.unfold()
-        assert browser.faults() == [], browser.heading
-        browser.driver.back()
-        browser.wait(lambda: browser.heading == home)
+    browser.wait(lambda: browser.one(".steps"))
+    for heading in every_page(browser):
+        assert browser.faults() == [], heading
 
 
 def test_nothing_is_wider_than_a_small_phone(browser: Browser, stub: ServedStub) -> None:
@@ -821,22 +744,14 @@ def test_nothing_is_wider_than_a_small_phone(browser: Browser, stub: ServedStub)
     browser.resize(320)
     browser.run("document.documentElement.style.fontSize = '200%'")
     browser.press("Русский", "Записи о вашем ребёнке")
-    browser.unfold()
-    assert browser.overflow() <= 0
-    for number in range(len(browser.driver.find_elements("css selector", ".link"))):
-        browser.unfold()
-        browser.driver.find_elements("css selector", ".link")[number].click()
-        browser.wait(lambda: browser.heading != "Записи о вашем ребёнке")
-        browser.unfold()
-        assert browser.overflow() <= 0, browser.heading
-        browser.driver.back()
-        browser.wait(lambda: browser.heading == "Записи о вашем ребёнке")
+    for heading in every_page(browser):
+        assert browser.overflow() <= 0, heading
 
 
 def test_another_language_keeps_what_was_typed(browser: Browser, stub: ServedStub) -> None:
     """The page is said again, not begun again."""
     browser.open(address(stub))
-    browser.wait(lambda: browser.heading == DIGITS_ASKED)
+    browser.wait_heading(DIGITS_ASKED)
     browser.type("digits", "1234")
     browser.press("Русский", "Какие 16 цифр вы записали на листке?")
     assert browser.one("[name=digits]").get_attribute("value") == "1234"

@@ -2,77 +2,35 @@
 
 from __future__ import annotations
 
-import datetime
 import os
-from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
-from ledger.records.record_types import school_year
 from ledger.records.slip import share_of
 from ledger.verify.inventory import parse_saved
 from node.protocol.client import fetch_json
 from node.protocol.http_client import HttpClient
 from tests.browser.chromium import Browser
-from tests.browser.stub_node import FAMILY_PATH, slip_key
-from tests.browser.test_family_page import DIGITS_ASKED, HOME, begin, open_new, undo_all
-from tests.support.agencies import Nodes, ServedNode, found_agencies, open_client, post, records_of
-from tests.support.memory_ledger import record
+from tests.browser.family_steps import (
+    DIGITS_ASKED,
+    HOME,
+    begin,
+    open_first,
+    type_digits,
+    undo_all,
+    with_slip,
+    write_down,
+)
+from tests.browser.stub_node import FAMILY_PATH
+from tests.support.agencies import Nodes, found_agencies
 
 pytestmark = pytest.mark.slow
 
 
-@pytest.fixture
-def browser() -> Iterator[Browser]:
-    """A browser that may say nothing on its console."""
-    browser = Browser()
-    try:
-        yield browser
-        assert browser.complaints() == []
-    finally:
-        browser.quit()
-
-
-def with_slip(node: ServedNode, pupil: str, seed: bytes) -> None:
-    """Let a clerk enrol a pupil, and make a slip for its family."""
-    agency, year = node.agency, school_year(datetime.datetime.now(datetime.UTC).date())
-    slip = record(
-        "family_key",
-        subject=pupil,
-        period=year,
-        printed=slip_key(seed),
-        key=slip_key(seed).public_key.hex(),
-        holder="guardian",
-        scope="full",
-        made_by="agency",
-    )
-    with open_client(agency) as client:
-        for submission in (agency.grant(), agency.entry([*records_of(pupil), slip])):
-            receipt = post(client, agency, submission)
-            assert isinstance(receipt, bytes), receipt
-
-
 def marks(browser: Browser) -> set[str]:
     """What is said of records beside what they say."""
-    return {str(one.text) for one in browser.driver.find_elements("css selector", ".mark")}
-
-
-def open_first(browser: Browser, address: str) -> str:
-    """Open a slip for the first time; return its new digits."""
-    browser.open(address)
-    open_new(browser)
-    return write_down(browser)
-
-
-def write_down(browser: Browser) -> str:
-    """Type the digits that the page shows, as a family does after writing them on its slip."""
-    digits = browser.one(".digits").text.replace("\n", " ")
-    browser.press("I have written them down")
-    browser.type("digits", digits)
-    browser.press("Open the slip")
-    browser.wait(lambda: "Finish" in browser.buttons, "the first page, called after the child")
-    return digits
+    return set(browser.texts(".mark"))
 
 
 def choose_first(browser: Browser, button: str, heading: str) -> None:
@@ -85,7 +43,7 @@ def choose_first(browser: Browser, button: str, heading: str) -> None:
 def address(nodes: Nodes, tmp_path: Path) -> str:
     """What the square code on a new slip says."""
     node, seed = nodes.serve(found_agencies(tmp_path)["district"]), os.urandom(16)
-    with_slip(node, "anna", seed)
+    with_slip(node.agency, seed)
     return f"{node.url}{FAMILY_PATH}#{seed.hex()}"
 
 
@@ -108,9 +66,7 @@ def test_a_family_opens_its_slip_sees_disputes_and_undoes(browser: Browser, addr
     undo_all(browser)
     assert marks(browser) == set()
     browser.open(address)
-    browser.wait(lambda: browser.heading == DIGITS_ASKED)
-    browser.type("digits", digits)
-    browser.press("Show the records", HOME)
+    type_digits(browser, digits)
 
 
 def test_a_family_saves_what_others_can_check(browser: Browser, address: str, tmp_path: Path) -> None:
@@ -136,11 +92,12 @@ def test_what_is_undone_within_the_hour_leaves_nothing(browser: Browser, address
     assert marks(browser) == set()
     begin(browser, "New digits", "Write these 16 digits on your slip")
     digits = write_down(browser)
+    browser.press("Open the slip", HOME)
     browser.open(address)
-    browser.wait(lambda: browser.heading == DIGITS_ASKED)
+    browser.wait_heading(DIGITS_ASKED)
     browser.type("digits", old)
     browser.press("Show the records")
-    browser.wait(lambda: "do not belong to slip" in browser.one(".error").text)
+    browser.wait_error("do not belong to slip")
     browser.type("digits", digits)
     browser.press("Show the records", HOME)
     assert browser.complaints(but=["403"]) == []

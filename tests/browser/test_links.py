@@ -19,21 +19,17 @@ from qrcode.main import QRCode
 from qrcode.util import MODE_8BIT_BYTE, QRData
 
 from cli.main import pledger
-from ledger.records.record import Record
-from ledger.records.record_types import school_year
 from ledger.records.slip import link_key, name_hash, name_secret, seal_name
 from node.web.page import page_at
 from tests.browser.chromium import Browser
-from tests.browser.stub_node import FAMILY_PATH, slip_key
-from tests.browser.test_family_page import HOME
-from tests.browser.test_family_with_node import browser as browser
-from tests.browser.test_family_with_node import open_first
-from tests.support.agencies import Nodes, ServedNode, found_agencies, mark, open_client, post, records_of
-from tests.support.clerks import RESULTS, enrolled_clerk
+from tests.browser.family_steps import open_first, type_digits, with_slip
+from tests.browser.stub_node import FAMILY_PATH
+from tests.support.agencies import Nodes, ServedNode, found_agencies, mark, records_of
+from tests.support.clerks import RESULTS, Clerk
 from tests.support.family_slips import HeldSlip
-from tests.support.memory_ledger import record
 from tests.support.office_client import unlocked_office
 from tests.support.office_pages import open_pupil
+from tests.support.operator_commands import accept
 
 pytestmark = pytest.mark.slow
 
@@ -42,7 +38,7 @@ PHONE = 320
 
 
 @dataclass
-class Family:
+class FamilyPage:
     """A family's page at a real node, with the slip opened."""
 
     node: ServedNode
@@ -71,35 +67,16 @@ class Family:
         assert slip.ask("link", terms | {"is_paper": 1}) == {}
         return f"{self.node.url}/check#{secret.hex()}"
 
-    def record(self, *records: Record, number: int) -> None:
-        """Let the clerk record something."""
-        with open_client(self.node.agency) as client:
-            answer = post(client, self.node.agency, self.node.agency.entry(records, number=number))
-        assert isinstance(answer, bytes), answer
-
 
 @pytest.fixture
-def family(nodes: Nodes, tmp_path: Path, browser: Browser) -> Family:
+def family(nodes: Nodes, tmp_path: Path, browser: Browser) -> FamilyPage:
     """Anna's, on a phone."""
     agency, seed = found_agencies(tmp_path)["district"], os.urandom(16)
     node = nodes.serve(agency)
-    slip = record(
-        "family_key",
-        subject="anna",
-        period=school_year(datetime.datetime.now(datetime.UTC).date()),
-        printed=slip_key(seed),
-        key=slip_key(seed).public_key.hex(),
-        holder="guardian",
-        scope="full",
-        made_by="agency",
-        who=name_hash(NAME, name_secret(seed)).hex(),
-    )
-    with open_client(agency) as client:
-        for submission in (agency.grant(), agency.entry([*records_of("anna"), slip])):
-            assert isinstance(post(client, agency, submission), bytes)
+    with_slip(agency, seed, who=name_hash(NAME, name_secret(seed)).hex())
     browser.resize(PHONE)
     address = f"{node.url}{FAMILY_PATH}#{seed.hex()}"
-    return Family(node, browser, seed, address, open_first(browser, address))
+    return FamilyPage(node, browser, seed, address, open_first(browser, address))
 
 
 def code_in(picture: bytes) -> str:
@@ -108,7 +85,7 @@ def code_in(picture: bytes) -> str:
     return str(found.text)
 
 
-def test_a_certificate_is_printed_and_its_code_is_read_back(family: Family) -> None:
+def test_a_certificate_is_printed_and_its_code_is_read_back(family: FamilyPage) -> None:
     """The name, the marks, the address in words; whoever points a camera at it sees the same."""
     browser = family.browser
     family.take("A certificate to print, good for a year")
@@ -118,7 +95,7 @@ def test_a_certificate_is_printed_and_its_code_is_read_back(family: Family) -> N
     assert address.startswith(f"{family.node.url}/check#")
     digits = browser.text.partition("and type: ")[2][:55]
     browser.open(address)
-    browser.wait(lambda: browser.heading == NAME)
+    browser.wait_heading(NAME)
     assert "Genuine, and in force" in browser.text and "school-1 (district)" in browser.text
     browser.open(f"{family.node.url}/check")
     browser.type("code", digits.replace("1", "2", 1) if "1" in digits else digits[:-1])
@@ -128,12 +105,12 @@ def test_a_certificate_is_printed_and_its_code_is_read_back(family: Family) -> N
     browser.press("Check", NAME)
 
 
-def test_a_link_says_what_became_of_it(family: Family, tmp_path: Path) -> None:
+def test_a_link_says_what_became_of_it(family: FamilyPage, tmp_path: Path) -> None:
     """Genuine, changed by a character, under another name, corrected, ended."""
     browser = family.browser
     family.take("A link to send, good for 30 days", name="Сказкина Алена")
     browser.press("Go on")
-    browser.wait(lambda: "The slip has another name" in browser.one(".error").text)
+    browser.wait_error("The slip has another name")
     browser.type("child", NAME)
     browser.press("Go on", "Send this address")
     address = str(browser.one("textarea").get_attribute("value"))
@@ -146,12 +123,11 @@ def test_a_link_says_what_became_of_it(family: Family, tmp_path: Path) -> None:
     wrong = address[:-1] + ("0" if address[-1] != "0" else "1")
     assert heard(browser, wrong) == "Not genuine, or mistyped"
     assert heard(browser, family.forged()) == "Not genuine"
-    family.record(mark("anna", number=5, supersedes=records_of("anna")[2].hash, value="4"), number=5)
+    correction = mark("anna", number=5, supersedes=records_of("anna")[2].hash, value="4")
+    accept(family.node.agency, family.node.agency.entry([correction], number=5))
     assert heard(browser, address) == NAME and "No longer in force" in browser.text
     browser.open(family.address)
-    browser.wait(lambda: browser.driver.find_elements("name", "digits"))
-    browser.type("digits", family.digits)
-    browser.press("Show the records", HOME)
+    type_digits(browser, family.digits)
     browser.press("Show to others, or save", "Show to others, or save")
     assert "Opened: 3" in browser.text
     browser.press("End it", "End it?")
@@ -160,7 +136,7 @@ def test_a_link_says_what_became_of_it(family: Family, tmp_path: Path) -> None:
     assert browser.complaints(but=["403"]) == []
 
 
-def test_a_file_for_a_wallet_has_the_ledgers_own_proof(family: Family, tmp_path: Path) -> None:
+def test_a_file_for_a_wallet_has_the_ledgers_own_proof(family: FamilyPage, tmp_path: Path) -> None:
     """It is judged offline, whatever the words beside the proof say."""
     browser, ledger_id = family.browser, family.node.agency.world.ledger_id
     browser.save_to(tmp_path)
@@ -175,9 +151,8 @@ def test_a_file_for_a_wallet_has_the_ledgers_own_proof(family: Family, tmp_path:
     assert checked.exit_code == 0 and json.loads(checked.stdout)["shown"]["kind"] == "subject_result"
 
 
-def test_the_office_prints_the_same_certificate(browser: Browser, nodes: Nodes, tmp_path: Path) -> None:
+def test_the_office_prints_the_same_certificate(browser: Browser, clerk: Clerk) -> None:
     """Chosen on the pupil's page; the paper leads to the page that it was printed from."""
-    clerk = enrolled_clerk(tmp_path, nodes)
     clerk.type("import", clerk.file("marks.csv", RESULTS), "--yes")
     with unlocked_office(clerk.home) as office:
         open_pupil(office, NAME)

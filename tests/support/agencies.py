@@ -141,11 +141,11 @@ def prepare_databases(config: Config) -> None:
     for place, schemas in ((config.log_database, SCHEMAS), (config.keys_database, KEY_SCHEMAS)):
         if isinstance(place, Path) and place.parent == config.data:
             place.touch(0o600)
-            place.write_bytes(_empty_database(schemas))
+            place.write_bytes(empty_database(schemas))
 
 
 @cache
-def _empty_database(schemas: tuple[Schema, ...]) -> bytes:
+def empty_database(schemas: tuple[Schema, ...]) -> bytes:
     with tempfile.TemporaryDirectory() as folder:
         path = Path(folder) / "empty.db"
         SqliteDatabase(path, schemas).close()

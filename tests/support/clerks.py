@@ -33,7 +33,7 @@ from node.agency_node import Node
 from node.protocol.sources import DirectorySource
 from node.protocol.submission import Submission
 from tests.support.advised_options import command_of, unknown_options
-from tests.support.agencies import REPOSITORY, Agency, Nodes, found_agencies
+from tests.support.agencies import REPOSITORY, Agency, Nodes, found_agencies, prepare_databases
 from tests.support.memory_ledger import DAY, key, seed
 from tests.support.operator_commands import accept
 from tests.support.pupil_changes import at_work
@@ -256,6 +256,7 @@ def colleague_of(clerk: Clerk, name: str = "colleague") -> Clerk:
 
 def go_online(clerk: Clerk, nodes: Nodes) -> None:
     """Serve the node of the clerk's agency, and grant the clerk's key."""
+    prepare_databases(clerk.agency.config())
     nodes.serve(clerk.agency)
     grant(clerk.agency, clerk.name)
 

@@ -35,7 +35,7 @@ from node.access.access_log import AccessJournal
 from node.access.inventories import Inventories
 from node.access.read import Release
 from node.access.shares import Shares
-from node.agency_node import SCHEMAS
+from node.agency_node import KEY_SCHEMAS, SCHEMAS
 from node.api import routes
 from node.api.requests import RequestRouter
 from node.protocol.messages import (
@@ -51,7 +51,6 @@ from node.protocol.signed_request import REQUESTS_PATH
 from node.protocol.submission import BATCH_PATH, Submission, format_answers, open_submission, parse_batch
 from node.sequencer.admission import Admission
 from node.sequencer.sequencer import Sequencer, SequencerKeys
-from node.store.datakeys import SCHEMA as KEY_SCHEMA
 from node.store.datakeys import KeyStore
 from node.store.erasures import ErasureJournal
 from node.store.log_state import StoredLogs
@@ -59,6 +58,7 @@ from node.store.logs import LogStore, StoredLeaf
 from node.store.records import BodyStore, StoredEntry
 from node.store.sqlite import SqliteDatabase
 from node.store.wrapping_keys import WrappingKeys
+from tests.support.agencies import empty_database
 from tests.support.memory_ledger import DAY, Log, MemorySource, World, key, seed
 
 PASSPHRASE = "correct horse"
@@ -159,9 +159,11 @@ class RequestAnswerer:
 
     def __init__(self, log: Log, folder: Path) -> None:
         folder.mkdir()
+        for name, schemas in (("log.db", SCHEMAS), ("keys.db", KEY_SCHEMAS)):
+            (folder / name).write_bytes(empty_database(schemas))
         self.log, self._database = log, SqliteDatabase(folder / "log.db", SCHEMAS)
         self._store = LogStore(self._database)
-        self._keys_database = SqliteDatabase(folder / "keys.db", [KEY_SCHEMA])
+        self._keys_database = SqliteDatabase(folder / "keys.db", KEY_SCHEMAS)
         wrapping = WrappingKeys(folder / "data.key", seed(f"{log.agency} master"), os.urandom)
         self._keys = KeyStore(self._keys_database, wrapping, os.urandom)
         self._bodies = BodyStore(self._database, self._keys, ErasureJournal(folder / "erased.txt"))

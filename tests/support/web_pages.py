@@ -7,7 +7,6 @@ import ssl
 import threading
 import time
 from dataclasses import dataclass, field
-from types import TracebackType
 
 PAGE = b"<html><title>Welcome</title>Log in to the guest network</html>"
 POLL_S = 0.01
@@ -29,12 +28,16 @@ class WebPages:
     asked: list[str] = field(default_factory=list)
     """The paths that were asked for."""
 
+    heard: list[str] = field(default_factory=list)
+    """The headers of each request."""
+
     def __enter__(self) -> WebPages:
         pages = self
 
         class Handler(http.server.BaseHTTPRequestHandler):
             def do_GET(self) -> None:
                 pages.asked.append(self.path)
+                pages.heard.append(str(self.headers))
                 self.rfile.read(int(self.headers.get("Content-Length", 0)))
                 time.sleep(pages.pause_s)
                 self.send_response(pages.status)
@@ -57,9 +60,7 @@ class WebPages:
         self._thread.start()
         return self
 
-    def __exit__(
-        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
-    ) -> None:
+    def __exit__(self, *_: object) -> None:
         self._server.shutdown()
         self._thread.join()
         self._server.server_close()

@@ -29,34 +29,22 @@ def imported(computer: Computer, text: str, *words: str | Path, code: int = 0) -
 # What is left out
 
 
-def test_nothing_of_a_list_with_a_wrong_cell_is_signed(computer: Computer) -> None:
-    """All or nothing, and all that is wrong with it, by its cell."""
-    value = imported(computer, HEAD + GOOD + BAD + MORE, code=4)
-    problems = [(problem["row"], problem["column"], problem["cell"]) for problem in value["left_out"]]
-    assert problems == [(3, "value", "F3"), (4, "value", "F4")]
-    assert computer.marks("school_year", "term", "value") == []
-
-
-def test_with_skip_bad_the_clear_rows_are_signed_and_the_others_told(computer: Computer) -> None:
-    """Exit code 3: something is left to do."""
-    value = imported(computer, HEAD + GOOD + BAD + MORE, "--skip-bad", code=3)
+def test_a_list_with_wrong_cells_is_signed_only_with_skip_bad(computer: Computer) -> None:
+    """Each wrong cell is named. A dry run says the same, and writes neither an entry nor a file."""
+    text = HEAD + GOOD + BAD + MORE
+    problems = imported(computer, text, code=4)["left_out"]
+    assert [(problem["row"], problem["column"], problem["cell"]) for problem in problems] == [
+        (3, "value", "F3"),
+        (4, "value", "F4"),
+    ]
+    imported(computer, HEAD + GOOD.replace(";5;", ";9;"), "--skip-bad", code=4)  # no row is left
+    before = sorted(computer.folder.iterdir())
+    value = imported(computer, text, "--skip-bad", "--dry-run", code=3)
+    assert (value["entries"], [problem["row"] for problem in value["left_out"]]) == (1, [3, 4])
+    assert (sorted(computer.folder.iterdir()), computer.marks()) == (before, [])
+    value = imported(computer, text, "--skip-bad", code=3)
     assert (value["waiting"], [problem["row"] for problem in value["left_out"]]) == (3, [3, 4])
     assert "a formula" in value["left_out"][0]["text"]
-
-
-def test_a_list_in_which_every_row_is_wrong_is_refused(computer: Computer) -> None:
-    """With --skip-bad too: there is nothing to sign."""
-    imported(computer, HEAD + GOOD.replace(";5;", ";9;"), "--skip-bad", code=4)
-    assert computer.marks("school_year", "term", "value") == []
-
-
-def test_a_dry_run_says_the_same_and_writes_nothing(computer: Computer) -> None:
-    """Neither an entry nor a file."""
-    path = computer.file("list.csv", HEAD + GOOD + BAD + MORE)
-    before = sorted(computer.folder.iterdir())
-    value = computer.ask("import", path, "--offline", "--skip-bad", "--dry-run", code=3)
-    assert (value["entries"], [problem["row"] for problem in value["left_out"]]) == (1, [3, 4])
-    assert (sorted(computer.folder.iterdir()), computer.marks("school_year", "term", "value")) == (before, [])
 
 
 def test_a_thousand_errors_do_not_fill_the_terminal(computer: Computer) -> None:
@@ -71,7 +59,7 @@ def test_a_file_without_anything_for_the_ledger_says_so(computer: Computer) -> N
     """Single tasks, and codes in the place of pupils: nothing is signed."""
     for name in ("gibbon-markbook.xlsx", "google-classroom.csv", "vpr-protocol.xlsx"):
         assert "Nothing in this file" in computer.type("import", LISTS / name, "--yes", "--offline").output
-    assert computer.marks("school_year", "term", "value") == []
+    assert computer.marks() == []
 
 
 # Questions

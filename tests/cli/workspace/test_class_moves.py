@@ -40,13 +40,16 @@ def test_a_year_of_a_class_is_taken_by_a_real_node(new_clerk: Clerk, nodes: Node
     assert set(new_clerk.states()) == {"accepted"}
 
 
-def test_the_next_year_is_one_entry_with_what_the_register_knows(offline_clerk: Clerk) -> None:
-    """One signature; stage and level go on."""
-    value = move_up(offline_clerk, "7", "8", "2025-09-01", offline=True).value
+@pytest.mark.parametrize(("level", "stage"), [(5, "basic"), (10, "secondary"), (4, "primary")])
+def test_a_move_is_one_entry_whose_stage_follows_from_the_level(
+    offline_clerk: Clerk, level: int, stage: str
+) -> None:
+    value = move_up(offline_clerk, "7", str(level), "2025-09-01", offline=True).value
     assert (value["waiting"], len(value["entries"])) == (3, 1)
-    records = offline_clerk.entries()[-1].records
-    assert {one.fields["entry_type"] for one in records} == {"next_year"}
-    assert {(one.fields["stage"], one.fields["class_level"]) for one in records} == {("basic", 8)}
+    for record in offline_clerk.entries()[-1].records:
+        assert (
+            record.fields.items() >= {"entry_type": "next_year", "stage": stage, "class_level": level}.items()
+        )
 
 
 def test_an_enrolment_that_is_entered_late_is_no_move(clerk: Clerk) -> None:
@@ -54,13 +57,6 @@ def test_an_enrolment_that_is_entered_late_is_no_move(clerk: Clerk) -> None:
     move_up(clerk, "7а", "9а", "2026-09-01")
     move_up(clerk, "9а", "8а", "2025-09-01")
     assert clerk.classes() == {"7a-01": "9а", "7a-02": "9а", "7b-01": "7б"}
-
-
-@pytest.mark.parametrize(("level", "stage"), [("5", "basic"), ("10", "secondary"), ("4", "primary")])
-def test_the_stage_follows_from_the_level(offline_clerk: Clerk, level: str, stage: str) -> None:
-    """Nobody types it."""
-    move_up(offline_clerk, "7", level, "2025-09-01", offline=True)
-    assert {one.fields["stage"] for one in offline_clerk.entries()[-1].records} == {stage}
 
 
 def test_one_class_of_a_year_moves_alone(offline_clerk: Clerk) -> None:

@@ -1,0 +1,96 @@
+"""Steps that a family takes on its page, for several tests."""
+
+from __future__ import annotations
+
+import datetime
+
+from ledger.records.record_types import school_year
+from ledger.records.slip import slip_key
+from tests.browser.chromium import Browser
+from tests.support.agencies import Agency, records_of
+from tests.support.memory_ledger import record
+from tests.support.operator_commands import accept
+
+HOME, LOOKED = "Records of your child", "Who looked"
+DIGITS_ASKED = "Which 16 digits did you write on the slip?"
+WAYS = {
+    "Erase": ("Do not show, or erase", "Have records erased"),
+    "Say no": ("Do not show, or erase", "Show nothing outside the school, or record less"),
+    "Share": ("Show to others, or save", "Let one other office see some records"),
+    "Download": ("Show to others, or save", "Save everything as a file"),
+    "New digits": (LOOKED, "New digits"),
+}
+"""The two steps from the first page to what a family can do."""
+
+
+def open_new(browser: Browser) -> None:
+    """Go on from the page of a slip that nobody has opened yet."""
+    browser.wait(lambda: "Open it" in browser.buttons)
+    browser.press("Open it", "Write these 16 digits on your slip")
+
+
+def begin(browser: Browser, what: str, heading: str) -> None:
+    """Go from the first page to something that a family can do."""
+    entry, step = WAYS[what]
+    browser.press(entry, entry)
+    browser.press(step, heading)
+
+
+def undo_all(browser: Browser) -> None:
+    """Take back, from the first page, all that the family asked for."""
+    while "Undo" in browser.buttons:
+        browser.press("Undo", "Undo this?")
+        browser.press("Undo", "It is undone")
+        browser.press("Back", HOME)
+
+
+def type_digits(browser: Browser, digits: str, heading: str = HOME) -> None:
+    """Wait until the page asks for the family's digits, and type them."""
+    browser.wait_heading(DIGITS_ASKED)
+    browser.type("digits", digits)
+    browser.press("Show the records", heading)
+
+
+def write_down(browser: Browser) -> str:
+    """Read the new digits, type them on the next page, and return them."""
+    digits = browser.one(".digits").text.replace("\n", " ")
+    browser.press("I have written them down")
+    browser.type("digits", digits)
+    return digits
+
+
+def open_first(browser: Browser, address: str) -> str:
+    """Open a slip for the first time, and return its new digits."""
+    browser.open(address)
+    open_new(browser)
+    digits = write_down(browser)
+    browser.press("Open the slip")
+    browser.wait(lambda: "Finish" in browser.buttons, "the first page")
+    return digits
+
+
+def ask_to_erase(browser: Browser) -> None:
+    """Go from the first page to the last question before the stub's badge of 2025/2026 is erased."""
+    begin(browser, "Erase", "What is to be erased?")
+    assert not browser.driver.find_elements("css selector", ":checked")
+    browser.choose("GTO fitness badge")
+    browser.press("Go on", "Of which school year?")
+    browser.choose("2025/2026")
+    browser.press("Go on", "Erase this?")
+
+
+def with_slip(agency: Agency, seed: bytes, **fields: str) -> None:
+    """Let a clerk enrol a "anna", and make a slip for its family."""
+    year = school_year(datetime.datetime.now(datetime.UTC).date())
+    slip = record(
+        "family_key",
+        subject="anna",
+        period=year,
+        printed=slip_key(seed),
+        key=slip_key(seed).public_key.hex(),
+        holder="guardian",
+        scope="full",
+        made_by="agency",
+        **fields,
+    )
+    accept(agency, agency.grant(), agency.entry([*records_of("anna"), slip]))
