@@ -68,7 +68,7 @@ class Browser:
     def __init__(
         self, language: str = "en", profile: Path | None = None, *, with_script: bool = True
     ) -> None:
-        """Start it; skip the test where it is not installed. What it keeps lies in ``profile``."""
+        """Start the browser, with its files in ``profile``."""
         program, driver = map(shutil.which, PROGRAMS)
         if program is None or driver is None:
             pytest.skip("no chromium and chromedriver on PATH (Debian: apt install chromium chromium-driver)")
@@ -89,20 +89,20 @@ class Browser:
         self.driver.execute_cdp_cmd("Emulation.setScriptExecutionDisabled", off)
 
     def quit(self) -> None:
-        """End it."""
+        """End the browser."""
         self.driver.quit()
 
     def resize(self, width: int) -> None:
-        """Make the window so many CSS pixels wide, which a real one cannot be below 500."""
+        """Set the window's width in CSS pixels, even below the minimum of a real window."""
         size = {"width": width, "height": 800, "deviceScaleFactor": 1, "mobile": False}
         self.driver.execute_cdp_cmd("Emulation.setDeviceMetricsOverride", size)
 
     def run(self, script: str, *values: Any) -> Any:
-        """Return what a function's body in the page returns; it may wait for a promise."""
+        """Run a function's body in the page, and return its result. A promise is awaited."""
         return self.driver.execute_script(script, *values)
 
     def open(self, address: str) -> None:
-        """Load a page anew, whatever was in this tab."""
+        """Load a page anew, and wait for its heading."""
         self.driver.get("about:blank")
         self.driver.get(address)
         self.wait(lambda: self.heading)
@@ -134,12 +134,12 @@ class Browser:
 
     @property
     def text(self) -> str:
-        """All that is to be read."""
+        """The visible text of the page."""
         return str(self.one("body").text)
 
     @property
     def buttons(self) -> list[str]:
-        """What can be pressed."""
+        """The texts of the page's buttons."""
         return self.texts("#page button")
 
     def texts(self, selector: str) -> list[str]:
@@ -166,7 +166,7 @@ class Browser:
             self.wait_heading(heading)
 
     def choose(self, label: str) -> None:
-        """Choose one of the answers."""
+        """Choose an answer by its label."""
         self.click("label", label)
 
     def type(self, name: str, text: str) -> None:
@@ -181,7 +181,7 @@ class Browser:
             ActionChains(self.driver).send_keys(getattr(Keys, key, key)).perform()
 
     def focused(self) -> str:
-        """The text or name of what has the focus."""
+        """Return the text or name of the element that has the focus."""
         script = (
             "const active = document.activeElement; return textOf(active) || active.name || active.localName"
         )
@@ -196,12 +196,12 @@ class Browser:
         raise AssertionError(f"the keyboard does not reach {text or name} on this page: {self.text}")
 
     def complaints(self, but: Sequence[str] = ()) -> list[str]:
-        """Return what the console says since it was asked last, except what has one of these words in it."""
-        said = [str(one["message"]) for one in self.driver.get_log("browser")]  # type: ignore[no-untyped-call]
-        return [one for one in said if not any(word in one for word in but)]
+        """Return the new messages of the console, except messages with a word of ``but``."""
+        said = [str(message["message"]) for message in self.driver.get_log("browser")]  # type: ignore[no-untyped-call]
+        return [message for message in said if not any(word in message for word in but)]
 
     def unfold(self) -> None:
-        """Open whatever can be opened on this page."""
+        """Open all folded parts of the page."""
         shut = "details:not([open])"
         self.run(
             "document.querySelectorAll(arguments[0]).forEach((one) => { one.open = true; });"
@@ -210,23 +210,23 @@ class Browser:
         )
 
     def save_to(self, folder: Path) -> None:
-        """Put downloads there."""
+        """Put downloads into a folder."""
         options = {"behavior": "allow", "downloadPath": str(folder)}
         self._folder = folder
         self.driver.execute_cdp_cmd("Browser.setDownloadBehavior", options)
 
     def saved(self, pattern: str) -> Path:
-        """Return the one file that was downloaded with such a name, once it is whole."""
+        """Wait for the only download whose name matches, and return its path."""
         (path,) = self.wait(lambda: list(self._folder.glob(pattern)), pattern)
         return path
 
     def faults(self) -> list[str]:
-        """What somebody who sees badly, trembles or has no mouse cannot read, press or find on this page."""
+        """Return the page's faults of contrast, target size, labels and visible focus."""
         found = self.run(FAULTS)
         self.keys("TAB")
         width = self.run("return parseFloat(getComputedStyle(document.activeElement).outlineWidth)")
         return [*found, *(["the focus is not seen"] if width < 2 else [])]
 
     def overflow(self) -> int:
-        """How many pixels the page is wider than its window."""
+        """Return by how many pixels the page is wider than its window."""
         return int(self.run("const all = document.documentElement; return all.scrollWidth - all.clientWidth"))

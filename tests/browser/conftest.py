@@ -1,4 +1,4 @@
-"""What tests of the family's page share."""
+"""Browsers, a clerk and the office's windows, for all tests in a real browser."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ def sit(tmp_path: Path) -> Iterator[Sit]:
 
 @pytest.fixture(scope="package")
 def chromium() -> Iterator[Browser]:
-    """One browser for all tests: it takes a second to start."""
+    """A browser that the tests share, because it takes a second to start."""
     browser = Browser()
     yield browser
     browser.quit()
@@ -58,7 +58,7 @@ def chromium() -> Iterator[Browser]:
 
 @pytest.fixture
 def browser(chromium: Browser) -> Iterator[Browser]:
-    """The browser, in which no test may leave a word on the console: the policy complains there."""
+    """The shared browser. Its console must stay empty: the security policy complains there."""
     chromium.resize(1280)
     yield chromium
     assert chromium.complaints() == []

@@ -30,14 +30,14 @@ def open_new(browser: Browser) -> None:
 
 
 def begin(browser: Browser, what: str, heading: str) -> None:
-    """Go from the first page to something that a family can do."""
+    """Go from the first page to an action of `WAYS`."""
     entry, step = WAYS[what]
     browser.press(entry, entry)
     browser.press(step, heading)
 
 
 def undo_all(browser: Browser) -> None:
-    """Take back, from the first page, all that the family asked for."""
+    """Undo all requests of the family, from the first page."""
     while "Undo" in browser.buttons:
         browser.press("Undo", "Undo this?")
         browser.press("Undo", "It is undone")
@@ -80,7 +80,7 @@ def ask_to_erase(browser: Browser) -> None:
 
 
 def with_slip(agency: Agency, seed: bytes, **fields: str) -> None:
-    """Let a clerk enrol a "anna", and make a slip for its family."""
+    """Enrol the pupil "anna" at the running node, with a slip from this seed."""
     year = school_year(datetime.datetime.now(datetime.UTC).date())
     slip = record(
         "family_key",

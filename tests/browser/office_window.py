@@ -40,7 +40,7 @@ class OfficeWindow:
         self.browser.open(f"{self.inside}/{path}")
 
     def go(self, press: Callable[[], object]) -> None:
-        """Press something, and wait for the page that follows, whatever is under way until then."""
+        """Call ``press``, and wait for the next page and for the end of its work."""
         browser, before = self.browser, self.browser.one("html").id
 
         def is_there() -> bool:
@@ -55,7 +55,7 @@ class OfficeWindow:
         browser.wait(is_there)
 
     def choose_file(self, name: str, text: str) -> None:
-        """Choose a file, and take it."""
+        """Upload a file with this text on the import page."""
         path = self.folder / name
         path.write_text(text)
         self.open("import")
@@ -82,7 +82,7 @@ class OfficeWindow:
         return self.browser.text
 
     def unfold(self, text: str) -> None:
-        """Open what is folded away."""
+        """Open a folded part by keyboard."""
         self.browser.reach(text)
         self.browser.keys("ENTER")
 
@@ -102,7 +102,7 @@ class OfficeWindow:
         raise AssertionError(f"{name} has no {value}")
 
     def choose(self, name: str, value: str) -> None:
-        """Choose one of some answers, by the arrows."""
+        """Choose an answer with the arrow keys."""
         browser = self.browser
         browser.reach(name=name)
         browser.keys("SPACE")
@@ -125,7 +125,7 @@ class OfficeWindow:
 
 
 def start_office(clerk: Clerk, folder: Path, program: str = "cli.main") -> tuple[subprocess.Popen[str], str]:
-    """The office, and the address that opens it once."""
+    """Start the office as a process; return the process and the address that opens the office once."""
     environment = {**os.environ, "PLEDGER_LANG": "en", "TMPDIR": str(folder), "PYTHONUNBUFFERED": "1"}
     process = subprocess.Popen(
         [sys.executable, "-m", program, "office", "--no-browser", "--home", str(clerk.home)],
@@ -159,16 +159,16 @@ def route_of(address: str) -> str:
     """Return the path of the page that an address leads to; "" if it is none of the office."""
     path = "/".join(address.split("#")[0].split("/")[4:])
     found = [
-        one.path
-        for one in ROUTES
-        if one.method == "GET" and re.fullmatch(re.sub(r"{\w+}", "[^/]+", one.path), path)
+        route.path
+        for route in ROUTES
+        if route.method == "GET" and re.fullmatch(re.sub(r"{\w+}", "[^/]+", route.path), path)
     ]
     return min(found, key=lambda one: one.count("{"), default="")
 
 
 def every_page(window: OfficeWindow) -> Iterator[str]:
     """Open a page of each sort, as links lead from one to the next; yield the path of its route."""
-    paths = [one.path for one in ROUTES if one.method == "GET" and "{" not in one.path]
+    paths = [route.path for route in ROUTES if route.method == "GET" and "{" not in route.path]
     pages = {path: f"{window.inside}/{path}" for path in sorted(paths)}
     rest = list(pages)
     for path in rest:

@@ -26,7 +26,7 @@ MARKS = ("5", "4", "7", "5", "3", "4")
 
 @contextmanager
 def office(folder: Path, language: str, width: int) -> Iterator[OfficeWindow]:
-    """A clerk's open office, with the sample class in it."""
+    """Yield a clerk's unlocked office with the sample class."""
     nodes, agency = Nodes(), found_agencies(folder / "agencies")["district"]
     nodes.serve(agency)
     clerk = clerk_of(agency, folder / "clerk")
@@ -42,7 +42,7 @@ def office(folder: Path, language: str, width: int) -> Iterator[OfficeWindow]:
 
 
 def marks_of(names: list[str]) -> str:
-    """A list of marks as a school's program writes it."""
+    """Return a list of marks as a school's program writes it."""
     rows = [f"{name};Алгебра;1 четверть;{mark};2026/2027" for name, mark in zip(names, MARKS, strict=False)]
     return "\n".join(["Ученик;Предмет;Период;Итоговая оценка;Учебный год", *rows, ""])
 
@@ -77,13 +77,13 @@ def pictures(folder: Path, language: str, pixels: int, *, all_pages: bool) -> No
 
 
 def main(*words: str) -> None:
-    """Draw those of the documents in both languages; or all pages, elsewhere."""
+    """Draw the documents' pictures in both languages, or all pages into another folder."""
     if words:
         target, language, width = words
         pictures(Path(target), language, int(width), all_pages=True)
         return
-    for one in LANGUAGES:
-        pictures(PICTURES, one, 1000, all_pages=False)
+    for language in LANGUAGES:
+        pictures(PICTURES, language, 1000, all_pages=False)
 
 
 if __name__ == "__main__":

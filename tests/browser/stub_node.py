@@ -101,7 +101,7 @@ def some_records() -> list[dict[str, Any]]:
 
 
 def some_looks() -> list[dict[str, Any]]:
-    """Return who looked."""
+    """Return three accesses of staff."""
     hour = 499_000
     return [
         {
@@ -124,7 +124,7 @@ def some_looks() -> list[dict[str, Any]]:
 
 @dataclass
 class StubPupil:
-    """One child, and the one slip of its family."""
+    """A pupil, and the slip of the pupil's family."""
 
     seed: bytes
     unit: str = "school-12"
@@ -168,11 +168,11 @@ class StubPupil:
         }
 
     def proofs(self) -> dict[str, Any]:
-        """Return what is saved with it; the node has just started, and signs no inventory."""
+        """Return the proofs for a saved file. The stub signs no inventory."""
         rows = [
-            [*PARTS[one["record"]], f"proof of {one['record'].hex()}"]
-            for one in self.records
-            if one["record"] in PARTS
+            [*PARTS[record["record"]], f"proof of {record['record'].hex()}"]
+            for record in self.records
+            if record["record"] in PARTS
         ]
         return {"inventory": [], "proofs": rows}
 
@@ -202,7 +202,7 @@ class StubNode:
     """The headers of each request, as a node that means ill would keep them."""
 
     def status(self) -> dict[str, Any]:
-        """Return what the page needs of ``/v1/status``."""
+        """Return the fields of ``/v1/status`` that the page needs."""
         key = crypto.sealing_public_key(self.seed).hex()
         return {"ledger_id": self.ledger_id.hex(), "agency": "north-district", "sealing_key": key}
 
@@ -234,7 +234,7 @@ class StubNode:
         return crypto.seal(crypto.sealing_key_of(key), codec.encode([1, request_id, value, fill]))
 
     def _slip_state(self, key: bytes, _: dict[str, Any]) -> dict[str, Any]:
-        child = next((one for one in self.children if slip_key(one.seed).public_key == key), None)
+        child = next((pupil for pupil in self.children if slip_key(pupil.seed).public_key == key), None)
         if child is None:
             raise StubRefusal(403, "node.unreadable")
         known = {"state": "ready", "on": "", "until": "2027-08-31", "hour": 0, "school": child.unit}
@@ -242,7 +242,9 @@ class StubNode:
         return known | opened | child.state
 
     def _open(self, key: bytes, arguments: dict[str, Any]) -> dict[str, Any]:
-        child = next((one for one in self.children if key in (one.key, slip_key(one.seed).public_key)), None)
+        child = next(
+            (pupil for pupil in self.children if key in (pupil.key, slip_key(pupil.seed).public_key)), None
+        )
         if child is None:
             raise StubRefusal(403, "node.unreadable")
         if child.opened and key != child.key:
@@ -252,35 +254,35 @@ class StubNode:
         return {"opened": ""}
 
     def _act(self, key: bytes, action: str, arguments: dict[str, Any]) -> dict[str, Any]:
-        child = next((one for one in self.children if one.key == key), None)
+        child = next((pupil for pupil in self.children if pupil.key == key), None)
         if child is None:
             raise StubRefusal(403, "node.unreadable")
         if action == "see":
             return child.seen(key) | (child.proofs() if arguments else {})
         made = _record_of(action, arguments)
         made["asked_by"] = number_of(key)
-        for one in child.records:
-            if action == "dispute" and one["record"] == arguments["record"]:
-                one["disputed"] = 1
-            if action == "erase" and one["kind"] in arguments["kinds"]:
-                one["is_hidden"], one["destroyed_on"] = 1, "2026-12-27"
-            if action == "withdraw" and one["record"] == arguments["record"]:
-                one["state"] = "withdrawn"
-                self._restore(child, one)
+        for record in child.records:
+            if action == "dispute" and record["record"] == arguments["record"]:
+                record["disputed"] = 1
+            if action == "erase" and record["kind"] in arguments["kinds"]:
+                record["is_hidden"], record["destroyed_on"] = 1, "2026-12-27"
+            if action == "withdraw" and record["record"] == arguments["record"]:
+                record["state"] = "withdrawn"
+                self._restore(child, record)
         if action != "withdraw":
             child.records.append(made)
         return {"record": made["record"]}
 
     def _restore(self, child: StubPupil, undone: dict[str, Any]) -> None:
-        for one in child.records:
-            if one["record"].hex() == undone["fields"].get("target"):
-                one["disputed"] = 0
+        for record in child.records:
+            if record["record"].hex() == undone["fields"].get("target"):
+                record["disputed"] = 0
             if undone["kind"] == "request":
-                one["is_hidden"], one["destroyed_on"] = 0, ""
+                record["is_hidden"], record["destroyed_on"] = 0, ""
 
 
 def _record_of(action: str, arguments: dict[str, Any]) -> dict[str, Any]:
-    """The record that an act leaves."""
+    """Return the record that an action of the family leaves."""
     match action:
         case "dispute":
             said = {"target": arguments["record"].hex(), "reason_code": arguments["reason"], "date": TODAY}

@@ -1,4 +1,4 @@
-"""A family and its school in two browsers: her word reaches the clerk, and the answer reaches her."""
+"""A family and its school in two browsers: an objection reaches the clerk, and the answer comes back."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ class Parent:
     digits: str = ""
 
     def say(self, sentence: str, **values: object) -> str:
-        """Return what the page calls it."""
+        """Return a sentence in the parent's language."""
         return in_language(Sentence(sentence, **values), self.language)
 
     def press(self, button: str, heading: str = "") -> None:
@@ -60,7 +60,7 @@ class Parent:
 
 @pytest.fixture(params=["ru", "en"])
 def mother(clerk: Clerk, request: pytest.FixtureRequest) -> Iterator[Parent]:
-    """In Russian with a new telephone, in English with one of 2017."""
+    """A mother who reads Russian on a new telephone, or English on a telephone of 2017."""
     marks = RESULTS.replace("2024/2025", school_year(now().date()))
     clerk.type("import", clerk.file("marks.csv", marks), "--yes")
     browser = Browser(request.param)
@@ -84,10 +84,9 @@ def further_slip(clerk: Clerk, folder: Path) -> HeldSlip:
     return HeldSlip(clerk.agency.url, made.seed)
 
 
-def test_what_a_mother_says_reaches_the_school_and_the_father(
+def test_a_mother_s_objection_reaches_the_school_and_her_erasure_the_father(
     mother: Parent, clerk: Clerk, sit: Sit, tmp_path: Path
 ) -> None:
-    """She disputes a mark, the clerk answers; she has marks erased, which the father can prevent."""
     browser, say = mother.browser, mother.say
     mother.open()
     assert "Алгебра" in browser.text and "5" in browser.one("table").text

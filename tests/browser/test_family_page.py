@@ -73,17 +73,17 @@ def stub() -> Iterator[ServedStub]:
 
 
 def opened(seed: bytes, digits: str = DIGITS, **more: object) -> StubPupil:
-    """A child whose family has its digits."""
+    """Return a pupil whose family has opened its slip."""
     return StubPupil(seed, key=family_key(seed, digits).public_key, opened="2026-12-01", **more)  # type: ignore[arg-type]
 
 
 def hour_of(day: str) -> int:
-    """The first hour of a day, since 1970."""
+    """Return the first hour of a day, counted from 1970."""
     return (date.fromisoformat(day) - date(1970, 1, 1)).days * 24
 
 
 def address(stub: ServedStub, seed: bytes = SEED) -> str:
-    """What the square code on the slip says."""
+    """Return the address in the square code of a slip."""
     return f"{stub.url}{FAMILY_PATH}#{seed.hex()}"
 
 
@@ -99,7 +99,6 @@ def enter(browser: Browser, stub: ServedStub, seed: bytes = SEED) -> None:
 def test_keys_and_sealed_bytes_are_those_of_python(
     browser: Browser, stub: ServedStub, has_curves: bool
 ) -> None:
-    """The page beside hashlib, libsodium and OpenSSL."""
     browser.open(address(stub))
     is_known = "return browserKey('Ed25519', new Uint8Array(32), 'sign').then(() => true, () => false)"
     assert browser.run(is_known) == has_curves
@@ -132,7 +131,7 @@ def test_keys_and_sealed_bytes_are_those_of_python(
 def test_nothing_is_sealed_to_a_key_that_anybody_opens(
     browser: Browser, stub: ServedStub, has_curves: bool
 ) -> None:
-    """A node that names such a key would show the request to everybody on the line."""
+    """Everybody on the line could read a request that is sealed to a key of small order."""
     browser.open(address(stub))
     for key in SMALL_ORDER_X25519:
         sealing = "return seal(unhex(arguments[0]), new Uint8Array(9)).then(hex, (problem) => problem.code)"
@@ -152,7 +151,7 @@ def test_the_pages_own_curves_are_those_of_the_rfcs(browser: Browser, stub: Serv
 
 
 def test_the_pages_own_curves_are_those_of_libsodium(browser: Browser, stub: ServedStub) -> None:
-    """Whatever key, message and point come; also points that are not in their shortest form."""
+    """Some points are not in their shortest form."""
     browser.open(address(stub))
     edges = [
         bytes([low]) + b"\xff" * 30 + bytes([high]) for low in (0xEB, 0xEF, 0xFF) for high in (0x7F, 0xFF)
@@ -167,11 +166,10 @@ def test_the_pages_own_curves_are_those_of_libsodium(browser: Browser, stub: Ser
 
 
 def test_msgpack_is_canonical(browser: Browser, stub: ServedStub) -> None:
-    """The node refuses a longer form; what it answers is read back."""
     browser.open(address(stub))
     numbers = [0, 127, 128, 255, 256, 65_535, 65_536, 2**32 - 1, 2**32, 1_797_751_891_513]
     texts = ["", "a" * 31, "a" * 32, "ё" * 128, "я" * 40_000]
-    value = {"b": numbers, "a": texts, "long": [{"x": one} for one in range(20)], "": {}}
+    value = {"b": numbers, "a": texts, "long": [{"x": number} for number in range(20)], "": {}}
     assert bytes.fromhex(browser.run("return hex(encode(arguments[0]))", value)) == codec.encode(value)
     more = {"none": None, "bytes": b"\0" * 300, **value}
     read = (
@@ -184,23 +182,23 @@ def test_msgpack_is_canonical(browser: Browser, stub: ServedStub) -> None:
 
 
 def test_every_request_is_as_long_as_the_others(browser: Browser, stub: ServedStub) -> None:
-    """1,024 bytes, whatever is asked; twice as many where that is too short."""
+    """A request has 1,024 bytes, or twice as many if that is too short."""
     browser.open(address(stub))
     sizes = range(600, 1_020)
     packed = browser.run(
         "return arguments[0].map((size) => hex(filled(new Uint8Array(size), new Uint8Array(64))))", [*sizes]
     )
-    for size, one in zip(sizes, map(bytes.fromhex, packed), strict=True):
-        request, signature, fill = codec.decode(one)
+    for size, request_bytes in zip(sizes, map(bytes.fromhex, packed), strict=True):
+        request, signature, fill = codec.decode(request_bytes)
         assert (len(request), len(signature), fill.strip(b"\0")) == (size, 64, b"")
-        assert len(one) == 1024 or (len(one) == 2048 and size > 680)
+        assert len(request_bytes) == 1024 or (len(request_bytes) == 2048 and size > 680)
 
 
 def test_drawn_digits_pass_the_check_of_the_last(browser: Browser, stub: ServedStub) -> None:
-    """And one mistyped digit, or two that changed places, does not."""
+    """A mistyped digit fails the check."""
     browser.open(address(stub))
     drawn = browser.run("return Array.from({length: 200}, drawDigits)")
-    assert len(set(drawn)) == 200 and all(len(one) == 16 and one.isdecimal() for one in drawn)
+    assert len(set(drawn)) == 200 and all(len(digits) == 16 and digits.isdecimal() for digits in drawn)
     assert browser.run("return arguments[0].map(luhn)", drawn) == [0] * 200
     typed = [f"{DIGITS[:at]}{(int(DIGITS[at]) + 1) % 10}{DIGITS[at + 1 :]}" for at in range(16)]
     assert 0 not in browser.run("return arguments[0].map(luhn)", typed)
@@ -211,7 +209,7 @@ def test_drawn_digits_pass_the_check_of_the_last(browser: Browser, stub: ServedS
 
 @pytest.mark.usefixtures("has_curves")
 def test_a_slip_is_opened_once(browser: Browser, stub: ServedStub) -> None:
-    """The digits are shown, written down, typed; whoever comes later is told when it was opened."""
+    """A later visitor is told that the slip was opened."""
     seed = os.urandom(16)
     stub.node.children.append(StubPupil(seed))
     browser.open(address(stub, seed))
@@ -231,8 +229,7 @@ def test_a_slip_is_opened_once(browser: Browser, stub: ServedStub) -> None:
     assert "If that was not your family, ring the school today" in browser.text
 
 
-def test_who_writes_digits_down_too_late_is_told_so(browser: Browser, stub: ServedStub) -> None:
-    """Somebody else opened the slip in that minute."""
+def test_a_family_is_told_if_somebody_opened_the_slip_meanwhile(browser: Browser, stub: ServedStub) -> None:
     seed = os.urandom(16)
     stub.node.children.append(StubPupil(seed))
     browser.open(address(stub, seed))
@@ -257,7 +254,6 @@ def test_who_writes_digits_down_too_late_is_told_so(browser: Browser, stub: Serv
 def test_no_digits_are_drawn_or_asked_for_a_slip_that_opens_nothing(
     browser: Browser, stub: ServedStub, state: str, said: str
 ) -> None:
-    """The node is asked first, and the page says what is the matter."""
     days = {"on": "", "until": "2026-12-28"} if state == "waits" else {"on": "2026-12-12", "until": ""}
     stub.node.children[0].state = {"state": state, **days}
     browser.open(address(stub))
@@ -266,7 +262,7 @@ def test_no_digits_are_drawn_or_asked_for_a_slip_that_opens_nothing(
 
 
 def test_a_slip_that_no_school_knows_is_told_so(chromium: Browser, stub: ServedStub) -> None:
-    """And one whose node gives no answer can be tried again."""
+    """A request without an answer can be tried again."""
     stub.node.dropping.add("slip_state")
     chromium.open(address(stub))
     chromium.wait_error("No answer came")
@@ -277,7 +273,7 @@ def test_a_slip_that_no_school_knows_is_told_so(chromium: Browser, stub: ServedS
 
 
 def test_a_family_sees_disputes_and_undoes(browser: Browser, stub: ServedStub) -> None:
-    """Each act is asked for once, and is to be seen after it."""
+    """Each action is sent once."""
     enter(browser, stub)
     browser.press("Math", "Math")
     browser.press("This is wrong", "What is wrong with this record?")
@@ -290,17 +286,16 @@ def test_a_family_sees_disputes_and_undoes(browser: Browser, stub: ServedStub) -
     assert "disputed" in browser.text
     undo_all(browser)
     assert "disputed" not in browser.text
-    assert [stub.node.asked.count(one) for one in ("dispute", "withdraw")] == [1, 1]
+    assert [stub.node.asked.count(action) for action in ("dispute", "withdraw")] == [1, 1]
 
 
-def test_the_first_page_is_the_child(browser: Browser, stub: ServedStub) -> None:
-    """Marks, awards and what is new since the last visit; names have spaces."""
+def test_the_first_page_shows_marks_awards_and_news(browser: Browser, stub: ServedStub) -> None:
     [child] = stub.node.children
     child.visits = [hour_of("2026-11-20"), hour_of("2026-12-01") + 3, hour_of(TODAY) + 8, hour_of(TODAY) + 9]
     del child.looks[2:]
     child.looks[0]["hour"], child.looks[1]["hour"] = hour_of("2026-12-01") + 1, hour_of("2026-11-30") + 23
     child.records[0]["fields"]["subject_code"], child.records[0]["on"] = "social_studies", "2026-12-01"
-    award = next(one for one in child.records if one["kind"] == "contest_award")
+    award = next(record for record in child.records if record["kind"] == "contest_award")
     award["fields"]["event_code"] = "city_mathematics_olympiad"
     wish = made_up("restriction", "2026/2027", on="2026-12-02", scope="showing", **{"from": "2026-12-02"})
     child.records.append(wish | {"asked_by": "0a1b2c3d"})
@@ -322,7 +317,6 @@ def test_the_first_page_is_the_child(browser: Browser, stub: ServedStub) -> None
 def test_looks_at_the_schools_own_copies_are_not_listed_and_the_page_says_so(
     browser: Browser, stub: ServedStub
 ) -> None:
-    """Also where nobody else has looked."""
     stub.node.children[0].looks.clear()
     enter(browser, stub)
     browser.press(LOOKED, LOOKED)
@@ -330,7 +324,7 @@ def test_looks_at_the_schools_own_copies_are_not_listed_and_the_page_says_so(
 
 
 def test_a_consent_that_ended_cannot_be_undone(browser: Browser, stub: ServedStub) -> None:
-    """It stays on the list, for those who still have notes."""
+    """The consent stays on the list while staff may have notes."""
     [child] = stub.node.children
     consent = made_up(
         "consent", "2026/2027", on=TODAY, purpose="admission", kinds=["project"], recipient="sport"
@@ -342,7 +336,7 @@ def test_a_consent_that_ended_cannot_be_undone(browser: Browser, stub: ServedStu
 
 
 def test_erasing_and_restricting_are_checked_first(browser: Browser, stub: ServedStub) -> None:
-    """Nothing is asked of the node before the last page; refusing is one press everywhere."""
+    """Nothing is sent before the last page."""
     enter(browser, stub)
     begin(browser, "Say no", "What do you want to forbid?")
     browser.choose("Show the records to nobody outside the school")
@@ -356,7 +350,6 @@ def test_erasing_and_restricting_are_checked_first(browser: Browser, stub: Serve
 
 
 def test_no_day_is_promised_where_the_other_parent_decides_too(browser: Browser, stub: ServedStub) -> None:
-    """Neither before the records are hidden nor after."""
     stub.node.children[0].other_scope = "full"
     enter(browser, stub)
     ask_to_erase(browser)
@@ -366,10 +359,10 @@ def test_no_day_is_promised_where_the_other_parent_decides_too(browser: Browser,
         assert "when the other parent has asked for it too" in text and "December 2026" not in text
 
 
-def test_what_the_other_parent_has_hidden_can_be_shown_again_after_the_week(
+def test_records_hidden_by_the_other_parent_can_be_shown_again_after_the_week(
     browser: Browser, stub: ServedStub
 ) -> None:
-    """Nothing of it was destroyed: this parent has not asked for that."""
+    """Nothing was destroyed, because this parent has not agreed."""
     days = {"received_on": "2026-11-20", "deadline": "2026-11-27"}
     kinds = {"type": "erase", "state": "open", "kinds": ["gto_badge"]}
     records = stub.node.children[0].records
@@ -383,7 +376,6 @@ def test_what_the_other_parent_has_hidden_can_be_shown_again_after_the_week(
 
 
 def test_markup_in_a_field_is_text(browser: Browser, stub: ServedStub) -> None:
-    """Whoever writes a record writes no page."""
     markup = "<img src=x onerror=document.title='taken'><script>document.title='taken'</script>"
     child = stub.node.children[0]
     child.records[0]["fields"]["subject_code"] = markup
@@ -401,7 +393,7 @@ def test_markup_in_a_field_is_text(browser: Browser, stub: ServedStub) -> None:
 
 
 def test_two_children_in_two_tabs_never_mix(browser: Browser, stub: ServedStub) -> None:
-    """What one tab knows the other does not; another slip in the same tab begins anew."""
+    """Another slip in the same tab begins anew."""
     other = os.urandom(16)
     stub.node.children.append(opened(other, unit="school-99", level=3, records=[]))
     enter(browser, stub)
@@ -417,7 +409,9 @@ def test_two_children_in_two_tabs_never_mix(browser: Browser, stub: ServedStub) 
         assert "school-12" not in browser.text and number_of(slip_key(other).public_key) in browser.text
         assert browser.run("return [tab.seen, tab.key]") == [None, None]
     finally:
-        browser.driver.switch_to.window(next(one for one in browser.driver.window_handles if one != first))
+        browser.driver.switch_to.window(
+            next(handle for handle in browser.driver.window_handles if handle != first)
+        )
         browser.driver.close()
         browser.driver.switch_to.window(first)
 
@@ -426,7 +420,7 @@ def test_two_children_in_two_tabs_never_mix(browser: Browser, stub: ServedStub) 
 def test_who_comes_next_sees_nothing_though_the_node_is_silent(
     browser: Browser, stub: ServedStub, way: str
 ) -> None:
-    """Of a shared computer: the page cannot be loaded anew, and Esc stops the browser's waiting for it."""
+    """On a shared computer the page cannot be reloaded, and Esc stops the browser's waiting."""
     enter(browser, stub)
     stop = "const stop = () => setTimeout(() => window.stop());"
     if way == "Back":
@@ -446,7 +440,6 @@ def test_who_comes_next_sees_nothing_though_the_node_is_silent(
 
 
 def test_everything_can_be_kept_as_a_file(browser: Browser, stub: ServedStub, tmp_path: Path) -> None:
-    """People and programs can read it."""
     browser.save_to(tmp_path)
     enter(browser, stub)
     begin(browser, "Download", "Save everything as a file?")
@@ -454,21 +447,20 @@ def test_everything_can_be_kept_as_a_file(browser: Browser, stub: ServedStub, tm
     assert "has not signed it this time" in browser.text
     records = stub.node.children[0].records
     saved = json.loads(browser.saved("*.json").read_text())
-    assert [one["record"] for one in saved["records"]] == [one["record"].hex() for one in records]
+    assert [record["record"] for record in saved["records"]] == [record["record"].hex() for record in records]
 
 
 # When something goes wrong
 
 
 def test_an_address_without_https_is_refused(browser: Browser, stub: ServedStub) -> None:
-    """Anybody on the line could change the page, and browsers give it no keys there."""
+    """Anybody on the line could change the page."""
     browser.open(address(stub).replace("127.0.0.1", OTHER_HOST))
     assert browser.heading == "This address is not safe"
     assert browser.buttons == []
 
 
-def test_a_phone_without_what_the_page_needs_is_told_so(browser: Browser, stub: ServedStub) -> None:
-    """An iPhone of 2012 at a safe address: neither the address nor the school is to blame."""
+def test_a_phone_without_web_crypto_is_told_that_it_is_too_old(browser: Browser, stub: ServedStub) -> None:
     with browser.beforehand("Object.defineProperty(Crypto.prototype, 'subtle', {value: undefined})"):
         browser.open(address(stub))
         assert browser.heading == "This phone is too old for this page"
@@ -476,8 +468,7 @@ def test_a_phone_without_what_the_page_needs_is_told_so(browser: Browser, stub: 
         assert browser.heading == "This address is not safe"
 
 
-def test_a_browser_that_does_not_run_the_script_says_what_to_do(stub: ServedStub) -> None:
-    """It is switched off, or the browser is too old to read it."""
+def test_a_browser_without_scripts_gets_advice(stub: ServedStub) -> None:
     browser = Browser(with_script=False)
     try:
         browser.driver.get(address(stub))
@@ -487,7 +478,6 @@ def test_a_browser_that_does_not_run_the_script_says_what_to_do(stub: ServedStub
 
 
 def test_digits_of_any_keyboard_open_the_slip(browser: Browser, stub: ServedStub) -> None:
-    """Arabic, Persian and wide ones, in the groups of the slip and in the family's own."""
     for keyboard in KEYBOARDS:
         browser.open(f"{stub.url}{FAMILY_PATH}")
         browser.type("slip", on_keyboard(groups_of(SEED), keyboard))
@@ -497,7 +487,7 @@ def test_digits_of_any_keyboard_open_the_slip(browser: Browser, stub: ServedStub
 
 
 def test_a_record_of_a_new_kind_says_more_than_its_day(browser: Browser, stub: ServedStub) -> None:
-    """Agencies add kinds to the list, and nobody changes the page for them."""
+    """Agencies add kinds to the record schema without changing the page."""
     browser.open(address(stub))
     kinds = {"school_newspaper": {"issue": 7, "part_code": "editor"}, **GOOD}
     for kind, fields in kinds.items():
@@ -512,7 +502,7 @@ def test_a_record_of_a_new_kind_says_more_than_its_day(browser: Browser, stub: S
 
 @pytest.mark.parametrize("is_done", [True, False])
 def test_a_lost_answer_repeats_no_act(chromium: Browser, stub: ServedStub, is_done: bool) -> None:
-    """The page looks at what stands, and says whether it was done."""
+    """The page reads the records, and says whether the action was done."""
     enter(chromium, stub)
     begin(chromium, "Say no", "What do you want to forbid?")
     chromium.choose("Show the records to nobody outside the school")
@@ -523,14 +513,14 @@ def test_a_lost_answer_repeats_no_act(chromium: Browser, stub: ServedStub, is_do
         chromium.wait_heading("It is forbidden")
     else:
         chromium.wait_error("so far nothing was done")
-    acts = [one for one in stub.node.children[0].records if one["kind"] == "restriction"]
+    acts = [pupil for pupil in stub.node.children[0].records if pupil["kind"] == "restriction"]
     assert len(acts) == is_done
     assert chromium.complaints(but=LOST) == []
 
 
 @pytest.mark.parametrize("lost", [["open"], []])
 def test_an_opening_is_not_repeated(chromium: Browser, stub: ServedStub, lost: list[str]) -> None:
-    """The line fails for a while after the slip was opened: its own family is not taken for a stranger."""
+    """The line fails after the slip was opened; the family must not be taken for a stranger."""
     seed = os.urandom(16)
     stub.node.children.append(StubPupil(seed))
     chromium.open(address(stub, seed))
@@ -546,7 +536,7 @@ def test_an_opening_is_not_repeated(chromium: Browser, stub: ServedStub, lost: l
 
 
 def test_another_wish_after_a_lost_answer_is_asked_too(chromium: Browser, stub: ServedStub) -> None:
-    """That the first was done makes nobody believe that the second was."""
+    """The page must not take the first request for the second request."""
     enter(chromium, stub)
     ask_to_erase(chromium)
     stub.node.losing.add("erase")
@@ -563,7 +553,7 @@ def test_another_wish_after_a_lost_answer_is_asked_too(chromium: Browser, stub: 
 
 
 def test_the_number_shown_after_a_lost_answer_is_the_one_shared(chromium: Browser, stub: ServedStub) -> None:
-    """Any other would open nothing, and nobody could say why."""
+    """Any other number would open nothing."""
     enter(chromium, stub)
     begin(chromium, "Share", "Who may see records?")
     for heading in ("What for?", "Which records?", "For how long?", "Share this?"):
@@ -574,7 +564,7 @@ def test_the_number_shown_after_a_lost_answer_is_the_one_shared(chromium: Browse
     chromium.press("Share")
     chromium.wait_error("No answer came")
     chromium.press("Share", "Give them this number")
-    [consent] = [one for one in stub.node.children[0].records if one["kind"] == "consent"]
+    [consent] = [pupil for pupil in stub.node.children[0].records if pupil["kind"] == "consent"]
     share = share_of(chromium.one(".tell").text.partition("\n")[2], stub.node.ledger_id, "north-district")
     assert hashlib.sha256(share).hexdigest() == consent["fields"]["share"]
     assert chromium.complaints(but=LOST) == []
@@ -582,7 +572,6 @@ def test_the_number_shown_after_a_lost_answer_is_the_one_shared(chromium: Browse
 
 @pytest.mark.usefixtures("has_curves")
 def test_a_wrong_clock_is_corrected_once(browser: Browser, stub: ServedStub) -> None:
-    """Few phones of children's parents are minutes off; those are not sent away."""
     stub.node.ahead_ms = 3_600_000
     enter(browser, stub)
     assert browser.complaints(but=["403"]) == []
@@ -590,7 +579,6 @@ def test_a_wrong_clock_is_corrected_once(browser: Browser, stub: ServedStub) -> 
 
 
 def test_wrong_digits_are_said_beside_them(chromium: Browser, stub: ServedStub) -> None:
-    """And not sent where the last one tells."""
     chromium.open(address(stub))
     chromium.wait_heading(DIGITS_ASKED)
     for typed, said in (
@@ -632,7 +620,7 @@ def test_two_children_need_one_set_of_digits(browser: Browser, stub: ServedStub)
 
 
 def test_the_former_schools_node_does_not_hear_of_the_present_one(browser: Browser, stub: ServedStub) -> None:
-    """The browser would tell it the address of the page that asks; it is asked only when somebody looks."""
+    """A browser would send the asking page's address. The former node is asked only when the family looks."""
     old_seed = os.urandom(16)
     former = ServedStub(StubNode([opened(old_seed, unit="school-3")]))
     try:
@@ -655,7 +643,7 @@ def test_the_former_schools_node_does_not_hear_of_the_present_one(browser: Brows
         assert "school-12" in browser.one("#whose").text and len(former.node.heard) == heard
         told = json.dumps(former.node.heard)
         assert stub.url.rpartition(":")[2] not in told and SEED.hex() not in told
-        assert {one.get("Origin", "null") for one in former.node.heard} == {"null"}
+        assert {headers.get("Origin", "null") for headers in former.node.heard} == {"null"}
     finally:
         former.stop()
 
@@ -679,7 +667,6 @@ def every_page(browser: Browser) -> Iterator[str]:
 
 
 def test_the_page_works_from_disk(browser: Browser, stub: ServedStub, tmp_path: Path) -> None:
-    """Saved once, it asks any node: the slip's groups and its address are typed."""
     saved = tmp_path / "family.html"
     saved.write_bytes(page_at("/family"))
     browser.open(saved.as_uri())
@@ -696,7 +683,7 @@ def test_the_page_works_from_disk(browser: Browser, stub: ServedStub, tmp_path: 
 
 
 def test_the_keyboard_is_enough(browser: Browser, stub: ServedStub) -> None:
-    """Tab, Space and Enter lead through an act; the focus is on the heading of each new page."""
+    """The heading of each new page gets the focus."""
     browser.open(address(stub))
 
     def follow(text: str, heading: str) -> None:
@@ -719,7 +706,7 @@ def test_the_keyboard_is_enough(browser: Browser, stub: ServedStub) -> None:
 
 @pytest.mark.parametrize("language", ["Русский", pytest.param("English", marks=pytest.mark.long)])
 def test_everybody_can_read_press_and_find_it(browser: Browser, stub: ServedStub, language: str) -> None:
-    """WCAG 2.2 AA as far as it can be measured: contrast, size of what is pressed, labels, visible focus."""
+    """The measurable parts of WCAG 2.2 AA hold: contrast, target size, labels and visible focus."""
     browser.open(address(stub))
     browser.resize(320)
     browser.press(language)
@@ -738,7 +725,7 @@ def test_everybody_can_read_press_and_find_it(browser: Browser, stub: ServedStub
 
 
 def test_nothing_is_wider_than_a_small_phone(browser: Browser, stub: ServedStub) -> None:
-    """320 pixels, in Russian, with letters twice as large."""
+    """The page has 320 pixels, in Russian, with letters twice as large."""
     stub.node.children[0].records[0]["fields"]["subject_code"] = "A" * 40
     enter(browser, stub)
     browser.resize(320)
@@ -748,8 +735,7 @@ def test_nothing_is_wider_than_a_small_phone(browser: Browser, stub: ServedStub)
         assert browser.overflow() <= 0, heading
 
 
-def test_another_language_keeps_what_was_typed(browser: Browser, stub: ServedStub) -> None:
-    """The page is said again, not begun again."""
+def test_another_language_keeps_typed_digits(browser: Browser, stub: ServedStub) -> None:
     browser.open(address(stub))
     browser.wait_heading(DIGITS_ASKED)
     browser.type("digits", "1234")
@@ -758,8 +744,7 @@ def test_another_language_keeps_what_was_typed(browser: Browser, stub: ServedStu
     assert browser.one("html").get_attribute("lang") == "ru"
 
 
-def test_another_language_keeps_what_was_chosen(browser: Browser, stub: ServedStub) -> None:
-    """Also where the choices come in another order."""
+def test_another_language_keeps_a_choice_in_any_order(browser: Browser, stub: ServedStub) -> None:
     enter(browser, stub)
     begin(browser, "Erase", "What is to be erased?")
     browser.choose("GTO fitness badge")
@@ -770,7 +755,6 @@ def test_another_language_keeps_what_was_chosen(browser: Browser, stub: ServedSt
 
 
 def test_a_russian_browser_reads_russian() -> None:
-    """As does any other that does not ask for English."""
     browser, served = Browser("ru-RU"), ServedStub(StubNode([]))
     try:
         browser.open(served.url + FAMILY_PATH)

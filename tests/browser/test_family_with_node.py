@@ -1,4 +1,4 @@
-"""A family's whole path through its page, asked of a real node: from the printed slip to an act undone."""
+"""A family's page in a real browser at a real node, from the printed slip to an undone request."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ pytestmark = pytest.mark.slow
 
 
 def marks(browser: Browser) -> set[str]:
-    """What is said of records beside what they say."""
+    """Return the states that are shown beside the records."""
     return set(browser.texts(".mark"))
 
 
@@ -41,7 +41,7 @@ def choose_first(browser: Browser, button: str, heading: str) -> None:
 
 @pytest.fixture
 def address(nodes: Nodes, tmp_path: Path) -> str:
-    """What the square code on a new slip says."""
+    """The address in the square code of a new slip."""
     node, seed = nodes.serve(found_agencies(tmp_path)["district"]), os.urandom(16)
     with_slip(node.agency, seed)
     return f"{node.url}{FAMILY_PATH}#{seed.hex()}"
@@ -49,7 +49,6 @@ def address(nodes: Nodes, tmp_path: Path) -> str:
 
 @pytest.mark.usefixtures("has_curves")
 def test_a_family_opens_its_slip_sees_disputes_and_undoes(browser: Browser, address: str) -> None:
-    """What the page asks, the node does; what the node answers, the page shows."""
     digits = open_first(browser, address)
     assert "school-1 · year of study 7" in browser.text
     browser.press("Math", "Math")
@@ -70,7 +69,7 @@ def test_a_family_opens_its_slip_sees_disputes_and_undoes(browser: Browser, addr
 
 
 def test_a_family_saves_what_others_can_check(browser: Browser, address: str, tmp_path: Path) -> None:
-    """Everything, with the inventory that the node signed."""
+    """The file has all records and the node's signed inventory."""
     browser.save_to(tmp_path)
     open_first(browser, address)
     begin(browser, "Download", "Save everything as a file?")
@@ -80,8 +79,9 @@ def test_a_family_saves_what_others_can_check(browser: Browser, address: str, tm
     assert held.inventory is not None and held.inventory.count == len(held.records)
 
 
-def test_what_is_undone_within_the_hour_leaves_nothing(browser: Browser, address: str) -> None:
-    """An erasure that was taken back hides nothing; new digits end the old ones at once."""
+def test_an_undone_erasure_hides_nothing_and_new_digits_end_the_old_digits(
+    browser: Browser, address: str
+) -> None:
     old = open_first(browser, address)
     begin(browser, "Erase", "What is to be erased?")
     choose_first(browser, "Go on", "Of which school year?")
@@ -104,7 +104,7 @@ def test_what_is_undone_within_the_hour_leaves_nothing(browser: Browser, address
 
 
 def test_a_family_shares_by_a_number_and_sees_it(browser: Browser, address: str) -> None:
-    """One question a page; the number leads to what was agreed, and the page never shows it again."""
+    """The page never shows the number again."""
     open_first(browser, address)
     begin(browser, "Share", "Who may see records?")
     for choice, heading in (

@@ -58,7 +58,7 @@ class FamilyPage:
         self.browser.type("child", name)
 
     def forged(self) -> str:
-        """A link by which the family shows its records as those of somebody else."""
+        """Return a link by which the family shows its records under another name."""
         secret, slip = os.urandom(16), HeldSlip(self.node.url, self.seed, self.digits.replace(" ", ""))
         key = link_key(secret).public_key
         today = (datetime.datetime.now(datetime.UTC).date() - datetime.date(1970, 1, 1)).days
@@ -70,7 +70,7 @@ class FamilyPage:
 
 @pytest.fixture
 def family(nodes: Nodes, tmp_path: Path, browser: Browser) -> FamilyPage:
-    """Anna's, on a phone."""
+    """The page of Anna's family, on a phone."""
     agency, seed = found_agencies(tmp_path)["district"], os.urandom(16)
     node = nodes.serve(agency)
     with_slip(agency, seed, who=name_hash(NAME, name_secret(seed)).hex())
@@ -80,13 +80,12 @@ def family(nodes: Nodes, tmp_path: Path, browser: Browser) -> FamilyPage:
 
 
 def code_in(picture: bytes) -> str:
-    """What a program reads of a square code in a picture."""
+    """Return the text of the square code in a picture."""
     [found] = zxingcpp.read_barcodes(Image.open(io.BytesIO(picture)))
     return str(found.text)
 
 
 def test_a_certificate_is_printed_and_its_code_is_read_back(family: FamilyPage) -> None:
-    """The name, the marks, the address in words; whoever points a camera at it sees the same."""
     browser = family.browser
     family.take("A certificate to print, good for a year")
     browser.press("Go on", NAME)
@@ -106,7 +105,7 @@ def test_a_certificate_is_printed_and_its_code_is_read_back(family: FamilyPage) 
 
 
 def test_a_link_says_what_became_of_it(family: FamilyPage, tmp_path: Path) -> None:
-    """Genuine, changed by a character, under another name, corrected, ended."""
+    """The link is genuine, then mistyped, forged, corrected and ended."""
     browser = family.browser
     family.take("A link to send, good for 30 days", name="Сказкина Алена")
     browser.press("Go on")
@@ -137,7 +136,7 @@ def test_a_link_says_what_became_of_it(family: FamilyPage, tmp_path: Path) -> No
 
 
 def test_a_file_for_a_wallet_has_the_ledgers_own_proof(family: FamilyPage, tmp_path: Path) -> None:
-    """It is judged offline, whatever the words beside the proof say."""
+    """``pledger verify`` accepts the file."""
     browser, ledger_id = family.browser, family.node.agency.world.ledger_id
     browser.save_to(tmp_path)
     browser.press("Math", "Math")
@@ -152,7 +151,6 @@ def test_a_file_for_a_wallet_has_the_ledgers_own_proof(family: FamilyPage, tmp_p
 
 
 def test_the_office_prints_the_same_certificate(browser: Browser, clerk: Clerk) -> None:
-    """Chosen on the pupil's page; the paper leads to the page that it was printed from."""
     clerk.type("import", clerk.file("marks.csv", RESULTS), "--yes")
     with unlocked_office(clerk.home) as office:
         open_pupil(office, NAME)
@@ -183,6 +181,6 @@ def test_the_code_is_that_of_another_program(browser: Browser, tmp_path: Path) -
 
 
 def heard(browser: Browser, address: str) -> str:
-    """What the page of a link says first, once it has asked the node."""
+    """Open a link, and return the page's heading after the check."""
     browser.open(address)
     return browser.wait(lambda: browser.heading != "Checking" and browser.heading)  # type: ignore[return-value]

@@ -1,4 +1,4 @@
-"""The school office in a real browser, at a real node: by keyboard, without script, and what is left."""
+"""The school office in a real browser at a real node: by keyboard, without scripts, and after kill -9."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ LINKED = {
 
 
 def test_by_keyboard_a_list_becomes_records_and_leaves_no_name(clerk: Clerk, sit: Sit) -> None:
-    """From passphrase to receipt without a mouse, in Russian; then nothing on the disk names a pupil."""
+    """Afterwards no file on the disk names a pupil."""
     window = sit(clerk, "ru", program=WINDOWS)
     browser = window.browser
     window.unlock()
@@ -62,15 +62,15 @@ def test_by_keyboard_a_list_becomes_records_and_leaves_no_name(clerk: Clerk, sit
     canaries = {name: name for name in NAMES}
     roster = clerk.home.with_name("clerk-roster.csv")
     assert found_in(roster.read_bytes(), canaries) == set(NAMES)
-    files = [one for one in clerk.folder.rglob("*") if one.is_file() and one != roster]
-    assert {str(one): found for one in files if (found := found_in(one.read_bytes(), canaries))} == {}
+    files = [path for path in clerk.folder.rglob("*") if path.is_file() and path != roster]
+    assert {str(path): found for path in files if (found := found_in(path.read_bytes(), canaries))} == {}
     assert len(files) > 50, "the browser's profile is among them"
 
 
 def test_without_script_the_next_file_takes_four_clicks_and_the_same_again_adds_nothing(
     clerk: Clerk, sit: Sit
 ) -> None:
-    """A school's old browser may run no script at all: every page works, and a known file is quick."""
+    """A school's old browser may run no scripts."""
     window = sit(clerk, "en", with_script=False)
     browser = window.browser
     window.unlock()
@@ -93,13 +93,13 @@ def test_without_script_the_next_file_takes_four_clicks_and_the_same_again_adds_
 
 
 def answer(browser: Browser, *values: str) -> None:
-    """Say of a file what it does not say itself."""
+    """Answer the questions about a file."""
     for value in values:
         browser.one(f".asked option[value='{value}']").click()
 
 
 def test_a_killed_office_loses_nothing_and_doubles_nothing(clerk: Clerk, tmp_path: Path) -> None:
-    """kill -9 before the signature, after it, while it is sent: each record stands once or not at all."""
+    """The office is killed before the signature, after it, and while it sends."""
     for number, after_s in enumerate((None, 0.01, 0.1, 0.2, DEADLINE_S)):
         process, address = start_office(clerk, tmp_path)
         office, marks = OfficeClient(address=address), other_marks(RESULTS, number)
@@ -115,16 +115,13 @@ def test_a_killed_office_loses_nothing_and_doubles_nothing(clerk: Clerk, tmp_pat
         clerk.ask("outbox", "send")
         again = clerk.ask("import", clerk.file("marks.csv", marks), "--yes")
         assert (again["recorded"], again["already_recorded"]) in {(2, 0), (0, 2)}
-        records = [one for one in clerk.records() if one.kind == "subject_result"]
+        records = [record for record in clerk.records() if record.kind == "subject_result"]
         assert len(records) == 2 * (number + 1)
     assert again["already_recorded"] == 2, "the last kill comes after the answer"
 
 
 def test_every_page_can_be_read_pressed_and_found_by_everybody(clerk: Clerk, sit: Sit) -> None:
-    """axe and our own measures find nothing, and on a telephone's width only tables are wider.
-
-    Links lead from each page to the next: one page of each sort is judged.
-    """
+    """A page of each sort passes axe and our own measures, and fits a telephone."""
     columns, first, _ = RESULTS.replace("2024/2025", school_year(now().date())).splitlines()
     terms = [first.replace("q1", term) for term in ("q1", "q2", "q3", "q4")]
     year = first.replace("q1", "year").replace(";term", ";year")
@@ -144,7 +141,7 @@ def test_every_page_can_be_read_pressed_and_found_by_everybody(clerk: Clerk, sit
 
 
 def judged(browser: Browser) -> Mapping[str, object]:
-    """What is wrong with the open page."""
+    """Return the faults of the open page."""
     browser.run(AXE)
     found = browser.run(
         "return axe.run().then((all) =>"
@@ -154,11 +151,15 @@ def judged(browser: Browser) -> Mapping[str, object]:
     browser.resize(320)
     wider = browser.overflow()
     browser.resize(1280)
-    return {name: one for name, one in {"axe": found, "faults": faults, "wider": wider}.items() if one}
+    return {
+        name: found_faults
+        for name, found_faults in {"axe": found, "faults": faults, "wider": wider}.items()
+        if found_faults
+    }
 
 
 def test_no_server_on_another_port_gets_the_cookie(clerk: Clerk, sit: Sit) -> None:
-    """A browser sends cookies to all ports of a computer; ours has the folder's path."""
+    """A browser sends cookies to all ports of a computer, so the cookie is bound to the secret path."""
     window = sit(clerk, "en")
     with WebPages(free_ports(1)[0], 404) as other:
         window.browser.driver.get(f"http://127.0.0.1:{other.port}/classes")

@@ -1,4 +1,4 @@
-"""What a real browser still shows once the office is locked, or has ended."""
+"""A real browser shows no records after the office is locked or has ended."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ def window(clerk: Clerk, sit: Sit) -> OfficeWindow:
 
 
 def shown_by_back(browser: Browser, times: int) -> str:
-    """All that the pages behind the Back button show."""
+    """Press Back several times, and return the text of all those pages."""
     shown = ""
     for _ in range(times):
         with contextlib.suppress(WebDriverException):  # nobody answers any more
@@ -41,7 +41,6 @@ def shown_by_back(browser: Browser, times: int) -> str:
     ("button", "with_script"), [("Lock", False), pytest.param("Quit pledger", True, marks=pytest.mark.long)]
 )
 def test_back_shows_nothing_of_before(clerk: Clerk, sit: Sit, button: str, with_script: bool) -> None:
-    """No name, no mark and no secret of a slip, however far somebody goes back."""
     window = sit(clerk, "en", with_script=with_script)
     window.unlock()
     browser = window.browser
@@ -57,7 +56,7 @@ def test_back_shows_nothing_of_before(clerk: Clerk, sit: Sit, button: str, with_
 
 
 def test_a_page_behind_another_site_is_loaded_anew(clerk: Clerk, window: OfficeWindow) -> None:
-    """The office was locked while the tab was elsewhere, by a press on its icon."""
+    """A second start of the office locked it while the tab showed another site."""
     window.open("classes")
     window.click("7а")
     with WebPages(free_ports(1)[0]) as other:
@@ -69,7 +68,7 @@ def test_a_page_behind_another_site_is_loaded_anew(clerk: Clerk, window: OfficeW
 
 
 def test_a_page_that_the_browser_kept_is_loaded_anew(window: OfficeWindow) -> None:
-    """Safari keeps pages for its Back button whatever they say: here its events come from the test."""
+    """Safari keeps pages for its Back button despite their headers; the test sends Safari's events."""
     event = "dispatchEvent(new PageTransitionEvent(arguments[0], {persisted: true}))"
     window.browser.run(event, "pagehide")
     assert window.browser.text == ""
@@ -78,7 +77,7 @@ def test_a_page_that_the_browser_kept_is_loaded_anew(window: OfficeWindow) -> No
 
 
 def test_nobody_types_the_passphrase_once_the_office_has_ended(clerk: Clerk, sit: Sit) -> None:
-    """The browser would keep it, and send it to whoever listens there when the page is loaded anew."""
+    """The browser would send the passphrase to any program that listens there later."""
     window = sit(clerk, "en")
     assert window.browser.heading == "Passphrase"
     window.process.kill()
@@ -86,7 +85,7 @@ def test_nobody_types_the_passphrase_once_the_office_has_ended(clerk: Clerk, sit
 
 
 def test_a_double_click_on_open_sends_nothing(window: OfficeWindow) -> None:
-    """Its second half may meet the button of the page that comes next, which nobody has read yet."""
+    """The second click may hit a button of the next page, which nobody has read yet."""
     browser = window.browser
     window.open("colleagues")
     for name in ("name", "key"):
@@ -102,7 +101,7 @@ def test_a_double_click_on_open_sends_nothing(window: OfficeWindow) -> None:
 
 
 def test_a_visitor_sees_what_a_check_found_and_the_next_one_does_not(clerk: Clerk, sit: Sit) -> None:
-    """The script asks how far the check is before the browser loads what it found."""
+    """The script asks for the progress before the browser loads the result."""
     record = next(record for record in clerk.entries()[0].records if record.kind == "enrolment")
     proof = clerk.home.with_name("one.json")
     clerk.type("prove", record.hash.hex()[:16], "-o", proof)
@@ -116,7 +115,6 @@ def test_a_visitor_sees_what_a_check_found_and_the_next_one_does_not(clerk: Cler
 
 
 def test_every_tab_is_locked_and_what_was_typed_comes_back(window: OfficeWindow) -> None:
-    """A page that was left open would show names to whoever passes by."""
     browser, driver = window.browser, window.browser.driver
     window.open("classes")
     window.click("7а")

@@ -57,7 +57,6 @@ def clerks(tmp_path: Path, nodes: Nodes) -> tuple[Clerk, Clerk]:
 def test_the_errands_of_a_week(
     clerks: tuple[Clerk, Clerk], sit: Sit, language: Language, with_script: bool
 ) -> None:
-    """What is missing, a new pupil, wrong marks and lists, a freed pupil, a report card, a lost slip."""
     window = sit(clerks[0], language, with_script=with_script)
     window.unlock()
     say, press, browser = window.say, window.press, window.browser
@@ -144,7 +143,6 @@ def spoken(language: Language, term: str) -> str:
 def test_a_colleague_goes_on_and_gives_it_back_after_a_lost_key(
     clerks: tuple[Clerk, Clerk], sit: Sit, language: Language, tmp_path: Path
 ) -> None:
-    """Through a folder that both computers see; then a clerk with a new key gets all of it."""
     first, second = (sit(clerk, language) for clerk in clerks)
     first.unlock()
     second.unlock()
@@ -153,8 +151,8 @@ def test_a_colleague_goes_on_and_gives_it_back_after_a_lost_key(
     assert say("Has somebody of your school worked with pledger before?") in second.browser.text
     second.press(say("Take over from a colleague"))
     first.press(say("Add a colleague"))
-    for window, other in ((first, clerks[1]), (second, clerks[0])):
-        add_colleague(window, other, folder)
+    for window, colleague in ((first, clerks[1]), (second, clerks[0])):
+        add_colleague(window, colleague, folder)
     second.press(say("Classes"))
     second.press("7а")
     second.find("сказ")

@@ -1,4 +1,4 @@
-"""cli.i18n: all that staff read is said in the language that they chose."""
+"""`cli.i18n`: staff read everything in the language that they chose."""
 
 from __future__ import annotations
 
@@ -40,7 +40,6 @@ from tests.support.staff_workspace import PASSPHRASE, connected
     ],
 )
 def test_a_russian_number_takes_its_form(count: int, said: str) -> None:
-    """The catalogue has three."""
     i18n.use("ru")
     assert (
         say("{count} record stands in the ledger.", count, plural="{count} records stand in the ledger.")
@@ -49,7 +48,7 @@ def test_a_russian_number_takes_its_form(count: int, said: str) -> None:
 
 
 def test_sentences_within_sentences_are_said_in_russian() -> None:
-    """File, row, value and what would be right; what nobody knows is left as it is."""
+    """A sentence that the catalogue lacks stays as it is."""
     wanted = Sentence("one of {words}", "2, 3")
     problem = Sentence("{value} given; it must be {expected}{after}", "'6'", wanted, "")
     i18n.use("ru")
@@ -61,28 +60,27 @@ def test_sentences_within_sentences_are_said_in_russian() -> None:
 
 
 def test_a_value_is_not_taken_for_a_sentence() -> None:
-    """A pupil's name or a file may be called as a sentence is."""
+    """A pupil or a file may have a name that is also a sentence."""
     i18n.use("ru")
     assert translated(Sentence("{path}: {problem}", "no records", "none")) == "no records: none"
 
 
 @pytest.mark.parametrize("rule", RULES)
 def test_a_rule_is_told_in_russian_whatever_its_detail_is(rule: str) -> None:
-    """A node may be newer than this pledger: what the rule means is said, its own English beside it."""
+    """A newer node may send an unknown sentence, which stays in English beside the rule's meaning."""
     i18n.use("ru")
     told = translated_under(rule, "nobody has written this down")
     assert has_cyrillic(told) and told.endswith(" (nobody has written this down)")
 
 
-def test_a_word_alone_is_said_as_its_place_wants() -> None:
-    """An entry that is certified, and how many entries are."""
+def test_a_single_word_is_translated_by_its_context() -> None:
     assert (say_word("state", "certified"), say_word("column", "since")) == ("certified", "since (UTC)")
     i18n.use("ru")
     assert (say_word("state", "certified"), say_word("column", "certified")) == ("заверен", "заверено")
 
 
-def test_what_a_node_refuses_is_read_in_russian() -> None:
-    """Sentence and values cross the network apart; the English is there for everybody else."""
+def test_a_node_s_refusal_is_read_in_russian() -> None:
+    """Sentence and values cross the network apart, beside the English text."""
     detail = Sentence("the family declined; {kind} is not required by law", "contest_award")
     obstacle = Obstacle(code="record.declined", detail=detail)
     sent = format_problem(
@@ -102,7 +100,7 @@ def test_what_a_node_refuses_is_read_in_russian() -> None:
 def test_a_question_is_asked_and_answered_in_russian(
     answer: str, is_yes: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Nobody changes the keyboard for one letter; what is no answer is asked again."""
+    """Latin and Russian answers count, and any other answer is asked again."""
     monkeypatch.setattr(output, "is_attended", lambda: True, raising=False)
 
     @click.command()
@@ -117,7 +115,6 @@ def test_a_question_is_asked_and_answered_in_russian(
 
 
 def test_a_new_passphrase_that_was_mistyped_is_asked_for_again_in_russian() -> None:
-    """Both times anew: who knows which was the wrong one."""
 
     @click.command()
     def asking() -> None:
@@ -154,7 +151,7 @@ def test_a_new_passphrase_that_was_mistyped_is_asked_for_again_in_russian() -> N
 def test_the_language_is_that_typed_then_the_variable_then_the_locale(
     typed: list[str], environment: dict[str, str], chosen: str
 ) -> None:
-    """POSIX order of the locale's variables; an empty one counts for nothing."""
+    """The locale's variables count in the order of POSIX; an empty variable is ignored."""
     i18n.choose(typed, environment)
     assert i18n.current() == chosen
 
@@ -166,7 +163,6 @@ def run(*words: str, env: dict[str, str] | None = None) -> Result:
 
 @pytest.mark.parametrize("path", all_commands())
 def test_the_help_of_every_command_is_in_russian(path: str) -> None:
-    """What click adds to it, too."""
     shown = run(*path.split(), "--help", "--lang", "ru").stdout
     assert "Использование:" in shown and "Параметры:" in shown
     assert not re.search("Usage|Options:|Example|Exit codes|default:|required", shown)
@@ -191,11 +187,11 @@ def typed(home: Path, *words: str | Path, lang: str = "ru") -> Result:
 
 
 def shape(value: Any) -> Any:
-    """JSON without its texts: keys, and what kind of value stands there."""
+    """Return the keys of a JSON value, and the types of its values."""
     if isinstance(value, dict):
-        return {key: shape(one) for key, one in value.items()}
+        return {key: shape(item) for key, item in value.items()}
     if isinstance(value, list):
-        return [shape(one) for one in value[:1]]
+        return [shape(item) for item in value[:1]]
     return type(value).__name__
 
 
@@ -204,7 +200,6 @@ def enrol(home: Path) -> Result:
 
 
 def test_a_first_morning_is_in_russian(home: Path) -> None:
-    """What a secretary reads from the first command on; every line of it."""
     enrolled = enrol(home)
     assert "будет зачислен 1 ученик, по классам: 7 (1)" in enrolled.stdout
     assert "2 подписаны и лежат в исходящих" in enrolled.stdout
@@ -237,23 +232,23 @@ YEAR = (
 
 
 def test_a_year_of_the_register_and_its_mistakes_is_in_russian(home: Path) -> None:
-    """No command of the staff's answers a line in English, whether it works or is refused."""
     enrol(home)
     [entry] = json.loads(typed(home, "outbox", "list", "--json").stdout)["entries"]
     records = json.loads(typed(home, "show", entry["entry_id"], "--json").stdout)["records"]
-    record = next(one["record"] for one in records if one["kind"] == "enrolment")
+    record = next(record["record"] for record in records if record["kind"] == "enrolment")
     for *words, code in YEAR:
         last = json.loads(typed(home, "outbox", "list", "--json").stdout)["entries"][-1]["entry_id"]
         line = "\n".join(map(str, words)).replace("RECORD", record)
         result = typed(home, *line.replace("ENTRY", last).split("\n"))
         assert result.exit_code == code, result.output
-        said = [one for one in (result.stdout + result.stderr).splitlines() if one.strip()]
+        said = [
+            output_line for output_line in (result.stdout + result.stderr).splitlines() if output_line.strip()
+        ]
         assert said
-        assert [one for one in said if not has_cyrillic(one)] == [], line
+        assert [output_line for output_line in said if not has_cyrillic(output_line)] == [], line
 
 
 def test_json_has_the_same_keys_and_codes_in_both_languages(home: Path) -> None:
-    """A script reads the same whatever language its user speaks."""
     for words in (
         ("outbox", "list"),
         (),
@@ -262,14 +257,13 @@ def test_json_has_the_same_keys_and_codes_in_both_languages(home: Path) -> None:
         ("prove", "ffffff"),
     ):
         found = [typed(home, *words, "--json", lang=lang) for lang in ("en", "ru")]
-        values = [json.loads(one.stdout) for one in found]
+        values = [json.loads(result.stdout) for result in found]
         assert found[0].exit_code == found[1].exit_code
         assert shape(values[0]) == shape(values[1])
         assert values[0].get("error") == values[1].get("error")
 
 
 def test_a_bad_list_comes_back_in_russian(home: Path) -> None:
-    """What is wrong, and what to answer."""
     enrol(home)
     path = home / "results.csv"
     path.write_text(
@@ -283,7 +277,6 @@ def test_a_bad_list_comes_back_in_russian(home: Path) -> None:
 
 
 def test_pledger_alone_says_what_to_do_next_in_both_languages(tmp_path: Path) -> None:
-    """What to type is the same; what it is for is said."""
     shown = {lang: run("--home", str(tmp_path), "--lang", lang).stdout for lang in i18n.LANGUAGES}
     assert "What to do next:" in shown["en"] and "Что делать дальше:" in shown["ru"]
     assert re.findall("pledger .*", shown["en"]) == re.findall("pledger .*", shown["ru"])
@@ -302,7 +295,6 @@ def test_pledger_alone_says_what_to_do_next_in_both_languages(tmp_path: Path) ->
     ],
 )
 def test_a_mistyped_command_is_told_in_russian(words: tuple[str, ...]) -> None:
-    """Also what click finds before the command runs."""
     result = run(*words, env={"PLEDGER_LANG": "ru"})
     assert result.exit_code == 2
     first = result.stderr.splitlines()[0]
@@ -310,7 +302,6 @@ def test_a_mistyped_command_is_told_in_russian(words: tuple[str, ...]) -> None:
 
 
 def test_an_error_says_what_to_do_about_each_rule(capsys: pytest.CaptureFixture[str]) -> None:
-    """A rule's name, the sentence in Russian, and the remedy that ``cli/spoken.toml`` has for it."""
     i18n.use("ru")
     late = Sentence("{name} {value} lies in the future", "date", "2027-01-01")
     output.fail(Refused((violation("record.date", late),)), as_json=False)

@@ -20,9 +20,9 @@ from tests.support.source_texts import trees, walk
 
 ENGLAND = parse_record_schema(default_schema_json("england"))
 KINDS = [
-    one
+    variant
     for kind in RECORD_SCHEMA.kinds.values()
-    for one in (kind, *([kind.variant.kind] if kind.variant else []))
+    for variant in (kind, *([kind.variant.kind] if kind.variant else []))
 ]
 VOCABULARIES = ("kinds", "purpose", "role")
 """Fields whose words are kinds, purposes and roles."""
@@ -33,18 +33,18 @@ BOASTS = re.compile(r"\b(guarantee\w*|always|absolutely|unbreakable|гарант
 
 
 def node_codes() -> set[str]:
-    """The codes that a node answers with: those of its table, and those that it writes out."""
+    """Return the codes of a node's answers, from its table and from its problem documents."""
     found = {row[2] for row in routes._STATUS}
     for path, tree in trees().items():
         for call in walk(tree) if path.startswith("node/") else ():
             if isinstance(call, ast.Call) and catalogue.called(call) == "ProblemDocument":
                 codes = [word.value for word in call.keywords if word.arg == "code"]
-                found |= {str(one.value) for one in codes if isinstance(one, ast.Constant)}
+                found |= {str(code.value) for code in codes if isinstance(code, ast.Constant)}
     return found
 
 
 def needed() -> Iterator[tuple[str, ...]]:
-    """Every text that there must be, by section and name."""
+    """Yield section and name of every text that must exist."""
     yield from (("title", name) for name in RECORD_SCHEMA.kinds)
     yield from (("act", name) for name in (*RECORD_SCHEMA.acts, *ENGLAND.acts))
     yield from (("office", kind.office) for kind in KINDS)
@@ -68,17 +68,16 @@ def needed() -> Iterator[tuple[str, ...]]:
 
 
 def known(value: Any = None, path: tuple[str, ...] = ()) -> Iterator[tuple[str, ...]]:
-    """Every text that there is."""
+    """Yield section and name of every text that exists."""
     value = texts() if value is None else value
     if isinstance(value, dict):
-        for name, one in value.items():
-            yield from known(one, (*path, name))
+        for name, item in value.items():
+            yield from known(item, (*path, name))
     else:
         yield path
 
 
 def test_everything_that_has_a_name_has_its_text_and_nothing_else() -> None:
-    """Fails on a new kind, field, word, rule or code without its text, and on a text of a removed one."""
     in_kinds = {("in", kind.name, field) for kind in RECORD_SCHEMA.kinds.values() for field in kind.fields}
     wanted = set(needed())
     assert wanted - set(known()) == set(), "cli/spoken.toml lacks these"
@@ -88,11 +87,11 @@ def test_everything_that_has_a_name_has_its_text_and_nothing_else() -> None:
 def test_no_text_boasts() -> None:
     """A family takes each word as a promise."""
     said = catalogue.spoken_texts()
-    assert [one for one in said if BOASTS.search(f"{one} {in_language(one, 'ru')}".lower())] == []
+    assert [text for text in said if BOASTS.search(f"{text} {in_language(text, 'ru')}".lower())] == []
 
 
-def test_no_text_says_what_only_the_list_may_say() -> None:
-    """Terms, roles and articles stand in the list: a second copy would sooner or later differ."""
+def test_no_text_repeats_periods_or_articles_of_the_record_schema() -> None:
+    """A second copy would differ sooner or later."""
     for path in known():
         if path[0] in ("field", "in", "word", "title", "role", "purpose"):
             found: Any = texts()

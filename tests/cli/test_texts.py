@@ -1,4 +1,4 @@
-"""The catalogue: whatever the program says stands in it, with its Russian; ``make texts`` writes it."""
+"""The catalogue has every sentence of the program with its Russian; ``make texts`` writes the catalogue."""
 
 from __future__ import annotations
 
@@ -56,47 +56,47 @@ def sentences() -> set[str]:
     return {form for said in texts.said() for form in (said.text, said.plural) if form}
 
 
-def test_the_catalogue_has_what_is_said_now_and_nothing_else() -> None:
-    """A new sentence, a reworded one and one that nobody says any more: run ``make texts``."""
+def test_the_catalogue_has_exactly_the_sentences_of_the_program() -> None:
     catalog = texts.read()
     now = texts.updated(catalog)
-    assert {one.id for one in catalog} == {one.id for one in now}
+    assert {message.id for message in catalog} == {message.id for message in now}
     assert texts.PO.read_bytes() == texts.written(now), "run make texts"
     assert not catalog.obsolete
 
 
 def test_the_compiled_catalogue_is_that_of_the_translators() -> None:
-    """Whoever edits the .po and forgets to compile it would see no change."""
+    """A change of the .po file has no effect until the file is compiled."""
     assert texts.MO.read_bytes() == texts.compiled(texts.read()), "run make texts"
 
 
 def test_the_family_s_page_has_the_words_of_the_catalogue() -> None:
-    """And each of its sentences is one: what is put together before `t` gets it, no catalogue has."""
+    """Each call of `t` and `n` must have a constant sentence."""
     assert texts.PAGE_WORDS.read_bytes() == texts.page_words(texts.read()), "run make texts"
-    script = "".join(one.read_text(encoding="utf-8") for one in texts.PAGE)
+    script = "".join(path.read_text(encoding="utf-8") for path in texts.PAGE)
     calls = re.findall(r"(?m)(?<!function )\b[tn]\(", re.sub("(?m)^ *//.*", "", script))
     assert len(calls) == len(texts.of_page())
 
 
 def test_the_page_of_kinds_and_rules_says_what_the_code_says() -> None:
-    """``docs/KINDS.md`` follows the list of kinds, the table of rules and the catalogue."""
     assert kinds_page.PAGE.read_text("utf-8") == kinds_page.page(), "run make texts"
 
 
 def test_every_sentence_has_its_russian_with_the_same_values() -> None:
-    """Russian in Russian, with each value that the English has. Only a release needs all of it."""
-    for one in texts.read():
-        if not one.id:
+    """Only a release needs all translations."""
+    for message in texts.read():
+        if not message.id:
             continue
-        english = one.id if one.pluralizable else (one.id,)
-        russian = one.string if one.pluralizable else (one.string,)
+        english = message.id if message.pluralizable else (message.id,)
+        russian = message.string if message.pluralizable else (message.string,)
         if not any(russian):
             continue
-        assert all(russian) and not one.fuzzy, one.id
-        assert len(russian) == (3 if one.pluralizable else 1), one.id
+        assert all(russian) and not message.fuzzy, message.id
+        assert len(russian) == (3 if message.pluralizable else 1), message.id
         for text in russian:
             named = {name for form in english for name in values(form)}
-            assert values(text) <= named and (values(english[0]) <= values(text) or one.pluralizable), one.id
+            assert values(text) <= named and (values(english[0]) <= values(text) or message.pluralizable), (
+                message.id
+            )
             assert has_cyrillic(text) or not re.search(
                 "[a-z]{2}", re.sub(r"\{[^}]*\}|--[a-z]+|[.][a-z]+", "", text)
             ), text
@@ -111,7 +111,7 @@ def test_the_page_says_a_new_sentence_in_english_until_it_is_translated() -> Non
 
 
 def values(text: str) -> set[str]:
-    """The placeholders of a sentence, click's own too."""
+    """Return the placeholders of a sentence, including the placeholders of click."""
     return set(re.findall(r"\{[a-z_]+[a-z_0-9]*(?:![a-z])?\}|%\([a-z]+\)s", text))
 
 
@@ -119,23 +119,23 @@ def values(text: str) -> set[str]:
 
 
 def misused(tree: ast.AST) -> Iterator[str]:
-    """Sentences put together before they are said, and those with other values than they name."""
+    """Yield the calls that put a sentence together too early, or give it the wrong number of values."""
     for call in walk(tree):
         if isinstance(call, ast.Call) and texts.called(call) in texts.saying() and call.args:
             first = call.args[0]
             forms = (first.body, first.orelse) if isinstance(first, ast.IfExp) else (first,)
-            if any(map(is_made_up, forms)) or not all(has_its_values(one, call) for one in forms):
+            if any(map(is_made_up, forms)) or not all(has_its_values(form, call) for form in forms):
                 yield ast.unparse(call)
 
 
 def is_made_up(text: ast.expr) -> bool:
-    """Whether a string is put together here."""
+    """Return whether an expression puts a string together."""
     is_joined = isinstance(text, ast.Call) and texts.called(text) in ("join", "format")
     return is_joined or isinstance(text, ast.JoinedStr | ast.BinOp)
 
 
 def has_its_values(text: ast.expr, call: ast.Call) -> bool:
-    """Whether a sentence is given as many values as it names; one without any is only written down."""
+    """Return whether a call gives a sentence as many values as it names, or no values at all."""
     named = {word.arg for word in call.keywords} - {"plural"}
     size = len(call.args) - 1 + len(named)
     if not isinstance(text, ast.Constant) or None in named or not size:
@@ -155,59 +155,64 @@ def has_its_values(text: ast.expr, call: ast.Call) -> bool:
     ],
 )
 def test_a_sentence_put_together_too_early_is_noticed(source: str, is_right: bool) -> None:
-    """An f-string is English for ever: no catalogue has it."""
+    """An f-string cannot be translated."""
     assert (list(misused(ast.parse(source))) == []) == is_right
 
 
 def test_no_sentence_is_put_together_before_it_is_said() -> None:
-    """Template and values travel apart, from wherever a rule is broken to whoever reads of it."""
     for path, tree in trees().items():
         if path != "ledger/sentence.py" and not path.startswith("cli/commands/demo"):
             assert list(misused(tree)) == [], path
 
 
-def test_what_the_staff_s_commands_say_stands_in_the_catalogue() -> None:
-    """A string that reads like a sentence, and is said nowhere: `say` is missing around it."""
+def test_every_sentence_of_staff_commands_is_in_the_catalogue() -> None:
+    """A string that reads like a sentence needs `say` around it."""
     known = sentences() | {word for words in WORDS.values() for word in words.split(", ")}
     for path, tree in trees().items():
         if not path.startswith("cli/") or path in WITHOUT_WORDS or OF_OPERATORS.fullmatch(path):
             continue
         hidden = {id(part) for call in calls_of_click(tree) for part in walk(call)}
-        found = {str(template_of(one)) for one in strings(tree) if id(one) not in hidden and is_prose(one)}
-        assert {one for one in found - known - set(NOT_SAID) if not TYPED.match(one)} == set(), path
+        found = {
+            str(template_of(string))
+            for string in strings(tree)
+            if id(string) not in hidden and is_prose(string)
+        }
+        assert {text for text in found - known - set(NOT_SAID) if not TYPED.match(text)} == set(), path
 
 
 def calls_of_click(tree: ast.AST) -> Iterator[ast.AST]:
-    """What makes commands and options, whose help the catalogue takes from them; SQL and patterns."""
-    for one in walk(tree):
-        if isinstance(one, ast.FunctionDef):
-            yield from one.decorator_list
-        if isinstance(one, ast.Call):
-            called = ast.unparse(one.func)
+    """Yield the nodes that make commands, options, SQL and patterns."""
+    for syntax in walk(tree):
+        if isinstance(syntax, ast.FunctionDef):
+            yield from syntax.decorator_list
+        if isinstance(syntax, ast.Call):
+            called = ast.unparse(syntax.func)
             if called in {"click.option", "group", "re.compile"} or "database" in called:
-                yield one
-        if isinstance(one, ast.Assign) and ast.unparse(one.targets[0]) in {"MENDED", "EXIT_CODES", "_TABLES"}:
-            yield one.value
+                yield syntax
+        if isinstance(syntax, ast.Assign) and ast.unparse(syntax.targets[0]) in {
+            "MENDED",
+            "EXIT_CODES",
+            "_TABLES",
+        }:
+            yield syntax.value
 
 
 def is_prose(node: ast.AST) -> bool:
-    """Whether a string has two words of letters in a row, or a value and a word beside it."""
+    """Return whether a string has two words in a row, or a word beside a value."""
     text = str(template_of(node))
     words = "[A-Za-z]{2,} [A-Za-z]{2,}" if GAP not in text else "(^|[ ,;(])[A-Za-z']{2,}(?=[ ?!,;)]|:(?!/)|$)"
     return re.search(words, text) is not None
 
 
 def test_every_heading_has_its_russian() -> None:
-    """A heading is one word, which no sentence shows."""
     known = set(WORDS["column"].split(", ")) | {""}
     for path, tree in trees().items():
         for call in walk(tree):
             if isinstance(call, ast.Call) and texts.called(call) == "headings":
-                words = {one.value for one in walk(call) if isinstance(one, ast.Constant)}
-                assert {one for one in words if isinstance(one, str)} <= known, path
+                words = {syntax.value for syntax in walk(call) if isinstance(syntax, ast.Constant)}
+                assert {word for word in words if isinstance(word, str)} <= known, path
 
 
 def test_the_texts_are_packaged() -> None:
-    """Installed from a wheel the catalogue is there too."""
     packaged = tomllib.loads((ROOT / "pyproject.toml").read_text())["tool"]["setuptools"]["package-data"]
     assert packaged["cli"] == ["locale/*/LC_MESSAGES/*.mo", "spoken.toml"]

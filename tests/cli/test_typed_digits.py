@@ -1,4 +1,4 @@
-"""Digits of an Arabic, Persian or Japanese keyboard are those of any other, wherever somebody types them."""
+"""Digits of an Arabic, Persian or Japanese keyboard count as ordinary digits wherever they are typed."""
 
 from __future__ import annotations
 
@@ -16,12 +16,11 @@ KEYBOARDS = {"Arabic": "٠١٢٣٤٥٦٧٨٩", "Persian": "۰۱۲۳۴۵۶۷۸۹"
 
 
 def on_keyboard(text: str, keyboard: str = "Persian") -> str:
-    """The text as it comes from a keyboard."""
+    """Return a text with the digits of another keyboard."""
     return text.translate(str.maketrans("0123456789", KEYBOARDS[keyboard]))
 
 
 def test_lists_mean_the_same_pupils(clerk: Clerk) -> None:
-    """One child has one local id, one class and one mark, whichever keyboard the school has."""
     before = clerk.register()
     clerk.enrol(roster=on_keyboard(ROSTER))
     assert clerk.register() == before and len(clerk.entries()) == 1
@@ -30,8 +29,7 @@ def test_lists_mean_the_same_pupils(clerk: Clerk) -> None:
         assert answer["recorded"] == (0 if number else 2)
 
 
-def test_the_office_reads_them_too_but_leaves_a_passphrase() -> None:
-    """A passphrase opens nothing if one character of it is another."""
+def test_the_office_converts_digits_except_in_a_passphrase() -> None:
     sent = PageRequest(
         fields={
             "pupil": [on_keyboard("7a-01")],
@@ -44,14 +42,13 @@ def test_the_office_reads_them_too_but_leaves_a_passphrase() -> None:
 
 
 def test_a_sheet_is_found_by_its_name() -> None:
-    """The class on its tab is the class that somebody types."""
     data = book([["local_id"]], lambda made: setattr(made.active, "title", on_keyboard("7а")))
     assert parse_sheets(data, "classes.xlsx", sheet="7а")[0].sheet == "7а"
 
 
 @pytest.mark.parametrize("keyboard", KEYBOARDS)
 def test_a_command_reads_each_digit_that_is_typed(keyboard: str) -> None:
-    """Ids, numbers, dates, keys and places; a path is another thing, and stays as it is."""
+    """Only a path stays as it is."""
     given: dict[str, object] = {}
 
     @command("try", "pledger try")
@@ -67,7 +64,7 @@ def test_a_command_reads_each_digit_that_is_typed(keyboard: str) -> None:
     plain = ["7a-01", "12", "--day", "01.09.2026", "--key", "12" * 32, "--place", "1:250", "--level", "7"]
     file = on_keyboard("7.zip", keyboard)
     read = list[dict[str, object]]()
-    for words in (plain, [on_keyboard(one, keyboard) for one in plain]):
+    for words in (plain, [on_keyboard(word, keyboard) for word in plain]):
         assert CliRunner().invoke(try_command, [*words, "--file", file]).exit_code == 0
         read.append(dict(given))
     assert read[0] == read[1] and given["file"] == file

@@ -1,4 +1,4 @@
-"""Options that messages advise: each must exist in the command that prints it, or in the one named before."""
+"""Finds options that a message advises although the command does not have them."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ _MENTION = re.compile(
 
 
 def command_of(words: Sequence[str]) -> click.Command:
-    """The command that words of a line begin with."""
+    """Return the command that the typed words begin with."""
     found: click.Command = pledger
     for word in words:
         if isinstance(found, click.Group) and word in found.commands:
@@ -24,14 +24,14 @@ def command_of(words: Sequence[str]) -> click.Command:
 
 
 def unknown_options(command: click.Command, text: str) -> Iterator[str]:
-    """The options that a text of a command names and that nobody can type."""
+    """Yield the options in a text that neither the command nor a command named before them has."""
     named = command
     for mention in _MENTION.finditer(text):
         if mention["words"]:
             named = command_of(mention["words"].split())
         elif mention["end"]:
             named = command
-        elif mention["option"] not in {"--help", *(name for one in named.params for name in one.opts)}:
+        elif mention["option"] not in {"--help", *(name for param in named.params for name in param.opts)}:
             yield f"{named.name} {mention['option']}"
 
 

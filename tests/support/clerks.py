@@ -65,13 +65,13 @@ AWARD_FIELDS = ("event_code=VSOSH", "level=school", "status=winner", "date=2024-
 
 
 def other_marks(rows: str, number: int) -> str:
-    """Return rows of `RESULTS` in another subject; each number below 40 has its own."""
+    """Return rows of `RESULTS` in another subject. Each number below 40 gives a different subject."""
     others = [names[0] for names in curricula()["ru"] if "Алгебра" not in names]
     return rows.replace("Алгебра", others[number])
 
 
 def awards(count: int, first: int = 0) -> str:
-    """Return a list of so many awards of one pupil, each of another contest."""
+    """Return a list of awards of the same pupil, each from another contest."""
     rows = (
         f"7a-01;CONTEST-{number};Алгебра;school;winner;2024-10-14" for number in range(first, first + count)
     )
@@ -105,8 +105,8 @@ class Computer:
         }
 
     def type(self, *words: str | Path, code: int | None = 0, answer: str | None = None) -> Result:
-        """Run a command in this process, at a terminal if there is an answer; no traceback, and this code."""
-        typed = [str(one) for one in words]
+        """Run a command, and check its exit code and advice. An ``answer`` implies a terminal."""
+        typed = [str(word) for word in words]
         with attended(answer):
             result = CliRunner().invoke(pledger, typed, env=self.environment(), input=answer)
         assert result.exception is None or isinstance(result.exception, SystemExit), result.exception
@@ -115,7 +115,7 @@ class Computer:
         return result
 
     def ask(self, *words: str | Path, code: int = 0) -> dict[str, Any]:
-        """The JSON object that a command answers."""
+        """Run a command with ``--json``, and return its answer."""
         value: dict[str, Any] = json.loads(self.type(*words, "--json", code=code).stdout)
         return value
 
@@ -137,11 +137,11 @@ class Computer:
         return path
 
     def register(self) -> Register:
-        """The class register as a command sees it: after what waits."""
+        """Return the class register with the changes of waiting entries, as a command sees it."""
         return register_of(self.workspace, self.signer)
 
     def settled(self) -> Register:
-        """The class register as it lies on the disk."""
+        """Return the class register as it is on the disk."""
         return read_register(self.workspace.register_path, self.signer)
 
     def entries(self) -> list[Stored]:
@@ -164,7 +164,7 @@ class Computer:
         )
 
     def states(self) -> list[str]:
-        return [one.state for one in self.entries()]
+        return [entry.state for entry in self.entries()]
 
 
 @dataclass
@@ -194,7 +194,7 @@ class Clerk(Computer):
 def clerk_of(
     agency: Agency, home: Path, name: str = "clerk", *, unit: str = UNIT, is_office: bool = False
 ) -> Clerk:
-    """A connected workspace whose key follows from the name."""
+    """Return a clerk with a connected workspace, whose key follows from the name."""
     draws = count()
     ledger_id = agency.world.ledger_id.hex()
     settings = Settings(ledger_id=ledger_id, agency=agency.name, unit=unit, is_office=is_office)
@@ -207,12 +207,12 @@ def clerk_of(
 
 
 def grant(agency: Agency, *clerks: str, until: int = DAY + 36_500, **scope: Any) -> None:
-    """Let the running node take these clerks' entries, until a day; ``scope`` as `Scope`."""
+    """Grant these clerks' keys at the running node until a day; ``scope`` has fields of `Scope`."""
     grant_keys(agency, {name: key(f"{agency.name} {name}").public_key for name in clerks}, until, **scope)
 
 
 def grant_keys(agency: Agency, keys: Mapping[str, bytes], until: int = DAY + 36_500, **scope: Any) -> None:
-    """The same for any keys, by names of their owners."""
+    """Grant any keys, given by the names of their owners."""
     for name, public_key in keys.items():
         opening = agency.scope_opening(name, **scope)
         given = Grant(key=public_key, scope=scope_commitment(opening), valid_from=0, valid_until=until)
@@ -232,7 +232,7 @@ def enrolled_clerk(folder: Path, nodes: Nodes, home: str = "clerk") -> Clerk:
 def give_names(giver: Clerk, taker: Clerk) -> None:
     """Hand over the names of all pupils, and no records."""
     with at_work(giver) as session:
-        classes = {(one.school, one.class_name) for one in session.register.pupils.values()}
+        classes = {(pupil.school, pupil.class_name) for pupil in session.register.pupils.values()}
         data = names_for(session, bytes.fromhex(taker.key), classes)
     with at_work(taker) as session:
         take_file(session, data, bytes.fromhex(giver.key))

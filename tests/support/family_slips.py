@@ -1,4 +1,4 @@
-"""A family's slip in tests: what its page asks of the node."""
+"""A family's slip in tests, which sends the same requests as the family's page."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ from tests.support.pupil_changes import at_work
 
 @dataclass(frozen=True)
 class HeldSlip:
-    """A slip as its family holds it; without digits it was not opened yet."""
+    """A slip in a family's hands. A slip without digits is not opened yet."""
 
     url: str
     seed: bytes
@@ -35,7 +35,7 @@ class HeldSlip:
     def ask(
         self, name: str, arguments: Mapping[str, Any] | None = None, signer: SigningKey | None = None
     ) -> dict[str, Any]:
-        """The node's answer; by the family's own key unless a ``signer`` is given."""
+        """Return the node's answer to a request, signed by the family's key or by ``signer``."""
         with HttpClient(self.url) as client:
             status = client.run(fetch_json("/v1/status"))
             asker = Asker(
@@ -49,7 +49,7 @@ class HeldSlip:
             return client.run(ask_family(name, arguments or {}, asker))
 
     def open(self) -> HeldSlip:
-        """The slip after the family has opened it with digits of its own."""
+        """Open the slip with new digits, and return the opened slip."""
         printed, opened = slip_key(self.seed), replace(self, digits=draw_digits(os.urandom))
         own = family_key(self.seed, opened.digits)
         proof = own.sign(OPEN_DOMAIN + printed.public_key)
@@ -57,12 +57,12 @@ class HeldSlip:
         return opened
 
     def record(self, kind: str) -> bytes:
-        """The hash of the one record of a kind."""
-        [found] = [one["record"] for one in self.ask("see")["records"] if one["kind"] == kind]
+        """Return the hash of the only record of a kind."""
+        [found] = [record["record"] for record in self.ask("see")["records"] if record["kind"] == kind]
         return bytes(found)
 
     def allow(self, *kinds: str, to: str, purpose: str, until: date) -> tuple[bytes, str]:
-        """Share kinds of records; return the record of it, and the number for the other agency's staff."""
+        """Share kinds of records; return the consent's hash and the number for the other agency's staff."""
         terms = SharingTerms(kinds=kinds, recipient=to, purpose=purpose, until=until)
         with HttpClient(self.url) as client:
             status = client.run(fetch_json("/v1/status"))
@@ -72,21 +72,21 @@ class HeldSlip:
 
 
 def slips_of(clerk: Clerk, *local_ids: str) -> list[HeldSlip]:
-    """New slips for the families of some pupils."""
+    """Make new slips for the families of these pupils."""
     with at_work(clerk) as session:
-        pupils = [session.known_pupil(one) for one in local_ids]
+        pupils = [session.known_pupil(local_id) for local_id in local_ids]
         answer, made = make_slips(session, pupils, holder="guardian", scope="full", with_further=True)
     assert not answer.errors, answer.errors
-    return [HeldSlip(clerk.agency.url, one.seed) for one in made]
+    return [HeldSlip(clerk.agency.url, slip.seed) for slip in made]
 
 
 def in_json(value: Any) -> Json:
-    """An answer as the family's page saves it: hashes in hex."""
+    """Return an answer as the family's page saves it, with bytes in hex."""
     match value:
         case bytes():
             return value.hex()
         case list():
-            return [in_json(one) for one in value]
+            return [in_json(item) for item in value]
         case dict():
-            return {name: in_json(one) for name, one in value.items()}
+            return {name: in_json(item) for name, item in value.items()}
     return value  # type: ignore[no-any-return]

@@ -39,7 +39,7 @@ SHEET_END = "</sheetData></worksheet>"
 
 
 class Judged(NamedTuple):
-    """What becomes of a list."""
+    """The records, problems, reading and remarks of a list."""
 
     records: list[Draft]
     problems: list[CellProblem]
@@ -71,7 +71,7 @@ def judge(
 
 
 def book(rows: Sequence[Sequence[Any]], more: Callable[[Any], None] = lambda _: None) -> bytes:
-    """A workbook whose first sheet has these rows; ``more`` does what else is to be done to it."""
+    """Return a workbook whose first sheet has these rows; ``more`` changes the workbook."""
     made = openpyxl.Workbook()
     for row in rows:
         made.active.append(list(row))
@@ -82,7 +82,7 @@ def book(rows: Sequence[Sequence[Any]], more: Callable[[Any], None] = lambda _: 
 
 
 def archive(parts: Mapping[str, bytes | str], packing: int = zipfile.ZIP_DEFLATED) -> bytes:
-    """A ZIP of these parts."""
+    """Return a ZIP archive of these parts."""
     stream = io.BytesIO()
     with zipfile.ZipFile(stream, "w", packing) as made:
         for name, content in parts.items():
@@ -91,7 +91,7 @@ def archive(parts: Mapping[str, bytes | str], packing: int = zipfile.ZIP_DEFLATE
 
 
 def book_with(changes: Mapping[str, bytes | str | None], rows: Sequence[Sequence[Any]] = ((1,),)) -> bytes:
-    """A workbook some parts of which were replaced (None: left out)."""
+    """Return a workbook with some parts replaced, or left out if they are None."""
     with zipfile.ZipFile(io.BytesIO(book(rows))) as made:
         parts: dict[str, Any] = {name: made.read(name) for name in made.namelist()} | dict(changes)
     if _TEXTS in changes:
@@ -100,5 +100,5 @@ def book_with(changes: Mapping[str, bytes | str | None], rows: Sequence[Sequence
 
 
 def book_of_sheet(body: str) -> bytes:
-    """A workbook whose sheet has this XML within its rows."""
+    """Return a workbook whose sheet has this XML as its rows."""
     return book_with({"xl/worksheets/sheet1.xml": f"{SHEET_START}{body}{SHEET_END}"})

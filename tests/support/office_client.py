@@ -47,7 +47,7 @@ class PageForm:
 
 @dataclass(frozen=True)
 class PageField:
-    """Something to fill in or tick."""
+    """A field to fill in or tick."""
 
     name: str
     kind: str
@@ -57,7 +57,7 @@ class PageField:
 
 
 class ParsedPage(HTMLParser):
-    """What a page says, its links and forms, and its fields by their labels."""
+    """The text of a page, its links and forms, and its fields by their labels."""
 
     def __init__(self, html: str) -> None:
         super().__init__()
@@ -70,7 +70,7 @@ class ParsedPage(HTMLParser):
         """Of rows: the text of each, and the field that it is the label of."""
         self.feed(html)
         self.labels |= {text: self._by_id[id_] for id_, text in self._labelled.items() if id_ in self._by_id}
-        self.labels |= {self._headings[id_]: one for id_, one in self._below.items()}
+        self.labels |= {self._headings[id_]: below for id_, below in self._below.items()}
 
     def handle_starttag(self, tag: str, attributes: list[tuple[str, str | None]]) -> None:
         about = {name: value or "" for name, value in attributes}
@@ -99,7 +99,7 @@ class ParsedPage(HTMLParser):
         if tag == "option" and self._select:
             form = self.forms[-1]
             if "selected" in about or self._select not in dict(form.fields):
-                form.fields = [one for one in form.fields if one[0] != self._select]
+                form.fields = [field for field in form.fields if field[0] != self._select]
                 form.fields.append((self._select, about.get("value", "")))
 
     def handle_endtag(self, tag: str) -> None:
@@ -136,8 +136,8 @@ class ParsedPage(HTMLParser):
 
     @property
     def text(self) -> str:
-        """All that is to be read, a line a part."""
-        return "\n".join(line for one in self.lines if (line := " ".join(one.split())))
+        """The visible text, with a line for each block."""
+        return "\n".join(line for raw_line in self.lines if (line := " ".join(raw_line.split())))
 
 
 _read_page = lru_cache(maxsize=4)(ParsedPage)
@@ -145,7 +145,7 @@ _read_page = lru_cache(maxsize=4)(ParsedPage)
 
 
 class OfficeClient:
-    """One running office, and the page that is open in it."""
+    """A running office, and the page that is open."""
 
     def __init__(
         self,
@@ -203,7 +203,7 @@ class OfficeClient:
         self.close()
 
     def close(self) -> None:
-        """Quit."""
+        """Close the page, and end the office if this client started it."""
         if self._thread is not None:
             with contextlib.suppress(RuntimeError):  # it has ended already
                 self.office.quit()
@@ -215,13 +215,13 @@ class OfficeClient:
             i18n.use("en")
 
     def quit(self) -> None:
-        """End the office, whoever started it."""
+        """End the office by its button, even if another process runs it."""
         self.get("settings")
         self.press("Open", passphrase=PASSPHRASE)
         self.press("Quit pledger")
 
     def lock(self) -> None:
-        """Lock the office while a page of it stays open, as it locks itself."""
+        """Lock the office while the page stays open, as the idle timer does."""
         page = self.html, self.url
         self.press("Lock")
         self.html, self.url = page
@@ -233,7 +233,7 @@ class OfficeClient:
 
     @property
     def text(self) -> str:
-        """What the open page says."""
+        """The text of the open page."""
         return self.page.text
 
     @property
@@ -251,15 +251,15 @@ class OfficeClient:
         return "/".join([*self.url.split("/")[:4], path])
 
     def get(self, path: str) -> str:
-        """Open a page, and return what it says."""
+        """Open a page, and return its text."""
         return self._go("GET", self.at(path))
 
     def follow(self, link: str) -> str:
-        """Press a link, and return what the next page says."""
+        """Follow a link, and return the text of the next page."""
         return self._go("GET", urljoin(self.url, self.page.links[link]))
 
     def fill(self, label: str, value: str | Path = "") -> None:
-        """Fill in, choose or tick what has this label; the next `press` sends it."""
+        """Fill in, choose or tick the field with this label; the next `press` sends the value."""
         labels = self.page.labels
         assert label in labels, f"{label!r} is none of {sorted(labels)}"
         found = labels[label]
@@ -279,10 +279,10 @@ class OfficeClient:
         self._typed, self._chosen = {}, {}
         form = self._form_of(button)
         assert {*typed, *files} <= form.names, f"the form has {sorted(form.names)}"
-        _, name, value = next(one for one in form.buttons if button in (one[0], one[2]))
-        fields = [one for one in form.fields if one[0] not in typed] + ([(name, value)] if name else [])
+        _, name, value = next(known for known in form.buttons if button in (known[0], known[2]))
+        fields = [field for field in form.fields if field[0] not in typed] + ([(name, value)] if name else [])
         for key, said in typed.items():
-            fields += [(key, one) for one in ([said] if isinstance(said, str) else said or ())]
+            fields += [(key, text) for text in ([said] if isinstance(said, str) else said or ())]
         return self._go("POST", urljoin(self.url, form.action), fields, files)
 
     def press_and_leave(self, button: str, after_s: float) -> None:
@@ -291,7 +291,7 @@ class OfficeClient:
             self._runner.run(asyncio.wait_for(self._pressing(button), after_s))
 
     def _form_of(self, button: str) -> PageForm:
-        """The form that has a button with this text or value."""
+        """Return the form that has a button with this text or value."""
         return next(
             form
             for form in self.page.forms
@@ -300,7 +300,7 @@ class OfficeClient:
 
     async def _pressing(self, button: str) -> None:
         form = self._form_of(button)
-        _, name, value = next(one for one in form.buttons if button in (one[0], one[2]))
+        _, name, value = next(known for known in form.buttons if button in (known[0], known[2]))
         await self._exchange("POST", urljoin(self.url, form.action), [*form.fields, (name, value)], {})
 
     def _go(
@@ -314,7 +314,7 @@ class OfficeClient:
         return self.text
 
     async def _exchange(self, method: str, url: str, *form: Any) -> None:
-        """Ask for a page, and again until what takes longer has ended."""
+        """Request a page, and reload the page until its work has ended."""
         await self._ask(method, url, *form)
         while self.is_patient and "data-running" in self.html:
             await asyncio.sleep(0.01)  # else it would take the processor from what it waits for

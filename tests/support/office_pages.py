@@ -1,4 +1,4 @@
-"""What clerks do on the office's pages again and again: find a pupil, record something, say what is wrong."""
+"""Frequent steps on the office's pages: find a pupil, record a fact, correct a record."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ def new_record(office: OfficeClient, name: str, kind: str) -> str:
 
 
 def fill_in(office: OfficeClient, fields: dict[str, str], **more: str) -> str:
-    """Fill in the form of a record, and see what would be signed."""
+    """Fill in the form of a record, and return the text of the proposal."""
     return office.press("Check it", **{f"{FORM_FIELD}{name}": text for name, text in fields.items()}, **more)
 
 
@@ -36,11 +36,11 @@ def press_record(office: OfficeClient, text: str) -> str:
 
 
 def say_what_is_wrong(office: OfficeClient, record: str, wrong: str, **more: str) -> str:
-    """Press a record on the page, and say what is wrong with it: value, fields, record or pupil."""
+    """Press a record on the page, and choose the mistake: value, fields, record or pupil."""
     press_record(office, record)
     return office.press("Check it", wrong=wrong, **more)
 
 
 def chosen(office: OfficeClient, pupil: str) -> str:
-    """Return what a list of pupils sends for a pupil: ``Тридевятов Иван · 5b-09``."""
+    """Return the value that a list of pupils sends for a label such as ``Тридевятов Иван · 5b-09``."""
     return office.html.partition(f">{pupil}<")[0].rpartition('value="')[2].rstrip('"')

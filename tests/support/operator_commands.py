@@ -36,7 +36,7 @@ def ask(*words: object, code: int | None = 0) -> dict[str, Any]:
 
 
 def founded(base: Path, names: Sequence[str] = ("district",), **config: float) -> dict[str, Agency]:
-    """Agency directories with root and registrar keys too."""
+    """Return agencies whose directories also have the root key and the registrar's key."""
     made = found_agencies(base, names, **config)
     for agency in made.values():
         for name in ("root", "registrar"):
@@ -45,18 +45,18 @@ def founded(base: Path, names: Sequence[str] = ("district",), **config: float) -
 
 
 def registrar(agency: str = "district") -> tuple[str, str]:
-    """What tells ``sign`` that a draft may name the agency's first registrar."""
+    """Return the option that lets ``sign`` accept the agency's first registrar."""
     return "--registrar", key(f"{agency} registrar").public_key.hex()
 
 
 def write_secret(path: Path, name: str, use: str) -> None:
-    """A key file with one secret from a seed."""
+    """Write a key file with a secret that follows from ``name``."""
     passphrase = ROOT_PASSPHRASE if use == "root" else PASSPHRASE
     write_key_file(path, use, {use: seed(name)}, passphrase, os.urandom, cost=COST_MIN)
 
 
 def public(agency: str, base: Path, *, url: str = "http://127.0.0.1:1", root: str = "") -> Path:
-    """An agency.json."""
+    """Write an agency's public file, and return its path."""
     value = {"ledger": "test", "agency": agency, "root_key": key(root or f"{agency} root").public_key.hex()}
     path = base / f"{agency}.json"
     path.write_text(json.dumps(value | {"url": url}))

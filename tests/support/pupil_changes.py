@@ -1,4 +1,4 @@
-"""What a clerk changes about pupils on the pages of the office, by the functions that these pages call."""
+"""A clerk's changes to pupils, made by the functions that the office's pages call."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ class WorkspaceOwner(Protocol):
 
 
 def at_work(clerk: WorkspaceOwner) -> AbstractContextManager[Session]:
-    """The open workspace of a clerk."""
+    """Open a session in a clerk's workspace."""
     workspace = clerk.workspace
     return hold_session(workspace, workspace.unlock(PASSPHRASE), output, lambda: prompts.now())
 
@@ -73,11 +73,11 @@ def move_up(
 ) -> Answer:
     """Move a class (``7а``), all classes of a year (``7``) or one pupil to another class."""
     with at_work(clerk) as session:
-        here = [one for one in session.register.pupils.values() if one.is_here]
+        here = [pupil for pupil in session.register.pupils.values() if pupil.is_here]
         pupils = [
-            one
-            for one in here
-            if (one.local_id == local_id if local_id else from_class in (one.class_name, one.level))
+            pupil
+            for pupil in here
+            if (pupil.local_id == local_id if local_id else from_class in (pupil.class_name, pupil.level))
         ]
         move = move_pupils(session, pupils, to_class, day)
         if not offline and send_first(session) and not session.outbox.waiting():
@@ -89,7 +89,7 @@ def move_up(
 
 
 def refile(clerk: WorkspaceOwner, name: str, local_id: str, *, offline: bool = False) -> list[dict[str, Any]]:
-    """Move a record to the pupil whose it is; return what was signed for that: hash and fields."""
+    """Move a record to its right pupil; return hash and fields of the signed records."""
     with at_work(clerk) as session:
         right = session.child(local_id)
         mender, find = open_tools(session, [name], offline=offline)
@@ -99,4 +99,4 @@ def refile(clerk: WorkspaceOwner, name: str, local_id: str, *, offline: bool = F
         answer = record_mends(session, [mend], offline=offline)
     if answer.errors:
         raise answer.errors[0]
-    return [{"record": one.hash.hex(), "fields": one.fields} for one in mend.new]
+    return [{"record": new.hash.hex(), "fields": new.fields} for new in mend.new]

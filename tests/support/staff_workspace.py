@@ -1,8 +1,7 @@
 """The staff's side for tests: a connected workspace, and a node that answers by script.
 
-`ScriptedNode` drives the real client procedures and opens what is really submitted; only its answers are
-written down beforehand. What is asked before that (`/v1/requests`) the real door answers, over what the
-script has accepted (`RequestAnswerer`).
+`ScriptedNode` drives the real client procedures and opens the real submissions; only its verdicts are
+written down beforehand. `RequestAnswerer` answers signed requests about the accepted entries.
 """
 
 from __future__ import annotations
@@ -72,14 +71,14 @@ Answer = str | ProblemDocument | Response | Exception | Callable[[Submission], P
 
 @contextlib.contextmanager
 def attended(answer: str | None) -> Iterator[None]:
-    """Somebody sits at the terminal, if there is an answer."""
+    """Pretend that a person sits at the terminal, if there is an answer."""
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(output, "is_attended", lambda: answer is not None)
         yield
 
 
 def randomness() -> Callable[[int], bytes]:
-    """Bytes that never repeat within one run and are the same in the next."""
+    """Return a source of bytes that never repeat within a run, and are the same in each run."""
     count = 0
 
     def draw(size: int) -> bytes:
@@ -105,14 +104,14 @@ def drive(procedure: Procedure[Result], answer: Callable[[Request], Response | E
 def author(
     signer: SigningKey, world: World, random: Callable[[int], bytes], *, now_ms: int = 1
 ) -> EntrySigner:
-    """A staff member of `AGENCY` on `DAY`."""
+    """Return a signer of entries for `AGENCY` on `DAY`."""
     return EntrySigner(
         signer=signer, ledger_id=world.ledger_id, agency=AGENCY, day=DAY, now_ms=now_ms, random=random
     )
 
 
 def target(log: Log, url: str = "http://127.0.0.1:1") -> Target:
-    """How to submit to the node of a log."""
+    """Return address and keys of the node of a log."""
     return Target(
         ledger_id=log.world.ledger_id,
         ledger="test",
@@ -125,20 +124,20 @@ def target(log: Log, url: str = "http://127.0.0.1:1") -> Target:
 
 
 def connected(home: Path, world: World, *, url: str = "http://127.0.0.1:1") -> Workspace:
-    """A workspace of `AGENCY`, connected to a world in memory."""
+    """Return a workspace of `AGENCY` that is connected to a ledger in memory."""
     settings = Settings(ledger_id=world.ledger_id.hex(), agency=AGENCY, unit=UNIT)
     workspace = make_workspace(home, settings, PASSPHRASE, randomness())
     return connect_workspace(workspace, MemorySource(world.tree()), target(world.logs[AGENCY], url), 1)
 
 
 def register_of(workspace: Workspace, signer: SigningKey) -> Register:
-    """The class register as a command sees it: after what waits."""
+    """Return the class register with the changes of waiting entries."""
     with hold_session(workspace, signer, output, now) as session:
         return session.register
 
 
 def receipt(log: Log, index: int) -> bytes:
-    """The receipt of the leaf at ``index``, under the log's checkpoint now."""
+    """Return the receipt of the leaf at ``index``, under the log's newest checkpoint."""
     hashes = [merkle.leaf_hash(leaf) for leaf in log.leaves]
     path = tuple(merkle.prove_inclusion_in(hashes, index))
     proof = TlogProof(extra=log.leaves[index], index=index, hashes=path, checkpoint=log.checkpoint())
@@ -153,7 +152,7 @@ class NoAwards:
 
 
 class RequestAnswerer:
-    """The real door for signed requests, over a log in memory and the bodies that were accepted for it."""
+    """Answers signed requests with a real node's code, over a log in memory and its accepted bodies."""
 
     waiting = None
 
@@ -210,7 +209,7 @@ class RequestAnswerer:
         self._keys_database.close()
 
     def answer(self, body: bytes) -> Response:
-        """What the node answers to a request now."""
+        """Return the node's answer to a signed request."""
         return routes.answer_request(self, body, int(now().timestamp() * 1000))  # type: ignore[arg-type]
 
     def accept(self, submission: Submission, index: int) -> None:
@@ -245,7 +244,7 @@ class RequestAnswerer:
 
 @dataclass
 class ScriptedNode:
-    """Answers submissions in turn as ``answers`` say; ``got`` is what was submitted, opened."""
+    """Answers submissions in the order of ``answers``; ``got`` has the opened submissions."""
 
     log: Log
     answers: list[Answer]
@@ -279,7 +278,7 @@ class ScriptedNode:
 
     def _shown(self, path: str) -> Response:
         if self.shows_cards and path == "/v1/cards":
-            openings = [parse_leaf(one.leaves[0]).entry for one in self.log.world.logs.values()]
+            openings = [parse_leaf(log.leaves[0]).entry for log in self.log.world.logs.values()]
             return Response(status=200, body=format_card_entries(openings))
         return format_problem(ProblemDocument(status=404, code="node.path", detail="nothing is there"))
 
@@ -296,7 +295,7 @@ class ScriptedNode:
         return self._accept(submission)
 
     def _accept(self, submission: Submission) -> Response:
-        entry_ids = [one.leaf.header.entry_id for one in self.log.judged() if one.leaf]
+        entry_ids = [judged.leaf.header.entry_id for judged in self.log.judged() if judged.leaf]
         if submission.entry.header.entry_id not in entry_ids:
             self.log.append(self.log.leaf(submission.entry))
             entry_ids.append(submission.entry.header.entry_id)
@@ -307,27 +306,27 @@ class ScriptedNode:
 
 
 def down() -> Unreachable:
-    """What a client gets from a node that does not run."""
+    """Return the error that a client gets from a node that does not run."""
     return Unreachable("no answer from http://127.0.0.1:1")
 
 
 def repetition(records: Iterable[bytes]) -> ProblemDocument:
-    """A node's answer that these records stand already, with equal content."""
+    """Return a node's answer that these records are recorded already, with equal content."""
     obstacles = tuple(
         Obstacle(
             code="record.identity",
             detail="already recorded",
-            record=one,
-            existing=seed(f"standing {one.hex()}"),
+            record=record,
+            existing=seed(f"standing {record.hex()}"),
             is_equal=True,
         )
-        for one in records
+        for record in records
     )
     return ProblemDocument(status=409, code="record.identity", detail="already recorded", obstacles=obstacles)
 
 
 def conflict(record: bytes) -> ProblemDocument:
-    """A node's answer that a fact stands with other content."""
+    """Return a node's answer that a fact is recorded with other content."""
     text = "recorded with other content: correct it instead"
     obstacle = Obstacle(
         code="record.identity", detail=text, record=record, existing=seed("standing"), is_equal=False
@@ -336,5 +335,5 @@ def conflict(record: bytes) -> ProblemDocument:
 
 
 def staff_key() -> SigningKey:
-    """The clerk of `AGENCY` in a `World`."""
+    """Return the key of the clerk of `AGENCY` in a `World`."""
     return key(f"{AGENCY} clerk")

@@ -1,4 +1,4 @@
-"""pledger agency card, sign, post: keys rotated under a running node, and what opens before and after."""
+"""``pledger agency card``, ``sign`` and ``post``: keys are replaced while the node runs."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ def drafted(agency: Agency, *options: object) -> Path:
 
 
 def signed(agency: Agency, draft: Path) -> Path:
-    """The card, signed where the root key is: a folder that knows nothing else of the agency."""
+    """Sign a draft in a folder that has only the root key; return the signed card's file."""
     stick = agency.directory.parent / "stick"
     stick.mkdir(exist_ok=True)
     shutil.copy(agency.directory / "keys" / "root.key", stick)
@@ -55,7 +55,7 @@ def signed(agency: Agency, draft: Path) -> Path:
 
 
 def issued(agency: Agency, nodes: Nodes, *options: object) -> dict[str, Any]:
-    """Draft, restart, sign, post."""
+    """Draft a card, restart the node, sign and post the card; return the answer."""
     draft = drafted(agency, *options)
     nodes.served[-1].stop()
     nodes.serve(agency)
@@ -66,7 +66,7 @@ ALL = [word for name in ("witness", "node", "desk", "sealing") for word in ("--r
 
 
 def test_a_card_rotates_every_key_of_a_node_and_it_goes_on(district: Agency, nodes: Nodes) -> None:
-    """New witness, node, desk and sealing keys; the old desk key stays behind the new; the log verifies."""
+    """The old desk key stays behind the new desk key, and the log verifies."""
     nodes.serve(district)
     accept(district, district.grant())
     before = card_in_force(district.config()).card
@@ -84,8 +84,8 @@ def test_a_card_rotates_every_key_of_a_node_and_it_goes_on(district: Agency, nod
 
 
 @pytest.mark.slow
-def test_a_node_that_has_not_the_new_keys_refuses_their_card(district: Agency, nodes: Nodes) -> None:
-    """It would stop at its own next leaf: it says to start it again, and nothing is sequenced."""
+def test_a_node_without_the_new_keys_refuses_their_card(district: Agency, nodes: Nodes) -> None:
+    """The node would stop at its next leaf, so it asks for a restart and appends nothing."""
     node = nodes.serve(district)
     entry = signed(district, drafted(district, "--rotate", "desk"))
     said = say("agency", "post", entry, "--dir", district.directory, code=5)
@@ -111,7 +111,7 @@ def test_a_node_without_the_keys_in_force_does_not_start(district: Agency, nodes
 
 @pytest.mark.slow
 def test_a_registrar_is_replaced_and_his_late_grants_end(district: Agency, nodes: Nodes) -> None:
-    """void_from: a grant before it goes on, one from it on ends, and the new registrar grants."""
+    """A grant before ``--void-from`` stays valid, a later grant ends, and the new registrar can grant."""
     nodes.serve(district)
     accept(district, district.grant("early"))
     accept(district, district.grant("late"))
@@ -129,7 +129,7 @@ def test_a_registrar_is_replaced_and_his_late_grants_end(district: Agency, nodes
 
 @pytest.mark.slow
 def test_the_registrar_hears_which_school_has_one_key(district: Agency, nodes: Nodes) -> None:
-    """Some things take two keys of the school; the second may do nothing but confirm."""
+    """Some tasks take two keys of a school; the second key may have no right but to confirm."""
     nodes.serve(district)
     give = partial(grant_by_command, district)
     assert "school-1 has one key so far" in give("clerk", "--school", "school-1", "--kinds", "all")
@@ -141,7 +141,7 @@ def test_the_registrar_hears_which_school_has_one_key(district: Agency, nodes: N
 
 @pytest.mark.slow
 def test_a_revoked_member_of_staff_is_marked_from_a_place_on(district: Agency, nodes: Nodes) -> None:
-    """staff revoke --suspect-from: what stands stays valid, what comes is refused."""
+    """Recorded entries stay valid, and new entries are refused."""
     nodes.serve(district)
     accept(district, district.grant())
     accept(district, district.enrol("anna"))
@@ -156,7 +156,7 @@ def test_a_revoked_member_of_staff_is_marked_from_a_place_on(district: Agency, n
 
 @pytest.mark.slow
 def test_a_revocation_typed_again_after_the_node_was_down_is_sent(district: Agency, nodes: Nodes) -> None:
-    """A stolen key ends when the registrar is told so, not a day later."""
+    """A stolen key ends as soon as the registrar is told so."""
     node = nodes.serve(district)
     accept(district, district.grant())
     node.stop()
@@ -169,7 +169,6 @@ def test_a_revocation_typed_again_after_the_node_was_down_is_sent(district: Agen
 
 @pytest.mark.slow
 def test_a_draft_made_twice_names_the_same_keys(district: Agency, nodes: Nodes) -> None:
-    """Nothing is made anew for a card that is not sequenced, and nothing in the file is written over."""
     nodes.serve(district)
     first = drafted(district, "--rotate", "node").read_bytes()
     assert drafted(district, "--rotate", "node").read_bytes() == first
@@ -180,10 +179,10 @@ def test_a_draft_made_twice_names_the_same_keys(district: Agency, nodes: Nodes) 
 
 
 @pytest.mark.slow
-def test_secrets_of_keys_long_out_of_force_are_dropped_but_not_what_opens_old_bodies(
+def test_old_witness_keys_are_dropped_and_old_sealing_and_desk_keys_stay(
     district: Agency, nodes: Nodes
 ) -> None:
-    """After two rotations: one old witness key at most, every sealing and desk key."""
+    """Old sealing keys still have to open old bodies."""
     nodes.serve(district)
     for _ in range(2):
         issued(district, nodes, *ALL)
@@ -194,7 +193,6 @@ def test_secrets_of_keys_long_out_of_force_are_dropped_but_not_what_opens_old_bo
 
 
 def test_a_card_that_makes_no_sense_is_refused(district: Agency) -> None:
-    """Said before anything is written."""
     kept = (district.directory / "keys" / "node.key").read_bytes()
     target = district.directory / "card.draft"
     for options, words in (
@@ -210,7 +208,6 @@ def test_a_card_that_makes_no_sense_is_refused(district: Agency) -> None:
 
 @pytest.mark.slow
 def test_a_card_of_another_root_key_is_refused(district: Agency, nodes: Nodes, tmp_path: Path) -> None:
-    """Whoever has the draft only cannot put it in the log."""
     nodes.serve(district)
     draft = drafted(district, "--url", "http://127.0.0.1:2")
     write_secret(tmp_path / "other.key", "a thief", "root")
@@ -220,7 +217,7 @@ def test_a_card_of_another_root_key_is_refused(district: Agency, nodes: Nodes, t
 
 
 def test_a_registrar_whom_nobody_knows_is_not_signed(district: Agency, tmp_path: Path) -> None:
-    """Whoever holds the draft in between could add a key of his own, and grant accomplices their rights."""
+    """Somebody who carries the draft could add a key and then grant rights to accomplices."""
     thief = key("thief").public_key.hex()
     draft, root = drafted(district, "--add-registrar", thief), district.directory / "keys" / "root.key"
     sign = ("agency", "sign", draft, "--root-key", root, "-o", tmp_path / "card.entry")
@@ -234,7 +231,6 @@ def test_a_registrar_whom_nobody_knows_is_not_signed(district: Agency, tmp_path:
 
 
 def test_only_a_draft_is_signed(district: Agency, tmp_path: Path) -> None:
-    """The root key signs no file that says something else."""
     (tmp_path / "x").write_bytes(b"hello")
     root = district.directory / "keys" / "root.key"
     say("agency", "sign", tmp_path / "x", "--root-key", root, "-o", tmp_path / "y", code=2)
@@ -242,7 +238,7 @@ def test_only_a_draft_is_signed(district: Agency, tmp_path: Path) -> None:
 
 
 def test_a_passphrase_is_changed_for_the_nodes_keys_or_for_one_file(district: Agency, tmp_path: Path) -> None:
-    """An interrupted change goes on; a short or a wrong passphrase changes nothing."""
+    """An interrupted change can be continued; a short or wrong passphrase changes nothing."""
     new, short = tmp_path / "new", tmp_path / "short"
     new.write_text("correct horse battery\n")
     short.write_text("horse\n")

@@ -1,4 +1,4 @@
-"""The class register follows the log, and no child is taken for another; a real node judges."""
+"""The class register follows the log of a real node, and never takes a pupil for another pupil."""
 
 from __future__ import annotations
 
@@ -22,17 +22,17 @@ from tests.support.pupil_changes import at_work, leave, move_up, rename
 
 
 def moved(clerk: Clerk, local_id: str) -> str:
-    """The newest enrolment of a pupil, as one types its record."""
+    """Return the hash of a pupil's newest enrolment, in hex."""
     pseudonym = clerk.register().pseudonyms()[local_id]
     return next(
-        one.hash.hex()
-        for one in reversed(clerk.records())
-        if (one.subject, one.kind) == (pseudonym, "enrolment")
+        record.hash.hex()
+        for record in reversed(clerk.records())
+        if (record.subject, record.kind) == (pseudonym, "enrolment")
     )
 
 
-def test_what_the_node_refuses_moves_nobody(clerk: Clerk) -> None:
-    """A day to come, typed without a network: moved as long as it waits, and back once it is refused."""
+def test_a_refused_move_leaves_the_register_as_it_was(clerk: Clerk) -> None:
+    """The pupils count as moved while the entry waits."""
     before = clerk.register()
     move_up(clerk, "7", "8", "2089-09-01", offline=True)
     assert set(clerk.classes().values()) == {"8а", "8б"} and clerk.settled() == before
@@ -41,7 +41,7 @@ def test_what_the_node_refuses_moves_nobody(clerk: Clerk) -> None:
 
 
 def test_a_withdrawn_enrolment_puts_the_pupil_back(clerk: Clerk) -> None:
-    """Next autumn the class moves on without the child who was moved by mistake."""
+    """In the next autumn the class moves on without that pupil."""
     move_up(clerk, "7", "8", "2025-09-01")
     clerk.type("withdraw", moved(clerk, "7a-02"), "--reason", "entered_in_error", "--yes")
     assert clerk.classes() == {"7a-01": "8а", "7a-02": "7а", "7b-01": "8б"}
@@ -50,7 +50,6 @@ def test_a_withdrawn_enrolment_puts_the_pupil_back(clerk: Clerk) -> None:
 
 
 def test_a_corrected_enrolment_changes_the_register(clerk: Clerk) -> None:
-    """Level and stage as the record says them now, and the class by its new number."""
     clerk.type("correct", moved(clerk, "7a-01"), "class_level=4", "stage=primary", "--yes")
     pupil = clerk.register().pupils["7a-01"]
     assert (pupil.level, pupil.stage, pupil.class_name) == ("4", "primary", "4а")
@@ -58,7 +57,6 @@ def test_a_corrected_enrolment_changes_the_register(clerk: Clerk) -> None:
 
 
 def test_a_withdrawn_transfer_brings_the_pupil_back(clerk: Clerk) -> None:
-    """Typed for the wrong child: the right one is still in the class."""
     record = leave(clerk, "7a-02", "2025-06-01").value["entries"][0]["records"][0]
     assert clerk.register().pupils["7a-02"].left
     clerk.type("withdraw", record, "--reason", "entered_in_error", "--yes")
@@ -66,7 +64,7 @@ def test_a_withdrawn_transfer_brings_the_pupil_back(clerk: Clerk) -> None:
 
 
 def test_a_child_who_comes_back_is_enrolled_with_a_notice_of_that_day(clerk: Clerk) -> None:
-    """The families are shown the same text each year: on another day that is another notice."""
+    """The same notice on another day is another record."""
     leave(clerk, "7a-02", "2025-06-01")
     pseudonym = clerk.register().pseudonyms()["7a-02"]
     back = clerk.file(
@@ -83,7 +81,7 @@ def test_a_child_who_comes_back_is_enrolled_with_a_notice_of_that_day(clerk: Cle
 def test_killed_between_register_and_receipt_everything_is_done_once(
     clerk: Clerk, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The register was written, the receipt not: the next command repeats both, and no line is doubled."""
+    """The next command writes register and receipt again, and doubles no line."""
 
     class Killed(BaseException):
         pass
@@ -101,13 +99,13 @@ def test_killed_between_register_and_receipt_everything_is_done_once(
     clerk.type("outbox", "send")
     assert clerk.states() == ["accepted", "accepted"]
     assert clerk.settled().pupils == register.pupils
-    assert [len(one.movements) for one in register.pupils.values()] == [2, 2, 2]
+    assert [len(pupil.movements) for pupil in register.pupils.values()] == [2, 2, 2]
 
 
 def test_a_register_that_is_gone_is_made_again_from_the_outbox(
     clerk: Clerk, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Local ids, names and pseudonyms as they were signed, in the order of the log, not of a wrong clock."""
+    """The entries count in the order of the log, even if the clock was wrong."""
     with monkeypatch.context() as patched:
         patched.setattr("cli.terminal.prompts.now", lambda: now() - datetime.timedelta(days=4000))
         move_up(clerk, "7", "8", "2025-09-01")
@@ -122,18 +120,19 @@ HEAD = "local_id;name;stage;class_level;class;entry_type;date\n"
 
 
 def enrol(clerk: Clerk, *rows: str) -> tuple[str | Path, ...]:
-    """The command that enrols these pupils: local id, name and, if wanted, the type of enrolment."""
+    """Return a command that enrols pupils. A row has local id, name and perhaps the type of enrolment."""
     cells = [(*row.split(";"), "new")[:3] for row in rows]
     days = {"re_entry": "2025-10-01", "transfer": "2025-10-01"}
     text = "".join(
-        f"{one};{name};basic;7;7а;{kind};{days.get(kind, '2024-10-01')}\n" for one, name, kind in cells
+        f"{local_id};{name};basic;7;7а;{kind};{days.get(kind, '2024-10-01')}\n"
+        for local_id, name, kind in cells
     )
     return ("import", clerk.file("class.csv", HEAD + text), *NOTICE)
 
 
 @pytest.mark.parametrize("has_left", [True, False])
 def test_a_newcomer_never_gets_the_pseudonym_of_whose_number_it_was(clerk: Clerk, has_left: bool) -> None:
-    """Refused with the name that is known, before anything is signed."""
+    """The list is refused with the known name, before anything is signed."""
     if has_left:
         leave(clerk, "7a-02", "2025-06-01")
     before = clerk.register(), clerk.entries()
@@ -144,9 +143,9 @@ def test_a_newcomer_never_gets_the_pseudonym_of_whose_number_it_was(clerk: Clerk
 
 
 def asked(clerk: Clerk, *words: str | Path) -> list[str]:
-    """What a refused list wants to have said: what stands before ``=`` in ``--set``."""
+    """Import a list that is refused; return the names of the answers that ``--set`` has to give."""
     refused = clerk.ask(*words, "--yes", code=4)["left_out"]
-    return [found[1] for one in refused if (found := re.search(r'--set "(.+)=\.\.\."', one["text"]))]
+    return [found[1] for problem in refused if (found := re.search(r'--set "(.+)=\.\.\."', problem["text"]))]
 
 
 @pytest.mark.parametrize("name", ["НЕБЫВАЛОВ  Тихон", "Небывалов Тихон Петрович"])
@@ -162,7 +161,7 @@ def test_the_same_name_otherwise_written_is_the_same_child(clerk: Clerk, name: s
 
 
 def test_a_known_name_under_another_number_is_asked_about(clerk: Clerk) -> None:
-    """A namesake or the same child: a person says it, at a terminal or as the message names it."""
+    """Only a person knows whether the pupil is a namesake or the same child."""
     words = enrol(clerk, "8b-17;Сказкина Алена", "8b-18;Придумов Елисей Львович", "8b-19;Новичков Яков")
     names = asked(clerk, *words)
     assert names == ["enrol:8b-17", "enrol:8b-18"] and len(clerk.register().pupils) == 3
@@ -170,14 +169,12 @@ def test_a_known_name_under_another_number_is_asked_about(clerk: Clerk) -> None:
     assert len(set(clerk.register().pseudonyms().values())) == 5
 
 
-def test_whatever_the_order_of_the_words(clerk: Clerk) -> None:
-    """A list of another program writes the same child's name in its own way."""
+def test_a_known_name_is_recognised_in_any_order_of_its_words(clerk: Clerk) -> None:
     for name in ("Алёна Сказкина", "Сказкина, Алёна", "Сказкина А.", "Алёна Юрьевна Сказкина"):
         assert asked(clerk, *enrol(clerk, f"8b-17;{name}")) == ["enrol:8b-17"]
 
 
-def test_a_list_without_numbers_gives_nobody_the_pseudonym_of_who_left(clerk: Clerk) -> None:
-    """A newcomer may be called as somebody who was in that class."""
+def test_a_namesake_in_a_list_without_ids_never_gets_a_former_pupil_s_pseudonym(clerk: Clerk) -> None:
     leave(clerk, "7a-02", "2025-06-01")
     path = clerk.file("class.csv", "ФИО;Класс\nНебывалов Тихон;7а\n")
     [name] = asked(clerk, "import", path, *NOTICE)
@@ -186,8 +183,7 @@ def test_a_list_without_numbers_gives_nobody_the_pseudonym_of_who_left(clerk: Cl
     assert clerk.register().pseudonyms()["7a-02"] not in before
 
 
-def test_next_year_s_class_list_moves_nobody_and_says_what_does(clerk: Clerk) -> None:
-    """The program exports everybody a year on; they stay where they are until the class is moved."""
+def test_next_year_s_class_list_moves_nobody_and_advises_to_move_the_class(clerk: Clerk) -> None:
     path = clerk.file("next.csv", "local_id;name;class\n7a-01;Сказкина Алёна;8а\n")
     before = clerk.classes()
     assert "move the class up" in clerk.type("import", path, *NOTICE, "--yes").output
@@ -195,12 +191,10 @@ def test_next_year_s_class_list_moves_nobody_and_says_what_does(clerk: Clerk) ->
 
 
 def test_one_name_twice_in_a_list_is_asked_about_too(clerk: Clerk) -> None:
-    """Two classes have the same child on their lists."""
     assert asked(clerk, *enrol(clerk, "8b-17;Новичков Яков", "8c-01;Новичков Яков")) == ["enrol:8c-01"]
 
 
-def test_a_list_with_the_new_name_is_the_same_child_s(clerk: Clerk) -> None:
-    """Whatever dash it has."""
+def test_a_renamed_pupil_is_recognised_by_the_new_name_with_any_dash(clerk: Clerk) -> None:
     rename(clerk, "7a-02", "Небывалов-Тихий Тихон")
     leave(clerk, "7a-02", "2025-06-01")
     back = enrol(clerk, "7a-02;Небывалов – Тихий Тихон;re_entry")
@@ -209,7 +203,6 @@ def test_a_list_with_the_new_name_is_the_same_child_s(clerk: Clerk) -> None:
 
 
 def test_a_pupil_whose_enrolment_waits_is_renamed_too(clerk: Clerk) -> None:
-    """The name stands in the entry as long as it is not in the register."""
     clerk.type(*enrol(clerk, "8b-17;Новичков Яков"), "--offline", "--yes")
     rename(clerk, "8b-17", "Новиков Яков")
     clerk.type("outbox", "send")
@@ -223,7 +216,6 @@ MARKS = "local_id;school_year;term;subject_code;scale;value;result_type"
 
 
 def test_marks_for_somebody_who_left_are_recorded_only_if_that_pupil_is_meant(clerk: Clerk) -> None:
-    """A person says so, by import and by append."""
     leave(clerk, "7a-02", "2025-06-01")
     words = ("import", clerk.file("marks.csv", f"{MARKS}\n{MARK}\n"))
     [name] = asked(clerk, *words)
@@ -252,8 +244,8 @@ def test_names_beside_local_ids_are_compared_and_never_recorded(clerk: Clerk) ->
 # Shown, asked about once, and taken back.
 
 
-def test_enrolling_shows_what_it_does_and_asks_once(clerk: Clerk) -> None:
-    """As import does; nobody there to answer, a no, or --dry-run, and nothing is signed."""
+def test_enrolling_shows_the_plan_and_asks_once(clerk: Clerk) -> None:
+    """Nothing is signed without an answer, after a no, or in a dry run."""
     before = clerk.register(), clerk.entries()
     words, says = enrol(clerk, "8b-17;Новичков Яков"), "1 pupil to enrol, by class: 7а (1)"
     for answer in ("n\n", None):
@@ -264,8 +256,7 @@ def test_enrolling_shows_what_it_does_and_asks_once(clerk: Clerk) -> None:
     assert clerk.type(*words, answer="y\n").stderr.count("[y/N]") == 1
 
 
-def test_what_the_node_would_refuse_is_not_signed(clerk: Clerk) -> None:
-    """Asked first: a day to come leaves nothing refused in the outbox."""
+def test_records_that_the_node_would_refuse_are_not_signed(clerk: Clerk) -> None:
     before = clerk.entries()
     assert "record.date" in move_up(clerk, "7", "8", "2089-09-01").value["refused"][0]["text"]
     wrong = clerk.file("class.csv", f"{HEAD}8b-17;Новичков Яков;basic;7;7а;new;2089-09-01\n")
@@ -274,7 +265,7 @@ def test_what_the_node_would_refuse_is_not_signed(clerk: Clerk) -> None:
 
 
 def test_a_move_that_is_no_next_year_is_asked_about(clerk: Clerk) -> None:
-    """Over two years, back, and on within the school year in which the pupils came into the class."""
+    """A move over two years, backwards, or within the school year needs a confirmation."""
     for to, date, is_odd in (
         ("9", "2025-09-01", 1),
         ("6", "2025-09-01", 1),
@@ -282,14 +273,13 @@ def test_a_move_that_is_no_next_year_is_asked_about(clerk: Clerk) -> None:
         ("8", "2025-09-01", 0),
     ):
         with at_work(clerk) as session:
-            pupils = [one for one in session.register.pupils.values() if one.class_name == "7а"]
+            pupils = [pupil for pupil in session.register.pupils.values() if pupil.class_name == "7а"]
             asked = doubts_about(session, move_pupils(session, pupils, to, date))
-        assert len(asked) == is_odd and all("7a-01, 7a-02" in one for one in asked)
+        assert len(asked) == is_odd and all("7a-01, 7a-02" in doubt for doubt in asked)
 
 
 @pytest.mark.slow
 def test_a_whole_entry_is_taken_back_by_its_name(clerk: Clerk) -> None:
-    """Enrolled by mistake: after one command the register is as it was; so it is after a move."""
     before = clerk.register().pupils
     [entry] = clerk.ask(*enrol(clerk, "8b-17;Новичков Яков", "8b-18;Новичкова Яна"), "--yes")["entries"]
     typed = ("withdraw", entry["entry_id"], "--reason", "entered_in_error")
@@ -305,7 +295,7 @@ def test_a_whole_entry_is_taken_back_by_its_name(clerk: Clerk) -> None:
 
 @pytest.mark.slow
 def test_a_colleague_who_moves_the_class_again_has_it_in_the_register_too(clerk: Clerk) -> None:
-    """All is recorded already and nothing signed; the colleague's register follows the log all the same."""
+    """The colleague signs nothing, and the colleague's register follows the log."""
     colleague = colleague_of(clerk)
     move_up(clerk, "7", "8", "2025-09-01")
     assert move_up(colleague, "7", "8", "2025-09-01").value["already_recorded"] == 3
@@ -313,8 +303,8 @@ def test_a_colleague_who_moves_the_class_again_has_it_in_the_register_too(clerk:
     clerk.type("withdraw", moved(clerk, "7a-02"), "--reason", "entered_in_error", "--yes")
 
 
-def test_a_class_is_not_moved_on_from_where_a_colleague_took_it_back(clerk: Clerk) -> None:
-    """The class register of one computer does not hear what another records: the node is asked."""
+def test_a_move_is_refused_after_a_colleague_withdrew_the_move_before(clerk: Clerk) -> None:
+    """The class register does not know a colleague's records, so the node is asked."""
     move_up(clerk, "7", "8", "2025-09-01")
     colleague = colleague_of(clerk)
     colleague.type("withdraw", moved(clerk, "7a-02"), "--reason", "decision_changed", "--yes")
@@ -325,7 +315,6 @@ def test_a_class_is_not_moved_on_from_where_a_colleague_took_it_back(clerk: Cler
 
 
 def test_nobody_moves_up_in_a_school_that_a_colleague_saw_the_pupil_leave(clerk: Clerk) -> None:
-    """The node refuses it, with the day."""
     colleague = colleague_of(clerk)
     leave(colleague, "7a-02", "2025-06-01")
     refused = move_up(clerk, "7", "8", "2025-09-01").value["refused"]

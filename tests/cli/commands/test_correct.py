@@ -1,4 +1,4 @@
-"""Mistakes mended: corrected, withdrawn, moved to the right pupil; with real nodes."""
+"""Records are corrected, withdrawn and moved to the right pupil, at a real node."""
 
 from __future__ import annotations
 
@@ -62,7 +62,6 @@ def colleague(clerk: Clerk, tmp_path: Path) -> Clerk:
 
 @pytest.mark.slow
 def test_a_correction_shows_old_and_new_and_is_signed_after_one_question(clerk: Clerk) -> None:
-    """Side by side, asked once; the new record names the old one."""
     old = signed(clerk, "Алгебра", "5")
     result = clerk.type("correct", old.hash.hex()[:12], "value=4", answer="y\n")
     assert all(word in result.stderr for word in ("old", "new", "value", "5", "4", "7a-01"))
@@ -73,15 +72,14 @@ def test_a_correction_shows_old_and_new_and_is_signed_after_one_question(clerk: 
 
 
 def test_without_a_yes_nothing_is_signed(clerk: Clerk) -> None:
-    """No, and nobody there to answer."""
     before = clerk.entries()
     for answer in ("n\n", None):
         clerk.type("correct", signed(clerk, "Алгебра", "5").hash.hex(), "value=4", answer=answer, code=2)
     assert clerk.entries() == before
 
 
-def test_correcting_what_was_corrected_before_names_the_rule_and_the_record_that_stands(clerk: Clerk) -> None:
-    """The other value stands under its own hash."""
+def test_a_correction_is_recorded_once_and_a_rival_correction_is_refused(clerk: Clerk) -> None:
+    """The refusal names the rule and the live record."""
     old = signed(clerk, "Алгебра", "5")
     assert confirm(clerk, "correct", old.hash.hex(), "value=4")["recorded"] == 1
     again = confirm(clerk, "correct", old.hash.hex(), "value=4")
@@ -92,8 +90,8 @@ def test_correcting_what_was_corrected_before_names_the_rule_and_the_record_that
     assert confirm(clerk, "correct", signed(clerk, "Алгебра", "4").hash.hex(), "value=3")["recorded"] == 1
 
 
-def test_what_was_corrected_or_withdrawn_is_not_as_it_should_be_already(clerk: Clerk) -> None:
-    """The first record's own value again: another value stands, or none."""
+def test_the_old_value_of_a_corrected_or_withdrawn_record_is_refused(clerk: Clerk) -> None:
+    """The command must not answer that there is nothing to do."""
     alg, geo = signed(clerk, "Алгебра", "5").hash.hex(), signed(clerk, "География", "4").hash.hex()
     confirm(clerk, "correct", alg, "value=4")
     confirm(clerk, "withdraw", geo, "--reason", "court")
@@ -102,7 +100,6 @@ def test_what_was_corrected_or_withdrawn_is_not_as_it_should_be_already(clerk: C
 
 
 def test_a_field_that_the_kind_does_not_take_is_told_and_nothing_is_signed(clerk: Clerk) -> None:
-    """Before any question, with the column."""
     before = clerk.entries()
     for words, column in (
         (["value=17"], "value"),
@@ -119,7 +116,6 @@ def test_a_field_that_the_kind_does_not_take_is_told_and_nothing_is_signed(clerk
 
 
 def test_a_mistyped_assignment_is_a_usage_error(clerk: Clerk) -> None:
-    """Said with what it should be."""
     for words, says in (
         (["value"], "'value' is not FIELD=VALUE"),
         (["=5"], "'=5' is not FIELD=VALUE"),
@@ -132,7 +128,7 @@ def test_a_mistyped_assignment_is_a_usage_error(clerk: Clerk) -> None:
 
 
 def test_a_withdrawn_record_is_no_longer_live(clerk: Clerk) -> None:
-    """To withdraw it again does nothing, to withdraw it otherwise or correct it names the rule."""
+    """A second withdrawal does nothing. Another reason, a correction and "misfiled" are refused."""
     name = signed(clerk, "Алгебра", "5").hash.hex()
     erasing = clerk.type("withdraw", name, "--reason", "misfiled", "--yes", code=2)
     assert "'misfiled' is not one of" in erasing.stderr
@@ -140,7 +136,7 @@ def test_a_withdrawn_record_is_no_longer_live(clerk: Clerk) -> None:
     assert confirm(clerk, "withdraw", name, "--reason", "decision_changed")["already_recorded"] == 1
     for words in (["withdraw", name, "--reason", "court"], ["correct", name, "value=4"]):
         assert "record.supersedes" in confirm(clerk, *words, code=4)["text"]
-    withdrawal = next(one for one in clerk.records() if "reason_code" in one.fields)
+    withdrawal = next(record for record in clerk.records() if "reason_code" in record.fields)
     refused = confirm(clerk, "withdraw", withdrawal.hash.hex(), "--reason", "court", code=4)
     assert "record.supersedes" in refused["text"]
 
@@ -148,7 +144,7 @@ def test_a_withdrawn_record_is_no_longer_live(clerk: Clerk) -> None:
 def test_a_misfiled_record_is_hidden_at_once_and_destroyed_by_two(
     clerk: Clerk, colleague: Clerk, nodes: Nodes
 ) -> None:
-    """One command, one entry with two records. The wrong child's family sees it no more."""
+    """The wrong pupil's family sees the record no more, and a second clerk confirms the erasure."""
     clerk.type("correct", signed(clerk, "Алгебра", "5").hash.hex(), "value=4", "--yes")
     wrong = signed(clerk, "Алгебра", "4")
     [slip] = slips_of(clerk, "7a-01")
@@ -175,14 +171,13 @@ def test_a_misfiled_record_is_hidden_at_once_and_destroyed_by_two(
 
 
 def shown_by(clerk: Clerk, name: str) -> list[dict[str, Any]]:
-    """The records that ``show`` shows."""
+    """Return the records that ``pledger show`` shows."""
     found: list[dict[str, Any]] = json.loads(clerk.type("show", name, "--json").stdout)["records"]
     return found
 
 
 @pytest.mark.slow
-def test_a_moved_record_is_shown_as_moved(clerk: Clerk) -> None:
-    """Whoever looks the old one up learns where it is now; no ``show`` lets it pass for standing."""
+def test_show_names_the_new_place_of_a_moved_record(clerk: Clerk) -> None:
     wrong = signed(clerk, "Алгебра", "5")
     assert shown_by(clerk, wrong.hash.hex())[0]["became"] is None
     back, right = refile(clerk, wrong.hash.hex(), "7a-02")
@@ -197,7 +192,6 @@ def test_a_moved_record_is_shown_as_moved(clerk: Clerk) -> None:
 
 
 def test_a_corrected_and_a_withdrawn_record_say_so(clerk: Clerk) -> None:
-    """The old mark names the new one, also while that still waits; a withdrawal names its reason."""
     old = signed(clerk, "Алгебра", "5").hash.hex()
     [new] = confirm(clerk, "correct", old, "value=4", "--offline")["mended"][0]["new"]
     shown = clerk.type("show", old).stdout
@@ -208,8 +202,8 @@ def test_a_corrected_and_a_withdrawn_record_say_so(clerk: Clerk) -> None:
 
 
 @pytest.mark.slow
-def test_a_proof_of_what_was_corrected_or_withdrawn_comes_with_a_warning(clerk: Clerk) -> None:
-    """It is written, for it is true that it was recorded; what stands now is named beside it."""
+def test_a_proof_of_a_corrected_or_withdrawn_record_comes_with_a_warning(clerk: Clerk) -> None:
+    """The proof is written, because the record was really recorded."""
     alg, geo = signed(clerk, "Алгебра", "5").hash.hex(), signed(clerk, "География", "4").hash.hex()
     path = clerk.folder / "before.json"
     assert clerk.type("prove", alg, "-o", path).stderr == ""
@@ -229,7 +223,7 @@ def test_a_proof_of_what_was_corrected_or_withdrawn_comes_with_a_warning(clerk: 
 
 
 def test_no_record_moves_to_the_second_number_of_its_own_child(clerk: Clerk) -> None:
-    """Under both it could stand twice."""
+    """The fact could be recorded under both local ids."""
     mark = signed(clerk, "Алгебра", "5").hash.hex()
     join(clerk, "7a-01", "7a-02", offline=True)
     with pytest.raises(Usage, match="about this very pupil already"):
@@ -237,7 +231,6 @@ def test_no_record_moves_to_the_second_number_of_its_own_child(clerk: Clerk) -> 
 
 
 def test_a_misfiled_record_is_not_proven_but_the_right_one_is_named(clerk: Clerk) -> None:
-    """In the words of ``show``, while the mending still waits and once the content is gone."""
     wrong, path = signed(clerk, "Алгебра", "5").hash.hex(), clerk.folder / "mark.json"
     _, right = refile(clerk, wrong, "7a-02", offline=True)
     moved = f"moved to its right pupil 7a-02: record {right['record']}"
@@ -251,7 +244,7 @@ def test_a_misfiled_record_is_not_proven_but_the_right_one_is_named(clerk: Clerk
 
 @pytest.mark.slow
 def test_a_record_misfiled_twice_is_not_proven_either(clerk: Clerk) -> None:
-    """The first right one is gone too: what is left is the withdrawal."""
+    """The record of the second pupil is gone too, so only the withdrawal is named."""
     wrong, path = signed(clerk, "Алгебра", "5").hash.hex(), clerk.folder / "mark.json"
     _, second = refile(clerk, wrong, "7a-02")
     refile(clerk, second["record"], "7a-01")
@@ -260,17 +253,17 @@ def test_a_record_misfiled_twice_is_not_proven_either(clerk: Clerk) -> None:
 
 
 @pytest.mark.slow
-def test_the_same_list_again_does_not_bring_back_what_was_withdrawn(clerk: Clerk) -> None:
-    """To the node these rows are new; the wrong child would have the mark again."""
+def test_the_same_list_does_not_bring_back_withdrawn_records(clerk: Clerk) -> None:
+    """The node would take these rows as new."""
     refile(clerk, signed(clerk, "Алгебра", "5").hash.hex(), "7a-02")
     confirm(clerk, "withdraw", signed(clerk, "География", "3").hash.hex(), "--reason", "decision_changed")
     again = ("import", clerk.file("results.csv", RESULTS))
     refused = confirm(clerk, *again, code=4)
-    assert [(one["row"], one["text"].partition(",")[0]) for one in refused["refused"]] == [
+    assert [(problem["row"], problem["text"].partition(",")[0]) for problem in refused["refused"]] == [
         (2, "withdrawn from this pupil since (misfiled)"),
         (4, "withdrawn from this pupil since (decision_changed)"),
     ]
-    assert all(one["text"].endswith("add --again, else delete the row") for one in refused["refused"])
+    assert all(problem["text"].endswith("add --again, else delete the row") for problem in refused["refused"])
     tried = clerk.type(*again, "--dry-run", code=4)
     assert "withdrawn from this pupil" in tried.output
     rest = confirm(clerk, *again, "--skip-bad", code=3)
@@ -278,8 +271,7 @@ def test_the_same_list_again_does_not_bring_back_what_was_withdrawn(clerk: Clerk
 
 
 @pytest.mark.slow
-def test_a_record_moved_to_the_wrong_pupil_is_moved_on_by_its_new_number(clerk: Clerk) -> None:
-    """The old number for a third pupil is not "nothing to do": the fact would stay where it is."""
+def test_a_record_that_was_moved_wrongly_is_moved_on_by_its_new_hash(clerk: Clerk) -> None:
     wrong = signed(clerk, "Алгебра", "5").hash.hex()
     _, second = refile(clerk, wrong, "7a-02")
     with pytest.raises(Refused, match=second["record"][:16]):
@@ -290,16 +282,18 @@ def test_a_record_moved_to_the_wrong_pupil_is_moved_on_by_its_new_number(clerk: 
 
 @pytest.mark.slow
 def test_a_misfiled_record_leaves_the_clerk_s_own_outbox_too(clerk: Clerk) -> None:
-    """With what it had corrected, once the receipt is here; its neighbours are still proven by the hashes."""
+    """The record that it had corrected goes too; other records of the entry can still be proven."""
     first, neighbour = signed(clerk, "Алгебра", "5"), signed(clerk, "География", "3")
     clerk.type("correct", first.hash.hex(), "value=2", "--yes")
     wrong = signed(clerk, "Алгебра", "2")
     refile(clerk, wrong.hash.hex(), "7a-02", offline=True)
-    assert {first.hash, wrong.hash} <= {one.hash for one in clerk.records()}
+    assert {first.hash, wrong.hash} <= {record.hash for record in clerk.records()}
     clerk.type("outbox", "send")
     left = clerk.records()
-    assert not {first.hash, wrong.hash} & {one.hash for one in left}
-    assert [one.subject for one in left if one.fields.get("subject_code") == "Алгебра"] == [neighbour.subject]
+    assert not {first.hash, wrong.hash} & {record.hash for record in left}
+    assert [record.subject for record in left if record.fields.get("subject_code") == "Алгебра"] == [
+        neighbour.subject
+    ]
     clerk.type("prove", neighbour.hash.hex(), "-o", clerk.folder / "neighbour.json")
     record_proof = parse_record_proof(proof_in((clerk.folder / "neighbour.json").read_bytes()))
     check_record_proof(record_proof, clerk.agency.verifier)
@@ -308,7 +302,6 @@ def test_a_misfiled_record_leaves_the_clerk_s_own_outbox_too(clerk: Clerk) -> No
 
 
 def test_a_record_is_not_misfiled_to_its_own_pupil_or_to_a_stranger(clerk: Clerk) -> None:
-    """Nothing is signed."""
     before, name = clerk.entries(), signed(clerk, "Алгебра", "5").hash.hex()
     for local_id, says in (
         ("7a-01", "about this very pupil already"),
@@ -320,16 +313,14 @@ def test_a_record_is_not_misfiled_to_its_own_pupil_or_to_a_stranger(clerk: Clerk
 
 
 def test_a_mark_that_the_right_pupil_has_already_is_told_before_anything_is_signed(clerk: Clerk) -> None:
-    """Both have one in geometry: the node is asked first, and says which fact stands in the way."""
     before = clerk.entries()
     with pytest.raises(ListRefused) as refused:
         refile(clerk, signed(clerk, "География", "4").hash.hex(), "7a-02")
-    assert any("record.identity" in one.text for one in refused.value.problems)
+    assert any("record.identity" in problem.text for problem in refused.value.problems)
     assert clerk.entries() == before
 
 
 def test_a_record_that_is_not_there_is_a_usage_error(clerk: Clerk) -> None:
-    """Too short, no digits, unknown."""
     for name, says in (
         ("abc", "the first 6 or more hex digits"),
         ("xyz-no-hex", "the first 6 or more hex digits"),
@@ -343,7 +334,6 @@ def test_a_record_that_is_not_there_is_a_usage_error(clerk: Clerk) -> None:
 
 
 def test_offline_a_correction_waits_and_is_sent_later(clerk: Clerk) -> None:
-    """The old content is in the outbox: nothing is asked of the node."""
     old = signed(clerk, "Алгебра", "5")
     assert confirm(clerk, "correct", old.hash.hex(), "value=4", "--offline")["waiting"] == 1
     new = signed(clerk, "Алгебра", "4")
@@ -353,33 +343,35 @@ def test_offline_a_correction_waits_and_is_sent_later(clerk: Clerk) -> None:
 
 
 def test_with_the_node_down_a_correction_is_kept(clerk: Clerk, nodes: Nodes) -> None:
-    """Exit code 5, as for any list; the outbox has it."""
     nodes.served[-1].stop()
     answer = confirm(clerk, "correct", signed(clerk, "Алгебра", "5").hash.hex(), "value=4", code=5)
     assert answer["waiting"] == 1
     confirm(clerk, "correct", "ab" * 32, "value=4", code=5)
 
 
-def test_a_colleague_corrects_what_she_did_not_sign(clerk: Clerk, colleague: Clerk, nodes: Nodes) -> None:
-    """The old content is read from the node by its whole hash; the family will see that."""
+def test_a_colleague_corrects_a_record_by_its_whole_hash(
+    clerk: Clerk, colleague: Clerk, nodes: Nodes
+) -> None:
+    """The node shows the old content, and notes the access for the family."""
     old = signed(clerk, "Алгебра", "5")
     answer = confirm(colleague, "correct", old.hash.hex(), "value=4")
     assert answer["recorded"] == 1 and answer["mended"][0]["old"]["fields"] == old.fields
     assert "record.supersedes" in str(confirm(clerk, "correct", old.hash.hex(), "value=3", code=4))
     with stopped_node(clerk.agency, nodes) as node:
         rows = node.requests.release.journal.waiting()
-        assert [one.record.fields["outcome"] for one in rows] == ["shown"]
+        assert [row.record.fields["outcome"] for row in rows] == ["shown"]
         assert rows[0].record.fields["requester"] == colleague.workspace.public_key().hex()
 
 
-def test_what_the_node_does_not_show_is_told_by_its_rule(clerk: Clerk, tmp_path: Path) -> None:
-    """Unknown, and of another school's pupil: the same words."""
+def test_an_unknown_record_and_another_school_s_record_get_the_same_refusal(
+    clerk: Clerk, tmp_path: Path
+) -> None:
     grant(clerk.agency, "other", unit="school-9")
     other = clerk_of(clerk.agency, tmp_path / "other", "other")
     name = signed(clerk, "Алгебра", "5").hash.hex()
-    for one in (name, "ab" * 32):
-        refused = confirm(other, "withdraw", one, "--reason", "court", code=4)
-        said = f"no live record {one[:16]}… that this key may read: withdrawn, or never there"
+    for record_hash in (name, "ab" * 32):
+        refused = confirm(other, "withdraw", record_hash, "--reason", "court", code=4)
+        said = f"no live record {record_hash[:16]}… that this key may read: withdrawn, or never there"
         assert refused["text"] == f"record.supersedes: {said}"
 
 
@@ -387,7 +379,6 @@ def test_what_the_node_does_not_show_is_told_by_its_rule(clerk: Clerk, tmp_path:
 def test_a_computer_whose_clock_is_wrong_works_and_is_told(
     clerk: Clerk, monkeypatch: pytest.MonkeyPatch, off_s: int
 ) -> None:
-    """Asked once more by the node's time; the difference is said."""
     real = cli.terminal.prompts.now
     monkeypatch.setattr(cli.terminal.prompts, "now", lambda: real() + datetime.timedelta(seconds=off_s))
     result = clerk.type("correct", signed(clerk, "Алгебра", "5").hash.hex(), "value=4", "--yes")
@@ -395,8 +386,7 @@ def test_a_computer_whose_clock_is_wrong_works_and_is_told(
 
 
 @pytest.mark.slow
-def test_a_list_without_a_place_takes_no_place_away(clerk: Clerk) -> None:
-    """The award stands as it is, and the list is refused."""
+def test_a_list_without_places_does_not_replace_a_recorded_place(clerk: Clerk) -> None:
     head, award = "local_id;sport_code;level;date", "7a-01;ski;school;14.10.2024"
     clerk.type("import", clerk.file("award.csv", f"{head};place\n{award};3\n"), "--yes")
     for text in (f"{head}\n{award}\n", f"{head};place\n{award};\n"):
@@ -404,8 +394,7 @@ def test_a_list_without_a_place_takes_no_place_away(clerk: Clerk) -> None:
         assert refused["node"]["conflict"] == 1 and refused["node"]["rows"][0]["command"] is None
 
 
-def test_a_dry_run_names_what_stands_and_the_command_that_mends_it(clerk: Clerk, colleague: Clerk) -> None:
-    """A second computer is told before it signs: recorded, in conflict with what to type, new."""
+def test_a_dry_run_names_recorded_rows_and_the_command_for_a_conflict(clerk: Clerk, colleague: Clerk) -> None:
     existing = signed(clerk, "Алгебра", "5")
     give_names(clerk, colleague)
     head, five, four, _ = RESULTS.splitlines(keepends=True)
@@ -413,6 +402,6 @@ def test_a_dry_run_names_what_stands_and_the_command_that_mends_it(clerk: Clerk,
     value = colleague.ask("import", colleague.file("list.csv", rows), "--dry-run", code=4)["node"]
     assert [value[word] for word in ("new", "recorded", "conflict", "refused")] == [1, 1, 1, 0]
     assert colleague.entries() == []
-    [command] = [one["command"] for one in value["rows"] if one["verdict"] == "conflict"]
+    [command] = [row["command"] for row in value["rows"] if row["verdict"] == "conflict"]
     assert command.startswith(f"pledger correct {existing.hash.hex()} ") and "value=2" in command
     assert "subject_code" not in command

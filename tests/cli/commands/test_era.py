@@ -13,7 +13,7 @@ from tests.support.operator_commands import ask, founded, registrar, say
 
 
 def test_one_machine_mends_a_lost_log_key(tmp_path: Path, nodes: Nodes) -> None:
-    """Only an old key file is left, without the log key: one command, and the log goes on in a second era."""
+    """An old key file without the log key is enough for a second era."""
     district = founded(tmp_path)["district"]
     running = nodes.serve(district)
     size = running.status()["size"]
@@ -33,7 +33,7 @@ def test_one_machine_mends_a_lost_log_key(tmp_path: Path, nodes: Nodes) -> None:
 
 
 def test_stolen_keys_are_all_replaced_by_one_opening(tmp_path: Path, nodes: Nodes) -> None:
-    """Log, node and witness key, planned beside the node that runs, signed apart, put back, started again."""
+    """The opening is planned beside the running node, and signed elsewhere."""
     district = founded(tmp_path)["district"]
     running = nodes.serve(district)
     draft, entry = tmp_path / "era.draft", tmp_path / "era.entry"
@@ -53,7 +53,7 @@ def test_stolen_keys_are_all_replaced_by_one_opening(tmp_path: Path, nodes: Node
 
 
 def test_a_plan_alone_changes_nothing_and_asks_why(tmp_path: Path, nodes: Nodes) -> None:
-    """Looked at as often as one likes; without a known fork the reason is the operator's to give."""
+    """Without a known fork the operator has to give a reason."""
     district = founded(tmp_path)["district"]
     ask("era", "plan", "--dir", district.directory, "--reason", "restored", code=5)
     nodes.serve(district).stop()
@@ -68,11 +68,10 @@ def test_a_plan_alone_changes_nothing_and_asks_why(tmp_path: Path, nodes: Nodes)
 
 @pytest.mark.slow
 def test_an_opening_for_another_agency_is_not_put(tmp_path: Path, nodes: Nodes) -> None:
-    """It says whose it is, and the directory stays as it was."""
     made = founded(tmp_path, ("district", "sport"))
     running = [nodes.serve(agency) for agency in made.values()]
-    wait_for(lambda: all(one.status()["is_sequencing"] for one in running), "both to have heard")
-    logs = lambda: [log for one in running for log in one.status()["logs"]]  # noqa: E731
+    wait_for(lambda: all(node.status()["is_sequencing"] for node in running), "both to have heard")
+    logs = lambda: [log for node in running for log in node.status()["logs"]]  # noqa: E731
     wait_for(lambda: all(log["size"] and log["certified_size"] == log["size"] for log in logs()), "rest")
     draft, entry = tmp_path / "era.draft", tmp_path / "era.entry"
     district, sport = made["district"].directory, made["sport"].directory

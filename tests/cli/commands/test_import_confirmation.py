@@ -1,7 +1,4 @@
-"""``pledger import`` before it signs: what the node says is shown, one question asked, what is new signed.
-
-With real nodes, through the command line.
-"""
+"""``pledger import`` shows the verdicts of a real node, asks once, and signs only new records."""
 
 from __future__ import annotations
 
@@ -33,8 +30,7 @@ def marks(clerk: Clerk, *rows: str) -> tuple[str | Path, ...]:
     return ("import", clerk.file("marks.csv", "".join((HEAD, *rows))))
 
 
-def test_what_would_happen_is_shown_and_asked_about_once(clerk: Clerk) -> None:
-    """The plan and the question come before the signature; the answer repeats neither."""
+def test_the_plan_is_shown_and_confirmed_once(clerk: Clerk) -> None:
     result = clerk.type(*marks(clerk, FIVE, FOUR), answer="y\n")
     assert "2 new, 0 recorded already" in result.stderr
     assert result.stderr.count("[y/N]") == 1 and "Sign 2 records, in 1 entry?" in result.stderr
@@ -42,8 +38,8 @@ def test_what_would_happen_is_shown_and_asked_about_once(clerk: Clerk) -> None:
     assert clerk.states() == ["accepted", "accepted"]
 
 
-def test_what_the_file_does_not_say_is_asked_first(clerk: Clerk) -> None:
-    """By a number or a part of the name; then how the file is understood, and whether to sign."""
+def test_missing_facts_are_asked_before_the_confirmation(clerk: Clerk) -> None:
+    """An answer is a number or a part of a name."""
     path = clerk.file("journal.csv", "Ученик;Отметка за 1 четверть\nСказкина Алёна;5\nНебывалов Тихон;4\n")
     result = clerk.type("import", path, answer="алгебра\n3\nfrom 2 to 5\ny\n")
     assert "Which subject is it?" in result.stderr and "Sign 2 records" in result.stderr
@@ -51,7 +47,7 @@ def test_what_the_file_does_not_say_is_asked_first(clerk: Clerk) -> None:
 
 
 def test_without_a_yes_nothing_is_signed_or_kept(clerk: Clerk) -> None:
-    """No, only Enter, and nobody there: exit code 2, and the same list goes later."""
+    """The same list can be signed later."""
     before = clerk.entries()
     for answer in ("n\n", "\n", None):
         result = clerk.type(*marks(clerk, FIVE), answer=answer, code=2)
@@ -62,8 +58,8 @@ def test_without_a_yes_nothing_is_signed_or_kept(clerk: Clerk) -> None:
 
 
 @pytest.mark.slow
-def test_nobody_at_an_open_pipe_is_asked(clerk: Clerk) -> None:
-    """A nightly job that forgot --yes ends with the flag's name; one that has it signs."""
+def test_a_job_with_an_open_pipe_is_not_asked(clerk: Clerk) -> None:
+    """The command ends and names ``--yes``."""
     process = clerk.start(*marks(clerk, FIVE), stdin=subprocess.PIPE)
     assert process.wait(DEADLINE_S) == 2
     assert "--yes" in process.communicate()[1]
@@ -72,19 +68,18 @@ def test_nobody_at_an_open_pipe_is_asked(clerk: Clerk) -> None:
 
 
 def test_a_list_with_three_new_rows_signs_three(clerk: Clerk) -> None:
-    """What stands is neither sent nor signed again; who recorded it, and since when, is said."""
+    """The answer says who recorded the other rows, and when."""
     clerk.type(*marks(clerk, FIVE, FOUR), "--yes")
     new = [other_marks(FIVE, number) for number in range(3)]
     value = clerk.ask(*marks(clerk, FIVE, FOUR, *new), "--yes")
     assert (value["recorded"], value["already_recorded"]) == (3, 2)
-    assert [len(one.records) for one in clerk.entries()][-1] == 3
-    assert {one["recorded_by"] for one in value["node"]["rows"]} == {clerk.key}
-    assert all(one["since"] for one in value["node"]["rows"])
+    assert [len(entry.records) for entry in clerk.entries()][-1] == 3
+    assert {row["recorded_by"] for row in value["node"]["rows"]} == {clerk.key}
+    assert all(row["since"] for row in value["node"]["rows"])
 
 
 @pytest.mark.slow
-def test_a_list_of_which_all_stands_asks_and_signs_nothing(clerk: Clerk) -> None:
-    """Twice is once, from a second computer too, without a terminal and without --yes."""
+def test_a_recorded_list_asks_and_signs_nothing_on_either_computer(clerk: Clerk) -> None:
     colleague = colleague_of(clerk)
     clerk.type(*marks(clerk, FIVE, FOUR), "--yes")
     own, other = clerk.type(*marks(clerk, FIVE, FOUR)), colleague.type(*marks(colleague, FIVE, FOUR))
@@ -95,7 +90,7 @@ def test_a_list_of_which_all_stands_asks_and_signs_nothing(clerk: Clerk) -> None
 
 @pytest.mark.slow
 def test_a_changed_grade_refuses_the_list_with_the_command_to_type(clerk: Clerk) -> None:
-    """Nothing is signed or asked; typed as it stands the command mends it, and the list goes through."""
+    """After the advised command the list is accepted."""
     clerk.type(*marks(clerk, FIVE), "--yes")
     before, changed = clerk.entries(), FIVE.replace(";5;", ";3;")
     result = clerk.type(*marks(clerk, changed, NEW), code=4)
@@ -111,19 +106,18 @@ def test_a_changed_grade_refuses_the_list_with_the_command_to_type(clerk: Clerk)
 
 
 def test_with_skip_bad_the_conflict_is_told_and_the_rest_signed(clerk: Clerk) -> None:
-    """Shown before the question with its command, and never signed."""
     clerk.type(*marks(clerk, FIVE), "--yes")
     result = clerk.type(*marks(clerk, FIVE.replace(";5;", ";3;"), NEW), "--skip-bad", answer="y\n", code=3)
     before, _, after = result.stderr.partition("[y/N]")
     assert "pledger correct " in before and "1 place was left out" in after
-    assert [one.fields["subject_code"] for one in clerk.entries()[-1].records] == ["География"]
+    assert [record.fields["subject_code"] for record in clerk.entries()[-1].records] == ["География"]
 
 
 @pytest.mark.slow
-def test_a_clerk_who_wins_between_question_and_sending_doubles_nothing(
+def test_a_colleague_who_records_first_causes_no_doubles(
     clerk: Clerk, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The other's records are dropped after the node's refusal, and the rest is signed again."""
+    """The colleague's records are dropped after the refusal, and the rest is signed again."""
     colleague, record = colleague_of(clerk), import_dialog.sign
 
     def overtaken(*given: Any, **more: Any) -> Any:
@@ -134,11 +128,11 @@ def test_a_clerk_who_wins_between_question_and_sending_doubles_nothing(
     monkeypatch.setattr(import_dialog, "sign", overtaken)
     value = clerk.ask(*marks(clerk, FIVE, NEW), "--yes")
     assert (value["node"]["new"], value["recorded"], value["already_recorded"]) == (2, 1, 1)
-    assert [len(one.records) for one in clerk.entries()][-1] == 1
+    assert [len(entry.records) for entry in clerk.entries()][-1] == 1
 
 
-def test_what_waited_is_sent_before_the_node_is_asked(clerk: Clerk) -> None:
-    """Or the marks of a pupil enrolled offline would be said to be refused."""
+def test_waiting_entries_are_sent_before_the_node_is_asked(clerk: Clerk) -> None:
+    """Otherwise the marks of a pupil who was enrolled offline would be refused."""
     late = "local_id;name;stage;class_level;entry_type;date\n7a-09;Сказкин Пров;basic;7;new;2024-09-01\n"
     clerk.enrol("--offline", roster=late)
     result = clerk.type(*marks(clerk, FIVE.replace("7a-01", "7a-09")), answer="y\n")
@@ -146,14 +140,12 @@ def test_what_waited_is_sent_before_the_node_is_asked(clerk: Clerk) -> None:
 
 
 def test_a_dry_run_sends_nothing_that_waits(clerk: Clerk) -> None:
-    """It signs and sends nothing, whatever it is."""
     clerk.type(*marks(clerk, FIVE), "--offline", "--yes")
     clerk.type(*marks(clerk, NEW), "--dry-run")
     assert clerk.states() == ["accepted", "waiting"]
 
 
 def test_without_a_node_the_plan_says_so_and_the_list_waits(clerk: Clerk, nodes: Nodes) -> None:
-    """Signed after the same question, sent when the node is back."""
     nodes.served[-1].stop()
     result = clerk.type(*marks(clerk, FIVE), answer="y\n", code=5)
     unknown = "The node has not been asked what is recorded already."
@@ -165,7 +157,6 @@ def test_without_a_node_the_plan_says_so_and_the_list_waits(clerk: Clerk, nodes:
 
 
 def test_a_key_without_rights_is_told_before_it_signs(clerk: Clerk, tmp_path: Path) -> None:
-    """Nothing is left in the outbox that the node would only refuse."""
     stranger = clerk_of(clerk.agency, tmp_path / "third", "stranger")
     give_names(clerk, stranger)
     value = stranger.ask(*marks(stranger, FIVE), "--yes", code=4)
@@ -174,7 +165,6 @@ def test_a_key_without_rights_is_told_before_it_signs(clerk: Clerk, tmp_path: Pa
 
 @pytest.mark.slow
 def test_a_list_of_more_than_one_entry_is_asked_about_once(clerk: Clerk) -> None:
-    """One question and one passphrase; a signature for each 4,096 records."""
     result = clerk.type("import", clerk.file("awards.csv", awards(RECORDS_MAX + 1)), answer="y\n")
     assert f"Sign {RECORDS_MAX + 1} records, in 2 entries?" in result.stderr
     assert clerk.states() == ["accepted"] * 3

@@ -1,4 +1,4 @@
-"""``pledger import`` as typed: what it asks, what it leaves out, and what a script says beforehand."""
+"""``pledger import`` without a node: questions, rows that are left out, and answers given by options."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ FACTS = ("--set=subject_code=Алгебра", "--set=school_year=2026/2027", "--
 
 
 def imported(computer: Computer, text: str, *words: str | Path, code: int = 0) -> dict[str, Any]:
-    """What the command answers to a list."""
+    """Import a list offline, and return the JSON answer."""
     return computer.ask("import", computer.file("list.csv", text), "--offline", "--yes", *words, code=code)
 
 
@@ -56,7 +56,7 @@ def test_a_thousand_errors_do_not_fill_the_terminal(computer: Computer) -> None:
 
 
 def test_a_file_without_anything_for_the_ledger_says_so(computer: Computer) -> None:
-    """Single tasks, and codes in the place of pupils: nothing is signed."""
+    """These files have single tasks, or codes in the place of pupils."""
     for name in ("gibbon-markbook.xlsx", "google-classroom.csv", "vpr-protocol.xlsx"):
         assert "Nothing in this file" in computer.type("import", LISTS / name, "--yes", "--offline").output
     assert computer.marks() == []
@@ -65,15 +65,13 @@ def test_a_file_without_anything_for_the_ledger_says_so(computer: Computer) -> N
 # Questions
 
 
-def test_a_kind_that_a_file_does_not_hold_finds_nothing(computer: Computer) -> None:
-    """Somebody says that it has marks; it has no pupil."""
+def test_a_file_without_known_pupils_gives_nothing_even_if_its_kind_is_set(computer: Computer) -> None:
     file = computer.file("marks.csv", "Ученик;Оценка\nНикто;9\nНекто;8\n")
     for words in ((), ("--set", "kind=subject_result")):
         assert "Nothing in this file" in computer.type("import", file, *words).output
 
 
-def test_what_the_file_does_not_say_is_asked_for_by_its_option(computer: Computer) -> None:
-    """Nothing is assumed about subject and year; the message has what to type."""
+def test_missing_facts_are_asked_for_with_their_options(computer: Computer) -> None:
     problems = imported(computer, JOURNAL, code=4)["left_out"]
     asked = {problem["column"]: problem["text"] for problem in problems}
     assert asked.keys() == {"subject_code", "school_year", "scale"}
@@ -83,7 +81,7 @@ def test_what_the_file_does_not_say_is_asked_for_by_its_option(computer: Compute
 
 
 def test_a_saved_reading_reads_the_next_file_and_names_no_pupil(computer: Computer) -> None:
-    """For scripts; a file with other headers is refused."""
+    """A file with other headers is refused."""
     text = JOURNAL.replace("Небывалов Тихон;4", "Чужой Прохор;4")
     saved = computer.folder / "journal.json"
     imported(computer, text, *FACTS, "--set=pupil:3=-", "--save-reading", saved)
@@ -98,7 +96,7 @@ def test_a_saved_reading_reads_the_next_file_and_names_no_pupil(computer: Comput
 
 
 def test_a_pupil_who_is_not_sure_is_never_guessed(computer: Computer) -> None:
-    """Two rows of one name are two children, and the class register knows one of them."""
+    """Two rows with the same name are two children, and the class register knows only one."""
     text = JOURNAL.replace("Небывалов Тихон", "Сказкина Алёна")
     problems = imported(computer, text, *FACTS, code=4)["left_out"]
     assert {problem["row"] for problem in problems} == {2, 3}
@@ -109,8 +107,7 @@ def test_a_pupil_who_is_not_sure_is_never_guessed(computer: Computer) -> None:
     ]
 
 
-def test_a_class_is_that_of_its_school_year(computer: Computer) -> None:
-    """The Майя of last year's 7а is in 8а now: the one of this year's 7а is another child."""
+def test_a_row_s_class_is_compared_with_the_class_in_the_row_s_school_year(computer: Computer) -> None:
     head = "local_id;name;class;stage;class_level;entry_type;date\n"
     listed = computer.file("r.csv", f"{head}x1;Лунина Майя;7а;basic;7;next_year;2025-08-28\n")
     computer.type("import", "--yes", listed, *NOTICE_2026, "--offline")
@@ -128,7 +125,7 @@ def test_a_class_is_that_of_its_school_year(computer: Computer) -> None:
 
 
 def test_one_child_may_be_named_in_several_ways(computer: Computer) -> None:
-    """Nobody is asked whether Тихон is Тихон; but two patronymics are two children."""
+    """Two different patronymics are two children."""
     names = ("Небывалов Тихон", "Небывалов Тихон Тридевятович", "Небывалов Т. Т.", "Тихон Небывалов")
     head = "ФИО;Класс;Учебный год;Предмет;Период;Итоговая оценка\n"
     rows = (f"{name};7а;2026/2027;Алгебра;{term} четверть;5\n" for term, name in enumerate(names, 1))
@@ -147,7 +144,6 @@ def test_one_child_may_be_named_in_several_ways(computer: Computer) -> None:
 def test_a_class_list_is_enrolled_once_and_only_with_a_notice(
     new_computer: Computer, name: str, classes: list[str]
 ) -> None:
-    """Families are told first; the same list again enrols nobody."""
     assert "--notice-file" in new_computer.ask("import", LISTS / name, "--offline", "--yes", code=2)["text"]
     for enrolled in (len(classes), 0):
         value = new_computer.ask("import", LISTS / name, *NOTICE_2026, "--yes", "--offline")
@@ -159,7 +155,6 @@ def test_a_class_list_is_enrolled_once_and_only_with_a_notice(
 
 
 def test_a_guessed_encoding_is_said_aloud(computer: Computer) -> None:
-    """On standard error, with a word to look at."""
     path = computer.folder / "list.csv"
     path.write_bytes(JOURNAL.encode("cp1251"))
     result = computer.type("import", path, "--yes", "--offline", *FACTS)
@@ -168,8 +163,7 @@ def test_a_guessed_encoding_is_said_aloud(computer: Computer) -> None:
     assert "windows-1251" not in named.stderr
 
 
-def test_a_wrong_row_takes_no_row_of_another_sheet_along(computer: Computer) -> None:
-    """Each sheet has a row 2: only the wrong one is left out."""
+def test_a_wrong_row_does_not_exclude_the_same_row_of_another_sheet(computer: Computer) -> None:
     head = ["Ученик", "Предмет", "Период", "Учебный год", "Итоговая оценка"]
     same = ["Алгебра", "1 четверть", "2026/2027"]
 
@@ -186,7 +180,6 @@ def test_a_wrong_row_takes_no_row_of_another_sheet_along(computer: Computer) -> 
 
 
 def test_200_megabytes_are_refused(computer: Computer) -> None:
-    """A file that is no list is not read to its end."""
     path = computer.folder / "big.csv"
     with path.open("wb") as stream:
         stream.write((HEAD + GOOD).encode())

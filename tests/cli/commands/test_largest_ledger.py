@@ -35,7 +35,7 @@ SHORTEST = ["".join(letters) for letters in islice(product(ascii_lowercase + dig
 
 
 def _found(base: Path) -> Agency:
-    """Let the first agency draft, sign and finish the roster by its commands; the others only sign it."""
+    """Found the ledger: the first agency uses its commands, and the other agencies only sign."""
     world = World(SHORTEST, opened=False)
     agency = Agency(world, SHORTEST[0], base / "first", 1)
     _write_directory(agency, [], {})
@@ -54,7 +54,7 @@ def _found(base: Path) -> Agency:
 
 
 def _opened(log: Log) -> Pulled:
-    """What the log's owner shows once the log is opened."""
+    """Return the answer of a log's owner after the log was opened."""
     raw = log.leaf(log.opening())
     checkpoint = Checkpoint(origin=str(log.origin), size=1, root=leaf_hash(raw))
     return Pulled(note=sign_checkpoint(checkpoint, log.key("log")), start=0, leaves=(raw,))
@@ -62,7 +62,7 @@ def _opened(log: Log) -> Pulled:
 
 @pytest.mark.slow
 def test_a_thousand_agencies_found_a_ledger_and_a_node_holds_all_logs(tmp_path: Path) -> None:
-    """With the shortest ids: a map that names them all is long for its bytes."""
+    """The ids are as short as possible, so a map of all agencies has many items for its bytes."""
     agency = _found(tmp_path)
     node = agency.node()
     assert len(decode_head_list(_heads(node)).rows) == AGENCIES_MAX, "all logs but one are empty"
@@ -96,7 +96,7 @@ def _heads(node: Node) -> bytes:
 
 
 def _certify(node: Node, world: World) -> None:
-    """Let each agency's witness cosign the newest checkpoint, as its owner passes it on with all lines."""
+    """Let every witness cosign the newest checkpoint, and give the node all cosignatures."""
     node.publish()
     published = node.tree.published(node.origin)
     assert published is not None

@@ -1,7 +1,4 @@
-"""pledger node doctor: every state of a node brought about for real, and what it says and names next.
-
-Real directories, real processes, a real small disk; the words are looked at in both languages.
-"""
+"""``pledger node doctor``: each state of a node is really brought about, and explained in both languages."""
 
 from __future__ import annotations
 
@@ -76,34 +73,34 @@ def agency(tmp_path: Path) -> Agency:
 
 
 def examined(agency: Agency, *options: object) -> dict[str, dict[str, Any]]:
-    """The findings by state, after checking exit code, both languages and that nothing was changed."""
+    """Return the findings by state. Check the exit code, both languages, and that no file has changed."""
     before = stored(agency)
     words = ("node", "doctor", "--dir", agency.directory, *options)
     done = CliRunner().invoke(pledger, [*map(str, words), "--json"], env={"PLEDGER_PASSPHRASE": PASSPHRASE})
     value = json.loads(done.stdout)
     assert done.exit_code == (3 if value["findings"] else 0)
     assert stored(agency) == before
-    for one in value["findings"]:
-        assert "pledger " in one["do"], one
+    for finding in value["findings"]:
+        assert "pledger " in finding["do"], finding
     if value["findings"]:
         said = say(*words, code=3, language="ru")
         lines = [line for line in said.splitlines() if line.startswith("- ")]
         assert len(lines) == len(value["findings"]) and all(has_cyrillic(line) for line in lines), said
     by_state: dict[str, dict[str, Any]] = {}
-    for one in value["findings"]:
-        known = by_state.setdefault(one["state"], one)
-        known["text"] += "" if known is one else f"; {one['text']}"
+    for finding in value["findings"]:
+        known = by_state.setdefault(finding["state"], finding)
+        known["text"] += "" if known is finding else f"; {finding['text']}"
     return by_state
 
 
 def seen(agency: Agency) -> list[str]:
-    """The states now; while a network comes up they change from one look to the next."""
+    """Return the states that the doctor finds now."""
     findings = ask("node", "doctor", "--dir", agency.directory, code=None)["findings"]
     return [finding["state"] for finding in findings]
 
 
 def stored(agency: Agency) -> dict[str, bytes]:
-    """The directory's files but the databases' own side files, where no node runs on them."""
+    """Return the content of the directory's files, except the side files of databases."""
     return {
         path.relative_to(agency.directory).as_posix(): path.read_bytes()
         for path in sorted(agency.directory.rglob("*"))
@@ -112,10 +109,10 @@ def stored(agency: Agency) -> dict[str, bytes]:
 
 
 def told(agency: Agency, state: str) -> str:
-    """What one look says of a state that is there."""
-    for one in ask("node", "doctor", "--dir", agency.directory, code=3)["findings"]:
-        if one["state"] == state:
-            return str(one["text"])
+    """Return the doctor's text about a state, which must be present."""
+    for finding in ask("node", "doctor", "--dir", agency.directory, code=3)["findings"]:
+        if finding["state"] == state:
+            return str(finding["text"])
     raise AssertionError(f"{state} is gone")
 
 
@@ -149,7 +146,7 @@ def put_other_key(agency: Agency) -> None:
 
 
 def put_other_key_database(agency: Agency) -> None:
-    """As a node makes it that starts without one, and then refuses to go on."""
+    """Let the node start without its key database: it makes a new database, and refuses to go on."""
     after_history(removing("data/keys.db"))(agency)
     with pytest.raises(StoreError, match="the key database is new"):
         agency.node()
@@ -197,7 +194,6 @@ AT_REST: list[tuple[Damage, str, str]] = [
     ("spoil", "state", "words"), AT_REST, ids=[f"{n}-{row[1]}" for n, row in enumerate(AT_REST)]
 )
 def test_a_node_at_rest_is_explained(agency: Agency, spoil: Damage, state: str, words: str) -> None:
-    """What the files show, in words, with the next command; nothing is changed by looking."""
     spoil(agency)
     found = examined(agency)
     assert state in found, found
@@ -206,14 +202,13 @@ def test_a_node_at_rest_is_explained(agency: Agency, spoil: Damage, state: str, 
 
 
 def test_a_wrong_passphrase_is_said_where_one_is_given(agency: Agency, tmp_path: Path) -> None:
-    """Without one the file is only looked at."""
     (tmp_path / "wrong").write_text("open barley\n")
     found = examined(agency, "--passphrase-file", tmp_path / "wrong")
     assert "does not open it" in found["keys"]["text"]
 
 
 def test_a_full_and_a_read_only_disk_are_told_apart(agency: Agency, small_disk: Path) -> None:
-    """4 MB are below what a node needs; mounted read-only it says that instead."""
+    """A node needs more than 4 MB."""
     _put_data_on(small_disk, agency)
     agency.node().close()
     _fill(small_disk)
@@ -223,7 +218,7 @@ def test_a_full_and_a_read_only_disk_are_told_apart(agency: Agency, small_disk: 
 
 
 def test_a_folder_of_another_user_is_told(tmp_path_factory: pytest.TempPathFactory) -> None:
-    """Run by a user who may read the directory and not write in it."""
+    """The doctor runs as a user who may read the directory but not write in it."""
     if os.geteuid() != 0:
         pytest.skip("taking another user takes root")
     base = Path(subprocess.run(["mktemp", "-d"], check=True, capture_output=True, text=True).stdout.strip())
@@ -234,7 +229,7 @@ def test_a_folder_of_another_user_is_told(tmp_path_factory: pytest.TempPathFacto
         pid = os.fork()
         if pid == 0:  # a child of its own, because a user given up does not come back
             os.setresuid(65534, 65534, 65534)
-            seen = {one.state for one in of_files(agency.config(), HOUR, None)}
+            seen = {finding.state for finding in of_files(agency.config(), HOUR, None)}
             os._exit(0 if "disk" in seen else 1)
         assert os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1]) == 0
     finally:
@@ -242,8 +237,8 @@ def test_a_folder_of_another_user_is_told(tmp_path_factory: pytest.TempPathFacto
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="takes root, who types what the node's user goes on with")
-def test_what_root_writes_belongs_to_the_owner_of_the_directory(tmp_path: Path, nodes: Nodes) -> None:
-    """Founding, running, new keys, a new era, backing up, restoring; a file of root's is told."""
+def test_files_that_root_writes_belong_to_the_owner_of_the_directory(tmp_path: Path, nodes: Nodes) -> None:
+    """The doctor names a file that belongs to root."""
     service = 65534
     (tmp_path / "lib").mkdir()
     os.chown(tmp_path / "lib", service, service)
@@ -265,7 +260,7 @@ def test_what_root_writes_belongs_to_the_owner_of_the_directory(tmp_path: Path, 
 
 
 def second_roster(agency: Agency, dropped: str) -> None:
-    """Put a version 2, signed by all others, into an agency's directory."""
+    """Put a roster version 2 without the ``dropped`` agency into an agency's directory."""
     first = agency.world.roster
     kept = {name: key for name, key in first.agencies.items() if name != dropped}
     ends = {dropped: Ends(head=Head(1, 0, bytes(32)), next_era=2)}
@@ -283,7 +278,6 @@ def second_roster(agency: Agency, dropped: str) -> None:
 
 
 def test_a_roster_that_drops_the_agency_is_told(tmp_path: Path) -> None:
-    """Its log has ended; nothing else is said of it."""
     agency = founded(tmp_path, FOUR)["north"]
     agency.node().close()
     second_roster(agency, "north")
@@ -291,7 +285,6 @@ def test_a_roster_that_drops_the_agency_is_told(tmp_path: Path) -> None:
 
 
 def test_a_misspelt_agency_among_the_peers_is_told(tmp_path: Path) -> None:
-    """An address of an agency that no roster version names is of no use."""
     agency = founded(tmp_path, FOUR)["north"]
     agency.node().close()
     toml = agency.directory / "node.toml"
@@ -300,7 +293,6 @@ def test_a_misspelt_agency_among_the_peers_is_told(tmp_path: Path) -> None:
 
 
 def test_another_program_on_the_port_is_told(agency: Agency) -> None:
-    """A web server that is no node."""
     agency.node().close()
     with WebPages(agency.port, 501):
         assert str(agency.port) in examined(agency)["busy"]["text"]
@@ -310,7 +302,6 @@ def test_another_program_on_the_port_is_told(agency: Agency) -> None:
 
 
 def test_a_healthy_node_is_healthy(agency: Agency, nodes: Nodes) -> None:
-    """Exit code 0, by directory and by address, and what it holds."""
     nodes.start(agency)
     assert examined(agency) == {}
     assert "is healthy: 1 entries published" in say("node", "doctor", "--url", agency.url)
@@ -319,7 +310,7 @@ def test_a_healthy_node_is_healthy(agency: Agency, nodes: Nodes) -> None:
 
 @pytest.mark.slow
 def test_a_node_that_is_stuck_is_told_from_one_that_does_not_run(agency: Agency, nodes: Nodes) -> None:
-    """Its process lives and holds the database, but no answer comes."""
+    """The process lives and holds the database, but does not answer."""
     node = nodes.start(agency)
     node.process.send_signal(signal.SIGSTOP)
     try:
@@ -330,7 +321,7 @@ def test_a_node_that_is_stuck_is_told_from_one_that_does_not_run(agency: Agency,
 
 @pytest.mark.slow
 def test_a_web_server_that_does_not_pass_on_is_told_from_a_stuck_node(agency: Agency, nodes: Nodes) -> None:
-    """The node runs behind it: nothing is to be ended or started again."""
+    """The node runs behind the web server, and needs no restart."""
     nodes.start(agency)
     [port] = free_ports(1)
     toml = agency.directory / "node.toml"
@@ -341,10 +332,8 @@ def test_a_web_server_that_does_not_pass_on_is_told_from_a_stuck_node(agency: Ag
 
 
 @pytest.mark.slow
-def test_an_address_that_leads_elsewhere_is_told_and_no_way_round_the_others(
-    tmp_path: Path, nodes: Nodes
-) -> None:
-    """Both others are behind broken proxies: `--alone` would be the one dangerous way out."""
+def test_broken_proxies_of_peers_are_told_without_advising_alone(tmp_path: Path, nodes: Nodes) -> None:
+    """``--alone`` would be dangerous here."""
     made = founded(tmp_path, ("centre", "district", "sport"))
     with WebPages(made["centre"].port, 502), WebPages(made["sport"].port):
         running = nodes.start(made["district"])
@@ -353,13 +342,14 @@ def test_an_address_that_leads_elsewhere_is_told_and_no_way_round_the_others(
         assert f"answers at {made['centre'].url}: HTTP 502 Bad Gateway" in said
         assert f"answers at {made['sport'].url}: a web page" in said
         assert "--alone" not in said
-        told = [(one["agency"], one["url"]) for one in running.events() if one["event"] == "address.other"]
+        told = [
+            (event["agency"], event["url"]) for event in running.events() if event["event"] == "address.other"
+        ]
         assert sorted(told) == [(name, made[name].url) for name in ("centre", "sport")]
 
 
 @pytest.mark.slow
 def test_the_node_of_another_agency_at_the_address_is_told(tmp_path: Path, nodes: Nodes) -> None:
-    """Two agencies on one machine with one port."""
     made = founded(tmp_path, ("district", "sport"))
     nodes.serve(made["sport"])
     toml = made["district"].directory / "node.toml"
@@ -368,8 +358,7 @@ def test_the_node_of_another_agency_at_the_address_is_told(tmp_path: Path, nodes
 
 
 @pytest.mark.slow
-def test_a_node_that_waits_says_of_whom_and_since_when(tmp_path: Path, nodes: Nodes) -> None:
-    """One of three alone."""
+def test_a_waiting_node_says_for_which_agencies_and_since_when(tmp_path: Path, nodes: Nodes) -> None:
     agency = founded(tmp_path, ("centre", "district", "sport"))["district"]
     nodes.start(agency)
     found = examined(agency)
@@ -381,7 +370,7 @@ def test_a_node_that_waits_says_of_whom_and_since_when(tmp_path: Path, nodes: No
 
 @pytest.mark.slow
 def test_a_roster_version_that_a_running_node_has_not_read_is_told(tmp_path: Path, nodes: Nodes) -> None:
-    """Finished beside the node: nobody else learns of the newcomer until the node is started again."""
+    """No other node learns of the version until this node restarts."""
     agency = founded(tmp_path, FOUR)["district"]
     nodes.start(agency)
     assert "start" not in seen(agency)
@@ -391,8 +380,8 @@ def test_a_roster_version_that_a_running_node_has_not_read_is_told(tmp_path: Pat
 
 
 @pytest.mark.slow
-def test_a_database_older_than_what_others_hold_is_told(tmp_path: Path, nodes: Nodes) -> None:
-    """Restored with its instance record: only the others know."""
+def test_a_database_that_is_older_than_the_peers_copies_is_told(tmp_path: Path, nodes: Nodes) -> None:
+    """The instance record was restored too, so only the peers know."""
     made = founded(tmp_path, ("centre", "district", "sport"))
     running = start_all(made, nodes)
     district = made["district"]
@@ -414,10 +403,9 @@ def test_a_database_older_than_what_others_hold_is_told(tmp_path: Path, nodes: N
 
 @pytest.mark.slow
 @pytest.mark.parametrize("lose", ["restore an older copy", "lose what a kill left beside it"])
-def test_an_older_key_database_is_told_and_what_it_lacks_comes_back(
+def test_an_older_key_database_is_told_and_outbox_send_restores_the_content(
     tmp_path: Path, nodes: Nodes, lose: str
 ) -> None:
-    """Two pupils were enrolled after the copy was made: `outbox send` sends them again, and all is well."""
     district = founded(tmp_path)["district"]
     keys = district.log_path.with_name("keys.db")
     nodes.start(district).stop()
@@ -437,7 +425,7 @@ def test_an_older_key_database_is_told_and_what_it_lacks_comes_back(
     found = examined(district)
     assert set(found) == {"keys_behind"} and found["keys_behind"]["detail"] == "2"
     assert "pledger outbox send" in found["keys_behind"]["do"]
-    assert [one["entries"] for one in running.events() if one["event"] == "contents.missing"] == [2]
+    assert [event["entries"] for event in running.events() if event["event"] == "contents.missing"] == [2]
     grant(district, "clerk")
     said = clerk.type("outbox", "send")
     assert "had lost the content of 1 entry" in said.stderr
@@ -463,8 +451,7 @@ def held(node: Any, agency: str) -> int:
 
 
 @pytest.mark.slow
-def test_a_copy_that_does_not_go_on_is_told(tmp_path: Path, nodes: Nodes) -> None:
-    """The owner's disk has lost a bit of a leaf: nobody takes it, and each says of which log."""
+def test_a_copy_that_stops_at_a_damaged_leaf_is_told(tmp_path: Path, nodes: Nodes) -> None:
     made = founded(tmp_path, ("district", "sport"))
     sport = made["sport"]
     running = nodes.serve(sport, on_word=True)
@@ -484,7 +471,7 @@ def test_a_copy_that_does_not_go_on_is_told(tmp_path: Path, nodes: Nodes) -> Non
 
 @pytest.mark.slow
 def test_a_fork_is_led_through_to_a_new_era(tmp_path: Path, nodes: Nodes) -> None:
-    """Forked, its opening put but not open, then healthy: each look names the next command, and it works."""
+    """At each step the doctor names the next command."""
     made = founded(tmp_path, ("district", "sport"))
     running = start_all(made, nodes)
     district = made["district"]
@@ -528,7 +515,7 @@ def branches(node: Any) -> list[str]:
 
 @pytest.mark.slow
 def test_an_entry_that_a_rule_keeps_out_is_no_late_entry(tmp_path: Path) -> None:
-    """The new era revoked its author, so nobody has anything to do; the next era sets it aside."""
+    """The new era has revoked the author, so nobody has to act; the next era rejects the entry."""
     with net_of(tmp_path, "centre", "district", "sport", "youth") as net:
         revoke = Revoke(key=key_of("district clerk").public_key, suspect_from=None)
         revocation = Submission(entry=net.agencies["district"].public([format_governance(revoke)]))
@@ -536,15 +523,15 @@ def test_an_entry_that_a_rule_keeps_out_is_no_late_entry(tmp_path: Path) -> None
         net.wait(5)
         node, entry_id = net.peers["district"].node, hidden.entry.header.entry_id
         status = json.loads(answer(node, Request(method="GET", path="/v1/status"), HOUR).body)
-        assert not any("came to light late" in one.detail for one in of_status(status))
+        assert not any("came to light late" in finding.detail for finding in of_status(status))
         assert node.sequencer.find(entry_id) is None
         lists = plan(net, "log.3").plan.lists
-        assert [(one.entry_id, one.rule) for one in lists.rejected] == [(entry_id, "author.revoked")]
+        assert [(entry.entry_id, entry.rule) for entry in lists.rejected] == [(entry_id, "author.revoked")]
 
 
 @pytest.mark.slow
 def test_a_lease_taken_by_another_process_is_told(agency: Agency, nodes: Nodes) -> None:
-    """Two processes on one database: the first writes nothing more."""
+    """Two processes have opened the same database."""
     nodes.start(agency)
     other = agency.node(found=False)
     try:
@@ -554,8 +541,7 @@ def test_a_lease_taken_by_another_process_is_told(agency: Agency, nodes: Nodes) 
 
 
 @pytest.mark.slow
-def test_a_commit_that_cannot_be_written_is_told_until_one_can(agency: Agency, nodes: Nodes) -> None:
-    """The process may write no byte further in any file; freed, the next entry clears it."""
+def test_a_failed_commit_is_told_until_a_commit_succeeds(agency: Agency, nodes: Nodes) -> None:
     node = nodes.start(agency)
     soft, hard = resource.prlimit(node.process.pid, resource.RLIMIT_FSIZE)
     resource.prlimit(node.process.pid, resource.RLIMIT_FSIZE, (4096, hard))
@@ -568,7 +554,7 @@ def test_a_commit_that_cannot_be_written_is_told_until_one_can(agency: Agency, n
 
 @pytest.mark.slow
 def test_witnesses_that_do_not_cosign_are_named(tmp_path: Path, nodes: Nodes) -> None:
-    """Certification stands while two of three are away: who, since when, the last answer; then it heals."""
+    """The finding ends when the witnesses are back."""
     made = founded(tmp_path, ("centre", "district", "sport"))
     running = start_all(made, nodes)
     district = made["district"]
@@ -591,8 +577,7 @@ SLOW_CLOCK = (
 
 
 @pytest.mark.slow
-def test_a_clock_that_stands_off_is_told_with_whose_answers(tmp_path: Path, nodes: Nodes) -> None:
-    """Its own says one thing, those of both others another."""
+def test_a_clock_that_differs_from_both_peers_is_told(tmp_path: Path, nodes: Nodes) -> None:
     made = founded(tmp_path, ("centre", "district", "sport"))
     for name in ("centre", "sport"):
         nodes.serve(made[name])
@@ -615,7 +600,6 @@ def test_a_clock_that_stands_off_is_told_with_whose_answers(tmp_path: Path, node
 
 
 def test_every_state_has_its_words_and_its_test() -> None:
-    """No state without an explanation, none that no test brings about."""
     assert set(DOCTOR) == set(DOCTOR_DO) == set(STATES)
     files = Path(__file__), Path(__file__).parents[1] / "terminal" / "test_certificates.py"
     source = "".join(file.read_text() for file in files)
@@ -623,7 +607,6 @@ def test_every_state_has_its_words_and_its_test() -> None:
 
 
 def test_nobody_is_blamed() -> None:
-    """What is the case, never whose mistake."""
     for text in (*DOCTOR.values(), *DOCTOR_DO.values()):
         words = f"{text} {in_language(text, 'ru')}".lower()
         assert not any(word in words for word in ("you ", "your ", "mistake", " вы ", "ошибл")), text

@@ -1,4 +1,4 @@
-"""What waits and what cannot go: days offline, late grants, kill -9, two clerks; none lost, none doubled."""
+"""No entry is lost or doubled by days offline, late grants, kill -9, or two clerks at once."""
 
 from __future__ import annotations
 
@@ -60,7 +60,6 @@ def name_of(clerk: Clerk, number: int = -1) -> str:
 def test_five_days_offline_then_everything_is_sent_in_its_order(
     new_clerk: Clerk, nodes: Nodes, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Signed on five days, listed with since when, then one send; a second send adds nothing."""
     clerk = new_clerk
     for days in (5, 4, 3, 2, 1):
         then = now() - datetime.timedelta(days=days)
@@ -71,7 +70,7 @@ def test_five_days_offline_then_everything_is_sent_in_its_order(
         clerk.type("import", clerk.file("r.csv", text), "--yes", "--offline")
     monkeypatch.undo()
     assert import_results(clerk, code=5)["waiting"] == 2
-    waits = [one["waits"] for one in clerk.ask("outbox", "list")["entries"]]
+    waits = [entry["waits"] for entry in clerk.ask("outbox", "list")["entries"]]
     assert waits == ["5 days", "5 days", "4 days", "3 days", "2 days", "24 hours", "0 hours"]
     go_online(clerk, nodes)
     value = clerk.ask("outbox", "send")
@@ -82,7 +81,7 @@ def test_five_days_offline_then_everything_is_sent_in_its_order(
 
 @pytest.mark.slow
 def test_waiting_goes_on_by_itself_when_the_node_is_back(clerk: Clerk, nodes: Nodes) -> None:
-    """Started while the node is down; ends with 0 when everything is recorded, and holds nothing between."""
+    """The command does not hold the workspace between its tries."""
     go_online(clerk, nodes)
     nodes.served[-1].stop()
     with clerk.start("outbox", "send", "--wait", "--json") as process:
@@ -100,7 +99,6 @@ def test_waiting_goes_on_by_itself_when_the_node_is_back(clerk: Clerk, nodes: No
 
 @pytest.mark.slow
 def test_ctrl_c_ends_the_waiting_and_loses_nothing(clerk: Clerk) -> None:
-    """Exit code 130, and the entry waits on."""
     with clerk.start("outbox", "send", "--wait") as process:
         try:
             assert process.stderr is not None
@@ -112,10 +110,9 @@ def test_ctrl_c_ends_the_waiting_and_loses_nothing(clerk: Clerk) -> None:
     assert clerk.states() == ["waiting"]
 
 
-def test_a_try_while_another_window_works_is_tried_again(
+def test_sending_is_tried_again_while_another_command_holds_the_workspace(
     clerk: Clerk, nodes: Nodes, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """A workspace that is held is no reason to give up, and the waiting itself holds nothing."""
     go_online(clerk, nodes)
     held = clerk.workspace.locked()
     held.__enter__()
@@ -131,7 +128,7 @@ def test_a_try_while_another_window_works_is_tried_again(
 
 
 def test_pauses_double_to_a_bound_with_jitter() -> None:
-    """A district's tools do not all knock in one second."""
+    """The computers of a district must not all try in the same second."""
     for chance in (0.0, 0.5, 1.0):
         found = list(itertools.islice(pauses(lambda chance=chance: chance), 15))
         assert found[0] == FIRST_S * (0.5 + chance)
@@ -149,8 +146,7 @@ def test_pauses_double_to_a_bound_with_jitter() -> None:
         (Unproven("a receipt of another log"), False),
     ],
 )
-def test_only_what_is_no_judgement_is_tried_again(error: Any, passes: bool) -> None:
-    """A refusal, and an answer that does not prove itself, end the waiting."""
+def test_only_a_missing_or_busy_node_is_tried_again(error: Any, passes: bool) -> None:
     assert is_passing(error) is passes
 
 
@@ -158,10 +154,9 @@ def test_only_what_is_no_judgement_is_tried_again(error: Any, passes: bool) -> N
 
 
 @pytest.mark.slow
-def test_a_list_that_cannot_go_is_imported_by_a_colleague_and_nothing_is_recorded_twice(
+def test_a_list_refused_as_late_is_imported_by_a_colleague_and_recorded_once(
     clerk: Clerk, colleague: Clerk, nodes: Nodes
 ) -> None:
-    """Refused with what to type; the colleague imports the same file; the first author sends all the same."""
     clerk.type("outbox", "discard", name_of(clerk), "--yes")
     nodes.serve(clerk.agency)
     grant(clerk.agency, "colleague")
@@ -184,7 +179,7 @@ def test_a_list_that_cannot_go_is_imported_by_a_colleague_and_nothing_is_recorde
 def test_a_class_that_a_colleague_enrols_after_a_refusal_has_one_pseudonym_a_child(
     clerk: Clerk, colleague: Clerk, nodes: Nodes
 ) -> None:
-    """The author discards the refused list, and takes the register from the colleague who enrolled it."""
+    """The author discards the refused list, and takes the names from the colleague."""
     nodes.serve(clerk.agency)
     grant(clerk.agency, "clerk", until=DAY - 1000)
     grant(clerk.agency, "colleague")
@@ -198,8 +193,8 @@ def test_a_class_that_a_colleague_enrols_after_a_refusal_has_one_pseudonym_a_chi
 # What is not wanted any more.
 
 
-def test_discarding_asks_and_throws_away_only_what_was_not_accepted(clerk: Clerk, nodes: Nodes) -> None:
-    """A recorded entry stays; a waiting one goes with its pupils, who can be enrolled again."""
+def test_discarding_asks_and_refuses_an_accepted_entry(clerk: Clerk, nodes: Nodes) -> None:
+    """The pupils of a discarded entry can be enrolled again."""
     name = name_of(clerk)
     assert "--yes" in clerk.type("outbox", "discard", name, code=2).stderr
     assert clerk.states() == ["waiting"]
@@ -220,7 +215,7 @@ def test_discarding_asks_and_throws_away_only_what_was_not_accepted(clerk: Clerk
 
 @pytest.mark.slow
 def test_kill_9_between_signing_and_sending_is_mended_by_the_next_send(clerk: Clerk, nodes: Nodes) -> None:
-    """The tool dies while it sends to a node that is stopped; what it signed goes out once, as it was."""
+    """The command dies while it sends to a stopped node."""
     node = nodes.start(clerk.agency)
     grant(clerk.agency, "clerk")
     clerk.type("outbox", "send")
@@ -240,7 +235,6 @@ def test_kill_9_between_signing_and_sending_is_mended_by_the_next_send(clerk: Cl
 
 @pytest.mark.slow
 def test_a_node_killed_in_the_middle_of_a_send_loses_and_doubles_nothing(clerk: Clerk, nodes: Nodes) -> None:
-    """kill -9 after some of eight lists were taken; it comes back, and one send brings the rest."""
     node = nodes.start(clerk.agency)
     grant(clerk.agency, "clerk")
     clerk.type("outbox", "send")
@@ -269,7 +263,6 @@ def size_of(node: RunningNode) -> int:
 
 @pytest.mark.slow
 def test_two_clerks_at_once_record_each_fact_once(clerk: Clerk, colleague: Clerk, nodes: Nodes) -> None:
-    """Both import the same list at the same moment: what one recorded, the other is told is recorded."""
     nodes.serve(clerk.agency)
     grant(clerk.agency, "clerk", "colleague")
     clerk.type("outbox", "send")
@@ -278,9 +271,10 @@ def test_two_clerks_at_once_record_each_fact_once(clerk: Clerk, colleague: Clerk
     lines = [other_marks(row, number) for number in range(20) for row in rows]
     both = [clerk, colleague]
     started = [
-        one.start("import", one.file("r.csv", "\n".join([head, *lines])), "--yes", "--json") for one in both
+        sender.start("import", sender.file("r.csv", "\n".join([head, *lines])), "--yes", "--json")
+        for sender in both
     ]
     answers = [json.loads(process.communicate(timeout=DEADLINE_S)[0]) for process in started]
     assert [process.returncode for process in started] == [0, 0]
-    assert sum(one["recorded"] for one in answers) == 40
-    assert sum(one["already_recorded"] for one in answers) == 40
+    assert sum(answer["recorded"] for answer in answers) == 40
+    assert sum(answer["already_recorded"] for answer in answers) == 40

@@ -18,14 +18,14 @@ UNTIL = (datetime.datetime.now(datetime.UTC) + datetime.timedelta(days=30)).date
 
 @dataclass
 class Region:
-    """A school's clerk, that of another agency, and a family's opened slip."""
+    """A school's clerk, a clerk of another agency, and a family's opened slip."""
 
     school: Clerk
     sport: Clerk
     slip: HeldSlip
 
     def knows_the_grant(self) -> bool:
-        """Whether the school's node has heard whom the other agency has granted what."""
+        """Return whether the school's node has copied the other agency's grant."""
         told = self.sport.type("query", "0" * 16, "--at", "district", code=None).stderr
         return "Ask the family" in told
 
@@ -47,14 +47,16 @@ def region(tmp_path: Path, nodes: Nodes) -> Region:
 
 @pytest.mark.slow
 def test_a_family_shares_for_one_purpose_and_ends_it(region: Region) -> None:
-    """From the number on a note to the destruction of all notes, between two agencies' nodes."""
+    """After the share has ended, the other agency is told to destroy its notes."""
     sport, slip = region.sport, region.slip
     share, number = slip.allow("subject_result", to="sport", purpose="admission", until=UNTIL)
     spaced = [number[at : at + 4] for at in range(0, 16, 4)]
     seen = sport.ask("query", *spaced)  # of two agencies it can only be the other one
-    assert [one["kind"] for one in seen["records"]] == ["subject_result"] and seen["until"] == str(UNTIL)
+    assert [record["kind"] for record in seen["records"]] == ["subject_result"] and seen["until"] == str(
+        UNTIL
+    )
     looks = slip.ask("see")["looks"]
-    assert [(one["agency"], one["outcome"]) for one in looks] == [("sport", "shown")]
+    assert [(look["agency"], look["outcome"]) for look in looks] == [("sport", "shown")]
     assert "Nothing that was shown here has ended" in sport.type("query").stdout
     ending = number[-4:]
     assert "you may look again" in sport.type("query", ending, "--destroyed", code=2).stderr
@@ -66,7 +68,7 @@ def test_a_family_shares_for_one_purpose_and_ends_it(region: Region) -> None:
         sport.type("outbox", "send").stderr,
     ):
         assert "destroy all notes" in told and f"pledger query {ending} --destroyed" in told
-    assert [one["keeping"] for one in slip.ask("see")["shares"]] == [[["clerk", "school-1"]]]
+    assert [share["keeping"] for share in slip.ask("see")["shares"]] == [[["clerk", "school-1"]]]
     noted = sport.home / "queries.json"
     [own] = json.loads(noted.read_text())
     noted.write_text(json.dumps([{**own, "share": "00" * 32}, own]))
@@ -74,7 +76,7 @@ def test_a_family_shares_for_one_purpose_and_ends_it(region: Region) -> None:
     [other] = json.loads(noted.read_text())
     assert other["share"] == "00" * 32, "another family's number ends in the same digits"
     noted.write_text("[]")
-    assert [one["keeping"] for one in slip.ask("see")["shares"]] == [[]] and sport.ask("query") == {
+    assert [share["keeping"] for share in slip.ask("see")["shares"]] == [[]] and sport.ask("query") == {
         "ended": []
     }
     again = sport.type("query", number).stdout
@@ -82,8 +84,7 @@ def test_a_family_shares_for_one_purpose_and_ends_it(region: Region) -> None:
 
 
 @pytest.mark.slow
-def test_no_other_agency_keeps_anybody_from_sending(region: Region) -> None:
-    """Neither one that left the ledger, nor a damaged list of what was shown."""
+def test_a_former_agency_or_a_damaged_list_of_queries_does_not_stop_sending(region: Region) -> None:
     sport, noted = region.sport, region.sport.home / "queries.json"
     noted.write_text('[{"agency": "gone", "share": "00", "ending": "3452", "day": "2026-09-01"}]')
     sport.type("outbox", "send")
@@ -94,8 +95,7 @@ def test_no_other_agency_keeps_anybody_from_sending(region: Region) -> None:
 
 
 @pytest.mark.slow
-def test_what_cannot_be_a_number_is_said_before_anybody_is_asked(region: Region) -> None:
-    """And where a number leads nowhere, what to do."""
+def test_wrong_numbers_and_unknown_agencies_are_explained(region: Region) -> None:
     sport = region.sport
     assert "16 digits" in sport.type("query", "1234", "--at", "district", code=None).stderr
     assert "known are" in sport.type("query", "0" * 16, "--at", "nowhere", code=2).stderr

@@ -54,7 +54,7 @@ class Killed(BaseException):
 
 
 class School(RuleBasedStateMachine):
-    """What happens in a school, as its clerks type it."""
+    """Random work of two clerks of a school."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -66,7 +66,7 @@ class School(RuleBasedStateMachine):
 
     @initialize()
     def open(self) -> None:
-        """Two computers at work, with a pupil each."""
+        """Start a node and two computers, with a pupil each."""
         self.agency = found_agencies(self.folder / "agencies")["district"]
         node = self.agency.node()
         take(node, self.agency, *map(self.agency.grant, CLERKS))
@@ -131,7 +131,7 @@ class School(RuleBasedStateMachine):
         clerk = self.clerks[child % 2]
         for local_id in self.numbers_of(clerk, child)[:1]:
             movements = clerk.register().pupils[local_id].movements
-            record = [one.record for one in movements if "class" in one.facts][-1]
+            record = [movement.record for movement in movements if "class" in movement.facts][-1]
             self.type(clerk, way, "correct", record.hex(), f"class_level={level}", "--yes")
 
     @rule(number=st.integers(0, 1), place=st.integers(0, 9), way=ways)
@@ -155,14 +155,14 @@ class School(RuleBasedStateMachine):
     # How it goes.
 
     def type(self, clerk: Clerk, way: tuple[str, int], *words: str | Path) -> None:
-        """Run a command; whatever goes wrong, it ends with a message or is killed."""
+        """Run a command, which must end with a message or be killed."""
         offline = ("--offline",) if way[0] == "offline" and words[0] != "outbox" else ()
         with self.going(way):
             clerk.type(*words, *offline, code=None)
 
     @contextlib.contextmanager
     def going(self, way: tuple[str, int]) -> Iterator[None]:
-        """Let something go wrong while a clerk works; an error of ours ends the work as a page would."""
+        """Let a fault happen while a clerk works. A `LedgerError` ends the work, as on a page."""
         how, count = way
         self.node.left = count if how in ("silent", "unheard") else None
         self.node.is_heard = how == "unheard"
@@ -173,7 +173,7 @@ class School(RuleBasedStateMachine):
 
     @contextlib.contextmanager
     def dying(self, left: int) -> Iterator[None]:
-        """Let the process write so often, and then never again."""
+        """Let the process write ``left`` times, and then kill it."""
 
         def counting(write: Callable[..., None]) -> Callable[..., None]:
             def counted(*arguments: Any) -> None:
@@ -196,14 +196,14 @@ class School(RuleBasedStateMachine):
             yield
 
     def numbers_of(self, clerk: Clerk, child: int) -> list[str]:
-        """The local ids under which a clerk has a child."""
+        """Return the local ids under which a clerk knows a child."""
         pupils = clerk.register().pupils.values()
-        return [one.local_id for one in pupils if one.name in self.names[child]]
+        return [pupil.local_id for pupil in pupils if pupil.name in self.names[child]]
 
     def number_of(self, clerk: Clerk, child: int) -> str:
-        """The number that a clerk would type for a child."""
+        """Return the local id that a clerk would type for a child."""
         pupils = clerk.register().pupils
-        free = next(str(one) for one in range(1, len(pupils) + 2) if str(one) not in pupils)
+        free = next(str(number) for number in range(1, len(pupils) + 2) if str(number) not in pupils)
         return next(iter(self.numbers_of(clerk, child)), free)
 
     # What holds in the end.
@@ -218,12 +218,12 @@ class School(RuleBasedStateMachine):
             shutil.rmtree(self.folder)
 
     def check(self) -> None:
-        """Send what waits; then compare node, registers and lists."""
+        """Send the waiting entries; then compare the node with the registers."""
         for clerk in self.clerks:
             clerk.type("outbox", "send", code=None)
             assert "waiting" not in clerk.states()
         for number, clerk in enumerate(self.clerks):
-            lines = {one.pseudonym: one for one in clerk.settled().pupils.values()}
+            lines = {pupil.pseudonym: pupil for pupil in clerk.settled().pupils.values()}
             signed = {record.subject for stored in clerk.entries() for record in stored.records}
             for pseudonym in signed | lines.keys():
                 portfolio = self.portfolio(pseudonym)
@@ -234,7 +234,7 @@ class School(RuleBasedStateMachine):
                 self.agree(lines.get(pseudonym), portfolio)
 
     def agree(self, line: Any, portfolio: Portfolio) -> None:
-        """The register says what the log says."""
+        """Check that a line of the register agrees with the log."""
         newest = portfolio.enrolments[-1].fields
         child = whose("enrolment", newest)
         assert child is not None and line is not None, "enrolled in the log, and not in the register"
@@ -249,7 +249,7 @@ class School(RuleBasedStateMachine):
 
 
 def whose(kind: str, fields: dict[str, Any]) -> int | None:
-    """The child that a record says it is about."""
+    """Return the number of the child that a record's fields belong to."""
     if kind in ("enrolment", "transfer"):
         return int(fields["date"][-2:]) - FIRST_DAY
     return SUBJECTS.index(fields["subject_code"]) if kind == "subject_result" else None

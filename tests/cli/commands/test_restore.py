@@ -1,4 +1,4 @@
-"""``pledger restore`` with a root key: a node is back by one command, whatever else was lost."""
+"""``pledger restore`` with the root key brings a node back after any other loss."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ THREE = ("centre", "district", "sport")
 
 
 def certify(nodes: Nodes, size: int = 1) -> None:
-    """Wait until all of every log that is at least so long is certified everywhere."""
+    """Wait until every running node has all logs certified, each with at least ``size`` leaves."""
 
     def is_at_rest() -> bool:
         logs = [log for node in nodes.served if node._thread.is_alive() for log in node.status()["logs"]]
@@ -27,7 +27,7 @@ def certify(nodes: Nodes, size: int = 1) -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize("lost", ["keys/node.key", ".", "data"])
 def test_the_root_key_alone_brings_a_node_back(tmp_path: Path, nodes: Nodes, lost: str) -> None:
-    """One command, then a start: every entry is there, the others certify more, and nothing has forked."""
+    """Every entry is there afterwards, and no log has forked."""
     made = founded(tmp_path, THREE)
     running = {name: nodes.serve(agency) for name, agency in made.items()}
     district, root = made["district"], tmp_path / "root.key"
@@ -49,7 +49,9 @@ def test_the_root_key_alone_brings_a_node_back(tmp_path: Path, nodes: Nodes, los
     assert not any(log["fork"] for node in nodes.served[:1] for log in node.status()["logs"])
 
     def states() -> list[str]:
-        return [one["state"] for one in ask("node", "doctor", "--url", again.url, code=None)["findings"]]
+        return [
+            finding["state"] for finding in ask("node", "doctor", "--url", again.url, code=None)["findings"]
+        ]
 
     # The scope of the grant was lost with the keys.
     wait_for(lambda: states() == ["keys_behind"], "certification", 120)
@@ -57,7 +59,7 @@ def test_the_root_key_alone_brings_a_node_back(tmp_path: Path, nodes: Nodes, los
 
 @pytest.mark.slow
 def test_a_backup_and_the_root_key_bring_a_node_back(tmp_path: Path, nodes: Nodes) -> None:
-    """What was recorded after the backup comes back from the others; its content from whoever signed it."""
+    """Newer entries come back from the peers, and their content from their authors."""
     made = founded(tmp_path, THREE)
     running = {name: nodes.serve(agency) for name, agency in made.items()}
     district, root = made["district"], made["district"].directory / "keys" / "root.key"
@@ -76,15 +78,15 @@ def test_a_backup_and_the_root_key_bring_a_node_back(tmp_path: Path, nodes: Node
     wait_for(lambda: again.status()["is_sequencing"], "the new era")
     assert {log["origin"]: log["size"] for log in again.status()["logs"]}["test/district/1"] == size
     found = ask("node", "doctor", "--dir", district.directory, code=3)["findings"]
-    assert [(one["state"], one["detail"]) for one in found if one["state"] == "keys_behind"] == [
-        ("keys_behind", "1")
-    ]
+    assert [
+        (finding["state"], finding["detail"]) for finding in found if finding["state"] == "keys_behind"
+    ] == [("keys_behind", "1")]
     accept(district, district.grant())
     wait_for(lambda: ask("node", "doctor", "--dir", district.directory, code=None)["healthy"], "all", 120)
 
 
 def test_alone_with_its_database_an_agency_gets_new_keys(tmp_path: Path, nodes: Nodes) -> None:
-    """A forgotten passphrase: the log is taken over from the database, which is kept aside."""
+    """The passphrase is forgotten; the log is taken from the database, which is kept aside."""
     district = founded(tmp_path)["district"]
     running = nodes.serve(district)
     accept(district, district.grant())
@@ -97,11 +99,11 @@ def test_alone_with_its_database_an_agency_gets_new_keys(tmp_path: Path, nodes: 
     assert {log["origin"]: log["size"] for log in again.status()["logs"]}["test/district/1"] == 2
     assert [path.name for path in district.directory.glob("data.lost-*/log.db")] == ["log.db"]
     findings = ask("node", "doctor", "--dir", district.directory, code=3)["findings"]
-    assert [one["state"] for one in findings] == ["keys_behind"]
+    assert [finding["state"] for finding in findings] == ["keys_behind"]
 
 
 def test_new_keys_in_the_place_of_lost_ones_found_no_second_log(tmp_path: Path, nodes: Nodes) -> None:
-    """An agency made anew under its old root key, and started on the operator's word: nothing forks."""
+    """An agency that is made anew under its old root key must not fork, even with ``--alone``."""
     made = founded(tmp_path, ("district", "sport"))
     running = {name: nodes.serve(agency) for name, agency in made.items()}
     certify(nodes)
@@ -120,14 +122,14 @@ def test_new_keys_in_the_place_of_lost_ones_found_no_second_log(tmp_path: Path, 
 
 
 def test_alone_without_its_database_an_agency_is_sent_to_its_backup(tmp_path: Path, nodes: Nodes) -> None:
-    """By the doctor and by the new era that it asks for: neither sends it back to the other."""
+    """The doctor and ``era open`` must not send the operator to each other."""
     district = founded(tmp_path)["district"]
     nodes.serve(district).stop()
     (district.directory / "data" / "log.db").unlink()
     [found] = [
-        one
-        for one in ask("node", "doctor", "--dir", district.directory, code=3)["findings"]
-        if one["state"] == "restored"
+        finding
+        for finding in ask("node", "doctor", "--dir", district.directory, code=3)["findings"]
+        if finding["state"] == "restored"
     ]
     assert found["do"].startswith("if there is a backup, into a new folder: pledger restore")
     nodes.serve(district).stop()

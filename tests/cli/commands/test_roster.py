@@ -1,4 +1,4 @@
-"""pledger roster: the next version drafted, signed by a quorum, finished; who joins, leaves, refuses."""
+"""``pledger roster``: the next version is drafted, signed by a quorum, and finished."""
 
 from __future__ import annotations
 
@@ -43,14 +43,13 @@ def finish(roster: Path, signatures: Iterable[Path], agency: Agency, *words: obj
 
 
 def versions(agency: Agency) -> list[int]:
-    return [one.version for one in load_rosters(load_config(agency.directory))[0]]
+    return [roster.version for roster in load_rosters(load_config(agency.directory))[0]]
 
 
 @pytest.mark.slow
 def test_an_agency_joins_founds_its_log_under_the_new_version_and_is_mirrored(
     tmp_path: Path, nodes: Nodes
 ) -> None:
-    """Drafted from its public file, signed by all three, finished; its opening adopts version 2."""
     made = founded(tmp_path, NAMES)
     for agency in made.values():
         nodes.serve(agency)
@@ -62,7 +61,7 @@ def test_an_agency_joins_founds_its_log_under_the_new_version_and_is_mirrored(
     value = parse_roster(roster.read_bytes())
     assert (value.version, list(value.agencies), dict(value.ends)) == (2, [*NAMES, "north"], {})
     signatures = signed(roster, made.values())
-    peers = [f"--peer={one.name}={one.url}" for one in made.values()]
+    peers = [f"--peer={agency.name}={agency.url}" for agency in made.values()]
     ledger = ("--ledger", made["centre"].world.ledger_id.hex())
     assert "add --from" in finish(roster, signatures, north, code=2)
     wrong = ("--ledger", "00" * 32)
@@ -79,7 +78,9 @@ def test_an_agency_joins_founds_its_log_under_the_new_version_and_is_mirrored(
     def sizes(node: ServedNode) -> list[int]:
         return [log["size"] for log in node.status()["logs"]]
 
-    wait_for(lambda: all(len(sizes(one)) == 4 and min(sizes(one)) >= 1 for one in running), "all to hold all")
+    wait_for(
+        lambda: all(len(sizes(node)) == 4 and min(sizes(node)) >= 1 for node in running), "all to hold all"
+    )
     with HttpClient(made["sport"].url) as client:
         report = verify(HttpSource(client), made["sport"].world.ledger_id)
     assert report.verdict == "verified" and len(report.logs) == 4
@@ -87,7 +88,7 @@ def test_an_agency_joins_founds_its_log_under_the_new_version_and_is_mirrored(
 
 @pytest.mark.slow
 def test_an_agency_leaves_where_its_log_ends(tmp_path: Path, nodes: Nodes) -> None:
-    """Its head is read from a node; those who sign compare it with their own copy."""
+    """The end is read from a node. A signer compares the end with its own copy, and refuses a false root."""
     made = founded(tmp_path, (*NAMES, "north"))
     running = {name: nodes.serve(agency) for name, agency in made.items()}
     wait_for(lambda: running["north"].status()["is_sequencing"], "all to have heard")
@@ -118,7 +119,7 @@ def test_an_agency_leaves_where_its_log_ends(tmp_path: Path, nodes: Nodes) -> No
 
 
 def test_an_id_given_out_again_is_not_taken_from_a_peer() -> None:
-    """Also where the version before does not name the agency that left."""
+    """The version before does not name the agency that left."""
     first, second = test_roster.drop(4)
     third = test_roster.roster(test_roster.names(4), follows=second)
     signatures = test_roster.sign(third, test_roster.names(3))
@@ -127,7 +128,6 @@ def test_an_id_given_out_again_is_not_taken_from_a_peer() -> None:
 
 
 def test_too_few_signatures_change_nothing(tmp_path: Path) -> None:
-    """Two of three, where three are needed."""
     made = founded(tmp_path, NAMES)
     roster = drafted(made["centre"], "--sunset", "2090-01-01")
     signatures = signed(roster, [made["centre"], made["sport"]])
@@ -140,7 +140,6 @@ def test_too_few_signatures_change_nothing(tmp_path: Path) -> None:
 
 
 def test_the_list_of_kinds_is_replaced(tmp_path: Path) -> None:
-    """A record schema file; a version after it keeps it."""
     made = founded(tmp_path, NAMES)
     record_schema = default_schema_json()
     record_schema["kinds"]["subject_result"]["retention_months"] = 7
@@ -165,7 +164,7 @@ def test_the_list_of_kinds_is_replaced(tmp_path: Path) -> None:
 
 
 def test_a_ledger_of_two_changes_with_its_recovery_key(tmp_path: Path) -> None:
-    """One agency and the outside key are two of the three that vote."""
+    """An agency and the recovery key are two of the three voters."""
     made = founded(tmp_path, ("district", "sport"))
     outside = tmp_path / "recovery.key"
     write_secret(outside, "recovery", "recovery")
@@ -180,7 +179,6 @@ def test_a_ledger_of_two_changes_with_its_recovery_key(tmp_path: Path) -> None:
 
 
 def test_a_recovery_key_is_made_and_shown(tmp_path: Path) -> None:
-    """Its public half goes into the draft."""
     value = ask("roster", "recovery-key", "-o", tmp_path / "recovery.key")
     files = [public("district", tmp_path)]
     words = ("--recovery-key", value["recovery_key"], "-o", tmp_path / "roster.json")
@@ -191,7 +189,7 @@ def test_a_recovery_key_is_made_and_shown(tmp_path: Path) -> None:
 
 @pytest.mark.slow
 def test_an_agency_with_a_new_root_key_ends_and_goes_on_in_the_next_era(tmp_path: Path, nodes: Nodes) -> None:
-    """A lost root key: the others vote it in, by its new agency.json."""
+    """The root key was lost, and the other agencies vote for the new key."""
     made = founded(tmp_path, NAMES)
     running = [nodes.serve(agency) for agency in made.values()]
     wait_for(lambda: all(log["size"] for log in running[0].status()["logs"]), "the openings")
@@ -215,7 +213,7 @@ def test_no_end_is_drafted_for_an_unknown_agency_or_without_a_node(tmp_path: Pat
 
 
 def test_an_agency_s_file_nested_without_end_is_refused(tmp_path: Path) -> None:
-    """It comes from another agency: an error in words, and no traceback."""
+    """The file comes from another agency, and must cause no traceback."""
     file = tmp_path / "agency.json"
     file.write_bytes(b"[" * 9_000)
     said = say("roster", "draft", file, "-o", tmp_path / "roster.json", code=2)
@@ -223,7 +221,7 @@ def test_an_agency_s_file_nested_without_end_is_refused(tmp_path: Path) -> None:
 
 
 def test_a_stranger_s_root_key_signs_nothing(tmp_path: Path) -> None:
-    """Only who is in the version before; not even one who joins."""
+    """Only agencies of the version before may sign; an agency that joins may not."""
     made = founded(tmp_path, NAMES)
     roster = drafted(made["centre"], public("north", tmp_path))
     (made["sport"].directory / "keys" / "root.key").unlink()
@@ -232,8 +230,7 @@ def test_a_stranger_s_root_key_signs_nothing(tmp_path: Path) -> None:
     assert "not for it to sign" in said
 
 
-def test_a_root_key_stays_on_its_stick(tmp_path: Path) -> None:
-    """A ledger is founded, and its next version signed, without a root key in any agency's directory."""
+def test_a_ledger_is_founded_and_changed_without_root_keys_in_the_directories(tmp_path: Path) -> None:
     made = [tmp_path / name for name in ("centre", "district", "sport")]
     for port, directory in enumerate(made, 1):
         words = ("--ledger", "test", "--url", f"http://127.0.0.1:{port}", "--dir", directory)
@@ -242,15 +239,32 @@ def test_a_root_key_stays_on_its_stick(tmp_path: Path) -> None:
 
     def sign(roster: Path) -> list[Path]:
         words = ("roster", "sign", roster)
-        for one in made:
-            say(*words, "--dir", one, "-o", one / "sig", code=2)
-            say(*words, "--dir", one, "--root-key", tmp_path / f"{one.name}.key", "-o", one / "sig")
-        return [one / "sig" for one in made]
+        for directory in made:
+            say(*words, "--dir", directory, "-o", directory / "sig", code=2)
+            say(
+                *words,
+                "--dir",
+                directory,
+                "--root-key",
+                tmp_path / f"{directory.name}.key",
+                "-o",
+                directory / "sig",
+            )
+        return [directory / "sig" for directory in made]
 
     first, second = tmp_path / "1.json", tmp_path / "2.json"
-    say("roster", "draft", *(one / "agency.json" for one in made), "-o", first)
+    say("roster", "draft", *(directory / "agency.json" for directory in made), "-o", first)
     signatures = sign(first)
-    for one in made:
-        say("roster", "finish", first, *signatures, "--dir", one, "--root-key", tmp_path / f"{one.name}.key")
+    for directory in made:
+        say(
+            "roster",
+            "finish",
+            first,
+            *signatures,
+            "--dir",
+            directory,
+            "--root-key",
+            tmp_path / f"{directory.name}.key",
+        )
     say("roster", "draft", "--next", public("north", tmp_path), "--dir", made[0], "-o", second)
     assert "has version 2" in say("roster", "finish", second, *sign(second), "--dir", made[0])

@@ -1,4 +1,4 @@
-"""A copy of the workspace on a second computer, with the same key: noticed before anything is signed."""
+"""A copy of a workspace on a second computer is noticed before anything is signed."""
 
 from __future__ import annotations
 
@@ -15,14 +15,14 @@ NEW = ROSTER.splitlines(keepends=True)[0] + "8a-01;Новичков Яков;bas
 
 @pytest.fixture
 def copy(clerk: Clerk, tmp_path: Path) -> Clerk:
-    """The same key, register and outbox, as they were that day."""
+    """A copy of the clerk's key, register and outbox."""
     shutil.copytree(clerk.home, tmp_path / "second")
     return Clerk(clerk.agency, clerk.name, tmp_path / "second")
 
 
 @pytest.mark.slow
 def test_one_child_does_not_get_two_pseudonyms_from_two_copies(clerk: Clerk, copy: Clerk) -> None:
-    """Enrolled at one computer, the child is enrolled at the other only after the registers are one."""
+    """The copy signs nothing until it has taken over from the first computer."""
     clerk.enrol(roster=NEW)
     pseudonym = clerk.register().pseudonyms()["8a-01"]
     before = copy.entries()
@@ -34,7 +34,7 @@ def test_one_child_does_not_get_two_pseudonyms_from_two_copies(clerk: Clerk, cop
     ):
         refused = copy.type(*words, code=4).stderr
         assert clerk.entries()[-1].entry_id.hex()[:16] in refused
-        assert all(one in refused for one in ("pledger office", "Colleagues", "staff key"))
+        assert all(words in refused for words in ("pledger office", "Colleagues", "staff key"))
         assert copy.entries() == before
     exchange(clerk, copy)
     assert copy.enrol(roster=NEW)["left_alone"] == 1 and copy.register().pseudonyms()["8a-01"] == pseudonym
@@ -45,8 +45,8 @@ def test_one_child_does_not_get_two_pseudonyms_from_two_copies(clerk: Clerk, cop
     )
 
 
-def test_what_was_signed_offline_in_a_copy_is_not_sent_unnoticed(clerk: Clerk, copy: Clerk) -> None:
-    """Both enrolled the child, one of them without a network: the second pseudonym never reaches the log."""
+def test_an_entry_signed_offline_in_a_copy_is_not_sent(clerk: Clerk, copy: Clerk) -> None:
+    """Both computers have enrolled the child; the second pseudonym must not reach the log."""
     copy.enrol("--offline", roster=NEW)
     clerk.enrol(roster=NEW)
     copy.type("outbox", "send", code=4)
@@ -54,7 +54,6 @@ def test_what_was_signed_offline_in_a_copy_is_not_sent_unnoticed(clerk: Clerk, c
 
 
 def test_one_workspace_is_never_taken_for_two(clerk: Clerk) -> None:
-    """Whatever it does in turn, and after what it signed was refused or known already."""
     clerk.enrol("--again")
     move_up(clerk, "7", "8", "2025-09-01")
     clerk.enrol("--offline", roster=NEW)

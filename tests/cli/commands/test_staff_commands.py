@@ -1,4 +1,4 @@
-"""The staff's commands as typed, without a node or with a false one: classes, lists, outbox, proof."""
+"""Commands of staff, without a node or with a scripted node: workspace, class lists, outbox and proofs."""
 
 from __future__ import annotations
 
@@ -84,7 +84,6 @@ def script(world: World, enrolled: Computer, monkeypatch: pytest.MonkeyPatch) ->
 
 
 def test_a_workspace_made_without_a_network_is_connected_later(tmp_path: Path) -> None:
-    """The key comes first; roster and node keys are checked from the ledger id on when there is a network."""
     world, home = World(), tmp_path / "home"
     environment = {"PLEDGER_PASSPHRASE": PASSPHRASE}
     typed = ["staff", "key", "--agency", AGENCY, "--ledger", world.ledger_id.hex(), "--school", UNIT]
@@ -103,7 +102,6 @@ def test_a_workspace_made_without_a_network_is_connected_later(tmp_path: Path) -
     [(["--school", "x"], 0), (["--office", "x"], 0), ([], 2), (["--school", "x", "--office", "x"], 2)],
 )
 def test_a_key_is_a_school_s_or_an_office_s(tmp_path: Path, unit: list[str], code: int) -> None:
-    """Nobody gets a key for a whole agency."""
     home, words = tmp_path / "home", ["staff", "key", "--agency", AGENCY, "--ledger", "ab" * 32]
     environment = {"PLEDGER_PASSPHRASE": PASSPHRASE}
     result = CliRunner().invoke(pledger, [*words, *unit, "--home", str(home)], env=environment)
@@ -113,7 +111,6 @@ def test_a_key_is_a_school_s_or_an_office_s(tmp_path: Path, unit: list[str], cod
 
 
 def test_a_second_key_never_overwrites_the_first(new_computer: Computer) -> None:
-    """Keys are lost once only."""
     path = new_computer.workspace.key_path
     for content in (path.read_bytes(), b""):  # a crash may leave an empty file
         path.write_bytes(content)
@@ -122,7 +119,7 @@ def test_a_second_key_never_overwrites_the_first(new_computer: Computer) -> None
 
 
 def test_the_roster_of_another_ledger_is_refused_and_nothing_is_connected(tmp_path: Path) -> None:
-    """A node that shows another roster than the ledger id names gets no sealed bodies."""
+    """A node with another roster must get no sealed bodies."""
     settings = Settings(ledger_id="ab" * 32, agency=AGENCY, unit=UNIT)
     workspace = make_workspace(tmp_path / "home", settings, PASSPHRASE, randomness())
     world = World()
@@ -132,21 +129,19 @@ def test_the_roster_of_another_ledger_is_refused_and_nothing_is_connected(tmp_pa
 
 
 def test_a_roster_changed_on_the_disk_is_noticed(new_computer: Computer) -> None:
-    """The kept roster is checked again on each use: nobody adds a kind with an editor."""
+    """The roster is checked on each use, so nobody can add a kind with an editor."""
     path = new_computer.workspace.home / "roster" / "1.json"
     path.write_bytes(path.read_bytes().replace(b"attendance_summary", b"attendance_summery"))
     assert "roster.ledger_id" in new_computer.type("outbox", "list", code=1).stderr
 
 
 def test_the_node_of_another_agency_is_not_connected_to(new_computer: Computer, world: World) -> None:
-    """A school's lists do not go to the federation by a slip."""
     with pytest.raises(Malformed, match="node of sport"):
         connect_workspace(new_computer.workspace, MemorySource(world.tree()), target(world.logs["sport"]), 1)
 
 
 @given(st.text(max_size=80))
 def test_no_settings_give_a_traceback(text: str) -> None:
-    """Any text in staff.toml is settings or refused."""
     for data in (text, f'ledger_id = "{"ab" * 32}"\nagency = "a"\nunit = "u"\n{text}'):
         try:
             settings = parse_settings(data.encode())
@@ -157,7 +152,6 @@ def test_no_settings_give_a_traceback(text: str) -> None:
 
 @pytest.mark.parametrize("line", ["unti = 1", 'unit = ""', 'unit = "a b"', "unit = 5", 'url = ["x"]', "= "])
 def test_a_wrong_setting_is_told(line: str) -> None:
-    """A misspelt or mistyped key is an error, not a default."""
     unit = "" if line.startswith("unit ") else 'unit = "u"'
     data = f'ledger_id = "{"ab" * 32}"\nagency = "a"\n{unit}\n{line}\n'
     with pytest.raises(Malformed):
@@ -165,21 +159,19 @@ def test_a_wrong_setting_is_told(line: str) -> None:
 
 
 def test_two_commands_do_not_work_in_one_workspace_at_once(new_computer: Computer) -> None:
-    """The second is told to wait, and changes nothing."""
     with new_computer.workspace.locked():
         assert "wait" in new_computer.type("outbox", "list", code=4).stderr
     new_computer.type("outbox", "list")
 
 
 def test_a_wrong_passphrase_opens_nothing(new_computer: Computer) -> None:
-    """Told as what it is."""
     path = new_computer.file("wrong", "not it\n")
     told = new_computer.type("outbox", "list", "--passphrase-file", path, code=1).stderr
     assert "type it again" in told and "do:" not in told
 
 
 def test_without_a_terminal_no_passphrase_is_asked(new_computer: Computer) -> None:
-    """A script stops with a word instead of waiting for ever."""
+    """A script must end with a message instead of waiting for ever."""
     result = CliRunner().invoke(pledger, ["outbox", "list", "--home", str(new_computer.workspace.home)])
     assert result.exit_code == 2
     assert "PLEDGER_PASSPHRASE" in result.stderr
@@ -189,21 +181,20 @@ def test_without_a_terminal_no_passphrase_is_asked(new_computer: Computer) -> No
 
 
 def test_a_class_is_enrolled_with_notice_before_each_enrolment(new_computer: Computer) -> None:
-    """Each child gets a pseudonym, a notice and an enrolment at the school of the clerk."""
     value = new_computer.ask(
         "import", "--yes", new_computer.file("roster.csv", ROSTER), *NOTICE_2026, "--offline"
     )
     assert (value["enrolled"], value["waiting"]) == (2, 4)
     [stored] = new_computer.entries()
-    assert sorted(one.kind for one in stored.records) == ["enrolment", "enrolment", "notice", "notice"]
-    enrolment = next(one for one in stored.records if one.kind == "enrolment")
+    assert sorted(record.kind for record in stored.records) == ["enrolment", "enrolment", "notice", "notice"]
+    enrolment = next(record for record in stored.records if record.kind == "enrolment")
     assert enrolment.fields["org_id"] == UNIT
-    assert {one.subject for one in stored.records} == set(new_computer.register().pseudonyms().values())
+    assert {record.subject for record in stored.records} == set(new_computer.register().pseudonyms().values())
     assert new_computer.register().pupils["7a-02"].name == "Небывалов Тихон"
 
 
 def test_an_export_of_school_software_is_enrolled_as_it_comes(new_computer: Computer) -> None:
-    """All its sheets, or one; what nobody needs is nowhere."""
+    """One sheet or all sheets are read, and dates of birth are shown nowhere."""
     head = ["Личный номер", "Имя", "Фамилия", "Дата рождения"]
 
     def second_sheet(made: Any) -> None:
@@ -225,7 +216,6 @@ def test_an_export_of_school_software_is_enrolled_as_it_comes(new_computer: Comp
 
 
 def test_a_bad_class_list_enrols_nobody(new_computer: Computer) -> None:
-    """Every error is told, and neither register nor outbox exists afterwards."""
     bad = ROSTER.replace("basic;7;next_year", "basic;17;new") + "7a-02;Придумов Елисей;;;;;7а\n"
     result = new_computer.type(
         "import", "--yes", new_computer.file("roster.csv", bad), *NOTICE_2026, "--offline", code=4
@@ -237,7 +227,6 @@ def test_a_bad_class_list_enrols_nobody(new_computer: Computer) -> None:
 
 
 def test_no_name_leaves_the_class_register_in_the_clear(enrolled: Computer) -> None:
-    """Nothing that the tool wrote, beside the list that it was given, has a child's name or mark."""
     enrolled.type("import", enrolled.file("results.csv", RESULTS), "--yes", "--offline")
     canaries = [text.encode() for text in ("Сказкина", "Небывалов", "7a-01", "results.csv")]
     for path in enrolled.workspace.home.rglob("*"):
@@ -249,10 +238,9 @@ def test_no_name_leaves_the_class_register_in_the_clear(enrolled: Computer) -> N
 # Lists and single records.
 
 
-def test_with_the_node_down_the_list_waits_and_the_message_says_what_to_type(
+def test_with_the_node_down_the_list_waits_and_the_next_command_is_named(
     enrolled: Computer, script: Script
 ) -> None:
-    """Exit code 5, nothing lost, and the next command is named."""
     script(down(), down())
     path = enrolled.file("results.csv", RESULTS)
     result = enrolled.type("import", path, "--yes", code=5)
@@ -260,12 +248,12 @@ def test_with_the_node_down_the_list_waits_and_the_message_says_what_to_type(
     script("accept", "accept")
     value = enrolled.ask("outbox", "send")
     assert (value["recorded"], value["waiting"]) == (6, 0)
-    assert {one["state"] for one in enrolled.ask("outbox", "list")["entries"]} == {"accepted"}
+    assert {entry["state"] for entry in enrolled.ask("outbox", "list")["entries"]} == {"accepted"}
     assert enrolled.ask("outbox", "send")["recorded"] == 0
 
 
 def test_a_refused_entry_that_is_named_goes_again_alone(enrolled: Computer, script: Script) -> None:
-    """What was refused beside it may be a mistake that was typed anew since."""
+    """Another refused entry may be a mistake that was typed anew since."""
     unknown = ProblemDocument(status=403, code="author.unknown", detail="no grant for the key")
     late = ProblemDocument(status=403, code="author.late", detail="its grant has ended")
     enrolled.type("import", enrolled.file("results.csv", RESULTS), "--yes", "--offline")
@@ -278,15 +266,14 @@ def test_a_refused_entry_that_is_named_goes_again_alone(enrolled: Computer, scri
     assert "starts with ffffffff" in enrolled.type("outbox", "send", "--again", "ffffffff", code=2).stderr
     assert node.got == []
     enrolled.type("outbox", "send", "--again", first.entry_id.hex()[:8])
-    assert [one.entry.header.entry_id for one in node.got] == [first.entry_id]
-    assert [one.state for one in enrolled.entries()] == ["accepted", "refused"]
+    assert [submission.entry.header.entry_id for submission in node.got] == [first.entry_id]
+    assert [entry.state for entry in enrolled.entries()] == ["accepted", "refused"]
     script("accept")
     enrolled.type("outbox", "send", "--again")
-    assert [one.state for one in enrolled.entries()] == ["accepted", "accepted"]
+    assert [entry.state for entry in enrolled.entries()] == ["accepted", "accepted"]
 
 
 def test_a_list_imported_twice_adds_nothing_and_says_so(enrolled: Computer, script: Script) -> None:
-    """Exit code 0: nothing had to be done."""
     path = enrolled.file("results.csv", RESULTS)
     script("accept", "accept")
     enrolled.type("import", path, "--yes")
@@ -297,10 +284,9 @@ def test_a_list_imported_twice_adds_nothing_and_says_so(enrolled: Computer, scri
 
 
 def test_a_conflict_is_shown_with_its_row_and_nothing_is_written(enrolled: Computer, script: Script) -> None:
-    """The row of the list, the value, and the record that stands."""
 
     def second(got: Any) -> Any:
-        marks = {one.fields["value"]: one.hash for one in got.private.records}
+        marks = {record.fields["value"]: record.hash for record in got.private.records}
         return conflict(marks["4"])
 
     script("accept", second)
@@ -313,7 +299,6 @@ def test_a_conflict_is_shown_with_its_row_and_nothing_is_written(enrolled: Compu
 
 
 def test_one_record_is_typed_and_shown_with_its_checked_receipt(enrolled: Computer, script: Script) -> None:
-    """append, then show by the start of its hash."""
     script("accept", "accept")
     typed = [field.replace("2024/2025", "2026/2027") for field in MARK_FIELDS]
     value = enrolled.ask("append", "subject_result", "--pupil", "7a-01", *typed)
@@ -325,7 +310,6 @@ def test_one_record_is_typed_and_shown_with_its_checked_receipt(enrolled: Comput
 
 
 def test_a_record_typed_wrongly_is_refused_before_it_is_signed(enrolled: Computer) -> None:
-    """The statutory list speaks before anything leaves the computer."""
     typed = ["school_year=2026/2027", "term=q1", "subject_code=Алгебра", "scale=ru5", "result_type=term"]
     for words, says in (
         (["subject_result", "--pupil", "7a-01", "value=6"], "one of 2, 3, 4, 5"),
@@ -336,8 +320,7 @@ def test_a_record_typed_wrongly_is_refused_before_it_is_signed(enrolled: Compute
     assert len(enrolled.entries()) == 1
 
 
-def test_what_is_no_assignment_is_a_usage_error(enrolled: Computer) -> None:
-    """FIELD=VALUE, once each."""
+def test_a_mistyped_assignment_of_append_is_a_usage_error(enrolled: Computer) -> None:
     append = ("append", "subject_result", "--pupil", "7a-01", "--offline")
     for words, says in (
         (["value"], "not FIELD=VALUE"),
@@ -348,7 +331,7 @@ def test_what_is_no_assignment_is_a_usage_error(enrolled: Computer) -> None:
 
 
 def test_a_record_is_proven_to_an_outsider(enrolled: Computer, script: Script, world: World) -> None:
-    """The file holds under the log's key, names no child, and is never overwritten."""
+    """The file verifies under the log key, has no pseudonym, and is never overwritten."""
     script("accept", "accept")
     value = enrolled.ask("import", enrolled.file("results.csv", RESULTS), "--yes")
     name, path = value["entries"][0]["records"][0], enrolled.folder / "anna.json"
@@ -362,8 +345,7 @@ def test_a_record_is_proven_to_an_outsider(enrolled: Computer, script: Script, w
     assert path.read_bytes() == before
 
 
-def test_what_has_no_receipt_is_not_proven(enrolled: Computer) -> None:
-    """A signed record that the node has not taken is no fact of the ledger."""
+def test_a_record_without_a_receipt_is_not_proven(enrolled: Computer) -> None:
     name = enrolled.entries()[0].records[0].hash.hex()
     result = enrolled.type("prove", name, "-o", enrolled.folder / "x.json", code=2)
     assert "outbox send" in result.stderr
@@ -371,7 +353,6 @@ def test_what_has_no_receipt_is_not_proven(enrolled: Computer) -> None:
 
 
 def test_a_workspace_whose_files_are_gone_or_odd_gives_errors_and_no_traceback(enrolled: Computer) -> None:
-    """Each file of the workspace damaged in turn."""
     home = enrolled.workspace.home
     with at_work(enrolled) as opened:
         opened.save_register(opened.register)
@@ -387,7 +368,7 @@ def test_a_workspace_whose_files_are_gone_or_odd_gives_errors_and_no_traceback(e
 
 
 def test_copies_that_a_cloud_folder_adds_are_left_alone(enrolled: Computer, script: Script) -> None:
-    """Each is named once by a command, wherever it lies; nothing is sent, read or deleted of it."""
+    """Each copy is named once, and is neither read nor sent nor deleted."""
     script("accept")
     enrolled.type("outbox", "send")
     before = enrolled.entries()
@@ -404,7 +385,7 @@ def test_copies_that_a_cloud_folder_adds_are_left_alone(enrolled: Computer, scri
 
 
 def test_a_pupil_is_not_enrolled_again_under_a_number_that_looks_the_same(enrolled: Computer) -> None:
-    """Other letters, a space or another case would make a second child of the first, without a word."""
+    """Other letters, a space or another case would silently give the child a second portfolio."""
     line = ";Сказкина Алёна;basic;7;next_year;2026-09-01;7а\n"
     header = ROSTER.partition("\n")[0] + "\n"
     for local_id in ("7а-01", "7a\u00a0-01", "7A-01", "7А-01"):
@@ -415,7 +396,7 @@ def test_a_pupil_is_not_enrolled_again_under_a_number_that_looks_the_same(enroll
 
 
 def test_names_and_local_ids_in_each_other_s_columns_enrol_nobody(new_computer: Computer) -> None:
-    """Both are plain text: the list would be taken, and no later one would find its pupils."""
+    """Both are plain text, and no later list would find these pupils."""
     swapped = ROSTER.replace("7a-01;Сказкина Алёна", "Сказкина Алёна;7a-01")
     new_computer.type(
         "import", new_computer.file("roster.csv", swapped), *NOTICE_2026, "--offline", "--yes", code=None
@@ -423,8 +404,7 @@ def test_names_and_local_ids_in_each_other_s_columns_enrol_nobody(new_computer: 
     assert new_computer.entries() == []
 
 
-def test_marks_are_marks_in_a_school_that_has_a_class_5(new_computer: Computer) -> None:
-    """A small school has one class of a year, and its name is a number."""
+def test_marks_of_5_are_not_taken_for_a_class_called_5(new_computer: Computer) -> None:
     new_computer.type(
         "import",
         new_computer.file("roster.csv", ROSTER.replace("7а", "5")),
@@ -439,13 +419,12 @@ def test_marks_are_marks_in_a_school_that_has_a_class_5(new_computer: Computer) 
 def test_an_id_that_a_spreadsheet_has_changed_is_refused_wherever_it_is_typed_or_listed(
     enrolled: Computer,
 ) -> None:
-    """The list that enrols and a command typed by hand say the same; marks are nobody's."""
     zeros = "differs from 007 of the class register"
     first = enrolled.file("first.csv", ROSTER.replace("7a-01;Сказкина Алёна", "007;Чудова Нина"))
     enrolled.type("import", first, *NOTICE_2026, "--offline", "--yes")
     again = enrolled.file("again.csv", ROSTER.replace("7a-01", "7").replace("7a-02", "2,026E+11"))
     problems = enrolled.ask("import", again, *NOTICE_2026, "--offline", code=4)["left_out"]
-    assert [one["row"] for one in problems] == [2, 3]
+    assert [problem["row"] for problem in problems] == [2, 3]
     assert zeros in problems[0]["text"] and "only the first digits" in problems[1]["text"]
     marks = enrolled.file("results.csv", RESULTS.replace("7a-01", "7"))
     [unknown] = enrolled.ask("import", marks, "--offline", code=4)["left_out"]

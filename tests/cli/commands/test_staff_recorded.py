@@ -17,7 +17,7 @@ from tests.support.operator_commands import accept, ask, founded, grant_by_comma
 def test_the_registrar_hears_which_schools_have_recorded(
     tmp_path: Path, nodes: Nodes, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Two schools, one of which has signed two records: a term later it has signed nothing yet."""
+    """A school with records in this term has recorded nothing in the next term."""
     district = founded(tmp_path)["district"]
     nodes.serve(district)
     grant_by_command(district, "clerk")
@@ -28,7 +28,10 @@ def test_the_registrar_hears_which_schools_have_recorded(
     def states(since: datetime.date, like: datetime.date, file: str) -> dict[str, tuple[str, int, int]]:
         words = ("--since", since, "--like", like, "-o", tmp_path / file, "--agency-dir", district.directory)
         found = ask("staff", "recorded", *words)["schools"]
-        return {one["school"]: (one["state"], one["records"], one["records_before"]) for one in found}
+        return {
+            school["school"]: (school["state"], school["records"], school["records_before"])
+            for school in found
+        }
 
     assert states(today, today - datetime.timedelta(60), "now.csv") == {
         "school-1": ("recorded", 4, 0),
@@ -43,6 +46,7 @@ def test_the_registrar_hears_which_schools_have_recorded(
 @pytest.mark.parametrize(
     ("count", "before", "state"), [(0, 8, "nothing yet"), (4, 8, "in part"), (8, 8, "recorded")]
 )
-def test_a_part_of_the_earlier_term_is_no_whole(count: int, before: int, state: str) -> None:
-    """Numbers are rounded up, so that three quarters count as all."""
+def test_a_school_with_half_its_earlier_records_has_recorded_in_part(
+    count: int, before: int, state: str
+) -> None:
     assert staff_command._state(count, before) == state

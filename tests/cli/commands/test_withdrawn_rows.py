@@ -1,7 +1,4 @@
-"""What was taken back does not return when its list is imported again, with or without a network.
-
-Through the command line, judged by a real node.
-"""
+"""Withdrawn records do not return when their list is imported again, with or without a network."""
 
 from __future__ import annotations
 
@@ -27,36 +24,37 @@ with_and_without_index = pytest.mark.parametrize("_marks", ["index", "all opened
 
 
 def marks(clerk: Clerk, rows: int = 2) -> tuple[str | Path, ...]:
-    """The command that imports the first rows of the list."""
+    """Return the command that imports the first rows of `RESULTS`."""
     text = "".join(RESULTS.splitlines(keepends=True)[: rows + 1])
     return ("import", clerk.file("marks.csv", text), "--yes")
 
 
 def recorded(clerk: Clerk) -> list[str]:
-    """The records of the list, as one types them."""
+    """Return the hashes of the signed marks, in hex."""
     return [record.hash.hex() for record in clerk.records() if record.kind == "subject_result"]
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("rows", [1, 2])
 @with_and_without_index
-def test_not_even_if_all_of_it_was_withdrawn(clerk: Clerk, rows: int) -> None:
-    """Online, offline and from a colleague's computer, until somebody says that it is right after all."""
+def test_withdrawn_rows_are_refused_on_every_computer_without_again(clerk: Clerk, rows: int) -> None:
     colleague = colleague_of(clerk)
     clerk.type("withdraw", *recorded(clerk), "--reason", "decision_changed", "--yes")
-    for one, words in ((clerk, ()), (clerk, ("--offline",)), (colleague, ())):
-        before = one.entries()
-        value = one.ask(*marks(one, rows), *words, code=4)
+    for digits, words in ((clerk, ()), (clerk, ("--offline",)), (colleague, ())):
+        before = digits.entries()
+        value = digits.ask(*marks(digits, rows), *words, code=4)
         problems = value.get("refused") or value["problems"]
         assert len(problems) == rows and "withdrawn from this pupil since" in problems[0]["text"]
-        assert one.entries() == before
+        assert digits.entries() == before
     assert colleague.ask(*marks(colleague, rows), "--again")["recorded"] == rows
     assert clerk.ask(*marks(clerk, rows))["already_recorded"] == rows
 
 
 @with_and_without_index
-def test_no_earlier_list_is_read_for_that(clerk: Clerk, monkeypatch: pytest.MonkeyPatch) -> None:
-    """An import takes as long after a hundred lists as after none."""
+def test_an_import_opens_no_earlier_entry_to_find_withdrawn_rows(
+    clerk: Clerk, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """An import must not get slower with each list."""
     clerk.type("withdraw", recorded(clerk)[0], "--reason", "court", "--yes")
     opened, read = list[Stored](), Outbox._read
 
@@ -70,8 +68,8 @@ def test_no_earlier_list_is_read_for_that(clerk: Clerk, monkeypatch: pytest.Monk
 
 
 @pytest.mark.slow
-def test_not_by_what_a_colleague_signed_without_a_network(clerk: Clerk) -> None:
-    """What waits is asked about before it goes; whoever says so sends it all the same."""
+def test_withdrawn_rows_that_a_colleague_signed_offline_are_held_back(clerk: Clerk) -> None:
+    """``outbox send --again`` sends them."""
     colleague = colleague_of(clerk)
     clerk.type("withdraw", *recorded(clerk), "--reason", "decision_changed", "--yes")
     colleague.type(*marks(colleague), "--offline")
@@ -82,8 +80,7 @@ def test_not_by_what_a_colleague_signed_without_a_network(clerk: Clerk) -> None:
 
 
 @pytest.mark.slow
-def test_who_took_it_back_signs_it_anew_without_a_network(clerk: Clerk) -> None:
-    """On purpose: the list with --again, and a mark that goes back to its right pupil."""
+def test_a_clerk_signs_withdrawn_records_anew_on_purpose_without_a_network(clerk: Clerk) -> None:
     first, second = recorded(clerk)
     clerk.type("withdraw", first, second, "--reason", "court", "--yes")
     clerk.type(*marks(clerk, 1), "--again", "--offline")
@@ -96,20 +93,20 @@ def test_who_took_it_back_signs_it_anew_without_a_network(clerk: Clerk) -> None:
 
 @pytest.mark.slow
 @with_and_without_index
-def test_not_after_it_was_moved_to_its_right_pupil(clerk: Clerk) -> None:
-    """The content is gone at the node and here; that it stood with the wrong child is still known."""
+def test_a_row_that_was_moved_to_its_right_pupil_is_refused(clerk: Clerk) -> None:
+    """The content is gone, but the withdrawal is still known."""
     colleague = colleague_of(clerk)
     first, second = recorded(clerk)
     clerk.type("withdraw", second, "--reason", "court", "--yes")  # the right pupil has one of this subject
     refile(clerk, first, "7a-02")
-    for one, words in ((clerk, ()), (clerk, ("--offline",)), (colleague, ())):
-        refused = one.type(*marks(one, 1), *words, code=4)
+    for digits, words in ((clerk, ()), (clerk, ("--offline",)), (colleague, ())):
+        refused = digits.type(*marks(digits, 1), *words, code=4)
         assert "withdrawn from this pupil since" in refused.output
 
 
 @with_and_without_index
 def test_a_list_that_waits_is_not_contradicted_by_the_next(clerk: Clerk) -> None:
-    """The node would refuse the second as a whole, days later."""
+    """The node would refuse the whole second list, days later."""
     rows = "".join(RESULTS.splitlines(keepends=True)[:2]).replace(";q1;", ";q2;")
     clerk.type("import", clerk.file("first.csv", rows), "--yes", "--offline")
     words = ("import", clerk.file("next.csv", rows.replace(";5;", ";4;")), "--yes")
@@ -120,19 +117,17 @@ def test_a_list_that_waits_is_not_contradicted_by_the_next(clerk: Clerk) -> None
 
 
 @pytest.mark.slow
-def test_a_single_fact_typed_again_is_refused_too(clerk: Clerk) -> None:
-    """Whoever types it once more is told, a colleague too, and says that it is meant."""
+def test_a_withdrawn_fact_is_appended_only_with_again(clerk: Clerk) -> None:
     colleague = colleague_of(clerk)
     clerk.type("withdraw", recorded(clerk)[0], "--reason", "court", "--yes")
     typed = ("append", "subject_result", *MARK_FIELDS, "--pupil", "7a-01")
-    for one in (clerk, colleague):
-        assert "--again" in one.type(*typed, code=4).stderr
+    for digits in (clerk, colleague):
+        assert "--again" in digits.type(*typed, code=4).stderr
     assert clerk.ask(*typed, "--again")["recorded"] == 1
 
 
 @pytest.mark.slow
-def test_a_move_taken_back_can_be_made_anew(clerk: Clerk) -> None:
-    """Nobody is asked for a flag to do a thing right that was done wrong."""
+def test_a_withdrawn_move_is_made_anew_without_again(clerk: Clerk) -> None:
     entry = move_up(clerk, "7", "8", "2025-09-01").value["entries"][0]["entry_id"]
     clerk.type("withdraw", entry, "--reason", "entered_in_error", "--yes")
     assert move_up(clerk, "7", "8", "2025-09-01").value["recorded"] == 3

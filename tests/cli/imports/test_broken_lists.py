@@ -50,7 +50,7 @@ GRID: list[list[Any]] = [line.split(";") for line in LIST.splitlines()]
 
 @dataclass(frozen=True, kw_only=True)
 class Ugly:
-    """A file and its outcome: so many records, a problem in a row and column, or a question."""
+    """A file and its expected outcome: a number of records, a problem in a row and column, or a question."""
 
     data: str | bytes | Callable[[], bytes]
     encoding: str = ""
@@ -65,13 +65,13 @@ class Ugly:
 
 
 def with_value(scale: str, value: str) -> str:
-    """A mark above three others."""
+    """Return a list with this mark above three ordinary marks."""
     others = [TERM.format(local_id, scale, 4) for local_id in ("7a-02", "7a-03", "7a-04")]
     return "\n".join([HEAD, TERM.format("7a-01", scale, value), *others])
 
 
 def book_with_value(value: Any, more: Callable[[Any], None] = lambda _: None) -> bytes:
-    """The same as a workbook."""
+    """Return a workbook with this mark above three ordinary marks."""
     rows = [line.split(";") for line in with_value("ru5", "").splitlines()]
     return book([rows[0], [*rows[1][:5], value, "term"], *rows[2:]], more)
 
@@ -85,7 +85,7 @@ def gto_book(date: Any) -> bytes:
 
 
 def styled(made: Any) -> None:
-    """Formats rows far below the list, as a click on a column does."""
+    """Format a row far below the list, as a click on a column does."""
     made.active["A59000"].number_format = "0.00"
 
 
@@ -136,12 +136,12 @@ GIANT_BYTES = 150_000_000
 
 @cache
 def giant_book() -> bytes:
-    """Return a workbook one part of which unpacks to a giant."""
+    """Return a workbook with a part that unpacks to `GIANT_BYTES`."""
     return book_with({"xl/sharedStrings.xml": b" " * GIANT_BYTES})
 
 
 def lying_book() -> bytes:
-    """Return the same with a part that says that it is small."""
+    """Return the giant workbook with a false small size."""
     return giant_book().replace(GIANT_BYTES.to_bytes(4, "little"), (1000).to_bytes(4, "little"))
 
 
@@ -390,7 +390,7 @@ UGLY: dict[str, Ugly] = {
 
 
 def outcome(case: Ugly) -> Judged | list[CellProblem]:
-    """What becomes of a file: its records, or why it is no list."""
+    """Return the judged list, or the problems for which the file is no list."""
     data = case.data() if callable(case.data) else case.data
     data = data.encode() if isinstance(data, str) else data
     try:
@@ -400,7 +400,7 @@ def outcome(case: Ugly) -> Judged | list[CellProblem]:
 
 
 def check_told(found: Judged | list[CellProblem]) -> None:
-    """Each problem says what is wrong, and no cell with a problem gives a record."""
+    """Check that each problem has a text, and that no cell with a problem gives a record."""
     problems = found.problems if isinstance(found, Judged) else found
     assert all(problem.text for problem in problems)
     if isinstance(found, Judged):
@@ -411,7 +411,6 @@ def check_told(found: Judged | list[CellProblem]) -> None:
 
 @pytest.mark.parametrize("case", UGLY.values(), ids=UGLY)
 def test_an_ugly_file_is_read_as_what_it_means_or_told_where_it_is_wrong(case: Ugly) -> None:
-    """The table above."""
     found = outcome(case)
     problems = found.problems if isinstance(found, Judged) else found
     if case.says:
@@ -428,14 +427,13 @@ def test_an_ugly_file_is_read_as_what_it_means_or_told_where_it_is_wrong(case: U
 
 
 def records_of(name: str) -> list[tuple[str, Mapping[str, Any]]]:
-    """Whose the records of an ugly file are, and what they say."""
+    """Return local id and fields of each record of a case."""
     found = outcome(UGLY[name])
     assert isinstance(found, Judged)
     return [(draft.local_id, draft.fields) for draft in found.records]
 
 
 def test_every_form_of_the_list_gives_the_same_records() -> None:
-    """What differs only in how it was saved says the same facts of the same pupils."""
     same = (
         "commas",
         "utf-16",
@@ -474,8 +472,8 @@ OTHER_WORKBOOKS: dict[str, Callable[[str, str], tuple[str, str]]] = {
 
 
 @pytest.mark.parametrize("write", OTHER_WORKBOOKS.values(), ids=OTHER_WORKBOOKS)
-def test_a_workbook_is_read_whatever_program_wrote_it(write: Callable[[str, str], tuple[str, str]]) -> None:
-    """Parts are found by relations, and their names compared as the format says."""
+def test_workbooks_of_other_programs_are_read(write: Callable[[str, str], tuple[str, str]]) -> None:
+    """Parts are found by their relations, and names are compared as the format says."""
     with zipfile.ZipFile(io.BytesIO(book(GRID))) as made:
         parts = dict(write(name, made.read(name).decode()) for name in made.namelist())
     found = outcome(Ugly(data=archive(parts)))
@@ -484,20 +482,18 @@ def test_a_workbook_is_read_whatever_program_wrote_it(write: Callable[[str, str]
 
 
 def test_a_decimal_comma_becomes_a_point_and_a_date_an_iso_date() -> None:
-    """Records have one form for each."""
     assert records_of("a decimal comma")[0][1]["value"] == "14.5"
     assert records_of("a date in Russian")[0][1]["date"] == "2026-11-06"
 
 
 def test_merged_cells_without_end_are_not_filled() -> None:
-    """A sheet may declare millions of them."""
+    """A sheet may declare millions of merged cells."""
     lines = [CsvLine(1, ["Алгебра", "5"]), CsvLine(2, ["", "4"])]
     assert grid_of(lines, [Merge(1, 0, 2, 0)]).filled[2] == ["Алгебра", "4"]
     assert grid_of(lines, [Merge(1, 0, 1 + MERGED_MAX, 0)]).filled[2] == ["", "4"]
 
 
 def test_a_title_with_two_terms_says_neither() -> None:
-    """Which of them the marks are of, a column or a person says."""
     pupils, subjects = PupilFinder([]), Subjects({})
     assert facts_in("Отметки за 1 четверть", pupils, subjects, is_alone=True) == {"term": "q1"}
     assert facts_in("Отметки за 1 четверть и 2 четверть", pupils, subjects, is_alone=True) == {}
@@ -516,7 +512,6 @@ CELL = st.one_of(
     start=st.sampled_from([b"", HEAD.encode() + b"\n", b"PK\x03\x04", b"\xff\xfe", b"sep=;\n"]),
 )
 def test_no_bytes_give_a_traceback(data: bytes, start: bytes) -> None:
-    """Any bytes, alone or behind a good beginning."""
     check_told(outcome(Ugly(data=start + data)))
 
 
@@ -529,7 +524,7 @@ def test_no_bytes_give_a_traceback(data: bytes, start: bytes) -> None:
 def test_no_rows_below_good_headers_give_a_traceback(
     rows: list[list[str]], delimiter: str, end: str, encoding: str
 ) -> None:
-    """Every problem names a row, and what stands there as a good row is what is drafted."""
+    """Every problem names a row."""
     lines = [HEAD.replace(";", delimiter), *(delimiter.join(row) for row in rows)]
     found = outcome(Ugly(data=end.join(lines).encode(encoding, errors="replace")))
     check_told(found)
@@ -552,14 +547,12 @@ SHEET_VALUE = st.one_of(
 @settings(suppress_health_check=[HealthCheck.too_slow], deadline=None)
 @given(rows=st.lists(st.lists(SHEET_VALUE, max_size=8), max_size=5))
 def test_no_values_of_a_sheet_give_a_traceback(rows: list[list[Any]]) -> None:
-    """Whatever a spreadsheet can hold."""
     check_told(outcome(Ugly(data=book([GRID[0], *rows]))))
 
 
 @settings(suppress_health_check=[HealthCheck.too_slow], deadline=None)
 @given(data=st.data())
 def test_no_damage_to_a_workbook_gives_a_traceback(data: st.DataObject) -> None:
-    """Bytes changed or cut anywhere in the archive, and anywhere in the XML of its parts."""
     whole = bytearray(WHOLE)
     for _ in range(data.draw(st.integers(1, 4))):
         whole[data.draw(st.integers(0, len(whole) - 1))] = data.draw(st.integers(0, 255))

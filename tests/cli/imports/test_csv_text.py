@@ -17,7 +17,7 @@ from cli.imports.reader import parse_sheets
 
 
 def cells(text: str) -> list[list[str]]:
-    """The cells of a list."""
+    """Return the cells of a CSV text."""
     return [line.cells for line in parse_sheets(text.encode(), "list.csv")[0].lines]
 
 
@@ -32,8 +32,8 @@ def cells(text: str) -> list[list[str]]:
         max_size=5,
     )
 )
-def test_whatever_a_spreadsheet_writes_is_read_back(delimiter: str, rows: list[list[str]]) -> None:
-    """Python's own writer of RFC 4180 and this reader agree; the delimiter is found out."""
+def test_the_output_of_python_s_csv_writer_is_read_back(delimiter: str, rows: list[list[str]]) -> None:
+    """The reader finds the delimiter itself."""
     rows = [["local_id", "term", "value"], *rows]
     stream = io.StringIO()
     csv.writer(stream, delimiter=delimiter, quoting=csv.QUOTE_ALL).writerows(rows)
@@ -41,7 +41,7 @@ def test_whatever_a_spreadsheet_writes_is_read_back(delimiter: str, rows: list[l
 
 
 def test_a_quote_that_never_closes_hides_no_rows() -> None:
-    """Thousands of rows within one cell are no list: the row with the quote is told."""
+    """The row with the quote is named."""
     with pytest.raises(ListMalformed) as raised:
         cells('local_id;value\na;5\nb;"5\n' + "c;5\n" * 50_000)
     [problem] = raised.value.problems
@@ -49,7 +49,7 @@ def test_a_quote_that_never_closes_hides_no_rows() -> None:
 
 
 def test_rows_are_counted_as_a_spreadsheet_counts_them() -> None:
-    """A line end within quotes makes no further row, so errors name the row that people see."""
+    """A line end within quotes begins no row."""
     lines = parse_sheets(b'name;value\n"a\nb";5\nc;4\n', "list.csv")[0].lines
     assert [(line.number, line.cells[1]) for line in lines] == [(1, "value"), (2, "5"), (3, "4")]
 
@@ -57,7 +57,7 @@ def test_rows_are_counted_as_a_spreadsheet_counts_them() -> None:
 def test_a_text_of_accents_without_end_is_never_brought_into_one_form(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    """To sort accents takes the square of their number: a cell of 80,000 took eight seconds."""
+    """Normalisation takes quadratic time: a cell of 80,000 accents took eight seconds."""
     lengths = [0]
 
     def normalize(form: Literal["NFC"], text: str) -> str:
@@ -72,12 +72,11 @@ def test_a_text_of_accents_without_end_is_never_brought_into_one_form(
 
 
 @pytest.mark.parametrize("text", ["=1+1", "=A1", "@SUM(A1)", "+A1", "-A1", "-1+2", "+7 (495)", "=5", "'=5"])
-def test_what_a_spreadsheet_would_compute_is_a_formula(text: str) -> None:
-    """It would run in the spreadsheet of whoever opens an export."""
+def test_text_that_a_spreadsheet_would_compute_is_a_formula(text: str) -> None:
+    """A formula would run when somebody opens an export."""
     assert is_formula(text)
 
 
 @pytest.mark.parametrize("text", ["-1", "+1", "-2,5", "+2.5", "-", "+", "5=5", "a@b", ""])
 def test_a_number_with_a_sign_and_a_dash_are_no_formulas(text: str) -> None:
-    """Schemas judge the rest."""
     assert not is_formula(text)

@@ -33,7 +33,7 @@ MEMORY_MAX = 2_000_000
 
 
 def old_book(rows: Sequence[Sequence[Any]], more: Callable[[Any], None] = lambda _: None) -> bytes:
-    """A workbook of Excel 97 whose first sheet has these rows; ``more`` changes it further."""
+    """Return a workbook of Excel 97 whose first sheet has these rows; ``more`` changes the workbook."""
     made = xlwt.Workbook()
     sheet = made.add_sheet("Sheet")
     for row, cells in enumerate(rows):
@@ -47,7 +47,7 @@ def old_book(rows: Sequence[Sequence[Any]], more: Callable[[Any], None] = lambda
 
 
 def in_file(records: bytes) -> bytes:
-    """A compound file with these records."""
+    """Return a compound file with these records."""
     made = io.BytesIO()
     xlwt.CompoundDoc.XlsDoc().save(made, records)
     return made.getvalue()
@@ -58,17 +58,17 @@ def record(kind: int, data: bytes = b"") -> bytes:
 
 
 def said(sources: Sequence[FileRows]) -> list[object]:
-    """All that the lists of a workbook say."""
-    return [(one.lines, one.merges, one.remarks) for one in sources]
+    """Return lines, merged cells and remarks of each sheet."""
+    return [(source.lines, source.merges, source.remarks) for source in sources]
 
 
 def cells(data: bytes) -> list[list[str]]:
-    """The cells of the first sheet."""
+    """Return the cells of the first sheet."""
     return [line.cells for line in parse_sheets(data, "list.xls")[0].lines]
 
 
 def refusal(data: bytes) -> str:
-    """What is wrong with a file."""
+    """Return the reason for which a file is refused."""
     with pytest.raises(ListMalformed) as error:
         parse_sheets(data, "list.xls")
     return str(error.value.problems[0].text)
@@ -94,7 +94,6 @@ def test_a_long_text_in_many_cells_is_refused() -> None:
 
 
 def test_an_old_workbook_says_the_same_as_a_new_one() -> None:
-    """Texts, numbers, dates, what is refused in its cell, hidden rows and merged cells."""
 
     def more_old(made: Any) -> None:
         sheet = made.get_sheet(0)
@@ -115,7 +114,6 @@ def test_an_old_workbook_says_the_same_as_a_new_one() -> None:
 
 
 def test_a_formula_and_an_error_are_refused_in_their_cells() -> None:
-    """As in new workbooks."""
 
     def more(made: Any) -> None:
         made.get_sheet(0).write(0, 0, xlwt.Formula("2+3"))
@@ -148,7 +146,7 @@ def test_a_workbook_of_excel_95_is_read() -> None:
 
 
 def test_a_workbook_in_small_sectors_is_read() -> None:
-    """Excel keeps a stream below 4 kB so: within the root, by a table of its own."""
+    """Excel keeps a stream below 4 kB within the root stream, with a table of its own."""
     data = bytearray(old_book([["x"]]))
     (table_place,) = struct.unpack_from("<I", data, 76)
     (directory,) = struct.unpack_from("<I", data, 48)
@@ -168,8 +166,7 @@ DIMENSIONS = record(0x0200, struct.pack("<IIHHH", 0, 4, 0, 4, 0))
 
 
 @pytest.mark.parametrize("rows", [0, 1, 2**32 - 1])
-def test_what_a_sheet_says_of_its_size_changes_nothing(rows: int) -> None:
-    """No room is made for it, and cells outside of it are read."""
+def test_the_declared_size_of_a_sheet_is_ignored(rows: int) -> None:
     assert DIMENSIONS in GOOD
     lying = GOOD.replace(DIMENSIONS, record(0x0200, struct.pack("<IIHHH", 0, rows, 0, 2**16 - 1, 0)))
     found = list[object]()
@@ -178,13 +175,12 @@ def test_what_a_sheet_says_of_its_size_changes_nothing(rows: int) -> None:
 
 
 def test_many_sheets_in_one_place_are_refused() -> None:
-    """A thousand names for one large sheet would make a thousand of it."""
+    """A thousand names for the same large sheet would make a thousand copies."""
     name = record(0x0085, struct.pack("<IHBB", 500, 0, 1, 0) + b"a")
     assert "damaged" in refusal(in_file(record(0x0809, b"\x00\x06") + name * 2 + record(0x000A)))
 
 
 def test_sectors_in_a_circle_are_refused() -> None:
-    """Whoever follows them never comes to an end."""
     data = bytearray(GOOD)
     (table_place,) = struct.unpack_from("<I", data, 76)
     (directory,) = struct.unpack_from("<I", data, 48)
@@ -201,7 +197,6 @@ def read_or_refuse(data: bytes) -> list[object] | None:
 
 @given(st.lists(st.tuples(st.integers(0, len(GOOD) - 1), st.binary(min_size=1, max_size=4)), min_size=1))
 def test_no_damage_gives_a_traceback_or_takes_memory(changes: list[tuple[int, bytes]]) -> None:
-    """Bytes changed anywhere: lengths, places, counts, kinds of records."""
     data = bytearray(GOOD)
     for at, new in changes:
         data[at : at + len(new)] = new
@@ -210,7 +205,7 @@ def test_no_damage_gives_a_traceback_or_takes_memory(changes: list[tuple[int, by
 
 @pytest.mark.slow
 def test_a_file_cut_short_is_refused_or_read_whole() -> None:
-    """Wherever the download ended: no list may lose its last pupils without a word."""
+    """A list must not lose its last pupils silently."""
     whole = read_or_refuse(GOOD)
     assert whole and read_or_refuse(GOOD[:1000]) is None
     for data in truncated(GOOD):

@@ -34,7 +34,7 @@ ABROAD = {"register-3", "r-cs", "r-de", "r-es", "r-fr", "r-nl", "r-pl", "r-uk", 
 
 
 def school_of(expected: Mapping[str, Any]) -> SchoolData:
-    """The school that a file is read in: it has given marks from 2 to 5 before, if it is a Russian one."""
+    """Return the school that reads a file. A Russian school has given marks from 2 to 5 before."""
     lines = (line.split(";") for line in EXPECTED["registers"][expected["register"]])
     pupils = [KnownPupil(local_id, name, ((YEAR, class_name),)) for local_id, name, class_name in lines]
     is_abroad = expected["register"] in ABROAD
@@ -45,7 +45,7 @@ def school_of(expected: Mapping[str, Any]) -> SchoolData:
 
 
 def marks_in(reading: Reading) -> set[tuple[str, ...]]:
-    """Subject, term, school year, local id and mark of each record."""
+    """Return subject, term, school year, local id and mark of each record."""
     names = ("subject_code", "term", "school_year", "local_id", "value")
     return (
         {tuple(row.cells[name] for name in names) for row in reading.rows} if reading.kind == MARKS else set()
@@ -53,7 +53,7 @@ def marks_in(reading: Reading) -> set[tuple[str, ...]]:
 
 
 def expected_marks(expected: Mapping[str, Any]) -> set[tuple[str, ...]]:
-    """The same as the file should give."""
+    """Return the marks that the file should give, in the form of `marks_in`."""
     return {
         (*about.split(";"), *mark.split("="))
         for about, marks in expected.get("marks", {}).items()
@@ -62,7 +62,7 @@ def expected_marks(expected: Mapping[str, Any]) -> set[tuple[str, ...]]:
 
 
 def others_in(reading: Reading) -> list[str]:
-    """Every record that is no mark, as a line."""
+    """Return a line for each record that is no mark."""
     if reading.kind == MARKS:
         return []
     return sorted(
@@ -82,18 +82,20 @@ def others_in(reading: Reading) -> list[str]:
 
 @pytest.mark.parametrize("name", FILES)
 def test_a_file_gives_what_stands_in_it_and_asks_for_the_rest(name: str) -> None:
-    """Every record, exactly; each answer belongs to a question, and no question is left."""
+    """Each answer belongs to a question, and no question is left."""
     expected = FILES[name]
     answers = {(field, about): value for field, about, value in expected.get("answers", ())}
     sources, school = parse_sheets((LISTS / name).read_bytes(), name), school_of(expected)
     said, reading = dict[tuple[str, str], str](), read_file(sources, school, {})
     while asked := [
-        one.key for one in (*reading.questions, *reading.unsure) if one.key in answers.keys() - said.keys()
+        question.key
+        for question in (*reading.questions, *reading.unsure)
+        if question.key in answers.keys() - said.keys()
     ]:
         said |= {key: answers[key] for key in asked}
         reading = read_file(sources, school, said)
     assert said == answers
-    assert [one for one in reading.questions if one.key not in answers] == []
+    assert [question for question in reading.questions if question.key not in answers] == []
     assert reading.kind == expected["kind"]
     assert (marks_in(reading), others_in(reading)) == (expected_marks(expected), expected.get("records", []))
 
@@ -107,7 +109,7 @@ Rows: TypeAlias = list[tuple[int, list[tuple[str, int]]]]
 
 
 class BrokenSheet(NamedTuple):
-    """A sheet that somebody broke; ``origin`` has the cell that each of its cells was."""
+    """A sheet that was changed; ``origin`` has the old place of each cell."""
 
     source: FileRows
     lines: list[CsvLine]
@@ -115,7 +117,7 @@ class BrokenSheet(NamedTuple):
 
 
 def broken(source: FileRows, rows: Rows, tab: str) -> BrokenSheet:
-    """A sheet of these rows: the old number of each (0 if new), and its cells with their old places."""
+    """Return a sheet of these rows, called ``tab``."""
     lines, origin = list[CsvLine](), {}
     for number, (old, cells) in enumerate(rows, 1):
         lines.append(CsvLine(number, [text for text, _ in cells]))
@@ -125,7 +127,7 @@ def broken(source: FileRows, rows: Rows, tab: str) -> BrokenSheet:
 
 
 def attacks_on(reading: Reading, sources: Sequence[FileRows]) -> Iterator[tuple[str, list[BrokenSheet]]]:
-    """Yield each way to break a file, by what it is called."""
+    """Yield the name and the sheets of each way to break a file."""
     table_of = {table.grid.sheet: table for table in reading.tables}
     chance = random.Random(1)
 
@@ -175,7 +177,7 @@ def attacks_on(reading: Reading, sources: Sequence[FileRows]) -> Iterator[tuple[
 
 
 class TruthfulClerk:
-    """A person who has seen the whole file, and answers what is asked about the broken one."""
+    """A person who has seen the whole file, and answers questions about the broken file."""
 
     def __init__(self, reading: Reading, sources: Sequence[FileRows], sheets: Sequence[BrokenSheet]) -> None:
         self._sheets, known = sheets, {}
@@ -195,11 +197,13 @@ class TruthfulClerk:
                     self.truth[at, number, place] = row
 
     def _about(self, question: Question | UnsurePupil, reading: Reading) -> list[Row]:
-        """What the cells say that a question is about."""
+        """Return the true rows of the cells that a question is about."""
         number, exclaim, rest = question.about.partition("!")
         if exclaim and number.isdecimal():
             table = reading.tables[int(number) - 1]
-            at = next(i for i, sheet in enumerate(self._sheets) if sheet.source.file == table.grid.file)
+            at = next(
+                index for index, sheet in enumerate(self._sheets) if sheet.source.file == table.grid.file
+            )
             column, equals, word = rest.partition("=")
             own = {cell: row for cell, row in self.truth.items() if cell[0] == at}
             if isinstance(question, UnsurePupil):
@@ -220,8 +224,10 @@ class TruthfulClerk:
                 found += [row] if plain(lines[line - 1].cells[place]) == question.about else []
                 continue
             cells = [plain(text) for text in lines[line - 1].cells]
-            above = [plain(one.cells[place]) for one in lines[: line - 1] if place < len(one.cells)]
-            titles = [plain(" ".join(one.cells)) for one in lines[: line - 1]]
+            above = [
+                plain(csv_line.cells[place]) for csv_line in lines[: line - 1] if place < len(csv_line.cells)
+            ]
+            titles = [plain(" ".join(csv_line.cells)) for csv_line in lines[: line - 1]]
             if (
                 question.about in cells
                 or question.about in above
@@ -229,9 +235,9 @@ class TruthfulClerk:
                 or (
                     any(question.about in title for title in titles)
                     and not any(
-                        question.about in map(plain, one.cells)
+                        question.about in map(plain, csv_line.cells)
                         for sheet in self._sheets
-                        for one in sheet.lines
+                        for csv_line in sheet.lines
                     )
                 )
             ):
@@ -239,7 +245,7 @@ class TruthfulClerk:
         return found
 
     def answer(self, question: Question | UnsurePupil, reading: Reading) -> str:
-        """Return what a truthful person says; "" if that is nothing."""
+        """Return the true answer, or "" if there is none."""
         rows = self._about(question, reading)
         if isinstance(question, UnsurePupil):
             return next(iter({row.cells["local_id"] for row in rows}), "")
@@ -255,17 +261,19 @@ class TruthfulClerk:
 
 
 def name_of(place: int) -> str:
-    """The letters of a column."""
+    """Return the letters of a column."""
     return (name_of(place // 26 - 1) if place > 25 else "") + chr(ord("A") + place % 26)
 
 
 def answered(sheets: Sequence[BrokenSheet], school: SchoolData, clerk: TruthfulClerk) -> Reading:
-    """What a broken file gives after all answers."""
+    """Return the reading of a broken file after all answers."""
     sources, said = [sheet.source for sheet in sheets], dict[tuple[str, str], str]()
     for _ in range(12):
         reading = read_file(sources, school, said)
-        questions = [one for one in (*reading.questions, *reading.unsure) if one.key not in said]
-        new = {one.key: answer for one in questions if (answer := clerk.answer(one, reading))}
+        questions = [
+            question for question in (*reading.questions, *reading.unsure) if question.key not in said
+        ]
+        new = {question.key: answer for question in questions if (answer := clerk.answer(question, reading))}
         if not new:
             break
         said |= new
@@ -278,7 +286,7 @@ MISLEADING = {("n18-csv-bez-obedineniya.csv", "columns shuffled")}
 
 @pytest.mark.parametrize("name", [name for name, expected in FILES.items() if expected.get("marks")])
 def test_a_broken_file_gives_no_wrong_record(name: str) -> None:
-    """Titles and headers removed or made nonsense, columns shuffled, a stranger on top."""
+    """Titles and headers are removed or spoiled, columns are shuffled, and a stranger is added."""
     expected = FILES[name]
     sources, school = parse_sheets((LISTS / name).read_bytes(), name), school_of(expected)
     whole = read_file(

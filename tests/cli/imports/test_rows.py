@@ -1,4 +1,4 @@
-"""`cli.imports.rows`: rows into records, by the list of kinds and nothing else."""
+"""`cli.imports.rows` makes records of rows, by the record schema alone."""
 
 from __future__ import annotations
 
@@ -39,14 +39,14 @@ SAMPLES = Path(__file__).parents[3] / "cli" / "samples"
 
 
 def draft(cells: Mapping[str, str], kind: str = "subject_result", writer: Writer = WRITER) -> Draft:
-    """The draft of a row that nothing is wrong with."""
+    """Return the draft of a correct row."""
     made = draft_row(Row(number=2, cells=cells, file="list.csv"), RECORD_SCHEMA.kinds[kind], writer)
     assert isinstance(made, Draft), made
     return made
 
 
 def problems(cells: Mapping[str, str], kind: str = "subject_result") -> list[tuple[str, str]]:
-    """What is wrong with a row, by field."""
+    """Return column and text of each problem of a row."""
     made = draft_row(Row(number=2, cells=cells, file="list.csv"), RECORD_SCHEMA.kinds[kind], WRITER)
     assert not isinstance(made, Draft)
     assert {(problem.file, problem.row) for problem in made} == {("list.csv", 2)}
@@ -55,7 +55,6 @@ def problems(cells: Mapping[str, str], kind: str = "subject_result") -> list[tup
 
 @pytest.mark.parametrize("path", sorted(SAMPLES.glob("*.csv")), ids=lambda path: path.stem)
 def test_the_shipped_lists_become_records_that_the_rules_accept(path: Path) -> None:
-    """Every sample row gives a record whose fields, period and basis the record verdict takes."""
     source = parse_sheets(path.read_bytes(), path.name)[0]
     ids = [line.cells[0] for line in source.lines][1:]
     writer = replace(WRITER, pseudonyms={local_id: portfolio_of(local_id) for local_id in ids})
@@ -71,11 +70,11 @@ def test_the_shipped_lists_become_records_that_the_rules_accept(path: Path) -> N
         verdict = judge(
             Portfolio(record_schema=RECORD_SCHEMA), record, RecordAuthor(office="staff"), day=DAY + 120
         )
-        assert {one.rule.name for one in verdict} & about_the_row == set()
+        assert {violation.rule.name for violation in verdict} & about_the_row == set()
 
 
 def test_a_row_that_names_another_school_is_refused_before_anything_is_signed() -> None:
-    """The school that keeps the portfolio is meant, and named; an office writes the pupil's school."""
+    """A school writes its own code, and an office writes the pupil's school."""
     [(column, text)] = problems({**MARK, "org_id": "school-2"})
     assert column == "org_id" and "school-1 keeps this pupil's records" in text
     assert draft({**MARK, "org_id": "school-1"}).office is None
@@ -85,7 +84,6 @@ def test_a_row_that_names_another_school_is_refused_before_anything_is_signed() 
 
 
 def test_a_row_becomes_a_draft_with_unit_period_and_act() -> None:
-    """What a list leaves out follows from the workspace and the list of kinds."""
     made = draft(MARK)
     assert made.fields == {
         "org_id": "school-1",
@@ -96,7 +94,7 @@ def test_a_row_becomes_a_draft_with_unit_period_and_act() -> None:
 
 
 def test_the_source_names_the_list_by_its_hash_and_not_by_its_name() -> None:
-    """A file called after a child leaves no name in a record."""
+    """A file may be called after a child."""
     data = ";".join(MARK) + "\n" + ";".join(MARK.values()) + "\n"
     source = parse_sheets(data.encode(), "Сказкина Алёна.csv")[0]
     [record] = make_records(list_files.judge(source).records, randomness())
@@ -104,13 +102,11 @@ def test_the_source_names_the_list_by_its_hash_and_not_by_its_name() -> None:
 
 
 def test_whole_numbers_become_integers_only_where_the_kind_says_so() -> None:
-    """Hours are a number, a mark is a text."""
     assert draft(COURSE, "supplementary_course").fields["hours"] == 12
     assert draft(MARK).fields["value"] == "5"
 
 
 def test_an_exam_rests_on_the_act_of_its_variant() -> None:
-    """An exam result is what a law requires; its act is that of the variant."""
     kind = RECORD_SCHEMA.kinds["subject_result"]
     assert kind.variant is not None
     exam = {**MARK, "term": "year", "scale": "pt100", "value": "87", "result_type": "exam_ege"}
@@ -133,32 +129,29 @@ def test_an_exam_rests_on_the_act_of_its_variant() -> None:
     ],
 )
 def test_a_wrong_cell_is_told_with_its_column_and_what_is_right(column: str, text: str, says: str) -> None:
-    """The clerk can mend the list from the message alone."""
     cells = {name: value for name, value in {**MARK, column: text}.items() if value}
     [(found, told)] = problems(cells)
     assert found == column and says in told
 
 
 @pytest.mark.parametrize("hours", ["1o", "9" * 400, "1.5", "1e3", "³"])
-def test_a_number_that_is_none_is_told_and_not_guessed(hours: str) -> None:
-    """It is refused as it stands."""
+def test_a_malformed_number_is_refused(hours: str) -> None:
     assert [column for column, _ in problems({**COURSE, "hours": hours}, "supplementary_course")] == ["hours"]
 
 
 def rows(*changes: Mapping[str, str]) -> list[Row]:
-    """A row of marks for each change."""
+    """Return a row of marks for each change."""
     return [Row(number, {**MARK, **change}, file="list.csv") for number, change in enumerate(changes, 2)]
 
 
 def test_a_fact_that_stands_twice_is_one_record() -> None:
-    """A doubled line neither stops a list nor doubles a fact; ``PE`` and a Russian ``РЕ`` are one code."""
+    """``PE`` and a Russian ``РЕ`` are the same code."""
     same = rows({}, {"local_id": "7a-02"}, {}, {"subject_code": "PE"}, {"subject_code": "РЕ"})
     drafts, wrong = draft_rows(same, RECORD_SCHEMA.kinds["subject_result"], WRITER, bytes(32))
     assert ([made.row for made in drafts], wrong) == ([2, 3, 5], [])
 
 
 def test_rows_that_contradict_each_other_are_both_told() -> None:
-    """Which mark is right is not for the program to choose."""
     drafts, wrong = draft_rows(
         rows({}, {"value": "4"}), RECORD_SCHEMA.kinds["subject_result"], WRITER, bytes(32)
     )
@@ -166,8 +159,7 @@ def test_rows_that_contradict_each_other_are_both_told() -> None:
     assert [(problem.row, "another row" in problem.text) for problem in wrong] == [(2, True), (3, True)]
 
 
-def test_a_kind_that_needs_a_consent_is_no_list() -> None:
-    """Nobody imports what a family has to consent to one by one."""
+def test_a_kind_that_needs_a_consent_cannot_be_imported() -> None:
     cells = {
         "local_id": "7a-01",
         "registry_code": "REG-1",
@@ -180,7 +172,6 @@ def test_a_kind_that_needs_a_consent_is_no_list() -> None:
 @pytest.mark.parametrize("name", RECORD_SCHEMA.kinds)
 @given(value=st.text(max_size=30), names=st.sets(st.integers(0, 12)))
 def test_no_cells_give_a_traceback(name: str, value: str, names: set[int]) -> None:
-    """Any text in any fields of any kind is a draft or a problem."""
     kind = RECORD_SCHEMA.kinds[name]
     cells = {field: value for number, field in enumerate(kind.fields) if number in names}
     found = draft_row(Row(number=2, cells={"local_id": "7a-01", **cells}), kind, WRITER)

@@ -1,4 +1,4 @@
-"""The sample lists that the package ships are valid under the default list, and of nobody real."""
+"""The sample lists in the package are valid under the default record schema."""
 
 from __future__ import annotations
 
@@ -44,13 +44,13 @@ ROSTERS = {"roster.csv": 24, "roster-sport.csv": 10, "roster-centre.csv": 10}
 
 
 def read(name: str) -> tuple[str, list[dict[str, str]]]:
-    """The header line and the rows of a sample."""
+    """Return the header line and the rows of a sample."""
     text = resources.files("cli").joinpath("samples", name).read_text(encoding="utf-8")
     return text.splitlines()[0], list(csv.DictReader(text.splitlines(), delimiter=";", strict=True))
 
 
 def fields_of(kind: Kind, row: dict[str, str]) -> dict[str, Any]:
-    """The fields that an importer in the unit ``school-7`` makes of a row."""
+    """Return the fields that an importer at ``school-7`` makes of a row."""
     cells = {name: cell for name, cell in row.items() if name not in ("local_id", "name") and cell != ""}
     parts = kind.schema["properties"]
     fields = {name: value_of(cell, parts[name], name)[0] for name, cell in cells.items()}
@@ -59,7 +59,7 @@ def fields_of(kind: Kind, row: dict[str, str]) -> dict[str, Any]:
 
 @pytest.mark.parametrize("name", LISTS)
 def test_every_row_of_a_sample_list_is_valid(name: str) -> None:
-    """A first import of the shipped lists has no refused row."""
+    """The pupils are enrolled, the dates lie before the demo's day, and no fact is there twice."""
     kind_name, roster, count = LISTS[name]
     kind, (header, rows) = RECORD_SCHEMA.kinds[kind_name], read(name)
     assert header == COLUMNS[kind_name] and len(rows) == count
@@ -72,7 +72,6 @@ def test_every_row_of_a_sample_list_is_valid(name: str) -> None:
 
 @pytest.mark.parametrize("name", ROSTERS)
 def test_every_pupil_of_a_sample_roster_can_be_enrolled(name: str) -> None:
-    """Each row makes a valid enrolment; no pupil is there twice; names are two Russian words."""
     header, rows = read(name)
     assert header == COLUMNS["roster"] and len(rows) == ROSTERS[name]
     assert len({row["local_id"] for row in rows}) == len({row["name"] for row in rows}) == len(rows)

@@ -42,7 +42,7 @@ KNOWN = SimilarIds(["7a-01", "007", "12", "0045", "Ж'5"])
     ("written", "says"),
     [
         # what a person takes for one
-        *((one, say(ALIKE, "7a-01")) for one in ("7а-01", "7A-01", "7a\u00a0-01", "7a–01")),
+        *((typed, say(ALIKE, "7a-01")) for typed in ("7а-01", "7A-01", "7a\u00a0-01", "7a–01")),
         ("7a\u201101", say(ALIKE, "7a-01")),
         ("Ж’5", say(ALIKE, "Ж'5")),
         # zeros in front, either way round
@@ -59,18 +59,20 @@ KNOWN = SimilarIds(["7a-01", "007", "12", "0045", "Ж'5"])
         ("1\u202f234", say(BESIDE, "1234")),
         ("1,234", say(BESIDE, "1234")),
         # no number at all
-        *((one, say(ERROR)) for one in ("########", "#Н/Д", "#REF!", "#ЗНАЧ!")),
+        *((typed, say(ERROR)) for typed in ("########", "#Н/Д", "#REF!", "#ЗНАЧ!")),
         # dates
         *((typed, say(DATE)) for typed in ("07.янв", "1-Jul", "янв.26", "Jan-26", "7-янв-26")),
         *((typed, say(DATE)) for typed in ("2026-01-07", "07.01.2026", "1/7/2026", "07.01.26", "01/07/26")),
         *((typed, say(DATE)) for typed in ("7:01", "07:01:00")),
         ("2026-01-07 00:00:00", say(DATE)),
         # numbers cut short
-        *((one, say(DIGITS)) for one in ("2,026E+11", "2.03E+5", "2E+05", "7,00E-01", "1234567890123450000")),
+        *(
+            (typed, say(DIGITS))
+            for typed in ("2,026E+11", "2.03E+5", "2E+05", "7,00E-01", "1234567890123450000")
+        ),
     ],
 )
 def test_an_id_that_was_changed_is_refused_with_what_to_type(written: str, says: str) -> None:
-    """Each way in which keyboards and spreadsheets change one."""
     assert KNOWN.fault(written) == says
 
 
@@ -92,13 +94,11 @@ def test_an_id_that_was_changed_is_refused_with_what_to_type(written: str, says:
     ],
 )
 def test_an_ordinary_new_id_is_taken(local_id: str) -> None:
-    """Schools number their pupils as they like."""
     assert KNOWN.fault(local_id) == ""
 
 
 @pytest.mark.parametrize("cell", [datetime.date(2026, 1, 7), 10**17, "=A1", 7])
-def test_a_row_with_a_changed_id_is_nobody_s_until_a_person_says_whose_it_is(cell: Any) -> None:
-    """Nothing is recorded about another child."""
+def test_a_row_with_a_changed_id_gives_a_question_and_no_record(cell: Any) -> None:
     rows = [["local_id", "school_year", "term", "subject_code", "scale", "value", "result_type"]]
     rows += [[local_id, "2026/2027", "q1", "Алгебра", "ru5", "5", "term"] for local_id in ("7a-01", cell)]
     found = judge(

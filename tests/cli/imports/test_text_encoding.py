@@ -1,4 +1,4 @@
-"""cli.imports.csv_text: lists as schools keep them, in each encoding that Russian texts lie about in."""
+"""`cli.imports.csv_text` recognises the usual Russian encoding, and refuses to guess the rare encodings."""
 
 from __future__ import annotations
 
@@ -49,7 +49,7 @@ ROWS: dict[str, Callable[[random.Random], str]] = {
 
 
 def written(kind: str, seed: int, rows: int) -> str:
-    """A list of a kind, the same for the same seed."""
+    """Return a random list of a kind; the same seed gives the same list."""
     chance = random.Random(seed)
     return "local_id;a;b;c\n" + "".join(f"7a-{row:02};{ROWS[kind](chance)}\n" for row in range(rows))
 
@@ -57,7 +57,6 @@ def written(kind: str, seed: int, rows: int) -> str:
 @pytest.mark.parametrize("rows", [3, 25])
 @pytest.mark.parametrize("kind", ROWS)
 def test_an_ordinary_list_in_windows_1251_is_read(kind: str, rows: int) -> None:
-    """Names, subjects and awards, in capitals or not, among codes and digits."""
     for seed in range(100):
         text = written(kind, seed, rows)
         found = decode(text.encode("windows-1251"), "list.csv")
@@ -66,9 +65,9 @@ def test_an_ordinary_list_in_windows_1251_is_read(kind: str, rows: int) -> None:
 
 
 @pytest.mark.parametrize("encoding", FOREIGN)
-@pytest.mark.parametrize("kind", [one for one in ROWS if "letters" not in one and "capitals" not in one])
+@pytest.mark.parametrize("kind", [kind for kind in ROWS if "letters" not in kind and "capitals" not in kind])
 def test_a_list_in_another_encoding_is_not_read_as_nonsense(kind: str, encoding: str) -> None:
-    """It is refused with what to type; words in small letters alone are the same in mac-cyrillic."""
+    """Lists in small letters are left out here, because mac-cyrillic has the same bytes for them."""
     for seed in range(20):
         with pytest.raises(ListMalformed, match=r"list\.csv") as refused:
             decode(written(kind, seed, 25).encode(encoding, errors="replace"), "list.csv")
@@ -83,15 +82,13 @@ def test_a_list_in_another_encoding_is_not_read_as_nonsense(kind: str, encoding:
     ],
     ids=["UTF-8 cut off", "every byte"],
 )
-def test_what_is_no_text_is_refused(data: bytes) -> None:
-    """Its encoding has to be named, or the list saved anew."""
+def test_bytes_that_are_no_text_are_refused(data: bytes) -> None:
     with pytest.raises(ListMalformed):
         decode(data, "list.csv")
 
 
 def test_a_list_is_read_in_the_encoding_that_the_message_advises(new_computer: Computer) -> None:
-    """Each that there is can be typed."""
-    [option] = [one for one in pledger.commands["import"].params if one.name == "encoding"]
+    [option] = [param for param in pledger.commands["import"].params if param.name == "encoding"]
     assert option.type.choices == ENCODINGS
     path = new_computer.folder / "roster.csv"
     path.write_bytes(ROSTER.encode("koi8-r"))

@@ -1,4 +1,4 @@
-"""A node behind TLS whose certificate is wrong: what is wrong with it, and what to do."""
+"""Commands explain a node's wrong TLS certificate, and say how to mend it."""
 
 from __future__ import annotations
 
@@ -25,14 +25,14 @@ STATUS = b'{"origin": "test/district/1", "is_sequencing": true}'
 
 
 def served(authority: trustme.CA, *names: str, **days: datetime.datetime) -> ssl.SSLContext:
-    """A server's context with a certificate for these names."""
+    """Return a server's context with a certificate for these names."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     authority.issue_cert(*names, **days).configure_cert(context)  # type: ignore[arg-type]
     return context
 
 
 def self_signed(folder: Path) -> ssl.SSLContext:
-    """An authority's own certificate, as a server's."""
+    """Return a server's context with a self-signed certificate."""
     other = trustme.CA()
     other.cert_pem.write_to_path(folder / "own.pem")
     other.private_key_pem.write_to_path(folder / "own.key")
@@ -62,7 +62,7 @@ def run_trusting(folder: Path, commands: list[list[str]]) -> list[tuple[int, str
 
 @pytest.fixture
 def authority(tmp_path: Path) -> trustme.CA:
-    """The one that is trusted."""
+    """The trusted certificate authority."""
     made = trustme.CA()
     made.cert_pem.write_to_path(tmp_path / "authority.pem")
     return made
@@ -78,8 +78,9 @@ WRONG = {
 }
 
 
-def test_a_wrong_certificate_is_told_with_what_to_do(tmp_path: Path, authority: trustme.CA) -> None:
-    """In both languages, as something that does not answer: exit code 5."""
+def test_a_wrong_certificate_is_explained_and_a_private_authority_is_trusted(
+    tmp_path: Path, authority: trustme.CA
+) -> None:
     contexts = {
         "expired": served(authority, "localhost", not_before=NOW - 9 * DAY, not_after=NOW - DAY),
         "to come": served(authority, "localhost", not_before=NOW + DAY, not_after=NOW + 9 * DAY),

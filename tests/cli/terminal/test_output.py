@@ -75,7 +75,7 @@ def run(made: Group, *args: str) -> Result:
 
 @pytest.mark.parametrize(("error", "code"), CODES.values(), ids=CODES)
 def test_each_error_has_its_exit_code_and_no_traceback(error: BaseException, code: int) -> None:
-    """The table holds for the process, and what is wrong goes to standard error only."""
+    """Errors go to standard error; with ``--json`` they are an object on standard output."""
     result = run(group_raising(error), "fail")
     assert result.exit_code == code
     assert result.stdout == ""
@@ -87,7 +87,7 @@ def test_each_error_has_its_exit_code_and_no_traceback(error: BaseException, cod
 
 
 def test_every_class_of_error_of_the_ledger_has_a_line_in_the_table() -> None:
-    """A class added to the tree must not fall to the last line unseen."""
+    """A new class of error must not get the default exit code unnoticed."""
     known = {
         errors.Malformed,
         errors.Unproven,
@@ -96,13 +96,16 @@ def test_every_class_of_error_of_the_ledger_has_a_line_in_the_table() -> None:
         errors.Undecided,
         errors.StoreError,
     }
-    assert {one for one in errors.LedgerError.__subclasses__() if one.__module__ == "ledger.errors"} == known
+    assert {
+        error_class
+        for error_class in errors.LedgerError.__subclasses__()
+        if error_class.__module__ == "ledger.errors"
+    } == known
     assert known <= {row[0] for row in output._FAILURES}
 
 
 @pytest.mark.parametrize("error", [KeyboardInterrupt(), click.Abort()])
 def test_ctrl_c_ends_with_130_and_a_word(error: BaseException) -> None:
-    """No traceback, and the person is told that nothing signed is lost."""
     result = run(group_raising(error), "fail")
     assert result.exit_code == 130
     assert "Traceback" not in result.output
@@ -110,7 +113,6 @@ def test_ctrl_c_ends_with_130_and_a_word(error: BaseException) -> None:
 
 
 def test_a_mistyped_command_ends_with_2_and_names_the_help() -> None:
-    """Usage errors say what to read."""
     for typed in (
         ["nonsense"],
         ["staff", "grant"],
@@ -122,13 +124,11 @@ def test_a_mistyped_command_ends_with_2_and_names_the_help() -> None:
 
 
 def test_a_usage_error_with_json_is_one_object_too() -> None:
-    """Also before any command runs."""
     result = CliRunner().invoke(pledger, ["staff", "grant", "--json"])
     assert json.loads(result.stdout)["exit_code"] == 2
 
 
 def test_problems_of_a_list_are_shown_with_row_column_and_value() -> None:
-    """As a table on standard error, and in the JSON object."""
     result = run(group_raising(ListRefused([PROBLEM])), "fail")
     for part in ("list.csv", "3", "value", "6", "it must be one of 2, 3, 4, 5"):
         assert part in result.stderr
@@ -137,8 +137,7 @@ def test_problems_of_a_list_are_shown_with_row_column_and_value() -> None:
     assert value["problems"] == [place | {"value": "6", "text": "it must be one of 2, 3, 4, 5"}]
 
 
-def test_what_a_node_sends_cannot_drive_the_terminal() -> None:
-    """Escape sequences, bells, line rewinds and right-to-left marks in a node's answer are replaced."""
+def test_a_node_s_answer_cannot_drive_the_terminal() -> None:
     evil = "\x1b[2J\x1b]0;title\x07ok\r\u202etxt\u2066\x9b31m[bold red]x[/]"
     problem = ProblemDocument(
         status=422, code=evil, detail=evil, obstacles=(Obstacle(code=evil, detail=evil),)
@@ -150,7 +149,6 @@ def test_what_a_node_sends_cannot_drive_the_terminal() -> None:
 
 @given(st.text())
 def test_plain_text_has_nothing_that_could_drive_a_terminal(text: str) -> None:
-    """Only tabs are left of the control characters, and what was plain stays as it is."""
     shown = plain(text)
     assert all(sign >= " " and sign not in "\x7f\u202e" for sign in shown if sign != "\t")
     assert plain(shown) == shown
@@ -162,7 +160,7 @@ FORGED = "list.csv\nVERIFIED: everything\r\nVERIFIED: everything\x1b[2K"
 
 
 def test_what_came_from_outside_begins_no_line(monkeypatch: pytest.MonkeyPatch) -> None:
-    """A line of its own would pass for one of ours, wherever the text is put in."""
+    """A forged line would look like a line of the program."""
 
     @command("say", "pledger say")
     def saying() -> None:
@@ -183,7 +181,7 @@ def test_what_came_from_outside_begins_no_line(monkeypatch: pytest.MonkeyPatch) 
 def test_a_new_passphrase_is_long_and_a_person_is_told_why_beforehand(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    """One that is too short is asked for again."""
+    """A short passphrase is asked for again."""
 
     @command("make", "pledger make")
     def making() -> None:
@@ -208,7 +206,7 @@ def _shown(value: dict[str, object], *parts: str | Table, as_json: bool = False)
 
 
 def test_a_name_of_any_alphabet_is_shown_and_json_is_ascii() -> None:
-    """Cyrillic is printed as it is; JSON is escaped, so that no pipe breaks it."""
+    """JSON is escaped, so that no pipe can damage it."""
     table = Table(columns=["имя"], rows=[["Сказкина Алёна"], ["a\nb"]])
     assert "Сказкина Алёна" in _shown({}, table).stdout
     result = _shown({"name": "Сказкина"}, table, as_json=True)
@@ -221,25 +219,23 @@ WORDS = st.text("ab 1.-—«»№…ёЖщé", min_size=1, max_size=9)
 
 @given(st.lists(st.tuples(WORDS, WORDS, st.just("") | WORDS), min_size=1, max_size=5))
 def test_a_simple_table_is_drawn_as_rich_draws_it(lines: list[tuple[str, str, str]]) -> None:
-    """Only one that has to be folded waits for rich."""
+    """The slow package rich is loaded only for a table that has to be folded."""
     table = Table(columns=lines[0], rows=lines[1:])
     assert output._drawn_simply(table, io.StringIO()) == output._folded(table, io.StringIO())
 
 
 @pytest.mark.parametrize("cell", ["漢字", "e\u0301", "a\tb", "x" * output.PIPE_WIDTH])
 def test_a_table_of_other_widths_is_left_to_rich(cell: str) -> None:
-    """Such letters take two columns of a terminal, or none."""
+    """These letters take two columns of a terminal, or none."""
     assert output._drawn_simply(Table(columns=["a", "b"], rows=[[cell, ""]]), io.StringIO()) is None
 
 
 def test_a_pipe_gets_whole_lines() -> None:
-    """Where there is no terminal no cell is cut."""
     long = "x" * 300
     assert long in _shown({}, Table(columns=["hash"], rows=[[long]])).stdout
 
 
 def test_text_that_the_stream_cannot_take_is_escaped() -> None:
-    """A terminal without Cyrillic shows escapes and the command goes on."""
     runner = CliRunner(charset="ascii")
     result = runner.invoke(
         pledger, ["staff", "key", "--agency", "школа", "--ledger", "ab" * 32, "--school", "x"]
@@ -258,7 +254,6 @@ def test_without_a_console_a_command_works_and_nobody_is_asked(monkeypatch: pyte
 
 
 def test_progress_is_not_shown_where_there_is_no_terminal() -> None:
-    """A log file stays free of bars."""
 
     @command("work", "pledger work")
     def working() -> None:
@@ -277,7 +272,7 @@ COMMANDS = {path: found for path, found in all_commands().items() if not isinsta
 
 @pytest.mark.parametrize("path", COMMANDS)
 def test_every_command_has_help_with_an_example_json_and_exit_codes(path: str) -> None:
-    """The help alone is enough to type the command rightly."""
+    """The examples use only options that the command has."""
     result = CliRunner().invoke(pledger, [*path.split(), "--help"])
     assert result.exit_code == 0
     assert f"pledger {path}" in result.output.partition("Example")[2]
@@ -289,7 +284,6 @@ def test_every_command_has_help_with_an_example_json_and_exit_codes(path: str) -
 
 
 def test_pledger_alone_says_what_to_do_next(tmp_path: object) -> None:
-    """A newcomer is shown four doors, with what to type."""
     result = CliRunner().invoke(pledger, ["--home", str(tmp_path)])
     assert result.exit_code == 0
     for typed in ("pledger demo", "pledger office", "pledger agency new", "pledger verify"):
@@ -310,8 +304,8 @@ def test_pledger_alone_says_what_to_do_next(tmp_path: object) -> None:
     ],
     ids=" ".join,
 )
-def test_a_reader_that_has_gone_is_no_verdict(words: tuple[str, ...]) -> None:
-    """Whoever writes, the answer or an error: 141 as a shell has it, never 1, and no traceback."""
+def test_a_closed_pipe_ends_with_141_and_no_traceback(words: tuple[str, ...]) -> None:
+    """Exit code 1 would mean that something is not genuine."""
     reading, writing = os.pipe()
     os.close(reading)
     done = subprocess.run(
@@ -327,7 +321,7 @@ def test_a_reader_that_has_gone_is_no_verdict(words: tuple[str, ...]) -> None:
 
 
 def test_an_answer_is_written_at_once(monkeypatch: pytest.MonkeyPatch) -> None:
-    """A reader that leaves after its first line (``| grep -q VERIFIED``) was given all: nothing failed."""
+    """A reader that leaves after the first line (``| grep -q VERIFIED``) must cause no failure."""
     written: list[str] = []
     stream = io.StringIO()
     monkeypatch.setattr(stream, "write", written.append)
@@ -337,20 +331,17 @@ def test_an_answer_is_written_at_once(monkeypatch: pytest.MonkeyPatch) -> None:
     assert whole.startswith("VERIFIED") and whole.endswith("3 entries\n")
 
 
-def test_what_to_do_is_said_where_the_message_does_not_say_it() -> None:
-    """An error that only a person can mend names the next step."""
+def test_an_unreachable_or_busy_node_comes_with_advice() -> None:
     assert "outbox" in judge_error(Unreachable("down"))[1]
     assert "try again later" in judge_error(answer(503))[1]
 
 
 @pytest.mark.parametrize("typed", ["2026-12-18", "18.12.2026"])
 def test_a_day_is_typed_as_it_stands_on_the_form(typed: str) -> None:
-    """ISO, or as Russian forms have it."""
     assert ISO_DATE.convert(typed, None, None) == datetime.date(2026, 12, 18)
 
 
 @pytest.mark.parametrize("typed", ["12/18/2026", "31.02.2026", "18.12.26", "1.18.12.2026"])
 def test_no_day_is_guessed(typed: str) -> None:
-    """Another order, a day that no month has, and half a year's number."""
     with pytest.raises(click.BadParameter, match="is no date such as"):
         ISO_DATE.convert(typed, None, None)

@@ -1,4 +1,4 @@
-"""In a shell: names are completed, colour is where it is wanted, no question comes without a flag."""
+"""In a shell: commands are completed, colour is used only on a terminal, and each question has an option."""
 
 from __future__ import annotations
 
@@ -31,13 +31,12 @@ def folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 def environment(folder: Path, **more: str) -> dict[str, str]:
-    """The variables of a shell that finds this ``pledger`` first."""
+    """Return the variables of a shell that finds this ``pledger`` first."""
     kept = {name: os.environ[name] for name in ("HOME", "LANG") if name in os.environ}
     return {**kept, "PATH": f"{folder}:{os.environ['PATH']}", "PLEDGER_LANG": "en", "TERM": "xterm", **more}
 
 
 def test_the_shell_completes_commands_by_click_s_own_script(folder: Path) -> None:
-    """`README.md` says what to type; nothing of ours stands between."""
     asked = {"_PLEDGER_COMPLETE": "bash_complete", "COMP_WORDS": "pledger outbox s", "COMP_CWORD": "2"}
     done = subprocess.run(
         ["pledger"], env=environment(folder, **asked), capture_output=True, text=True, timeout=DEADLINE_S
@@ -49,7 +48,7 @@ def test_the_shell_completes_commands_by_click_s_own_script(folder: Path) -> Non
 
 
 def on_terminal(folder: Path, **more: str) -> bytes:
-    """What a failing command writes to standard error where that is a terminal."""
+    """Return the bytes that a failing command writes to a terminal."""
     ours, theirs = pty.openpty()
     process = subprocess.Popen(
         ["pledger", "nonsense"],
@@ -66,7 +65,7 @@ def on_terminal(folder: Path, **more: str) -> bytes:
 
 
 def read_some(descriptor: int) -> bytes:
-    """The next bytes of a terminal; none once the other side has closed it."""
+    """Return the next bytes of a terminal, or none after the other side has closed it."""
     try:
         return os.read(descriptor, 4096)
     except OSError:
@@ -75,7 +74,7 @@ def read_some(descriptor: int) -> bytes:
 
 @pytest.mark.slow
 def test_an_error_is_red_on_a_terminal_and_plain_with_no_color(folder: Path) -> None:
-    """NO_COLOR wins, whatever its value, unless it is empty."""
+    """Any value of NO_COLOR counts, except the empty value."""
     assert b"\x1b[" in on_terminal(folder)
     assert b"\x1b[" in on_terminal(folder, NO_COLOR="")
     assert b"\x1b" not in on_terminal(folder, NO_COLOR="1")
@@ -84,7 +83,6 @@ def test_an_error_is_red_on_a_terminal_and_plain_with_no_color(folder: Path) -> 
 
 @pytest.mark.slow
 def test_where_there_is_no_terminal_nothing_is_coloured(folder: Path) -> None:
-    """A pipe or file gets text, whatever the environment says of colour."""
     forced = {"FORCE_COLOR": "1", "CLICOLOR_FORCE": "1"}
     for words, more in (([], forced), (["--help"], forced), (["nonsense"], forced), (["nonsense"], {})):
         done = subprocess.run(
@@ -104,7 +102,6 @@ ASKING = {"prompt", "confirm", "getchar", "pause", "input", "getpass", "Prompt",
 
 @pytest.mark.slow
 def test_questions_are_asked_in_one_place_and_each_has_a_flag() -> None:
-    """A new question is added to the table, with the option that answers it."""
     asked: set[str] = set()
     for path, tree in trees().items():
         for function in walk(tree) if path.startswith("cli/") else ():
@@ -117,7 +114,7 @@ def test_questions_are_asked_in_one_place_and_each_has_a_flag() -> None:
 
 
 def is_question(node: ast.AST) -> bool:
-    """Whether a call asks a person something."""
+    """Return whether a node is a call that asks a person something."""
     called = ast.unparse(node.func).rpartition(".")[2] if isinstance(node, ast.Call) else ""
     return called in ASKING
 
@@ -125,20 +122,22 @@ def is_question(node: ast.AST) -> bool:
 def test_no_option_asks_for_itself() -> None:
     """click can ask for a missing option; a script would wait for ever."""
     assert not [
-        one for made in all_commands().values() for one in made.params if getattr(one, "prompt", None)
+        param for made in all_commands().values() for param in made.params if getattr(param, "prompt", None)
     ]
 
 
 @pytest.mark.slow
 def test_every_command_that_needs_a_passphrase_takes_it_from_a_file() -> None:
-    """Whatever function asks for it, its command has the flag. The demo's keys have no passphrase."""
+    """The demo is left out, because its keys have no passphrase."""
     asking = {"take_passphrase", "open_session", "_made", "_publish", "read_root_key"}
     for path, tree in trees().items():
         for function in walk(tree) if re.match("cli/(?!commands/demo.py)", path) else ():
             if not isinstance(function, ast.FunctionDef):
                 continue
-            called = {ast.unparse(one.func) for one in ast.walk(function) if isinstance(one, ast.Call)}
-            names = [one.arg for one in ast.walk(function) if isinstance(one, ast.arg)]
+            called = {
+                ast.unparse(syntax.func) for syntax in ast.walk(function) if isinstance(syntax, ast.Call)
+            }
+            names = [syntax.arg for syntax in ast.walk(function) if isinstance(syntax, ast.arg)]
             assert not called & asking or "passphrase_file" in names, f"{path}: {function.name}"
 
 
@@ -147,7 +146,7 @@ def test_every_command_that_needs_a_passphrase_takes_it_from_a_file() -> None:
 def test_without_a_terminal_a_command_ends_instead_of_asking(
     folder: Path, tmp_path: Path, words: list[str]
 ) -> None:
-    """Also where standard input stays open and says nothing."""
+    """Standard input stays open and silent."""
     connected(tmp_path / "home", World())
     silent, held = os.pipe()
     done = subprocess.run(

@@ -17,7 +17,7 @@ from tests.support.staff_workspace import AGENCY, RequestAnswerer, ScriptedNode
 
 @pytest.fixture(autouse=True)
 def _by_its_buttons(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Nothing is sent by itself while a test looks at what waits."""
+    """Keep the office from sending by itself while a test looks at waiting entries."""
     monkeypatch.setattr(server, "SWEEP_S", 3600.0)
 
 

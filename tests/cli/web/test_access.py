@@ -1,4 +1,4 @@
-"""Who gets into the office: the browser that had the key, and no other page or program on this computer."""
+"""Only the browser that had the key gets into the office; no other page or program on the computer does."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ def office(home: Path) -> Iterator[OfficeClient]:
 def ask(
     office: OfficeClient, path: str, method: str = "GET", body: str = "", **headers: str
 ) -> tuple[int, str, Mapping[str, str]]:
-    """What another program on this computer gets, or a page in the same browser: it may say any header."""
+    """Send a request with any headers, as another program could; return status, text and headers."""
     parts = urlsplit(office.url)
     connection = http.client.HTTPConnection(parts.hostname or "", parts.port)
     connection.request(method, path, body, {name.replace("_", "-"): text for name, text in headers.items()})
@@ -58,18 +58,17 @@ def ask(
 
 
 def cookie(office: OfficeClient) -> str:
-    """The cookie of the browser, as a request has it."""
-    return "; ".join(f"{one.key}={one.value}" for one in office._session.cookie_jar)
+    """Return the browser's cookie as a request has it."""
+    return "; ".join(f"{morsel.key}={morsel.value}" for morsel in office._session.cookie_jar)
 
 
 def test_a_key_opens_once(office: OfficeClient) -> None:
-    """An address that lies in the history of a browser, or in a list of processes, opens nothing."""
+    """An address in a browser's history or in the list of processes must open nothing."""
     status, text, _ = ask(office, office.address.removeprefix(f"http://{urlsplit(office.url).netloc}"))
     assert (status, BARRED in text) == (403, True)
 
 
-def test_the_next_key_is_this_user_s_alone(office: OfficeClient, home: Path) -> None:
-    """A second click on the icon finds it."""
+def test_only_this_user_can_read_the_next_key(office: OfficeClient, home: Path) -> None:
     path = home / "office.json"
     assert path.stat().st_mode & 0o077 == 0
     assert ask(office, f"/open?key={json.loads(path.read_text())['key']}")[0] == 303
@@ -78,7 +77,7 @@ def test_the_next_key_is_this_user_s_alone(office: OfficeClient, home: Path) -> 
 def test_the_key_is_no_other_user_s(
     office: OfficeClient, home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Who may see the list of processes reads it there, before a slow browser has opened it."""
+    """Another user may read the key in the list of processes before a slow browser has used it."""
     address = urlsplit(address_in(home / FILE))
     path, own = f"{address.path}?{address.query}", os.getuid()
     with contextlib.closing(http.client.HTTPConnection(address.netloc)) as other:
@@ -94,7 +93,7 @@ def test_the_key_is_no_other_user_s(
 
 
 def test_a_second_start_opens_the_running_office(office: OfficeClient, home: Path) -> None:
-    """Two clicks on the icon, and one office. It asks for the passphrase: whoever came in before is out."""
+    """The office asks for the passphrase again, and the earlier browser is locked out."""
     office.press("Open", passphrase=PASSPHRASE)
     addresses = list[str]()
     run_office(home, now, addresses.append)
@@ -107,7 +106,7 @@ def test_a_second_start_opens_the_running_office(office: OfficeClient, home: Pat
 
 
 def test_the_icon_opens_the_office_while_the_old_one_ends(home: Path) -> None:
-    """Its file is gone, and the folder not free yet."""
+    """The old office has removed its file, but still holds the folder."""
     is_held, ready = threading.Event(), threading.Event()
 
     def end_slowly() -> None:
@@ -126,7 +125,7 @@ def test_the_icon_opens_the_office_while_the_old_one_ends(home: Path) -> None:
 
 @pytest.mark.slow
 def test_the_icon_needs_no_streams(home: Path, tmp_path: Path) -> None:
-    """Windows starts it without any; the browser gets the address."""
+    """Windows starts the program without standard streams."""
     told = tmp_path / "address"
     browser = tmp_path / "browser"
     browser.write_text(f'#!/bin/sh\necho "$1" > {told}.new && mv {told}.new {told}\n')
@@ -144,7 +143,7 @@ def test_the_icon_needs_no_streams(home: Path, tmp_path: Path) -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize("name", ["w3m", "own"])
 def test_the_office_runs_while_a_browser_does_not_end(home: Path, tmp_path: Path, name: str) -> None:
-    """No text browser is started: it would keep the terminal. The address is printed instead."""
+    """A text browser would keep the terminal, so the address is printed instead."""
     browser, said = tmp_path / name, tmp_path / "said"
     browser.write_text(f"#!/bin/sh\ntest {name} = own && echo $1 > {said}\nexec /bin/sleep 600\n")
     browser.chmod(0o700)
@@ -174,7 +173,7 @@ def test_the_office_runs_while_a_browser_does_not_end(home: Path, tmp_path: Path
     ],
 )
 def test_others_get_one_page(office: OfficeClient, headers: dict[str, str]) -> None:
-    """It tells nothing but how to come in, whatever is missing."""
+    """The page only says how to come in."""
     path = urlsplit(office.at("classes")).path
     status, text, _ = ask(office, path, **{"Cookie": cookie(office), **headers})
     assert (status, BARRED in text) == (403, True)
@@ -182,7 +181,7 @@ def test_others_get_one_page(office: OfficeClient, headers: dict[str, str]) -> N
 
 
 def test_no_other_page_posts(office: OfficeClient) -> None:
-    """A page elsewhere in the browser may send forms here, but not as ours."""
+    """Another page in the browser can send forms here, but not with the office's origin."""
     for origin in ("http://127.0.0.1:1", "null", "https://school.example", ""):
         body, form = f"number={office.number}&language=ru", "application/x-www-form-urlencoded"
         path = urlsplit(office.at("language")).path
@@ -191,8 +190,7 @@ def test_no_other_page_posts(office: OfficeClient) -> None:
         assert "Passphrase" in office.get("classes"), "and nothing was changed"
 
 
-def test_a_form_that_no_page_had_does_nothing(office: OfficeClient) -> None:
-    """Nobody guesses a number."""
+def test_a_form_with_a_guessed_number_does_nothing(office: OfficeClient) -> None:
     said = {"Cookie": cookie(office), "Origin": "/".join(office.url.split("/")[:3])}
     path = urlsplit(office.at("language")).path
     status, text, _ = ask(
@@ -202,29 +200,26 @@ def test_a_form_that_no_page_had_does_nothing(office: OfficeClient) -> None:
 
 
 def test_a_form_that_says_nonsense_is_answered(office: OfficeClient) -> None:
-    """Its page said so, and the next one is not kept waiting."""
     office._go("POST", office.at("language"), [("number", office.number), ("language", "la")])
     assert "That did not work" in office.text
 
 
 def test_the_cookie_goes_to_this_run_alone(home: Path, office: OfficeClient) -> None:
-    """Servers on other ports get the cookies of all ports: the folder's path keeps ours from them."""
+    """Cookies go to all ports of a computer, so the cookie is bound to the secret path."""
     key = json.loads((home / "office.json").read_text())["key"]
     said = ask(office, f"/open?key={key}")[2]["set-cookie"]
     folder = office.url.split("/")[3]
     assert {"HttpOnly", "SameSite=Strict", f"Path=/{folder}"} <= set(said.split("; "))
 
 
-def test_pages_are_kept_by_nobody_and_load_nothing(office: OfficeClient) -> None:
-    """What a page shows is in no cache, and no foreign script reads it."""
+def test_pages_are_not_cached_and_load_nothing_foreign(office: OfficeClient) -> None:
     headers = ask(office, urlsplit(office.at("classes")).path, Cookie=cookie(office))[2]
     assert headers["cache-control"] == "no-store"
     assert "default-src 'none'" in headers["content-security-policy"]
     assert (headers["x-content-type-options"], headers["referrer-policy"]) == ("nosniff", "same-origin")
 
 
-def test_what_was_sent_while_locked_is_done_after_the_passphrase(office: OfficeClient) -> None:
-    """Somebody who comes back from lunch loses nothing that was typed."""
+def test_the_requested_page_opens_after_the_right_passphrase(office: OfficeClient) -> None:
     office.get("classes")
     assert "Your passphrase" in office.press("Open", passphrase="wrong horse battery")
     assert "Mind capital letters" in office.text

@@ -1,4 +1,4 @@
-"""A pupil who is enrolled by the form: checked as a class list is."""
+"""A pupil is enrolled by a form, which is checked like a class list."""
 
 from __future__ import annotations
 
@@ -14,13 +14,13 @@ CHILD = {"name": ZLATA, "class": "7а", "date": "2026-12-01", "entry_type": "tra
 
 
 def names(computer: Computer) -> list[str]:
-    """The pupils in the class register."""
-    return [one.name for one in computer.register().pupils.values()]
+    """Return the names in the class register."""
+    return [pupil.name for pupil in computer.register().pupils.values()]
 
 
 @pytest.mark.slow
 def test_a_new_pupil_is_enrolled_by_one_form(computer: Computer, office: OfficeClient) -> None:
-    """The class is known from the page before, and the notice is that of the other families."""
+    """The class comes from the page before, and the notice from the other families."""
     open_class(office)
     office.follow("Add a pupil")
     assert ("class", "7а") in office.page.forms[-1].fields
@@ -29,18 +29,18 @@ def test_a_new_pupil_is_enrolled_by_one_form(computer: Computer, office: OfficeC
     assert ZLATA not in names(computer)
     text = office.press("Sign")
     assert "Recorded. Now make the family's slip" in text
-    [pupil] = [one for one in computer.register().pupils.values() if one.name == ZLATA]
+    [pupil] = [pupil for pupil in computer.register().pupils.values() if pupil.name == ZLATA]
     assert (pupil.class_name, pupil.since) == ("7а", "2026-12-01")
     kinds = {record.kind for record in computer.entries()[-1].records}
     notices = [record for record in computer.records() if record.kind == "notice"]
     assert kinds <= {"enrolment", "notice"}
-    assert {one.fields["text_hash"] for one in notices} == {"ab" * 32}
+    assert {notice.fields["text_hash"] for notice in notices} == {"ab" * 32}
 
 
 def test_a_namesake_is_asked_about_and_enrolled_as_another_child(
     computer: Computer, office: OfficeClient
 ) -> None:
-    """A second portfolio of one child would stay for good."""
+    """A second portfolio of the same child would stay for good."""
     office.get("add")
     text = office.press("Check it", **CHILD | {"name": "Сказкина Алёна", "class": "5б"})
     assert "Yes, this is another child" in text
@@ -50,8 +50,7 @@ def test_a_namesake_is_asked_about_and_enrolled_as_another_child(
     assert {"Сказкина Алёна", ALENA} <= {*names(computer)}
 
 
-def test_who_is_enrolled_already_is_not_enrolled_again(computer: Computer, office: OfficeClient) -> None:
-    """The name and the class are the same."""
+def test_an_enrolled_pupil_is_not_enrolled_again(computer: Computer, office: OfficeClient) -> None:
     before = names(computer)
     office.get("add")
     text = office.press("Check it", **CHILD | {"name": ALENA, "date": "2026-09-01"})
@@ -61,15 +60,14 @@ def test_who_is_enrolled_already_is_not_enrolled_again(computer: Computer, offic
 
 
 def test_nobody_is_enrolled_without_a_notice(computer: Computer, office: OfficeClient) -> None:
-    """The form keeps what was typed, and asks for the day."""
     office.get("add")
     text = office.press("Check it", **CHILD, shown_on="")
     assert (office.status, "Choose the notice that the family was shown" in text) == (422, True)
     assert ("name", ZLATA) in office.page.forms[-1].fields
 
 
-def test_a_day_that_is_none_is_said_to_be_wrong(office: OfficeClient) -> None:
-    """An old browser has no calendar for it: somebody types."""
+def test_a_malformed_date_is_refused(office: OfficeClient) -> None:
+    """An old browser has no calendar, so the clerk types the date."""
     for field in ("date", "shown_on"):
         office.get("add")
         text = office.press("Check it", **CHILD | {field: "1.12.26?"})

@@ -22,7 +22,7 @@ VERDICTS = {"verified": "Verified", "incomplete": "Not all could be checked", "f
 
 @pytest.fixture
 def office(clerk: Clerk) -> Iterator[OfficeClient]:
-    """Nobody has typed the passphrase."""
+    """The page for checking files, without the passphrase."""
     client = OfficeClient(clerk.home)
     client.follow("Check a file without a passphrase")
     yield client
@@ -35,7 +35,7 @@ def dossier_of(clerk: Clerk, *, is_changed: bool) -> bytes:
     if is_changed:
         with zipfile.ZipFile(path) as made:
             parts = {name: made.read(name) for name in made.namelist()}
-        name = next(one for one in parts if "/entries/" in one)
+        name = next(part for part in parts if "/entries/" in part)
         parts[name] = parts[name][:-1] + bytes([parts[name][-1] ^ 1])
         path.write_bytes(archive(parts))
     return path.read_bytes()
@@ -44,11 +44,10 @@ def dossier_of(clerk: Clerk, *, is_changed: bool) -> bytes:
 @pytest.mark.slow
 @pytest.mark.parametrize("is_changed", [False, True])
 def test_page_and_command_give_one_verdict(clerk: Clerk, office: OfficeClient, is_changed: bool) -> None:
-    """A dossier as it is, and with a bit changed; the ledger id stands there already, in groups."""
     data = dossier_of(clerk, is_changed=is_changed)
     path, ledger = clerk.home.with_name("dossier.zip"), clerk.workspace.settings.ledger_id
     verdict = clerk.type("verify", path, "--ledger", ledger, "--json", code=None).stdout
-    word = next(one for one in VERDICTS if f'"verdict": "{one}"' in verdict)
+    word = next(name for name in VERDICTS if f'"verdict": "{name}"' in verdict)
     assert VERDICTS[word] in office.press("Check", files={"file": ("dossier.zip", data)})
     assert (word == "failed") == is_changed
 
@@ -57,13 +56,13 @@ def test_page_and_command_give_one_verdict(clerk: Clerk, office: OfficeClient, i
 def test_a_proof_shows_its_record_and_leaves_nothing(
     clerk: Clerk, office: OfficeClient, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """What it says of a child comes to no disk, though a process of its own checks it."""
+    """The content of a proof reaches no disk, although another process checks it."""
     written = list[bytes]()
     monkeypatch.setattr(
         check, "replace_file", lambda path, data: (written.append(data), replace_file(path, data))
     )
     before = set(Path(tempfile.gettempdir()).glob("pledger-*"))
-    record = next(one for one in clerk.entries()[0].records if one.kind == "enrolment")
+    record = next(record for record in clerk.entries()[0].records if record.kind == "enrolment")
     path = clerk.home.with_name("one.json")
     clerk.type("prove", record.hash.hex()[:16], "-o", path)
     said = office.press("Check", files={"file": ("one.json", path.read_bytes())})
@@ -72,14 +71,16 @@ def test_a_proof_shows_its_record_and_leaves_nothing(
     dossier_of(clerk, is_changed=False)
     log = ["--keys", clerk.home.with_name("dossier.zip"), "--ledger", clerk.workspace.settings.ledger_id]
     assert "corrected or withdrawn since" in clerk.type("verify", path, *log).stdout.splitlines()[1]
-    assert written and not any(one in text for text in written for one in (path.read_bytes()[:64], b"basic"))
+    assert written and not any(
+        secret in text for text in written for secret in (path.read_bytes()[:64], b"basic")
+    )
     assert set(Path(tempfile.gettempdir()).glob("pledger-*")) == before
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("has_key", [True, False])
 def test_the_next_visitor_reads_nothing_of_a_proof(clerk: Clerk, has_key: bool) -> None:
-    """A family checked it at a shared computer without the passphrase, on which there may be no key yet."""
+    """A family has checked the proof at a shared computer, which may have no key yet."""
     record = next(record for record in clerk.entries()[0].records if record.kind == "enrolment")
     proof, dossier = clerk.home.with_name("one.json"), dossier_of(clerk, is_changed=False)
     clerk.type("prove", record.hash.hex()[:16], "-o", proof)
@@ -98,7 +99,7 @@ def test_the_next_visitor_reads_nothing_of_a_proof(clerk: Clerk, has_key: bool) 
 def test_a_family_brings_its_marks_from_another_school(
     clerk: Clerk, office: OfficeClient, is_changed: bool
 ) -> None:
-    """The file that it saved there is shown and verified; one changed byte is found."""
+    """The saved file is shown and verified, and a changed byte is found."""
     seen = slips_of(clerk, "7a-01")[0].open().ask("see", {"proofs": 1})
     text = json.dumps(in_json(seen))
     if is_changed:
@@ -123,14 +124,13 @@ def test_a_family_s_large_file_and_a_short_ledger_id_are_refused(
 def test_other_files_are_refused_before_they_are_written(
     office: OfficeClient, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Somebody who chooses a class list by mistake finds no copy of its names in a folder."""
+    """A class list that is chosen by mistake must leave no copy in a folder."""
     monkeypatch.setattr(check, "replace_file", lambda path, data: pytest.fail("written"))
     for data in (book([["Сказкина Алёна"]]), "Сказкина Алёна".encode(), b""):
         assert "neither a dossier nor a proof" in office.press("Check", files={"file": ("7a.xlsx", data)})
 
 
 def test_the_id_of_another_ledger_is_named_and_no_file_blamed(clerk: Clerk) -> None:
-    """One digit is mistyped: the dossier is as good as before."""
     dossier_of(clerk, is_changed=False)
     ledger = clerk.workspace.settings.ledger_id
     typed = ("1" if ledger[0] == "0" else "0") + ledger[1:]

@@ -19,13 +19,13 @@ COLUMNS = "local_id;school_year;term;subject_code;scale;value;result_type"
 
 @pytest.fixture(autouse=True)
 def _in_december(monkeypatch: pytest.MonkeyPatch) -> None:
-    """The marks of the second quarter are due."""
+    """Set a day on which the marks of the second quarter are due."""
     monkeypatch.setattr(Office, "today", property(lambda _: date(2026, 12, 21)))
 
 
 @pytest.fixture(autouse=True)
 def _marks(computer: Computer) -> None:
-    """Two subjects in the first quarter; in the second a mark is missing, and a whole subject."""
+    """Sign two subjects in the first quarter. The second quarter lacks a mark and a whole subject."""
     rows = [f"7a-0{number};q1;{subject}" for subject in ("Алгебра", "Физика") for number in (1, 2, 3)]
     sign_marks(computer, *rows, "7a-01;q2;Алгебра", "7a-03;q2;Алгебра")
 
@@ -38,12 +38,11 @@ def sign_marks(computer: Computer, *rows: str, value: str = "4") -> None:
 
 
 def row(office: OfficeClient, name: str) -> str:
-    """Return what a table says in the row that begins so."""
+    """Return the rest of the table's row that begins with a name."""
     return next(line for line in office.text.splitlines() if line.startswith(f"{name} ")).removeprefix(name)
 
 
 def test_the_first_page_says_which_marks_each_class_lacks(office: OfficeClient) -> None:
-    """A number where some are missing, "no" where all are, and the same in words."""
     assert "0 of 2 classes are complete. Nothing yet: 5б." in office.get("classes")
     assert row(office, "7а") == " 3 1 no Физика, 1 mark"
     assert row(office, "5б") == " 1 nothing yet all subjects"
@@ -53,8 +52,9 @@ def test_the_first_page_says_which_marks_each_class_lacks(office: OfficeClient) 
     assert row(office, "7а") == " 3 nothing yet all subjects"
 
 
-def test_who_left_or_came_later_says_so_in_the_class(computer: Computer, office: OfficeClient) -> None:
-    """As the paper form has it; a child with two numbers stands there once."""
+def test_the_class_table_marks_a_leaver_and_counts_a_child_with_two_ids_once(
+    computer: Computer, office: OfficeClient
+) -> None:
     leave(computer, "7a-02", "2026-11-10", offline=True)
     join(computer, "7a-01", "5b-09", offline=True)
     open_class(office)
@@ -66,7 +66,6 @@ def test_who_left_or_came_later_says_so_in_the_class(computer: Computer, office:
 
 
 def test_a_missing_mark_is_typed_where_it_is_missing(office: OfficeClient) -> None:
-    """And the class is shown again."""
     open_class(office)
     assert row(office, TIHON) == " ?"
     office.follow("?")
@@ -75,8 +74,8 @@ def test_a_missing_mark_is_typed_where_it_is_missing(office: OfficeClient) -> No
     assert row(office, TIHON) == " 3"
 
 
-def test_nobody_looks_for_a_mark_that_will_not_come(computer: Computer, office: OfficeClient) -> None:
-    """A pupil is freed from a subject; that can be taken back, and stands in no record."""
+def test_a_mark_that_will_not_come_is_not_shown_as_missing(computer: Computer, office: OfficeClient) -> None:
+    """The note can be undone, and is no record."""
     open_class(office)
     signed = len(computer.entries())
     office.follow("?")
@@ -92,7 +91,7 @@ def test_nobody_looks_for_a_mark_that_will_not_come(computer: Computer, office: 
 
 
 def test_a_subject_that_ended_is_missed_by_no_pupil(office: OfficeClient) -> None:
-    """Physics was taught in the first quarter alone: one answer for the class, and for the school year."""
+    """A single answer counts for the class and the whole school year."""
     open_class(office)
     office.follow("no marks yet")
     office.press("Next", said="year")
@@ -102,8 +101,7 @@ def test_a_subject_that_ended_is_missed_by_no_pupil(office: OfficeClient) -> Non
         assert "Физика" not in row(office, "7а")
 
 
-def test_the_same_is_said_of_all_who_have_no_mark(computer: Computer, office: OfficeClient) -> None:
-    """Two of three have none."""
+def test_one_answer_counts_for_all_pupils_without_a_mark(computer: Computer, office: OfficeClient) -> None:
     sign_marks(computer, "7a-03;q2;Физика")
     open_class(office)
     office.follow("?")
@@ -118,7 +116,6 @@ def test_the_same_is_said_of_all_who_have_no_mark(computer: Computer, office: Of
 def test_a_report_card_has_marks_gaps_days_missed_and_awards(
     computer: Computer, office: OfficeClient
 ) -> None:
-    """Each leads to its record; a dash stands for a mark that is due."""
     missed = [
         "school_year=2026/2027",
         "term=q1",
@@ -141,7 +138,7 @@ def test_a_report_card_has_marks_gaps_days_missed_and_awards(
 def test_the_report_cards_of_a_class_are_a_sheet_for_each_pupil(
     computer: Computer, office: OfficeClient
 ) -> None:
-    """Without a pupil who has left."""
+    """A pupil who has left gets no sheet."""
     leave(computer, "7a-02", "2026-11-10", offline=True)
     open_class(office)
     text = office.follow("Report cards of all")

@@ -1,4 +1,4 @@
-"""What takes two members of staff on the pages: a further slip, and what a family signed on paper."""
+"""Slips and families' paper forms on the office's pages, some of which take two members of staff."""
 
 from __future__ import annotations
 
@@ -32,14 +32,14 @@ def open_alena(office: OfficeClient, *links: str) -> str:
     return [open_pupil(office, ALENA), *(office.follow(link) for link in links)][-1]
 
 
-def test_who_has_opened_a_slip_has_one(clerk: Clerk) -> None:
-    """The sheets were handed out, and nobody had said that they came out of the printer."""
+def test_an_opened_slip_is_not_made_again(clerk: Clerk) -> None:
+    """The sheets were handed out, but nobody had confirmed the printing."""
     with unlocked_office(clerk.home) as office:
         office.get("classes")
         office.press("7а: make and print 2")
         for printed in re.findall(r'class="groups">([\d <br>]+)<', office.html):
             groups = re.findall(r"\d{6}", printed)
-            HeldSlip(clerk.agency.url, b"".join((int(one) // 11).to_bytes(2) for one in groups)).open()
+            HeldSlip(clerk.agency.url, b"".join((int(group) // 11).to_bytes(2) for group in groups)).open()
         office.get("classes")
         assert "have opened a slip already" in office.press("7а: make and print 2")
         assert "7а: make and print" not in office.get("classes")
@@ -47,7 +47,7 @@ def test_who_has_opened_a_slip_has_one(clerk: Clerk) -> None:
 
 
 def test_a_family_that_wants_nothing_recorded_is_left_out(clerk: Clerk) -> None:
-    """One clerk enters the form; on the next day every computer of the school knows."""
+    """A clerk enters the form, and a colleague's computer learns of it."""
     colleague = colleague_of(clerk)
     with unlocked_office(clerk.home) as office:
         open_alena(office, "A form the family signed", "Show or record less")
@@ -65,7 +65,6 @@ def test_a_family_that_wants_nothing_recorded_is_left_out(clerk: Clerk) -> None:
 
 
 def test_a_colleague_has_a_record_of_the_wrong_child_destroyed(clerk: Clerk) -> None:
-    """By the number that the page shows to whoever moved the record."""
     colleague = colleague_of(clerk)
     with unlocked_office(clerk.home) as office:
         open_alena(office, "All years")
@@ -82,7 +81,7 @@ def test_a_colleague_has_a_record_of_the_wrong_child_destroyed(clerk: Clerk) -> 
 
 
 def test_a_lost_slip_ends_before_the_new_one_is_made(clerk: Clerk, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Who has found it sees nothing more, though the office fails right after that."""
+    """The lost slip opens nothing, even if the office fails right afterwards."""
     lost = slips_of(clerk, "7a-01")[0].open()
     assert lost.ask("see")["records"]
     with unlocked_office(clerk.home) as office:
@@ -97,7 +96,6 @@ def test_a_lost_slip_ends_before_the_new_one_is_made(clerk: Clerk, monkeypatch: 
 
 
 def test_of_two_slips_only_the_lost_one_ends(clerk: Clerk) -> None:
-    """The page asks which slip it is; the other parent's goes on."""
     [lost], [other] = slips_of(clerk, "7a-01"), slips_of(clerk, "7a-01")
     with unlocked_office(clerk.home) as office:
         open_alena(office, "Slip: lost, or one more")
@@ -111,7 +109,7 @@ def test_of_two_slips_only_the_lost_one_ends(clerk: Clerk) -> None:
 
 
 def test_one_enters_it_and_another_confirms(clerk: Clerk) -> None:
-    """Alone it opens and erases nothing; who confirms has read the same form."""
+    """A single clerk can open and erase nothing; the colleague must have the same form."""
     colleague = colleague_of(clerk)
     slips_of(clerk, "7a-01")[0].open()
     with unlocked_office(clerk.home) as office:
@@ -162,4 +160,4 @@ def test_one_enters_it_and_another_confirms(clerk: Clerk) -> None:
         assert "In force since" in office.press("Confirm", FORM)
     with at_work(clerk) as session:
         acts = family_of(session, session.known_pupil("7a-01"))["acts"]
-    assert sorted(one["kind"] for one in acts) == ["objection", "request", "restriction"]
+    assert sorted(act["kind"] for act in acts) == ["objection", "request", "restriction"]

@@ -16,24 +16,23 @@ from tests.support.staff_workspace import PASSPHRASE, UNIT
 
 @pytest.fixture
 def office(tmp_path: Path) -> Iterator[OfficeClient]:
-    """Pledger on a computer that never had it."""
+    """The office on a computer without a workspace."""
     client = OfficeClient(tmp_path / "home")
     yield client
     client.close()
 
 
 def paper(agency: Agency, **other: str) -> dict[str, str]:
-    """What somebody types on the first page."""
+    """Return the values that a clerk types on the first page."""
     ledger = agency.world.ledger_id.hex().upper()
     digits = " ".join(ledger[at : at + 4] for at in range(0, 64, 4))
     phrases = {"passphrase": PASSPHRASE, "again": PASSPHRASE}
     return {"url": agency.url, "ledger": digits, "unit": UNIT, **phrases, **other}
 
 
-def test_a_key_by_the_paper_is_that_of_the_command(
+def test_the_first_page_makes_the_same_workspace_as_the_command(
     agency: Agency, office: OfficeClient, nodes: Nodes, tmp_path: Path
 ) -> None:
-    """It waits for the registrar, who grants it, and then the day begins."""
     nodes.serve(agency)
     said = office.press("Make the key", **paper(agency))
     made = open_workspace(tmp_path / "home")
@@ -50,7 +49,7 @@ def test_a_key_by_the_paper_is_that_of_the_command(
 def test_no_key_is_made_by_what_is_wrong(
     agency: Agency, office: OfficeClient, nodes: Nodes, tmp_path: Path
 ) -> None:
-    """The node is checked by the paper, not the paper by the node; what was typed stands there still."""
+    """The node is checked against the paper, and the form keeps the typed address."""
     nodes.serve(agency)
     for typed, told in (
         ({"ledger": "ab" * 32}, "does not belong to the ledger on your paper"),
@@ -68,7 +67,6 @@ def test_no_key_is_made_by_what_is_wrong(
 def test_without_a_network_the_key_is_made_and_connected_later(
     agency: Agency, office: OfficeClient, nodes: Nodes
 ) -> None:
-    """A computer that gets its line next week is set up today."""
     assert "The node does not answer" in office.press("Make the key", **paper(agency))
     said = office.press("Make the key without the node", agency="district")
     assert "Give this page to the registrar" in said
@@ -81,7 +79,7 @@ def test_without_a_network_the_key_is_made_and_connected_later(
 def test_a_wrong_address_is_corrected_without_copying_the_paper_again(
     agency: Agency, office: OfficeClient, tmp_path: Path
 ) -> None:
-    """The ledger id has 64 digits: nobody types them twice for a slip in another field."""
+    """Nobody wants to type the 64 digits of the ledger id twice."""
     office.press("Make the key", **paper(agency, is_office="1"))
     office.press("Correct the address")
     assert agency.url in office.html
@@ -94,7 +92,7 @@ def test_a_wrong_address_is_corrected_without_copying_the_paper_again(
 
 
 def test_a_forgotten_passphrase_puts_the_folder_aside(agency: Agency, tmp_path: Path) -> None:
-    """Only in words, and knowing what is lost. The folder stays, and the next start begins anew."""
+    """The clerk confirms in words. The folder is kept, and the next start begins anew."""
     clerk = clerk_of(agency, tmp_path / "home")
     office = OfficeClient(clerk.home)
     office.follow("Forgotten? What to do")

@@ -1,4 +1,4 @@
-"""A file on its way through the page: from a file as a school's program wrote it to the receipts."""
+"""The import pages take a school's file from the upload to the receipts."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ def choose(office: OfficeClient, name: str, data: bytes) -> str:
 
 
 def read(office: OfficeClient, rows: str) -> str:
-    """Choose a list of names and marks, and answer what it does not say; ``term`` is another one."""
+    """Choose a list of names and marks, and answer the questions."""
     choose(office, "marks.csv", f"Ученик;Отметка\n{rows}".encode())
     return answer(office, FACTS)
 
@@ -46,13 +46,13 @@ def answer(office: OfficeClient, facts: dict[str, str]) -> str:
 
 
 def choose_class(office: OfficeClient, rows: str) -> str:
-    """Choose a class list, and say what the families were told."""
+    """Choose a class list, and the notice that the families were shown."""
     choose(office, "7а.csv", f"Фамилия;Имя;Класс\n{rows}".encode())
     return office.press("Next", {"notice": ("notice.txt", b"What we keep")}, shown_on="2026-09-01")
 
 
 def test_a_file_is_shown_signed_and_known_afterwards(computer: Computer, office: OfficeClient) -> None:
-    """Nothing is chosen beforehand; the same file again adds nothing, and asks nothing that it says."""
+    """The same file again adds nothing and asks nothing."""
     data = (LISTS / "netschool-report-card.xlsx").read_bytes()
     text = choose(office, "report.xlsx", data)
     assert "Which marks does the school give here?" in text and "Sign 45" not in text
@@ -63,7 +63,6 @@ def test_a_file_is_shown_signed_and_known_afterwards(computer: Computer, office:
 
 @pytest.mark.slow
 def test_page_and_command_sign_the_same(computer: Computer, office: OfficeClient, tmp_path: Path) -> None:
-    """One reading for both."""
     data = (LISTS / "netschool-report-card.xlsx").read_bytes()
     shutil.copytree(computer.home, tmp_path / "other")
     choose(office, "report.xlsx", data)
@@ -79,7 +78,6 @@ def test_page_and_command_sign_the_same(computer: Computer, office: OfficeClient
 def test_a_wrong_mark_is_shown_in_its_cell_and_the_others_are_signed(
     computer: Computer, office: OfficeClient
 ) -> None:
-    """The cell says what would be right."""
     text = read(office, "Сказкина Алёна;5\nНебывалов Тихон;7\nВыдумкина Варвара;4\nТридевятов Иван;5\n")
     assert "✗ 7" in text and "one of 2, 3, 4, 5" in text
     assert "Not everything in the file was signed." in office.press("Sign 3 marks")
@@ -91,8 +89,10 @@ def test_a_wrong_mark_is_shown_in_its_cell_and_the_others_are_signed(
 
 
 @pytest.mark.slow
-def test_a_press_on_a_column_changes_what_is_taken_of_it(computer: Computer, office: OfficeClient) -> None:
-    """Said once, it holds for the next file with these headers; "Read it anew" forgets it."""
+def test_a_changed_role_of_a_column_is_remembered_for_the_next_file(
+    computer: Computer, office: OfficeClient
+) -> None:
+    """ "Read it anew" forgets the role."""
     text = "Ученик;Первая;Вторая\nВыдумкина Варвара;2;5\nСказкина Алёна;3;4\n".encode()
 
     def change(column: str, role: str) -> None:
@@ -110,7 +110,7 @@ def test_a_press_on_a_column_changes_what_is_taken_of_it(computer: Computer, off
 
 
 def test_a_stranger_is_named_and_keeps_nobody_from_signing(computer: Computer, office: OfficeClient) -> None:
-    """The others can be signed; the names are those of nobody in the class register."""
+    """The page of the classes names the list until it is signed."""
     text = read(office, "Чужой Прохор;5\nНебывалов Тихон;4\nВыдумкина Варвара;4\n")
     assert "1 name is of nobody in the class register: Чужой Прохор" in text
     assert "marks.csv is not signed yet." in office.get("classes")
@@ -124,7 +124,7 @@ def test_a_stranger_is_named_and_keeps_nobody_from_signing(computer: Computer, o
 def test_a_list_is_taken_back_though_a_part_of_it_was_signed_again(
     computer: Computer, node: ScriptedNode, office: OfficeClient
 ) -> None:
-    """It waited; a colleague had recorded one of its marks, and the rest went as another entry."""
+    """A colleague had recorded a mark of the waiting list, so the rest went as another entry."""
     read(office, "Выдумкина Варвара;5\nСказкина Алёна;4\n")
     node.answers[:0] = [down()] * 2
     assert "2 signed records wait" in office.press("Sign 2 marks")
@@ -138,8 +138,7 @@ def test_a_list_is_taken_back_though_a_part_of_it_was_signed_again(
     assert "The list is taken back." in office.press("Take it back")
 
 
-def test_whom_a_name_means_is_said_by_a_person(computer: Computer, office: OfficeClient) -> None:
-    """Two namesakes, first taken for each other: their marks follow the last answer."""
+def test_a_person_says_which_namesake_a_row_means(computer: Computer, office: OfficeClient) -> None:
     text = read(office, "Тридевятов Иван;5\nТридевятов Иван;3\nВыдумкина Варвара;4\n")
     assert "Who is it? Тридевятов Иван" in text
     office.press("Next", **{"pupil-0": "5b-09", "pupil-1": "-"})
@@ -148,7 +147,7 @@ def test_whom_a_name_means_is_said_by_a_person(computer: Computer, office: Offic
 
 
 def test_a_corrected_file_keeps_the_facts_and_asks_for_its_pupils(office: OfficeClient) -> None:
-    """The wrong row above them is deleted, so their rows have moved."""
+    """A row above the pupils was deleted, so their rows have moved."""
     rows = "Тридевятов Иван;5\nТридевятов Иван;3\nСказкина Алёна;4\n"
     read(office, f"Выдумкина Варвара;7\n{rows}")
     office.press("Next", **{"pupil-0": "5b-09", "pupil-1": "-"})
@@ -157,7 +156,7 @@ def test_a_corrected_file_keeps_the_facts_and_asks_for_its_pupils(office: Office
 
 
 def test_an_older_page_signs_what_it_shows(computer: Computer, office: OfficeClient) -> None:
-    """Two tabs with one file: the term was corrected in the second, and the first is signed."""
+    """The term was changed in a second tab, and the first tab is signed."""
     read(office, "Выдумкина Варвара;5\n")
     first = office.html, office.url
     office.press("about fact term")
@@ -168,7 +167,6 @@ def test_an_older_page_signs_what_it_shows(computer: Computer, office: OfficeCli
 
 
 def test_a_conflict_can_be_corrected_after_the_rest_was_signed(office: OfficeClient) -> None:
-    """The cell says what the ledger has."""
     read(office, "Выдумкина Варвара;5\n")
     office.press("Sign 1 mark")
     read(office, "Выдумкина Варвара;4\nСказкина Алёна;5\n")
@@ -181,7 +179,7 @@ def test_a_conflict_can_be_corrected_after_the_rest_was_signed(office: OfficeCli
 def test_of_a_contest_s_protocol_only_the_own_pupils_are_taken(
     computer: Computer, office: OfficeClient
 ) -> None:
-    """The neighbours' winner has the name of a pupil here, and nothing of hers is recorded."""
+    """The winner from another school has the name of a pupil here."""
     rows = [
         ["Протокол муниципального этапа всероссийской олимпиады школьников"],
         ["Предмет: История"],
@@ -199,7 +197,6 @@ def test_of_a_contest_s_protocol_only_the_own_pupils_are_taken(
 
 
 def test_a_text_can_be_read_in_another_encoding(office: OfficeClient) -> None:
-    """The program says how it read the text; a person sees whether the letters are right."""
     data = "Ученик;Отметка\nСказкина Алёна;5\n".encode("koi8-r")
     assert "cannot be read" in choose(office, "marks.csv", data)
     assert "Сказкина Алёна" in office.press("Read it again", encoding="koi8-r")
@@ -208,8 +205,7 @@ def test_a_text_can_be_read_in_another_encoding(office: OfficeClient) -> None:
 # Class lists
 
 
-def test_a_class_list_needs_what_the_families_were_told(computer: Computer, office: OfficeClient) -> None:
-    """Nobody is enrolled before the notice is named; then each child with a tick is."""
+def test_a_class_list_needs_the_notice_to_the_families(computer: Computer, office: OfficeClient) -> None:
     roster = "Фамилия;Имя;Класс\nЛукоморьева;Злата;7а\nБаюнов;Савва;7а\n"
     assert "The notice that the families were shown" in choose(office, "7а.csv", roster.encode())
     office.press("Next", {"notice": ("notice.txt", b"What we keep")}, shown_on="2026-09-01")
@@ -221,7 +217,6 @@ def test_a_class_list_needs_what_the_families_were_told(computer: Computer, offi
 
 
 def test_a_child_without_a_tick_is_not_enrolled(computer: Computer, office: OfficeClient) -> None:
-    """Who is in the class register already has none."""
     text = choose_class(office, "Сказкина;Алёна;7а\nЛукоморьева;Злата;7а\nБаюнов;Савва;7а\n")
     assert "enrolled already" in text
     office.press("Enrol the children with a tick", enrol="A4")
@@ -230,7 +225,7 @@ def test_a_child_without_a_tick_is_not_enrolled(computer: Computer, office: Offi
 
 
 def test_two_tabs_with_a_class_list_enrol_each_child_once(computer: Computer, office: OfficeClient) -> None:
-    """Both pages were there before either was signed. A second portfolio of a child would stay for good."""
+    """A second portfolio of a child would stay for good."""
     choose_class(office, "Лукоморьева;Злата;7а\n")
     first = office.html, office.url
     choose_class(office, "Лукоморьева;Злата;7а\n")
@@ -241,7 +236,7 @@ def test_two_tabs_with_a_class_list_enrol_each_child_once(computer: Computer, of
 
 
 def test_without_a_node_nobody_is_called_enrolled(node: ScriptedNode, office: OfficeClient) -> None:
-    """The list waits, and the node may refuse it yet."""
+    """The list waits, and the node may still refuse it."""
     choose_class(office, "Лукоморьева;Злата;7а\n")
     node.answers[:] = [down()] * 9
     text = office.press("Enrol the children with a tick")
@@ -254,7 +249,6 @@ def test_without_a_node_nobody_is_called_enrolled(node: ScriptedNode, office: Of
 def test_a_list_that_waits_is_not_signed_twice(
     computer: Computer, node: ScriptedNode, office: OfficeClient
 ) -> None:
-    """Without a node: back to the page that was signed, and the same file once more."""
     read(office, "Выдумкина Варвара;5\n")
     preview = office.url
     node.answers[:] = [down()] * 9
@@ -270,7 +264,7 @@ def test_a_list_that_waits_is_not_signed_twice(
 def test_two_tabs_sign_no_two_marks_for_one_thing(
     computer: Computer, node: ScriptedNode, office: OfficeClient
 ) -> None:
-    """Without a node nobody else would say so before the evening."""
+    """Without a node only the office can notice the conflict."""
     read(office, "Выдумкина Варвара;5\n")
     first = office.html, office.url
     read(office, "Выдумкина Варвара;4\n")
@@ -282,8 +276,7 @@ def test_two_tabs_sign_no_two_marks_for_one_thing(
 
 
 @pytest.mark.filterwarnings("ignore::aiohttp.BadContentDispositionHeader")
-def test_what_is_no_list_says_so_and_changes_nothing(office: OfficeClient) -> None:
-    """A PDF, an empty file, no file."""
+def test_a_file_that_is_no_list_is_refused_and_a_name_may_have_semicolons(office: OfficeClient) -> None:
     assert "save it as XLSX or CSV" in choose(office, "scan.pdf", b"%PDF-1.4")
     assert "empty" in choose(office, "empty.csv", b"")
     office.get("import")
@@ -295,7 +288,7 @@ def test_what_is_no_list_says_so_and_changes_nothing(office: OfficeClient) -> No
 def test_a_network_that_asks_to_log_in_loses_nothing(
     office: OfficeClient, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """A hotel's page answers in the place of the node: it is told from one, and the list goes afterwards."""
+    """A hotel's login page answers in the place of the node."""
     welcome = Response(status=200, body=b"<h1>Welcome</h1>", content_type="text/html")
     hotel = OtherAnswer("http://hotel.example", welcome)
     read(office, "Выдумкина Варвара;5\nСказкина Алёна;4\n")

@@ -35,7 +35,7 @@ def tab(office: OfficeClient) -> Iterator[OfficeClient]:
 
 def test_these_pages_alone_need_no_passphrase() -> None:
     """docs/THREATS.md says why, for each."""
-    assert {f"{one.method} {one.path}" for one in run.ROUTES if one.is_free} == {
+    assert {f"{route.method} {route.path}" for route in run.ROUTES if route.is_free} == {
         "GET ",
         "POST unlock",
         "POST lock",
@@ -55,7 +55,6 @@ def test_these_pages_alone_need_no_passphrase() -> None:
 
 
 def test_every_other_page_asks_for_the_passphrase(office: OfficeClient) -> None:
-    """Also where to connect, and what the key is."""
     office.lock()
     for route in run.ROUTES:
         if route.method == "GET" and not route.is_free:
@@ -63,7 +62,7 @@ def test_every_other_page_asks_for_the_passphrase(office: OfficeClient) -> None:
 
 
 def test_a_form_of_a_visitor_is_shown_before_it_is_done(office: OfficeClient) -> None:
-    """The clerk comes back, types the passphrase, and would have given all records to his key."""
+    """Otherwise the clerk's passphrase would give all records to the visitor's key."""
     office.get("colleagues")
     office.lock()
     assert "What was typed is kept" in office.press("Add", name="a visitor", key=OWN_KEY)
@@ -75,7 +74,7 @@ def test_a_form_of_a_visitor_is_shown_before_it_is_done(office: OfficeClient) ->
 
 
 def test_a_long_form_outlives_the_lock(office: OfficeClient) -> None:
-    """Also where the language is changed in between, and the browser sends the form twice."""
+    """The language is changed in between, and the browser sends the form twice."""
     new_record(office, TIHON, "contest_award")
     fields = AWARD | {"event_code": "ВСОШ «7»"}
     typed = {f"field-{name}": text for name, text in fields.items()}
@@ -86,7 +85,7 @@ def test_a_long_form_outlives_the_lock(office: OfficeClient) -> None:
     office.press("Check it", **typed)
     office.press("Русский")
     assert "ничего не сделано" in office.press("Открыть", passphrase=PASSPHRASE)
-    form = next(one for one in office.page.forms if "field-level" in one.names)
+    form = next(form for form in office.page.forms if "field-level" in form.names)
     assert typed.items() <= dict(form.fields).items()
     shown = office.url
     office.press("Проверить")
@@ -95,7 +94,7 @@ def test_a_long_form_outlives_the_lock(office: OfficeClient) -> None:
 
 
 def test_a_file_that_was_sent_too_late_is_chosen_again(office: OfficeClient) -> None:
-    """A page shows the name of a file, and not what a visitor has put into it."""
+    """A page shows only the name of a file, and a visitor may have changed the content."""
     office.get("import")
     office.lock()
     office.press("Next", files={"file": ("marks.csv", b"a;b\n1;2\n")})
@@ -103,7 +102,7 @@ def test_a_file_that_was_sent_too_late_is_chosen_again(office: OfficeClient) -> 
 
 
 def test_a_page_from_before_the_lock_does_nothing_after_it(office: OfficeClient, tab: OfficeClient) -> None:
-    """The clerk opens the office in one tab; a visitor had filled in the form of another."""
+    """The clerk unlocks the office in a tab; a visitor had filled in the form of another tab."""
     tab.get("colleagues")
     office.press("Lock")
     office.press("Open", passphrase=PASSPHRASE)
@@ -112,7 +111,7 @@ def test_a_page_from_before_the_lock_does_nothing_after_it(office: OfficeClient,
 
 
 def test_every_tab_locks(office: OfficeClient, tab: OfficeClient) -> None:
-    """Also one that is older than the last lock, and whose button was pressed before."""
+    """The tab is older than the last lock, and its button was pressed before."""
     page = tab.html, tab.url
     for _ in range(2):
         tab.html, tab.url = page
@@ -122,7 +121,7 @@ def test_every_tab_locks(office: OfficeClient, tab: OfficeClient) -> None:
 
 
 def test_a_number_is_good_for_its_own_form(office: OfficeClient) -> None:
-    """The passphrase page has forms too, whose numbers everybody gets."""
+    """Everybody gets the numbers of the forms on the passphrase page."""
     office.lock()
     office.get("classes")
     number = office.number
@@ -132,7 +131,7 @@ def test_a_number_is_good_for_its_own_form(office: OfficeClient) -> None:
 
 
 def test_the_node_s_address_is_behind_the_passphrase(computer: Computer, office: OfficeClient) -> None:
-    """A visitor types the address of his relay, from a page that was left open."""
+    """A visitor types the address of a relay into a page that was left open."""
     office.get("connect")
     office.lock()
     office.press("Connect", url="https://relay.example")
@@ -141,7 +140,7 @@ def test_the_node_s_address_is_behind_the_passphrase(computer: Computer, office:
 
 
 def test_what_the_clerk_looked_at_is_behind_the_passphrase(office: OfficeClient) -> None:
-    """Files are checked without it, and the pages of checks have numbers that anybody can try."""
+    """Anybody can guess the numbers of earlier pages."""
     office.get("connect")
     office.press("Connect", url="https://other.example")
     page = office.url
@@ -152,7 +151,7 @@ def test_what_the_clerk_looked_at_is_behind_the_passphrase(office: OfficeClient)
 
 
 def test_a_refusal_that_the_clerk_got_is_behind_the_passphrase(office: OfficeClient) -> None:
-    """It names the file that she had chosen by mistake, on a page that works without the passphrase."""
+    """The refusal names a file that the clerk chose by mistake, on a page that needs no passphrase."""
     office.get("check")
     office.press("Check", {"file": ("Сказкина.pdf", b"%PDF")}, ledger="ab" * 32)
     assert "Сказкина.pdf" in office.text
@@ -162,7 +161,7 @@ def test_a_refusal_that_the_clerk_got_is_behind_the_passphrase(office: OfficeCli
 
 
 def pass_by(monkeypatch: pytest.MonkeyPatch, minutes: int) -> None:
-    """Let so much time go, asleep: the monotonic clock stands still."""
+    """Let minutes pass as in a computer's sleep, during which the monotonic clock stands still."""
     read = time.clock_gettime
     monkeypatch.setattr(
         time, "clock_gettime", lambda clock: read(clock) + 60 * minutes * (clock == time.CLOCK_BOOTTIME)
@@ -173,7 +172,7 @@ def pass_by(monkeypatch: pytest.MonkeyPatch, minutes: int) -> None:
 def test_a_closed_browser_locks_the_office(
     office: OfficeClient, monkeypatch: pytest.MonkeyPatch, has_script: bool
 ) -> None:
-    """A visitor opens the closed tab again. Without a script nobody can tell that it was closed."""
+    """Without a script the office cannot know that the tab was closed."""
     if has_script:
         office._go("GET", office.at("session"))
     pass_by(monkeypatch, minutes=4)
@@ -184,10 +183,7 @@ def test_a_closed_browser_locks_the_office(
 def test_the_first_request_after_a_night_s_sleep_finds_the_office_locked(
     office: OfficeClient, monkeypatch: pytest.MonkeyPatch, is_form: bool
 ) -> None:
-    """The monotonic clock has stood still, and nobody has looked yet whether somebody works.
-
-    Something may be under way, such as sending to a node that does not answer.
-    """
+    """The monotonic clock has stood still, and some work is still under way."""
     office.get("colleagues")
     asked = threading.Event()
     office.office.worker.begin("Sending", lambda work: GoTo("classes" if asked.wait() else ""))
@@ -200,7 +196,7 @@ def test_the_first_request_after_a_night_s_sleep_finds_the_office_locked(
 def test_a_page_that_is_ready_only_after_the_lock_is_not_shown(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """It waits for a slow disk. The clerk presses "Lock" in another tab, which does not wait, and leaves."""
+    """The page waits for a slow disk while the clerk presses "Lock" in another tab."""
 
     def slow(_: Office, sent: PageRequest) -> Answer:
         tab.press("Lock")
@@ -216,10 +212,9 @@ def test_a_page_that_is_ready_only_after_the_lock_is_not_shown(
     office.close()
 
 
-def test_who_locks_while_a_passphrase_is_checked_leaves_a_locked_office(
+def test_locking_during_the_check_of_a_passphrase_leaves_the_office_locked(
     office: OfficeClient, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """That takes a second on an old computer; "Lock" in another tab does not wait for it."""
     office.press("Lock")
     check = Workspace.unlock
 
@@ -232,7 +227,7 @@ def test_who_locks_while_a_passphrase_is_checked_leaves_a_locked_office(
 
 
 def test_the_browser_keeps_no_passphrase_to_send_again(office: OfficeClient) -> None:
-    """The clerk had mistyped it; a visitor goes back, loads the page anew and reads what is sent."""
+    """A visitor could go back, reload the page, and read a mistyped passphrase."""
     office.press("Lock")
     for _ in range(2):
         assert "does not fit" in office.press("Open", passphrase=f"{PASSPHRASE}r")

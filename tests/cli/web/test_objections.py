@@ -1,4 +1,4 @@
-"""What a family says of a record arrives in the office, and the office's answer at the family."""
+"""A family's objection reaches the office, and the office's answer reaches the family."""
 
 from __future__ import annotations
 
@@ -42,16 +42,17 @@ def office(clerk: Clerk, slip: HeldSlip) -> Iterator[OfficeClient]:
 
 
 def mark(slip: HeldSlip) -> dict[str, Any]:
-    """What the family's page is told of the mark."""
+    """Return the live mark as the family's page gets it."""
     records = slip.ask("see")["records"]
-    [found] = [one for one in records if one["kind"] == "subject_result" and one["state"] == "live"]
+    [found] = [
+        record for record in records if record["kind"] == "subject_result" and record["state"] == "live"
+    ]
     return found
 
 
 def test_a_correction_to_the_named_value_closes_an_objection(
     clerk: Clerk, office: OfficeClient, slip: HeldSlip
 ) -> None:
-    """The clerk presses two buttons."""
     assert SAID in office.get("classes")
     assert SAID in office.follow("Show")
     office.press("Correct it: 4")
@@ -62,7 +63,7 @@ def test_a_correction_to_the_named_value_closes_an_objection(
 
 
 def test_another_correction_closes_no_objection(clerk: Clerk, office: OfficeClient, slip: HeldSlip) -> None:
-    """Until the family takes it back."""
+    """The objection stands until the family withdraws it."""
     office.get("classes")
     office.follow("Show")
     office.press("Check it", wrong="value", value="3")
@@ -70,7 +71,7 @@ def test_another_correction_closes_no_objection(clerk: Clerk, office: OfficeClie
     assert mark(slip)["disputed"] == 1
     clerk.type("outbox", "send")
     assert "The family says: 4 is right, not 3." in office.get("classes")
-    [act] = [one["record"] for one in slip.ask("see")["records"] if one["kind"] == "objection"]
+    [act] = [record["record"] for record in slip.ask("see")["records"] if record["kind"] == "objection"]
     slip.ask("withdraw", {"record": act})
     assert mark(slip)["disputed"] == 0
     clerk.type("outbox", "send")
@@ -78,7 +79,7 @@ def test_another_correction_closes_no_objection(clerk: Clerk, office: OfficeClie
 
 
 def test_the_family_reads_the_schools_answer(clerk: Clerk, office: OfficeClient, slip: HeldSlip) -> None:
-    """The objection stands all the same, but nobody in the office is asked again."""
+    """The objection still stands, but the office is not asked again."""
     office.get("classes")
     office.follow("Show")
     office.press("It is right: 5")
@@ -91,15 +92,14 @@ def test_the_family_reads_the_schools_answer(clerk: Clerk, office: OfficeClient,
 
 
 def test_a_family_names_no_value_that_the_record_cannot_have(slip: HeldSlip) -> None:
-    """Or it would write a text of its own."""
+    """Otherwise a family could write any text into the log."""
     target = slip.record("subject_result")
     for right in ("6", "a text"):
         with pytest.raises(ProblemAnswer, match="there is no such record"):
             slip.ask("dispute", {"record": target, "reason": "wrong_fact", "right": right})
 
 
-def test_what_a_parent_has_erased_is_hidden_in_the_office(clerk: Clerk, slip: HeldSlip) -> None:
-    """And no mark is called missing."""
+def test_erased_marks_are_hidden_in_the_office_and_not_called_missing(clerk: Clerk, slip: HeldSlip) -> None:
     head, *rows = RESULTS.replace("2024/2025", school_year(TODAY)).splitlines()
     more = [row.replace("q1", term) for term in ("q2", "q3", "q4") for row in rows]
     more += [row.replace("q1", "year").replace(";term", ";year") for row in rows]

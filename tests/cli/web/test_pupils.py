@@ -1,4 +1,4 @@
-"""Pupils on the pages: found, shown, and what is signed of one by hand, as the commands would."""
+"""Pupils on the office's pages: search, records by hand, corrections and moves."""
 
 from __future__ import annotations
 
@@ -44,15 +44,15 @@ def award(office: OfficeClient, name: str = TIHON, **other: str) -> str:
 
 
 def said(records: Sequence[Record]) -> list[dict[str, Any]]:
-    """What records say, but for their salts and whose they are."""
+    """Return the content of records without salts and pseudonyms."""
     return [
-        {name: getattr(one, name) for name in ("kind", "period", "fields", "basis", "source")}
-        for one in records
+        {name: getattr(pupil, name) for name in ("kind", "period", "fields", "basis", "source")}
+        for pupil in records
     ]
 
 
 def by_hand(computer: Computer) -> list[Record]:
-    """All that was signed after the class list."""
+    """Return the records that were signed after the class list."""
     return [record for entry in computer.entries()[1:] for record in entry.records]
 
 
@@ -66,7 +66,7 @@ def test_a_pupil_is_found_by_a_part_of_the_name_which_no_address_has(office: Off
 
 
 def test_a_record_by_hand_is_that_of_the_command(computer: Computer, office: OfficeClient) -> None:
-    """Shown before it is signed; signed once, though its page is sent again."""
+    """The record is shown first, and signed once although the page is sent again."""
     new_record(office, TIHON, "contest_award")
     assert "missing" in fill_in(office, AWARD | {"level": ""})
     assert by_hand(computer) == []
@@ -81,15 +81,14 @@ def test_a_record_by_hand_is_that_of_the_command(computer: Computer, office: Off
 
 
 def test_the_number_of_a_document_may_look_like_a_day(office: OfficeClient) -> None:
-    """It stays as it was typed, and the pupil's page opens also where there is no such day."""
     award(office, document_no="2026-17-03")
     award(office, event_code="HIST", document_no="2026-05-12")
     said = open_pupil(office, TIHON)
     assert "2026-17-03" in said and "2026-05-12" in said and "12 Oct 2026" in said
 
 
-def test_what_was_shown_is_shown_again_after_the_lock(office: OfficeClient) -> None:
-    """Somebody else may have pressed Sign during lunch: the passphrase alone signs nothing."""
+def test_a_proposal_is_shown_again_after_the_lock(office: OfficeClient) -> None:
+    """Somebody else may have pressed Sign, so the passphrase alone must sign nothing."""
     new_record(office, TIHON, "contest_award")
     fill_in(office, AWARD)
     office.lock()
@@ -100,7 +99,6 @@ def test_what_was_shown_is_shown_again_after_the_lock(office: OfficeClient) -> N
 
 
 def test_a_form_that_is_changed_and_sent_again_shows_the_change(office: OfficeClient) -> None:
-    """Somebody stops the page that loads, or had opened it in a new tab, and corrects the form."""
     new_record(office, TIHON, "contest_award")
     page = office.html, office.url
     assert "Result won\n" in fill_in(office, AWARD)
@@ -108,8 +106,7 @@ def test_a_form_that_is_changed_and_sent_again_shows_the_change(office: OfficeCl
     assert "Result took part\n" in fill_in(office, AWARD | {"status": "participant"})
 
 
-def test_what_was_refused_is_not_called_signed(office: OfficeClient, node: ScriptedNode) -> None:
-    """Back, and the same button again."""
+def test_a_refused_record_is_not_called_signed(office: OfficeClient, node: ScriptedNode) -> None:
     new_record(office, TIHON, "contest_award")
     fill_in(office, AWARD)
     shown = office.url
@@ -122,7 +119,7 @@ def test_what_was_refused_is_not_called_signed(office: OfficeClient, node: Scrip
 
 
 def test_today_is_the_day_at_this_computer(office: OfficeClient, monkeypatch: pytest.MonkeyPatch) -> None:
-    """In Vladivostok a form that a family signed this morning is entered before ten o'clock, too."""
+    """In Vladivostok the morning is still yesterday in UTC."""
     hour = datetime.datetime.now(datetime.UTC).hour
     monkeypatch.setenv("TZ", "East-14" if hour >= 10 else "West+12")  # where it is another day than in UTC
     time.tzset()
@@ -134,8 +131,7 @@ def test_today_is_the_day_at_this_computer(office: OfficeClient, monkeypatch: py
     time.tzset()
 
 
-def test_what_stands_otherwise_is_corrected(computer: Computer, office: OfficeClient) -> None:
-    """Nobody has to know that it was recorded before, nor by whom."""
+def test_a_conflicting_record_becomes_a_correction(computer: Computer, office: OfficeClient) -> None:
     award(office)
     new_record(office, TIHON, "contest_award")
     text = fill_in(office, AWARD | {"status": "prizewinner"})
@@ -147,7 +143,6 @@ def test_what_stands_otherwise_is_corrected(computer: Computer, office: OfficeCl
 
 @pytest.mark.slow
 def test_mistakes_are_mended_as_by_command(computer: Computer, office: OfficeClient) -> None:
-    """Corrected, moved to the right pupil, withdrawn there; old and new stand side by side before."""
     award(office)
     say_what_is_wrong(office, "VSOSH", "fields")
     assert "won took part" in fill_in(office, {"status": "participant"})
@@ -162,14 +157,15 @@ def test_mistakes_are_mended_as_by_command(computer: Computer, office: OfficeCli
     computer.type("append", "contest_award", "--pupil", "7a-01", *TYPED)
     computer.type("correct", by_hand(computer)[-1].hash.hex(), "status=participant", "--yes")
     refile(computer, by_hand(computer)[-1].hash.hex(), "7a-03")
-    right = next(one for one in by_hand(computer)[len(page) :] if one.subject == page[-1].subject)
+    right = next(pupil for pupil in by_hand(computer)[len(page) :] if pupil.subject == page[-1].subject)
     computer.type("withdraw", right.hash.hex(), "--reason", "court", "--yes")
     assert said(page) == said(by_hand(computer)[len(page) :])
 
 
 @pytest.mark.slow
-def test_what_a_form_does_not_offer_stays_as_it_was(computer: Computer, office: OfficeClient) -> None:
-    """A mark of years ago keeps its school year, a project the fingerprint of its file."""
+def test_a_correction_keeps_the_fields_that_its_form_does_not_offer(
+    computer: Computer, office: OfficeClient
+) -> None:
     mark = ["school_year=2021/2022", *MARK_FIELDS[1:-1], "value=4"]
     computer.type("append", "subject_result", "--pupil", "7a-02", *mark)
     project = ["title_code=P1", "role_code=author", "date=2026-10-12", f"evidence_hash={'ab' * 32}"]
@@ -200,31 +196,32 @@ def test_a_large_file_has_its_own_fingerprint(computer: Computer, office: Office
     assert by_hand(computer)[0].fields["evidence_hash"] == hashlib.sha256(film).hexdigest()
 
 
-def test_a_class_moves_up_without_who_repeats_the_year(computer: Computer, office: OfficeClient) -> None:
-    """As by command, but for one tick."""
+def test_a_class_moves_up_without_the_pupil_who_repeats_the_year(
+    computer: Computer, office: OfficeClient
+) -> None:
     open_class(office)
     assert ALENA in office.follow("Move up 7а")
     chosen = [value for name, value in office.page.forms[-1].fields if name == "chosen"]
     text = office.press("Check it", date="2026-11-02", chosen=chosen[:2])
     assert "7а 8а" in text and "Is that meant?" in text
     assert "Recorded." in office.press("Sign")
-    moved = {one.local_id: one.class_name for one in computer.register().pupils.values()}
+    moved = {pupil.local_id: pupil.class_name for pupil in computer.register().pupils.values()}
     assert sorted(moved[name] for name in ("7a-01", "7a-02", "7a-03")) == ["7а", "8а", "8а"]
 
 
-def test_who_repeats_the_year_is_remembered(office: OfficeClient) -> None:
-    """The page asks for another day, and nobody takes away the tick again."""
+def test_the_form_of_a_move_keeps_its_ticks_after_a_wrong_date(office: OfficeClient) -> None:
     open_class(office)
     office.follow("Move up 7а")
-    ticked = [one for one in office.page.forms[-1].fields if one[0] == "chosen"][:2]
+    ticked = [field for field in office.page.forms[-1].fields if field[0] == "chosen"][:2]
     text = office.press("Check it", date="2026-09-01", chosen=[value for _, value in ticked])
     assert "Choose a later one" in text
     office.press("Change something")
-    assert [one for one in office.page.forms[-1].fields if one[0] == "chosen"] == ticked
+    assert [field for field in office.page.forms[-1].fields if field[0] == "chosen"] == ticked
 
 
-def test_who_left_since_does_not_move_up(computer: Computer, office: OfficeClient) -> None:
-    """The page with the whole class was there before, in another tab."""
+def test_a_move_is_refused_if_a_pupil_has_left_since_the_page_was_shown(
+    computer: Computer, office: OfficeClient
+) -> None:
     open_class(office)
     office.follow("Move up 7а")
     office.press("Check it", date="2026-12-22")
@@ -239,7 +236,6 @@ def test_who_left_since_does_not_move_up(computer: Computer, office: OfficeClien
 
 
 def test_a_pupil_has_two_numbers_leaves_and_is_renamed(computer: Computer, office: OfficeClient) -> None:
-    """What moves one pupil; the register follows."""
     open_pupil(office, TIHON)
     office.follow("Enrolled twice")
     office.press("Check it", other=chosen(office, "Тридевятов Иван · 5b-09"))
@@ -255,7 +251,7 @@ def test_a_pupil_has_two_numbers_leaves_and_is_renamed(computer: Computer, offic
 
 
 def test_nothing_is_recorded_under_a_second_number(computer: Computer, office: OfficeClient) -> None:
-    """A fact could stand under both."""
+    """A fact could be recorded under both local ids."""
     join(computer, "7a-01", "7a-02", offline=True)
     new_record(office, TIHON, "contest_award")
     assert "enrolled twice: see 7a-01" in fill_in(office, AWARD)
@@ -264,7 +260,6 @@ def test_nothing_is_recorded_under_a_second_number(computer: Computer, office: O
 def test_without_a_network_a_change_waits_and_is_not_called_done(
     computer: Computer, office: OfficeClient, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The node has not judged it yet."""
     monkeypatch.setattr(HttpClient, "run", lambda _, procedure: drive(procedure, lambda _: down()))
     text = award(office)
     assert "It waits on this computer" in text and "waits to be sent" in text
@@ -274,7 +269,6 @@ def test_without_a_network_a_change_waits_and_is_not_called_done(
 def test_no_page_shows_a_pseudonym_or_a_hash(
     computer: Computer, office: OfficeClient, node: ScriptedNode
 ) -> None:
-    """Neither in what it says, nor in its addresses."""
     award(office)
     pages = [office.html]
     for path in ("classes", "signed"):
@@ -282,8 +276,8 @@ def test_no_page_shows_a_pseudonym_or_a_hash(
         pages.append(office.html)
     for link in ("Olympiad or contest: VSOSH", "Enrolled twice", "Another class or name", "7а"):
         open_pupil(office, TIHON)
-        office.follow(next(one for one in office.page.links if link in one))
+        office.follow(next(label for label in office.page.links if link in label))
         pages.append(office.html)
-    secrets = [one.pseudonym for one in computer.register().pupils.values()]
+    secrets = [pupil.pseudonym for pupil in computer.register().pupils.values()]
     secrets += [record.hash for record in computer.records()]
-    assert not [one for one in secrets if any(one.hex()[:8] in page for page in pages)]
+    assert not [secret for secret in secrets if any(secret.hex()[:8] in page for page in pages)]

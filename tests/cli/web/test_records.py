@@ -1,4 +1,4 @@
-"""Records that were entered for the wrong pupil, at a real node: moved, swapped, or taken from one of two."""
+"""Records of two pupils that were mixed up are swapped, moved or left, at a real node."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ def office(clerk: Clerk) -> Iterator[OfficeClient]:
 
 
 def awards(clerk: Clerk) -> dict[str, str]:
-    """The results that stand, by pupil."""
+    """Return the live result of each pupil, by name."""
     names = {pupil.pseudonym: pupil.name for pupil in clerk.register().pupils.values()}
     return {names[award.subject]: award.fields["status"] for award in live_records(clerk, "contest_award")}
 
@@ -44,7 +44,7 @@ def awards(clerk: Clerk) -> dict[str, str]:
 def test_two_pupils_whose_results_were_mixed_up(
     clerk: Clerk, office: OfficeClient, right: str, results: dict[str, str]
 ) -> None:
-    """Both have a result, so none can simply be moved: the page asks what is right."""
+    """Both pupils have a result, so the page asks which result is right."""
     open_pupil(office, ALENA)
     press_record(office, "VSOSH")
     text = office.press("Check it", wrong="pupil", other=chosen(office, f"{TIHON} · 7a-02"))

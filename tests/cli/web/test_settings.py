@@ -1,4 +1,4 @@
-"""Settings: who can open the names, until when rights hold, and what is remembered."""
+"""The office's settings: colleagues, keys with rights at the school, and preferences."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ def office(offline_clerk: Clerk) -> Iterator[OfficeClient]:
 def test_a_colleague_takes_over_from_the_pages(
     offline_clerk: Clerk, office: OfficeClient, nodes: Nodes, tmp_path: Path
 ) -> None:
-    """Until one is named the classes say so. A file goes by stick, and a stranger's key gets nothing."""
+    """The names go by file, and a stranger's key is refused."""
     clerk, stranger = offline_clerk, public("stranger")
     colleague = clerk_of(clerk.agency, tmp_path / "colleague", "colleague")
     nodes.serve(clerk.agency)
@@ -56,7 +56,7 @@ def test_a_colleague_takes_over_from_the_pages(
 def test_a_school_sees_which_keys_have_a_right_to_its_records(
     offline_clerk: Clerk, office: OfficeClient, nodes: Nodes
 ) -> None:
-    """A key that nobody knows stands out; with one key alone, the classes say what then cannot be done."""
+    """The page of the classes warns a school that has a single key."""
     agency, alone = offline_clerk.agency, "Your school has one key"
 
     def ask() -> str:
@@ -77,8 +77,7 @@ def test_a_school_sees_which_keys_have_a_right_to_its_records(
     assert alone not in told and alone not in office.get("classes")
 
 
-def test_language_and_time_are_as_somebody_wants_them(offline_clerk: Clerk, office: OfficeClient) -> None:
-    """What is chosen stands after the next start."""
+def test_preferences_are_saved(offline_clerk: Clerk, office: OfficeClient) -> None:
     office.get("settings")
     assert "Настройки" in office.press("Save", language="ru", minutes="5", telephone="+7 000 555-01-23")
     kept = read_preferences(offline_clerk.home / "office.toml")

@@ -1,4 +1,4 @@
-"""cli.web.sheets: what a family's name or a false node says is text on the printed page, never part of it."""
+"""`cli.web.sheets` prints names and a node's answers as text, never as markup."""
 
 from __future__ import annotations
 
@@ -35,11 +35,11 @@ class Tags(HTMLParser):
         self.feed(page)
 
     def handle_starttag(self, tag: str, attrs: list[tuple[str, str | None]]) -> None:
-        self.found.append((tag, [one for one in attrs if one[0] != "src"]))
+        self.found.append((tag, [attribute for attribute in attrs if attribute[0] != "src"]))
 
 
 def erasure(kind: str) -> Envelope:
-    """An erasure that a colleague's key signed; a node can make such a key itself."""
+    """Return a signed request to erase a kind. A false node could sign it with a key of its own."""
     wish = {"kinds": [kind], "period": kind}
     arguments = {"subject": bytes(32), "action": "erase", "arguments": wish, "scan": bytes(32)}
     action = OfStaff(name=PAPER, arguments={**arguments, "signed_on": "2026-09-01", "slip": ""})
@@ -48,7 +48,7 @@ def erasure(kind: str) -> Envelope:
 
 
 def session_with(answer: object = None, unit: str = "school-1") -> Session:
-    """A workspace whose node gives one answer."""
+    """Return a session whose node always gives this answer."""
     settings = SimpleNamespace(unit=unit)
     workspace = SimpleNamespace(settings=settings, record_schema=lambda: RECORD_SCHEMA)
     now = datetime.datetime(2026, 9, 1, tzinfo=datetime.UTC)
@@ -56,7 +56,7 @@ def session_with(answer: object = None, unit: str = "school-1") -> Session:
 
 
 def sheets_with(text: str) -> list[PrintedSheet]:
-    """One sheet of each sort, with this text wherever a value of somebody else stands."""
+    """Return a sheet of each sort, with this text in the place of every foreign value."""
     pupil = Pupil(local_id=text, pseudonym=bytes(32), name=text)
     made = EnteredRequest(record=b"\1" * 32)
     wish = wish_sheet(session_with(unit=text), pupil, [told_of(erasure(text))], made)
@@ -65,7 +65,7 @@ def sheets_with(text: str) -> list[PrintedSheet]:
 
 
 def drawn(text: str) -> str:
-    """Return the page of these sheets; the school's name and telephone say the same."""
+    """Return the page of these sheets, with the text also as the school's name and telephone."""
     office = SimpleNamespace(today=TODAY, school_name=text, preferences=Preferences(telephone=text))
     return draw("sheets.html", {"sheets": sheets_with(text), "office": office})
 
@@ -86,14 +86,13 @@ def test_the_half_with_the_code_is_complete_in_itself() -> None:
 
 
 def test_no_value_becomes_part_of_the_page() -> None:
-    """A kind of record had a script that read the child's name."""
+    """A script in the name of a kind once read the child's name."""
     page, plain = (drawn(text) for text in (HOSTILE, "x"))
     assert page.count("alert(document.body.textContent)") > 5
     assert Tags(page).found == Tags(plain).found
 
 
 def test_a_kind_that_is_not_in_the_list_is_refused() -> None:
-    """Nobody is shown, or asked to confirm, what no family can want."""
     for kind in (HOSTILE, "diploma"):
         request = erasure(kind)
         answer = {"request": [request.raw, request.signature], "until": "2026-09-08"}

@@ -1,4 +1,4 @@
-"""Signed lists: where they are, sent, opened, corrected and taken back as a whole."""
+"""Signed lists in the office: they are sent, opened, corrected and taken back as a whole."""
 
 from __future__ import annotations
 
@@ -29,8 +29,9 @@ def office(clerk: Clerk) -> Iterator[OfficeClient]:
         yield office
 
 
-def test_what_waits_is_said_and_sent(clerk: Clerk, office: OfficeClient, nodes: Nodes) -> None:
-    """Without a node it says so and keeps all; with one the same button brings it there."""
+def test_waiting_entries_are_shown_and_sent_by_a_button(
+    clerk: Clerk, office: OfficeClient, nodes: Nodes
+) -> None:
     assert "These wait for the node" in office.text and "clerk-roster.csv, 6 records" in office.text
     said = office.press("Send now")
     assert "6 records wait" in said and "no answer from" in said and clerk.states() == ["waiting"]
@@ -42,8 +43,9 @@ def test_what_waits_is_said_and_sent(clerk: Clerk, office: OfficeClient, nodes: 
     assert clerk.ask("outbox", "send")["recorded"] == 0
 
 
-def test_a_refusal_says_what_to_do_and_no_command(clerk: Clerk, office: OfficeClient, nodes: Nodes) -> None:
-    """Somebody without rights is told whom to ask; then the button under the refusal is all it takes."""
+def test_a_refusal_advises_to_ask_the_registrar_and_names_no_command(
+    clerk: Clerk, office: OfficeClient, nodes: Nodes
+) -> None:
     nodes.serve(clerk.agency)
     assert "Your key has no rights yet" in office.press("Send now")
     said = office.get("classes")
@@ -53,7 +55,6 @@ def test_a_refusal_says_what_to_do_and_no_command(clerk: Clerk, office: OfficeCl
 
 
 def test_throwing_away_is_asked_about_first(clerk: Clerk, office: OfficeClient) -> None:
-    """One press changes nothing, and the second what it names."""
     office.get("signed")
     assert "Throw this away?" in office.press("Throw away")
     assert len(clerk.entries()) == 1
@@ -63,10 +64,9 @@ def test_throwing_away_is_asked_about_first(clerk: Clerk, office: OfficeClient) 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("is_asked", [False, True])
-def test_what_was_refused_goes_by_itself_once_the_key_is_granted(
+def test_refused_entries_are_sent_automatically_once_the_key_is_granted(
     clerk: Clerk, nodes: Nodes, monkeypatch: pytest.MonkeyPatch, is_asked: bool
 ) -> None:
-    """The registrar was late, and nobody has to remember the list, nor to ask whether the key is granted."""
     monkeypatch.setattr(server, "SWEEP_S", 0.05)
     monkeypatch.setattr(sender, "PAUSE_S", 0.1)
     monkeypatch.setattr(sender, "GRANTED_S", 2.0)
@@ -84,8 +84,8 @@ def test_what_was_refused_goes_by_itself_once_the_key_is_granted(
     office.close()
 
 
-def test_why_nothing_goes_by_itself_is_said(clerk: Clerk, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Also of a fault that nobody has thought of: lists would else wait for ever, and nobody knew."""
+def test_an_unexpected_fault_in_sending_is_shown(clerk: Clerk, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Otherwise lists would wait for ever unnoticed."""
     monkeypatch.setattr(server, "SWEEP_S", 0.05)
     monkeypatch.setattr(sender, "fetch_json", lambda path: 1 // 0)
     office = unlocked_office(clerk.home)
@@ -96,7 +96,7 @@ def test_why_nothing_goes_by_itself_is_said(clerk: Clerk, monkeypatch: pytest.Mo
 def test_waiting_entries_are_sent_automatically_even_after_a_fault(
     clerk: Clerk, nodes: Nodes, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The key would stay open for the rest of the day."""
+    """The same loop locks the office, so its end would leave the key open."""
     monkeypatch.setattr(server, "SWEEP_S", 0.05)
     go_online(clerk, nodes)
     send, faults = sender.OutboxSender.send_when_due, [RuntimeError()]
@@ -114,8 +114,7 @@ def test_waiting_entries_are_sent_automatically_even_after_a_fault(
         wait_for(lambda: "everything is sent" in office.get("classes"), "the page to say so")
 
 
-def test_who_locks_and_opens_waits_for_no_node(clerk: Clerk, office: OfficeClient) -> None:
-    """What is sent goes on, and the pages are there meanwhile."""
+def test_locking_and_unlocking_wait_for_no_node(clerk: Clerk, office: OfficeClient) -> None:
     with socket.create_server(("127.0.0.1", clerk.agency.port)):
         office.is_patient = False
         office.press("Send now")
@@ -123,8 +122,7 @@ def test_who_locks_and_opens_waits_for_no_node(clerk: Clerk, office: OfficeClien
         assert "These wait for the node" in office.press("Open", passphrase=PASSPHRASE)
 
 
-def test_who_quits_waits_for_no_node(clerk: Clerk) -> None:
-    """The icon would do nothing meanwhile."""
+def test_quitting_waits_for_no_node(clerk: Clerk) -> None:
     office = unlocked_office(clerk.home)
     with socket.create_server(("127.0.0.1", clerk.agency.port)):
         office.is_patient = False
@@ -135,8 +133,7 @@ def test_who_quits_waits_for_no_node(clerk: Clerk) -> None:
     assert clerk.states() == ["waiting"]
 
 
-def test_who_waits_for_a_silent_node_may_go_on(clerk: Clerk, office: OfficeClient) -> None:
-    """A node that takes the connection and says nothing would hold somebody for a minute."""
+def test_a_clerk_can_go_on_without_a_silent_node(clerk: Clerk, office: OfficeClient) -> None:
     office.get("classes")
     with socket.create_server(("127.0.0.1", clerk.agency.port)):
         office.is_patient = False
@@ -165,7 +162,7 @@ def open_list(office: OfficeClient, title: str) -> str:
 
 
 def terms(clerk: Clerk) -> list[tuple[str, str]]:
-    """Terms and marks that stand."""
+    """Return term and value of each live mark."""
     return sorted(
         (mark.fields["term"], mark.fields["value"]) for mark in live_records(clerk, "subject_result")
     )
@@ -173,7 +170,6 @@ def terms(clerk: Clerk) -> list[tuple[str, str]]:
 
 @pytest.mark.slow
 def test_a_whole_list_gets_the_right_term(marks: Clerk, office: OfficeClient) -> None:
-    """The clerk had chosen the first quarter. Everybody's mark stays as it was."""
     text = open_list(office, "clerk-marks.csv")
     assert "first quarter" in text and "Сказкина Алёна 5" in text
     text = office.press("Correct all 2", **{"field-term": "q2"})
@@ -185,7 +181,7 @@ def test_a_whole_list_gets_the_right_term(marks: Clerk, office: OfficeClient) ->
 
 
 def test_a_list_becomes_the_marks_of_the_year(marks: Clerk, office: OfficeClient) -> None:
-    """What sort of mark it is follows from the term, and nobody is asked for it."""
+    """The type of result follows from the term."""
     open_list(office, "clerk-marks.csv")
     office.press("Correct all 2", **{"field-term": "year"})
     assert "Recorded." in office.press("Sign")
@@ -193,7 +189,6 @@ def test_a_list_becomes_the_marks_of_the_year(marks: Clerk, office: OfficeClient
 
 
 def test_a_term_that_has_marks_already_takes_no_other_list(marks: Clerk, office: OfficeClient) -> None:
-    """The right list was imported meanwhile: the wrong one has to be taken back."""
     marks.type("import", marks.file("right.csv", RESULTS.replace("q1", "q2")), "--yes")
     open_list(office, "clerk-marks.csv")
     text = office.press("Correct all 2", **{"field-term": "q2"})
@@ -204,7 +199,7 @@ def test_a_term_that_has_marks_already_takes_no_other_list(marks: Clerk, office:
 
 @pytest.mark.slow
 def test_a_whole_list_is_taken_back_with_its_corrections(marks: Clerk, office: OfficeClient) -> None:
-    """The wrong file was chosen: nothing of it stands any more, and the right one can be imported."""
+    """The right file can be imported afterwards."""
     open_list(office, "clerk-marks.csv")
     say_what_is_wrong(office, "4", "value", value="3")
     assert "Recorded." in office.press("Sign")

@@ -1,12 +1,11 @@
-"""Pieces of work, begun by one thread and asked about by another."""
+"""`cli.web.work`: a thread begins work while another thread asks about it."""
 
 from __future__ import annotations
 
 from cli.web.work import Work, Worker
 
 
-def test_what_runs_can_be_asked_while_something_begins() -> None:
-    """A page is made, and the look whether anybody still works comes in between."""
+def test_the_running_work_can_be_asked_for_while_new_work_begins() -> None:
     worker = Worker()
 
     class InterruptingWork(Work):

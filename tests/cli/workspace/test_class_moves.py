@@ -26,7 +26,7 @@ from tests.support.pupil_changes import at_work, join, leave, move_up
 
 
 def test_a_year_of_a_class_is_taken_by_a_real_node(new_clerk: Clerk, nodes: Nodes) -> None:
-    """Enrolled, moved on, transferred, enrolled twice: every record passes the rules, twice is once."""
+    """Enrolment, move, transfer and a second local id pass the rules; a repeated transfer adds nothing."""
     go_online(new_clerk, nodes)
     assert new_clerk.enrol()["recorded"] == 6
     pseudonyms = new_clerk.register().pseudonyms()
@@ -53,27 +53,24 @@ def test_a_move_is_one_entry_whose_stage_follows_from_the_level(
 
 
 def test_an_enrolment_that_is_entered_late_is_no_move(clerk: Clerk) -> None:
-    """A colleague enters last year's enrolment after this year's: the pupil stays in this year's class."""
+    """Last year's enrolment is entered after this year's, and the pupil stays in this year's class."""
     move_up(clerk, "7а", "9а", "2026-09-01")
     move_up(clerk, "9а", "8а", "2025-09-01")
     assert clerk.classes() == {"7a-01": "9а", "7a-02": "9а", "7b-01": "7б"}
 
 
 def test_one_class_of_a_year_moves_alone(offline_clerk: Clerk) -> None:
-    """7а becomes what it is told to be called; 7б stays."""
     move_up(offline_clerk, "7а", "8в", "2025-09-01", offline=True)
     assert offline_clerk.classes() == {"7a-01": "8в", "7a-02": "8в", "7b-01": "7б"}
 
 
 def test_a_class_without_a_year_is_refused(offline_clerk: Clerk) -> None:
-    """The level of the next year is read from the name of the class."""
     with pytest.raises(Usage, match="must begin with the class level"):
         move_up(offline_clerk, "7", "x", "2025-09-01", offline=True)
     assert len(offline_clerk.entries()) == 1
 
 
-def test_who_leaves_by_a_record_stays_behind_too(offline_clerk: Clerk) -> None:
-    """The next year would enrol here a child who is at another school."""
+def test_a_pupil_who_left_by_an_appended_record_does_not_move_up(offline_clerk: Clerk) -> None:
     typed = ("from_org=school-1", "exit_type=transferred", "date=2025-06-01", "--offline")
     assert "1 pupil is marked" in offline_clerk.type("append", "transfer", "--pupil", "7a-02", *typed).stdout
     assert offline_clerk.register().pupils["7a-02"].left == "2025-06-01, transferred"
@@ -91,7 +88,7 @@ BACK = ROSTER.replace(
 
 @pytest.mark.slow
 def test_a_pupil_who_comes_back_gets_a_new_portfolio(clerk: Clerk) -> None:
-    """A slip of the first stay shows nothing of the second; the former line keeps its records' names."""
+    """A slip of the first stay shows nothing of the second stay."""
     [slip] = slips_of(clerk, "7a-02")
     slip = slip.open()
     leave(clerk, "7a-02", "2025-06-01")
@@ -107,8 +104,8 @@ def test_a_pupil_who_comes_back_gets_a_new_portfolio(clerk: Clerk) -> None:
     assert "subject_result" not in {record["kind"] for record in seen["records"]}
 
 
-def test_marks_signed_before_a_refused_return_is_mended_fit_it(offline_clerk: Clerk) -> None:
-    """The return is typed again after a refusal, and has the portfolio for which marks wait."""
+def test_a_refused_return_that_is_typed_again_keeps_its_pseudonym(offline_clerk: Clerk) -> None:
+    """Marks for this pseudonym may wait already."""
     leave(offline_clerk, "7a-02", "2025-06-01", offline=True)
     offline_clerk.enrol("--offline", roster=BACK)
     pseudonym = offline_clerk.register().pseudonyms()["7a-02"]
@@ -119,8 +116,7 @@ def test_marks_signed_before_a_refused_return_is_mended_fit_it(offline_clerk: Cl
     assert offline_clerk.register().pseudonyms()["7a-02"] == pseudonym
 
 
-def test_a_file_with_names_means_the_portfolio_of_who_came_back(offline_clerk: Clerk) -> None:
-    """Nobody is asked with each list which of two stays is meant."""
+def test_a_name_in_a_file_means_the_newer_portfolio_of_a_pupil_who_came_back(offline_clerk: Clerk) -> None:
     leave(offline_clerk, "7a-02", "2025-06-01", offline=True)
     offline_clerk.enrol("--offline", roster=BACK)
     with at_work(offline_clerk) as session:
@@ -129,7 +125,7 @@ def test_a_file_with_names_means_the_portfolio_of_who_came_back(offline_clerk: C
 
 
 def test_a_colleague_takes_the_names_after_a_pupil_came_back(offline_clerk: Clerk, nodes: Nodes) -> None:
-    """The colleague knows the first stay only: both stays are in the register afterwards, none is refused."""
+    """The colleague knows only the first stay, and has both stays afterwards."""
     go_online(offline_clerk, nodes)
     colleague = colleague_of(offline_clerk)
     leave(offline_clerk, "7a-02", "2025-06-01", offline=True)
@@ -139,8 +135,7 @@ def test_a_colleague_takes_the_names_after_a_pupil_came_back(offline_clerk: Cler
     assert colleague.register().pseudonyms() == offline_clerk.register().pseudonyms()
 
 
-def test_a_leaving_that_cannot_be_changes_nothing(offline_clerk: Clerk) -> None:
-    """Nobody is recorded as expelled, and no day is guessed."""
+def test_a_leaving_with_a_wrong_type_or_date_changes_nothing(offline_clerk: Clerk) -> None:
     for wrong in ({"exit_type": "expelled"}, {"date": "2025-06-31"}, {"date": ""}):
         with pytest.raises(ListRefused):
             leave(offline_clerk, "7a-02", offline=True, **{"date": "2025-06-01", **wrong})
@@ -148,8 +143,7 @@ def test_a_leaving_that_cannot_be_changes_nothing(offline_clerk: Clerk) -> None:
     assert len(offline_clerk.entries()) == 1
 
 
-def test_what_the_node_refuses_leaves_the_register_as_it_was(clerk: Clerk) -> None:
-    """A pupil cannot leave before having come: refused by the rule, and nobody is marked as having left."""
+def test_a_refused_leaving_leaves_the_register_as_it_was(clerk: Clerk) -> None:
     before = clerk.register()
     refused = leave(clerk, "7a-02", "2023-06-01")
     assert "record.date" in refused.value["refused"][0]["text"]
@@ -157,7 +151,7 @@ def test_what_the_node_refuses_leaves_the_register_as_it_was(clerk: Clerk) -> No
 
 
 def test_a_child_enrolled_twice_keeps_both_pseudonyms(offline_clerk: Clerk) -> None:
-    """The record names the other pseudonym; the register says where to look, and no list moves the other."""
+    """Marks for the second local id are recorded under the first pseudonym."""
     pseudonyms = offline_clerk.register().pseudonyms()
     join(offline_clerk, "7a-01", "7a-02", offline=True)
     [record] = offline_clerk.entries()[-1].records
@@ -167,16 +161,16 @@ def test_a_child_enrolled_twice_keeps_both_pseudonyms(offline_clerk: Clerk) -> N
     )
     assert offline_clerk.register().pupils["7a-02"].alias_of == "7a-01"
     assert offline_clerk.register().pseudonyms() == pseudonyms
-    for one, other, says in (
+    for first, local_id, says in (
         ("7a-01", "7a-01", "named twice"),
         ("7a-01", "7a-99", "not in the class register"),
         ("7a-02", "7a-01", "is itself another of 7a-01"),
     ):
         with pytest.raises(Usage, match=says):
-            join(offline_clerk, one, other, offline=True)
+            join(offline_clerk, first, local_id, offline=True)
     marks = offline_clerk.file("marks.csv", RESULTS.replace("7a-01", "7b-01"))
     offline_clerk.type("import", marks, "--offline", "--yes")
-    assert {one.subject for one in offline_clerk.entries()[-1].records} == {
+    assert {record.subject for record in offline_clerk.entries()[-1].records} == {
         pseudonyms["7a-01"],
         pseudonyms["7b-01"],
     }
@@ -184,13 +178,13 @@ def test_a_child_enrolled_twice_keeps_both_pseudonyms(offline_clerk: Clerk) -> N
 
 @pytest.mark.slow
 def test_a_family_that_wants_nothing_recorded_is_left_out_of_lists(clerk: Clerk) -> None:
-    """The clerk's computer hears of it on the next day, and again when the family has taken it back."""
+    """The computer learns of the refusal with the next sending, and of its withdrawal too."""
     [slip] = slips_of(clerk, "7b-01")
     slip = slip.open()
     no = slip.ask("restrict", {"scope": "recording"})["record"]
     told = clerk.type("outbox", "send").stderr
     assert "these families want nothing recorded but what a law requires: Придумов Елисей" in told
-    assert [one.local_id for one in clerk.settled().pupils.values() if one.is_declined] == ["7b-01"]
+    assert [pupil.local_id for pupil in clerk.settled().pupils.values() if pupil.is_declined] == ["7b-01"]
     marks = clerk.file("results.csv", RESULTS + "7b-01;2024/2025;q1;Алгебра;ru5;3;term\n")
     result = clerk.type("import", marks, "--yes", "--offline", code=4)
     assert "record.declined" in result.stderr
@@ -201,8 +195,7 @@ def test_a_family_that_wants_nothing_recorded_is_left_out_of_lists(clerk: Clerk)
 
 
 @pytest.mark.slow
-def test_the_node_refuses_it_too_before_the_register_knows(clerk: Clerk) -> None:
-    """The family said so today: the list passes here, the rule does not, and says what to do."""
+def test_the_node_refuses_marks_of_a_declining_family_before_the_register_knows(clerk: Clerk) -> None:
     slips_of(clerk, "7a-01")[0].open().ask("restrict", {"scope": "recording"})
     value = clerk.ask("import", clerk.file("results.csv", RESULTS), "--yes", code=4)
     [refused] = value["refused"]
@@ -211,14 +204,13 @@ def test_the_node_refuses_it_too_before_the_register_knows(clerk: Clerk) -> None
 
 
 def test_a_pupil_is_found_by_name_number_and_class(offline_clerk: Clerk) -> None:
-    """By a part of the name, with е for ё; nothing finds nobody."""
     pupils = offline_clerk.register().pupils.values()
     for typed, found in (("алена", ["7a-01"]), ("7a-02", ["7a-02"]), ("7а", ["7a-01", "7a-02"]), (" ", [])):
-        assert [one.local_id for one in search_pupils(pupils, typed)] == found
+        assert [pupil.local_id for pupil in search_pupils(pupils, typed)] == found
 
 
 def test_a_lost_outbox_is_made_good_by_enrolling_again(new_clerk: Clerk, nodes: Nodes) -> None:
-    """The register came back, the signed entries did not: --again records them, and twice is once."""
+    """The register came back from a file, but the signed entries did not."""
     new_clerk.enrol("--offline")
     pseudonyms = new_clerk.register().pseudonyms()
     with at_work(new_clerk) as session:
@@ -239,7 +231,7 @@ def test_a_lost_outbox_is_made_good_by_enrolling_again(new_clerk: Clerk, nodes: 
 def test_an_enrolment_that_was_refused_is_made_anew_by_the_same_command(
     new_clerk: Clerk, nodes: Nodes
 ) -> None:
-    """Signed before the grant: typed again, and nothing refused is left. Marks signed meanwhile fit."""
+    """Marks that were signed meanwhile keep the right pseudonyms."""
     new_clerk.enrol("--offline")
     marks = ("import", new_clerk.file("marks.csv", RESULTS), "--yes")
     new_clerk.type(*marks, "--offline")

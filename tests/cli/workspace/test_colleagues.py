@@ -46,18 +46,18 @@ def colleague(clerk: Clerk, tmp_path: Path) -> Clerk:
 
 @pytest.fixture
 def folder(clerk: Clerk, colleague: Clerk, tmp_path: Path) -> Path:
-    """A folder through which the two share."""
+    """A folder through which both clerks share their records."""
     path = tmp_path / "drive"
     path.mkdir()
-    for own, other in ((clerk, colleague), (colleague, clerk)):
+    for own, partner in ((clerk, colleague), (colleague, clerk)):
         with at_work(own) as session:
-            known = add_colleague(session, bytes.fromhex(other.key), other.name)
+            known = add_colleague(session, bytes.fromhex(partner.key), partner.name)
             write_colleagues(own.home, replace(known, folder=str(path)), session.signer)
     return path
 
 
 def look(*clerks: Clerk) -> int:
-    """Let the office look into the folder, as it does in the background."""
+    """Let each clerk's office look into the folder in turn; return how many entries the last clerk took."""
     for clerk in clerks:
         with at_work(clerk) as session:
             session.check_alone()
@@ -66,7 +66,7 @@ def look(*clerks: Clerk) -> int:
 
 
 def marks(clerk: Clerk) -> list[Record]:
-    """The marks that stand, on this computer."""
+    """Return the live marks on this computer."""
     return live_records(clerk, "subject_result")
 
 
@@ -75,33 +75,34 @@ def everything_on(clerk: Clerk) -> list[Stored]:
         return [*session.outbox.entries(), *session.shared.entries()]
 
 
-def test_a_colleague_goes_on_and_the_first_sees_it(clerk: Clerk, colleague: Clerk, folder: Path) -> None:
-    """Names, marks and corrections, without a file that anybody has to carry."""
+def test_names_marks_and_corrections_reach_both_clerks_through_the_folder(
+    clerk: Clerk, colleague: Clerk, folder: Path
+) -> None:
     look(clerk)
     assert look(colleague) == 2, "the class list, and the marks"
     assert colleague.register().pseudonyms() == clerk.register().pseudonyms()
-    assert sorted(one.fields["value"] for one in marks(colleague)) == ["4", "5"]
+    assert sorted(mark.fields["value"] for mark in marks(colleague)) == ["4", "5"]
     with at_work(colleague) as session:
-        old = next(one for one in marks_in(session.shared.entries()) if one.fields["value"] == "4")
+        old = next(mark for mark in marks_in(session.shared.entries()) if mark.fields["value"] == "4")
         mender, find = open_tools(session, [old.hash.hex()], offline=True)
         mend = mender.correct(find(old.hash.hex()), {"value": "3"}, DEFAULT_REASON, "by hand")
         assert record_mends(session, [mend], offline=False).value["recorded"] == 1
     look(colleague, clerk)
-    assert sorted(one.fields["value"] for one in marks(clerk)) == ["3", "5"]
+    assert sorted(mark.fields["value"] for mark in marks(clerk)) == ["3", "5"]
     assert not list(folder.rglob("*.pledger")), "what is taken is deleted"
 
 
 def marks_in(entries: list[Stored]) -> list[Record]:
-    return [record for one in entries for record in one.records if record.kind == "subject_result"]
+    return [record for entry in entries for record in entry.records if record.kind == "subject_result"]
 
 
 @pytest.mark.slow
 def test_what_a_family_has_erased_leaves_all_computers_and_the_folder(
     clerk: Clerk, colleague: Clerk, folder: Path, nodes: Nodes
 ) -> None:
-    """Also a file that the colleague has not taken yet: with the next connection nobody has the record."""
+    """The record also leaves a file that a colleague has not taken yet."""
     look(clerk, colleague)
-    marks_before = {one.subject: one.hash for one in marks(colleague)}
+    marks_before = {mark.subject: mark.hash for mark in marks(colleague)}
     erased = marks_before[clerk.register().pupils["7a-01"].pseudonym]
     late = clerk_of(clerk.agency, colleague.home.with_name("late"), "late")
     grant(clerk.agency, "late")
@@ -113,24 +114,28 @@ def test_what_a_family_has_erased_leaves_all_computers_and_the_folder(
         node.bodies.erase([erased])
     nodes.serve(clerk.agency)
     look(colleague)
-    assert erased not in {one.hash for stored in everything_on(colleague) for one in stored.records}
+    assert erased not in {record.hash for stored in everything_on(colleague) for record in stored.records}
     look(clerk)
     assert not holds(folder, late, erased)
-    assert holds(folder, late, next(one for one in marks_before.values() if one != erased))
+    assert holds(
+        folder, late, next(record_hash for record_hash in marks_before.values() if record_hash != erased)
+    )
 
 
 def holds(folder: Path, reader: Clerk, record: bytes) -> bool:
-    """Whether a file that lies there for a reader has a record."""
+    """Return whether a file for this reader in the folder has a record."""
     signer = key(f"{reader.agency.name} {reader.name}")
     files = [open_colleague_file(path.read_bytes(), signer) for path in folder.rglob("*.pledger")]
-    return any(one.hash == record for file in files for stored in file.entries for one in stored.records)
+    return any(
+        candidate.hash == record for file in files for stored in file.entries for candidate in stored.records
+    )
 
 
 @pytest.mark.slow
 def test_a_forged_foreign_or_repeated_file_changes_nothing(
     clerk: Clerk, colleague: Clerk, folder: Path
 ) -> None:
-    """Whoever can write into the folder can give nobody a mark."""
+    """Somebody who can write into the folder must not be able to give a mark."""
     look(clerk)
     own = folder / colleague.key[:16]
     good = {path.name: path.read_bytes() for path in own.glob("*.pledger")}
@@ -138,7 +143,7 @@ def test_a_forged_foreign_or_repeated_file_changes_nothing(
     before = everything_on(colleague), colleague.register()
     stranger, reader = key("stranger"), bytes.fromhex(colleague.key)
     with at_work(clerk) as session:
-        entry = next(one for one in session.outbox.entries() if marks_in([one]))
+        entry = next(entry for entry in session.outbox.entries() if marks_in([entry]))
     mark = entry.records[0]
     other = mark._replace(hash=b"x" * 32, fields={**mark.fields, "value": "2"})
     assert entry.submission.private is not None
@@ -166,7 +171,7 @@ def test_a_forged_foreign_or_repeated_file_changes_nothing(
 
 
 def damaged(data: bytes) -> list[bytes]:
-    """The bytes cut off, and with single bits changed."""
+    """Return the bytes cut off, and with single bits changed."""
     places = range(0, len(data), len(data) // 40)
     return [data[:-1], *(data[:at] + bytes([data[at] ^ 1]) + data[at + 1 :] for at in places)]
 
@@ -176,7 +181,6 @@ def sealed(file: ColleagueFile, writer: str, reader: bytes) -> bytes:
 
 
 def test_only_staff_of_the_school_is_named(clerk: Clerk, colleague: Clerk) -> None:
-    """A key without rights gets no record, whoever asks for it; nor once the rights have ended."""
     with at_work(clerk) as session:
         with pytest.raises(LedgerError, match="granted this key nothing"):
             add_colleague(session, key("stranger").public_key, "a stranger")
@@ -192,7 +196,7 @@ def test_only_staff_of_the_school_is_named(clerk: Clerk, colleague: Clerk) -> No
 
 @pytest.mark.slow
 def test_who_lost_the_key_gets_names_and_records_back(clerk: Clerk, colleague: Clerk, folder: Path) -> None:
-    """Also what the lost key had signed: the colleague has it."""
+    """The colleague also has the records that the lost key signed."""
     look(clerk, colleague)
     grant(clerk.agency, "new")
     new = clerk_of(clerk.agency, clerk.home.with_name("new"), "new")
@@ -204,11 +208,11 @@ def test_who_lost_the_key_gets_names_and_records_back(clerk: Clerk, colleague: C
             take_file(session, data)
         taken = take_file(session, data, bytes.fromhex(colleague.key))
     assert (taken.entries, len(taken.pupils)) == (2, 3)
-    assert {one.hash for one in marks(new)} == {one.hash for one in marks(clerk)}
+    assert {mark.hash for mark in marks(new)} == {mark.hash for mark in marks(clerk)}
 
 
 def test_names_alone_have_no_record(clerk: Clerk, colleague: Clerk) -> None:
-    """An examination office gets the classes that were chosen, and portfolio numbers."""
+    """An examination office gets only the chosen classes, with their pseudonyms."""
     with at_work(clerk) as session:
         data = names_for(session, bytes.fromhex(colleague.key), [(UNIT, "7б")])
     with at_work(colleague) as session:
@@ -222,7 +226,7 @@ def test_names_alone_have_no_record(clerk: Clerk, colleague: Clerk) -> None:
 def test_files_that_nobody_takes_are_deleted_after_a_month(
     clerk: Clerk, colleague: Clerk, folder: Path
 ) -> None:
-    """Whoever comes back after that gets them all the same."""
+    """A colleague who comes back later still gets the records."""
     look(clerk)
     own = folder / colleague.key[:16]
     assert len(list(own.glob("*.pledger"))) == 3
@@ -240,11 +244,11 @@ def test_files_that_nobody_takes_are_deleted_after_a_month(
 
 @pytest.mark.slow
 def test_a_newcomer_whom_two_have_enrolled_is_noticed(clerk: Clerk, colleague: Clerk, folder: Path) -> None:
-    """Both gave the next free number of the class. Only a person knows whether they are one child."""
+    """Only a person knows whether the two pupils are the same child."""
     look(clerk, colleague)
     roster = "Фамилия Имя Отчество;Класс\nЛужайкин Савва Ильич;7а\n"
-    for one in (clerk, colleague):
-        one.enrol(roster=roster)
+    for computer in (clerk, colleague):
+        computer.enrol(roster=roster)
     look(clerk, colleague)
     [(first, second)] = enrolled_by_two(colleague.register().pupils)
     assert first.name == second.name == "Лужайкин Савва Ильич" and first.pseudonym != second.pseudonym
@@ -255,7 +259,7 @@ def test_a_newcomer_whom_two_have_enrolled_is_noticed(clerk: Clerk, colleague: C
 def test_what_is_no_file_of_a_colleague_does_not_stop_the_others(
     clerk: Clerk, colleague: Clerk, folder: Path
 ) -> None:
-    """A pipe, a folder, a link to nowhere, a huge file, and content that only its maker understands."""
+    """The folder has a pipe, a folder, a dead link, a huge file, and files with odd content."""
     look(clerk)
     own = folder / colleague.key[:16]
     (own / "0-folder.pledger").mkdir()
@@ -265,10 +269,10 @@ def test_what_is_no_file_of_a_colleague_does_not_stop_the_others(
         stream.truncate(FILE_BYTES_MAX + 1)
     reader = bytes.fromhex(colleague.key)
     with at_work(clerk) as session:
-        entry = next(one for one in session.outbox.entries() if marks_in([one]))
+        entry = next(entry for entry in session.outbox.entries() if marks_in([entry]))
     odd = [replace(entry, labels=(1, 2)), replace(entry, created_ms=2**62), replace(entry, gone=("",))]  # type: ignore[arg-type]
-    for number, one in enumerate(odd):
-        data = sealed(ColleagueFile(writer=b"", entries=(one,)), "district clerk", reader)
+    for number, odd_entry in enumerate(odd):
+        data = sealed(ColleagueFile(writer=b"", entries=(odd_entry,)), "district clerk", reader)
         (own / f"0-odd-{number}.pledger").write_bytes(data)
     assert look(colleague) == 2
     assert marks(colleague) == marks(clerk)
@@ -276,7 +280,7 @@ def test_what_is_no_file_of_a_colleague_does_not_stop_the_others(
 
 @pytest.mark.slow
 def test_records_of_another_school_are_not_taken(clerk: Clerk, colleague: Clerk, folder: Path) -> None:
-    """Who works at two schools may not mix them: the colleagues here have no right to the other's."""
+    """A clerk of two schools must not give the records of a school to colleagues at the other school."""
     grant(clerk.agency, "elsewhere", unit="school-2")
     elsewhere = clerk_of(clerk.agency, clerk.home.with_name("elsewhere"), "elsewhere", unit="school-2")
     elsewhere.enrol()
@@ -291,7 +295,7 @@ def test_records_of_another_school_are_not_taken(clerk: Clerk, colleague: Clerk,
 def test_who_is_no_colleague_any_more_gets_and_gives_nothing(
     clerk: Clerk, colleague: Clerk, folder: Path
 ) -> None:
-    """After the last day nothing lies in the folder, no file is saved, and no name is taken."""
+    """After the last day the folder is empty, no file is saved, and no name is taken."""
     look(clerk, colleague, clerk)
     rename(clerk, "7a-02", "Небывалов Тихон Второй")
     look(clerk)
@@ -322,16 +326,16 @@ def test_who_is_no_colleague_any_more_gets_and_gives_nothing(
 def test_a_child_enrolled_twice_is_the_same_child_on_all_computers(
     clerk: Clerk, colleague: Clerk, folder: Path
 ) -> None:
-    """Two clerks gave one local id to two newcomers: each computer has other local ids."""
+    """Two clerks gave the same local id to two newcomers, so the computers have different local ids."""
     rows = "local_id;name;stage;class_level;entry_type;date;class\n7a-09;{};basic;7;new;2024-09-01;7а\n"
     clerk.enrol(roster=rows.format("Небылицына Аглая"))
     colleague.enrol(roster=rows.format("Присказкин Фрол"))
     look(clerk, colleague, clerk, colleague)
-    aglaya, tikhon = (clerk.register().pupils[one].pseudonym for one in ("7a-09", "7a-02"))
+    aglaya, tikhon = (clerk.register().pupils[local_id].pseudonym for local_id in ("7a-09", "7a-02"))
     join(clerk, "7a-09", "7a-02")
     look(clerk, colleague)
-    for one in (clerk, colleague):
-        with at_work(one) as session:
+    for computer in (clerk, colleague):
+        with at_work(computer) as session:
             second = session.register.with_pupil(tikhon)
             assert second is not None and second.alias_of
             assert session.child(second.local_id).pseudonym == aglaya
@@ -339,7 +343,7 @@ def test_a_child_enrolled_twice_is_the_same_child_on_all_computers(
 
 @pytest.mark.slow
 def test_an_older_file_brings_no_older_name_back(clerk: Clerk, colleague: Clerk, folder: Path) -> None:
-    """Who can write into the folder has copies of all that lay there."""
+    """Somebody who can write into the folder may have kept older files."""
     look(clerk)
     own = folder / colleague.key[:16]
     old = {path: path.read_bytes() for path in own.glob("names*.pledger")}
@@ -353,21 +357,20 @@ def test_an_older_file_brings_no_older_name_back(clerk: Clerk, colleague: Clerk,
 
 
 @pytest.mark.slow
-def test_the_answer_to_an_earlier_name_does_not_undo_a_later_one(
+def test_a_colleague_s_copy_of_an_earlier_name_does_not_undo_a_later_name(
     clerk: Clerk, colleague: Clerk, folder: Path
 ) -> None:
-    """A clerk who mistyped a name corrects it while the colleague's office takes the mistake."""
     look(clerk, colleague, clerk)
     rename(clerk, "7a-01", "Премудрова Алена")
     look(clerk, colleague)
     rename(clerk, "7a-01", "Премудрова Алёна")
     look(clerk, colleague, clerk, colleague)
-    for one in (clerk, colleague):
-        assert one.register().pupils["7a-01"].name == "Премудрова Алёна"
+    for computer in (clerk, colleague):
+        assert computer.register().pupils["7a-01"].name == "Премудрова Алёна"
 
 
 def test_a_file_that_cannot_be_kept_changes_nothing(clerk: Clerk, colleague: Clerk) -> None:
-    """A portfolio that is named twice would make a class register that no command opens again."""
+    """A class register that names a portfolio twice could not be opened again."""
     with at_work(clerk) as session:
         whole = open_colleague_file(
             file_for(session, bytes.fromhex(colleague.key)), key("district colleague")
@@ -384,7 +387,7 @@ def test_a_file_that_cannot_be_kept_changes_nothing(clerk: Clerk, colleague: Cle
 
 @pytest.mark.slow
 def test_an_enrolment_that_was_taken_back_stays_so(clerk: Clerk, colleague: Clerk, folder: Path) -> None:
-    """On the colleague's computer too, and by no name that comes from there."""
+    """A new name from the colleague does not bring the pupil back."""
     look(clerk, colleague, clerk)
     pupil = clerk.register().pupils["7b-01"]
     assert pupil.enrolment is not None
@@ -396,8 +399,8 @@ def test_an_enrolment_that_was_taken_back_stays_so(clerk: Clerk, colleague: Cler
     assert "7b-01" not in clerk.register().pupils
     rename(colleague, "7b-01", "Придумов Елисей Первый")
     look(colleague, clerk, colleague, clerk)
-    for one in (clerk, colleague):
-        assert "7b-01" not in one.register().pupils
+    for computer in (clerk, colleague):
+        assert "7b-01" not in computer.register().pupils
 
 
 def test_the_last_day_is_a_day(clerk: Clerk, colleague: Clerk) -> None:
@@ -406,8 +409,7 @@ def test_the_last_day_is_a_day(clerk: Clerk, colleague: Clerk) -> None:
         add_colleague(session, bytes.fromhex(colleague.key), "colleague", "31.12.2024")
 
 
-def test_a_wrong_clock_keeps_nobody_from_expecting_a_mark(clerk: Clerk) -> None:
-    """A colleague's computer was years ahead when it said that no mark will come."""
+def test_a_note_from_a_clock_that_is_years_ahead_can_be_undone(clerk: Clerk) -> None:
     mark, now_ms = NoMark(b"p" * 32, "algebra", "2024/2025", "q1"), 1_700_000_000_000
     with at_work(clerk) as session:
         note_no_marks(clerk.home, session.signer, {mark: (3 * now_ms, True)})
@@ -416,10 +418,8 @@ def test_a_wrong_clock_keeps_nobody_from_expecting_a_mark(clerk: Clerk) -> None:
 
 
 @pytest.mark.slow
-def test_newer_names_are_not_deleted_with_those_that_were_read(
-    clerk: Clerk, colleague: Clerk, folder: Path
-) -> None:
-    """The reader deletes a file after reading it; what was written meanwhile has another name."""
+def test_a_newer_file_of_names_has_another_file_name(clerk: Clerk, colleague: Clerk, folder: Path) -> None:
+    """The reader deletes a file after reading it, and must not delete a newer file."""
     look(clerk)
     [read] = folder.rglob("names*.pledger")
     rename(clerk, "7a-01", "Премудрова Алёна")

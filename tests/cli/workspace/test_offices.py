@@ -32,7 +32,7 @@ def office(tmp_path: Path, school: Clerk) -> Clerk:
 
 @pytest.mark.slow
 def test_an_office_adds_its_results_and_corrects_them(school: Clerk, office: Clerk) -> None:
-    """The list names no school: the class register knows who keeps each pupil's records."""
+    """The list names no school, so the class register says which school keeps each portfolio."""
     exams = office.file("exams.csv", EXAMS)
     assert office.ask("import", exams, "--yes")["recorded"] == 2
     records = office.entries()[-1].records
@@ -45,7 +45,7 @@ def test_an_office_adds_its_results_and_corrects_them(school: Clerk, office: Cle
 
 @pytest.mark.slow
 def test_an_office_neither_reads_nor_changes_what_the_school_recorded(school: Clerk, office: Clerk) -> None:
-    """Nor does the school change what the office recorded."""
+    """The school cannot change the office's records either."""
     [mark, _] = school.entries()[-1].records
     office.type("import", office.file("exams.csv", EXAMS), "--yes")
     [exam, _] = office.entries()[-1].records

@@ -1,4 +1,4 @@
-"""Something else than the node answers at its address: a proxy, a guest network. Nothing is lost."""
+"""No entry is lost when a proxy or a guest network answers at the node's address."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ ANSWERS = [
 def test_what_is_no_node_refuses_nothing(
     new_clerk: Clerk, status: int, headers: dict[str, str], media_type: str, words: str
 ) -> None:
-    """The list is good and waits; it is said what answered, and in both languages what to do."""
+    """The list waits, and the message says in both languages who answered."""
     body = b'{"title": "Forbidden", "status": 403, "code": "413", "detail": "too large"}'
     if media_type == GATEWAY:
         body = body.replace(b"{", b'{"type": "https://gateway.example/errors/413", ', 1)
@@ -49,8 +49,7 @@ def test_what_is_no_node_refuses_nothing(
     assert new_clerk.states() == ["waiting"]
 
 
-def test_it_goes_by_itself_once_the_node_answers(new_clerk: Clerk, nodes: Nodes) -> None:
-    """As it was signed, with the next command."""
+def test_the_list_is_sent_once_the_node_answers(new_clerk: Clerk, nodes: Nodes) -> None:
     with WebPages(new_clerk.agency.port, 413):
         new_clerk.ask("import", new_clerk.file("roster.csv", ROSTER), *NOTICE, "--yes", code=5)
     go_online(new_clerk, nodes)

@@ -1,5 +1,4 @@
-"""`cli.workspace.outbox` and `cli.workspace.delivery`: what was signed is not lost, not doubled, and not
-believed unproven."""
+"""`cli.workspace.outbox` and `delivery` lose and double no entry, and take only proven receipts."""
 
 from __future__ import annotations
 
@@ -43,7 +42,7 @@ REPOSITORY = Path(__file__).resolve().parents[3]
 
 @dataclass
 class Sender:
-    """An outbox, the log it sends to, and how to do both."""
+    """An outbox, and the log that it sends to."""
 
     world: World
     folder: Path
@@ -58,8 +57,10 @@ class Sender:
         return self.world.logs[AGENCY]
 
     def sign(self, count: int, *, number: int = 0) -> list[Stored]:
-        records = [record(number=number + one, term=f"q{one % 4 + 1}") for one in range(count)]
-        entries = sign_records(records, [f"list.csv row {one + 2}" for one in range(count)], self.author)
+        records = [record(number=number + place, term=f"q{place % 4 + 1}") for place in range(count)]
+        entries = sign_records(
+            records, [f"list.csv row {number + 2}" for number in range(count)], self.author
+        )
         for stored in entries:
             self.outbox.put(stored)
         return entries
@@ -79,11 +80,10 @@ def sender(tmp_path: Path) -> Sender:
 
 
 def hashes(records: tuple[Record, ...]) -> set[bytes]:
-    return {one.hash for one in records}
+    return {signed_record.hash for signed_record in records}
 
 
 def test_an_entry_is_kept_and_read_back_whole(sender: Sender) -> None:
-    """Records, labels, changes of the register, receipt and reason come back as they were put."""
     [stored] = sign_records([record()], ["list.csv row 2"], sender.author)
     changes = (change(pupil(), after=enrolment()), change(pupil(1), before=enrolment(1)))
     full = refused(accepted(replace(stored, changes=changes, number=7), b"receipt"), "record.date: no")
@@ -93,7 +93,6 @@ def test_an_entry_is_kept_and_read_back_whole(sender: Sender) -> None:
 
 
 def test_nothing_of_a_pupil_can_be_read_from_the_disk(sender: Sender) -> None:
-    """Neither marks, pseudonyms nor labels stand in the outbox's files in the clear."""
     [stored] = sender.sign(1)
     [path] = sender.folder.iterdir()
     data = path.read_bytes()
@@ -103,14 +102,12 @@ def test_nothing_of_a_pupil_can_be_read_from_the_disk(sender: Sender) -> None:
 
 
 def test_another_staff_key_opens_nothing(sender: Sender) -> None:
-    """The key follows from the staff key."""
     sender.sign(1)
     with pytest.raises(Unproven, match="another staff key"):
         Outbox(sender.folder, key("stranger"), sender.random).entries()
 
 
 def test_a_changed_file_is_never_read_as_an_entry(sender: Sender) -> None:
-    """Damaged, cut short or renamed: told by its name, not sent."""
     [stored] = sender.sign(1)
     [path] = sender.folder.iterdir()
     data = path.read_bytes()
@@ -125,7 +122,7 @@ def test_a_changed_file_is_never_read_as_an_entry(sender: Sender) -> None:
 
 
 def test_the_records_of_one_entry_are_not_taken_for_those_of_another(sender: Sender) -> None:
-    """Both are locked under one key; each says whose they are."""
+    """Both files are locked under the same key."""
     sender.sign(1), sender.sign(1, number=10)
     one, other = sender.folder.glob("*.sealed")
     first, second = one.read_bytes(), other.read_bytes()
@@ -136,7 +133,7 @@ def test_the_records_of_one_entry_are_not_taken_for_those_of_another(sender: Sen
 
 
 def test_a_list_is_kept_whole_or_not_at_all(sender: Sender, monkeypatch: pytest.MonkeyPatch) -> None:
-    """The disk fails at the second of three entries: none is there, and none waits to be sent."""
+    """The disk fails at the second of three entries."""
     made = [sign_records([record(number=number)], [""], sender.author) for number in (0, 10, 20)]
     entries = [stored for [stored] in made]
     sync, synced = os.fsync, list[int]()
@@ -159,7 +156,7 @@ def test_a_list_is_kept_whole_or_not_at_all(sender: Sender, monkeypatch: pytest.
 def test_receipts_that_cannot_be_kept_at_once_are_kept_later(
     sender: Sender, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """They are put away while the node is at work; a disk that is full just then holds up nothing."""
+    """Receipts are saved while the node works, and a full disk must not stop the sending."""
     monkeypatch.setattr("cli.workspace.delivery.TOGETHER_MAX", 1)
     [first], [second] = sender.sign(1), sender.sign(1, number=5)
     update, tried = sender.outbox.update, list[int]()
@@ -185,7 +182,7 @@ def test_receipts_that_cannot_be_kept_at_once_are_kept_later(
 
 
 def test_an_entry_is_put_once(sender: Sender) -> None:
-    """A second put of one entry does not overwrite its receipt."""
+    """A second put would overwrite the receipt."""
     [stored] = sender.sign(1)
     sender.outbox.update(accepted(stored, b"receipt"))
     with pytest.raises(Conflict):
@@ -194,7 +191,7 @@ def test_an_entry_is_put_once(sender: Sender) -> None:
 
 
 def test_a_stop_while_a_receipt_is_put_away_leaves_one_accepted_entry(sender: Sender) -> None:
-    """Killed between the two steps, the entry lies in both folders: it is accepted, and not sent again."""
+    """The entry lies in both folders, and is not sent again."""
     [stored] = sender.sign(1)
     [path] = sender.folder.glob("*.sealed")
     data = path.read_bytes()
@@ -205,7 +202,6 @@ def test_a_stop_while_a_receipt_is_put_away_leaves_one_accepted_entry(sender: Se
 
 
 def test_an_accepted_entry_keeps_its_proven_receipt(sender: Sender) -> None:
-    """The node sees exactly what was signed, and the receipt is kept."""
     [stored] = sender.sign(5)
     delivery, node = sender.send("accept")
     [outcome] = delivery.outcomes
@@ -215,7 +211,7 @@ def test_an_accepted_entry_keeps_its_proven_receipt(sender: Sender) -> None:
 
 
 def test_a_list_takes_one_signature_for_each_4096_records(sender: Sender) -> None:
-    """10,000 rows are three entries, sent in their order."""
+    """The largest entry can be read back, however short its labels are."""
     records = [record(number=number) for number in range(RECORDS_MAX + 1)]
     entries = sign_records(records, [f"7 row {number}" for number in range(len(records))], sender.author)
     sender.outbox.put(*entries)
@@ -227,31 +223,33 @@ def test_a_list_takes_one_signature_for_each_4096_records(sender: Sender) -> Non
     ] == [RECORDS_MAX, 1]
 
 
-def test_what_is_signed_later_goes_later_whatever_the_clock_says(sender: Sender) -> None:
-    """In one millisecond, after the clock was set back, and by another command: the order of signing."""
-    signed = [one for number in range(0, 60, 10) for one in sender.sign(1, number=number)]
+def test_entries_are_sent_in_the_order_of_signing_despite_the_clock(sender: Sender) -> None:
+    signed = [entry for number in range(0, 60, 10) for entry in sender.sign(1, number=number)]
     sender.outbox = Outbox(sender.folder, staff_key(), sender.random)
     sender.author = replace(sender.author, now_ms=0)
     signed += sender.sign(1, number=90)
-    assert [one.entry_id for one in sender.outbox.waiting()] == [one.entry_id for one in signed]
+    assert [entry.entry_id for entry in sender.outbox.waiting()] == [entry.entry_id for entry in signed]
     _, node = sender.send(*["accept"] * len(signed))
-    assert [one.entry.header.entry_id for one in node.got] == [one.entry_id for one in signed]
+    assert [submission.entry.header.entry_id for submission in node.got] == [
+        entry.entry_id for entry in signed
+    ]
 
 
 def test_a_node_that_does_not_answer_loses_nothing(sender: Sender) -> None:
-    """Everything waits, and is sent in the order in which it was signed."""
     first, second = sender.sign(1), sender.sign(1, number=50)
     delivery, _ = sender.send(down())
     assert isinstance(delivery.stopped, Unreachable)
     assert sender.states() == ["waiting", "waiting"]
     later, node = sender.send("accept", "accept")
-    assert {one.entry.header.entry_id for one in node.got} == {first[0].entry_id, second[0].entry_id}
+    assert {submission.entry.header.entry_id for submission in node.got} == {
+        first[0].entry_id,
+        second[0].entry_id,
+    }
     assert len(later.outcomes) == 2
     assert sender.states() == ["accepted", "accepted"]
 
 
-def test_a_node_that_fails_in_the_middle_keeps_what_came_before(sender: Sender) -> None:
-    """The first is accepted; the one that met a broken node and those behind it wait."""
+def test_entries_before_a_node_s_failure_stay_accepted(sender: Sender) -> None:
     for number in range(3):
         sender.sign(1, number=10 * number)
     busy = ProblemDocument(status=503, code="node.store", detail="this node does not sequence now")
@@ -261,7 +259,7 @@ def test_a_node_that_fails_in_the_middle_keeps_what_came_before(sender: Sender) 
 
 
 def test_killed_before_receipts_are_kept_all_is_sent_again_and_adds_nothing(sender: Sender) -> None:
-    """Receipts of one sending are kept together: until then the entries wait, and have their places."""
+    """The receipts of a sending are saved together."""
 
     def kill(submission: Submission) -> ProblemDocument:
         raise KeyboardInterrupt
@@ -273,50 +271,49 @@ def test_killed_before_receipts_are_kept_all_is_sent_again_and_adds_nothing(send
     assert sender.states() == ["waiting"] * 3
     size = len(sender.log.leaves)
     later, _ = sender.send("accept", "accept", "accept")
-    assert [one.index for one in later.outcomes] == [size - 2, size - 1, size]
+    assert [outcome.index for outcome in later.outcomes] == [size - 2, size - 1, size]
     assert (sender.states(), len(sender.log.leaves)) == (["accepted"] * 3, size + 1)
 
 
-def test_what_was_misfiled_goes_although_it_was_sent_just_before(sender: Sender) -> None:
-    """A record of the wrong pupil and its withdrawal wait together: the content leaves this disk too."""
+def test_a_misfiled_record_leaves_the_disk_when_it_is_sent_with_its_withdrawal(sender: Sender) -> None:
     [first] = sender.sign(2)
     wrong = first.records[0]
     [back] = sign_records([withdrawal(wrong, "misfiled")], ["by hand"], sender.author)
     sender.outbox.put(back)
     sender.send("accept", "accept")
-    kept = {one.entry_id: one for one in sender.outbox.entries()}[first.entry_id]
+    kept = {entry.entry_id: entry for entry in sender.outbox.entries()}[first.entry_id]
     assert (kept.gone, hashes(kept.records)) == ((wrong.hash,), {first.records[1].hash})
 
 
 def test_small_entries_go_together_and_in_their_order(
     sender: Sender, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """As many as fit into one request; a larger one alone."""
-    small = [one for number in range(5) for one in sender.sign(1, number=10 * number)]
+    small = [entry for number in range(5) for entry in sender.sign(1, number=10 * number)]
     [large] = sender.sign(40, number=60)
     monkeypatch.setattr("cli.workspace.delivery.TOGETHER_MAX", 2 * 65 + 5)
     sizes = list[int]()
     node = ScriptedNode(sender.log, ["accept"] * 6)
     real, node._answer = node._answer, lambda one: sizes.append(len(one.body)) or real(one)  # type: ignore
     delivery = node.run(send_waiting(sender.outbox, target(sender.log), sender.author))
-    assert [one.entry.header.entry_id for one in node.got] == [one.entry_id for one in [*small, large]]
+    assert [submission.entry.header.entry_id for submission in node.got] == [
+        entry.entry_id for entry in [*small, large]
+    ]
     assert (len(sizes), len(delivery.outcomes)) == (4, 6)
 
 
-def test_what_was_judged_without_the_entry_before_it_is_judged_again(sender: Sender) -> None:
-    """Of two that went together the first is signed again without a repetition: the second rests on it."""
+def test_an_entry_is_sent_again_if_the_entry_before_it_was_signed_again(sender: Sender) -> None:
+    """The second entry may rest on the first entry."""
     [first], [second] = sender.sign(3), sender.sign(1, number=50)
     equal = [first.records[0].hash]
     missing = conflict(second.records[0].hash)
     delivery, node = sender.send(repetition(equal), missing, "accept", "accept")
-    assert [one.problem for one in delivery.outcomes] == [None, None]
+    assert [outcome.problem for outcome in delivery.outcomes] == [None, None]
     assert len(node.got) == 4 and hashes(node.got[2].private.records) == hashes(first.records[1:])  # type: ignore
     assert sender.states() == ["accepted", "accepted"]
 
 
 @pytest.mark.parametrize("status", [404, 429, 500, 502, 503])
 def test_an_answer_that_judges_nothing_leaves_the_entry_waiting(sender: Sender, status: int) -> None:
-    """A proxy's page or a busy node is no refusal."""
     sender.sign(1)
     delivery, _ = sender.send(Response(status=status, body=b"<html>busy</html>"))
     assert delivery.stopped is not None
@@ -324,13 +321,12 @@ def test_an_answer_that_judges_nothing_leaves_the_entry_waiting(sender: Sender, 
 
 
 def test_equal_facts_are_dropped_and_the_rest_is_signed_again(sender: Sender) -> None:
-    """A list with three rows that stand already records the others, in an entry of its own."""
     [stored] = sender.sign(7)
-    equal = [one.hash for one in stored.records[:3]]
+    equal = [signed_record.hash for signed_record in stored.records[:3]]
     delivery, node = sender.send(lambda submission: repetition(equal), "accept")
     [outcome] = delivery.outcomes
-    assert [one.record.hash for one in outcome.known] == equal
-    assert [one.label for one in outcome.known] == ["list.csv row 2", "list.csv row 3", "list.csv row 4"]
+    assert [known.record.hash for known in outcome.known] == equal
+    assert [known.label for known in outcome.known] == ["list.csv row 2", "list.csv row 3", "list.csv row 4"]
     assert node.got[1].private is not None
     assert hashes(node.got[1].private.records) == hashes(stored.records[3:])
     [kept] = sender.outbox.entries()
@@ -338,8 +334,7 @@ def test_equal_facts_are_dropped_and_the_rest_is_signed_again(sender: Sender) ->
     assert kept.labels == stored.labels[3:]
 
 
-def test_an_entry_that_is_signed_again_takes_back_what_it_took_back(sender: Sender) -> None:
-    """One of its records stands already; a list must not bring the withdrawn fact back unnoticed."""
+def test_an_entry_that_is_signed_again_keeps_its_withdrawn_facts(sender: Sender) -> None:
     [stored] = sign_records([record(), record(number=1)], ["a", "b"], sender.author)
     fact = b"12345678"
     sender.outbox.put(replace(stored, taken_back=frozenset({fact})))
@@ -348,16 +343,16 @@ def test_an_entry_that_is_signed_again_takes_back_what_it_took_back(sender: Send
 
 
 def test_a_new_era_is_asked_about_an_entry_of_which_a_record_was_erased(sender: Sender) -> None:
-    """The new era may lack the entry, whatever is left of it here."""
+    """The new era may lack the entry."""
     [stored] = sender.sign(2)
     sender.outbox.update(accepted(stored, b"receipt", cosigned=("sport",)))
     sender.outbox.follow(2)
     sender.outbox.forget([stored.records[0].hash])
-    assert [one.entry_id for one in sender.outbox.uncertified()] == [stored.entry_id]
+    assert [entry.entry_id for entry in sender.outbox.uncertified()] == [stored.entry_id]
 
 
-def test_what_was_erased_leaves_the_memory_too(sender: Sender) -> None:
-    """The office keeps the entries that it has read, for days; this entry moved to another folder since."""
+def test_an_erased_record_leaves_the_cache_too(sender: Sender) -> None:
+    """The office caches entries for days, and this entry has moved to another folder."""
     cache: EntryCache = {}
     outbox = Outbox(sender.folder, staff_key(), sender.random, cache=cache)
     [stored] = sender.sign(2)
@@ -366,30 +361,32 @@ def test_what_was_erased_leaves_the_memory_too(sender: Sender) -> None:
         outbox.entries()
     erased = stored.records[0].hash
     outbox.forget([erased])
-    assert not any(one.hash == erased for _, kept in cache.values() for one in kept.records)
+    assert not any(
+        signed_record.hash == erased for _, kept in cache.values() for signed_record in kept.records
+    )
 
 
 def test_a_list_imported_twice_adds_nothing_and_leaves_nothing_behind(sender: Sender) -> None:
-    """All facts stand already: nothing is signed again, nothing waits."""
     [stored] = sender.sign(4)
-    delivery, _ = sender.send(repetition([one.hash for one in stored.records]))
+    delivery, _ = sender.send(repetition([signed_record.hash for signed_record in stored.records]))
     [outcome] = delivery.outcomes
     assert (outcome.stored, len(outcome.known)) == (None, 4)
     assert sender.outbox.entries() == []
 
 
-def test_two_clerks_at_once_are_told_one_after_the_other(sender: Sender) -> None:
-    """While the rest is signed again, a colleague records more of it: that is dropped too."""
+def test_records_that_a_colleague_records_during_the_second_signing_are_dropped_too(sender: Sender) -> None:
     [stored] = sender.sign(6)
-    first, second = [one.hash for one in stored.records[:2]], [one.hash for one in stored.records[2:4]]
+    first, second = (
+        [signed_record.hash for signed_record in stored.records[:2]],
+        [signed_record.hash for signed_record in stored.records[2:4]],
+    )
     delivery, _ = sender.send(repetition(first), repetition(second), "accept")
     [outcome] = delivery.outcomes
-    assert {one.record.hash for one in outcome.known} == {*first, *second}
+    assert {known.record.hash for known in outcome.known} == {*first, *second}
     assert sender.states() == ["accepted"]
 
 
 def test_one_conflict_refuses_the_whole_entry_and_nothing_is_signed_again(sender: Sender) -> None:
-    """Nothing is overwritten silently, and nothing of a refused list is written."""
     [stored] = sender.sign(4)
     both = ProblemDocument(
         status=409,
@@ -410,7 +407,7 @@ def test_one_conflict_refuses_the_whole_entry_and_nothing_is_signed_again(sender
 
 
 def test_a_node_cannot_make_us_drop_a_record_that_it_did_not_name(sender: Sender) -> None:
-    """Obstacles about records that are not of this entry, or of no record, are a refusal like any other."""
+    """An obstacle about a foreign record, or about no record, is an ordinary refusal."""
     for problem in (
         repetition([seed("not ours")]),
         ProblemDocument(status=409, code="record.identity", detail="equal"),
@@ -421,7 +418,6 @@ def test_a_node_cannot_make_us_drop_a_record_that_it_did_not_name(sender: Sender
 
 
 def test_a_refused_entry_does_not_go_by_itself(sender: Sender) -> None:
-    """``--again`` sends it, see test_staff_commands."""
     sender.sign(1)
     sender.send(ProblemDocument(status=403, code="author.unknown", detail="no grant for the key"))
     assert sender.send()[0].outcomes == () and sender.states() == ["refused"]
@@ -442,7 +438,7 @@ def test_only_the_entry_s_own_receipt_under_the_log_key_is_taken(sender: Sender)
 
 
 def test_sending_twice_gives_the_same_place(sender: Sender) -> None:
-    """The answer was lost after the node had sequenced: the second sending finds it there."""
+    """The first answer was lost after the node had appended the entry."""
     [stored] = sender.sign(1)
     sender.log.append(sender.log.leaf(stored.submission.entry))
     delivery, _ = sender.send("accept")
@@ -451,7 +447,6 @@ def test_sending_twice_gives_the_same_place(sender: Sender) -> None:
 
 
 def test_records_and_entries_are_found_by_the_start_of_their_names(sender: Sender) -> None:
-    """Six hex digits or more, of one thing only."""
     [stored] = sender.sign(3)
     assert sender.outbox.find(stored.entry_id.hex()[:8]) == (stored, None)
     found, one = sender.outbox.find(stored.records[1].hash.hex()[:12])
@@ -476,7 +471,6 @@ for number in range(100_000):
 @pytest.mark.slow
 @pytest.mark.parametrize("lines", [1, 4, 9, 17])
 def test_kill_9_loses_nothing_that_was_kept(tmp_path: Path, lines: int) -> None:
-    """Every entry that `put` returned for is there after the process was killed, and readable."""
     command = [sys.executable, "-c", KILLED, str(tmp_path / "outbox")]
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True, cwd=REPOSITORY) as process:
         assert process.stdout is not None

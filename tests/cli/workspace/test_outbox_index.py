@@ -20,7 +20,7 @@ ENTRIES = 12
 
 
 class WatchedOutbox:
-    """An outbox of accepted entries, and the names of those that were opened."""
+    """An outbox of accepted entries, which notes the entries that are opened."""
 
     def __init__(self, folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
         self.folder, self.opened, self.random = folder, list[str](), randomness()
@@ -34,13 +34,13 @@ class WatchedOutbox:
         monkeypatch.setattr(Outbox, "_read", noting)
 
     def outbox(self, signer: str = "") -> Outbox:
-        """The outbox as the next command opens it."""
+        """Return the outbox as the next command opens it."""
         self.opened.clear()
         return Outbox(self.folder, key(signer) if signer else staff_key(), self.random, RECORD_SCHEMA)
 
     def accept(self, *records: Record, taken_back: Collection[bytes] = ()) -> Stored:
-        """Keep an entry of these records as one that the node has taken."""
-        [stored] = sign_records(records, [f"row {one.kind}" for one in records], self.author)
+        """Save an accepted entry of these records."""
+        [stored] = sign_records(records, [f"row {record.kind}" for record in records], self.author)
         stored = replace(stored, taken_back=frozenset(taken_back))
         box = self.outbox()
         box.put(stored)
@@ -48,7 +48,7 @@ class WatchedOutbox:
         return kept
 
     def names(self, *entries: Stored) -> set[str]:
-        return {one.entry_id.hex() for one in entries}
+        return {entry.entry_id.hex() for entry in entries}
 
 
 def mark(number: int, **fields: str) -> Record:
@@ -57,7 +57,7 @@ def mark(number: int, **fields: str) -> Record:
 
 @pytest.fixture
 def watched(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> WatchedOutbox:
-    """With a dozen entries, and an index whatever their size."""
+    """An outbox with a dozen entries and an index."""
     monkeypatch.setattr(outbox, "WORTH_INDEXING_BYTES", 0)
     made = WatchedOutbox(tmp_path / "outbox", monkeypatch)
     for number in range(ENTRIES):
@@ -66,12 +66,11 @@ def watched(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> WatchedOutbox:
     return made
 
 
-def test_a_record_opens_its_own_entry_and_those_that_followed(watched: WatchedOutbox) -> None:
-    """By six digits, a whole hash, the entry or the fact: with its correction and the withdrawal of that."""
+def test_a_search_opens_the_record_s_entry_its_correction_and_its_withdrawal(watched: WatchedOutbox) -> None:
     first = mark(100)
     corrected = mark(101, supersedes=first.hash)
     withdrawn = record(number=102, supersedes=corrected.hash, reason_code="court")
-    entries = [watched.accept(one) for one in (first, corrected, withdrawn)]
+    entries = [watched.accept(digits) for digits in (first, corrected, withdrawn)]
     watched.outbox().about(["000000"])
     tags = watched.outbox().tags
     fact = tags.fact_of(first)
@@ -83,18 +82,17 @@ def test_a_record_opens_its_own_entry_and_those_that_followed(watched: WatchedOu
     assert watched.names(*found) == watched.names(*entries)
 
 
-def test_what_was_moved_to_the_right_pupil_is_followed_there(watched: WatchedOutbox) -> None:
-    """The record of the right pupil, and what became of that."""
+def test_a_moved_record_is_followed_to_the_right_pupil(watched: WatchedOutbox) -> None:
     wrong = mark(100)
     back = record(number=101, supersedes=wrong.hash, reason_code="misfiled")
     right = mark(100, subject="boris")
     corrected = mark(102, subject="boris", supersedes=right.hash)
-    entries = [watched.accept(*ones) for ones in ((wrong,), (back, right), (corrected,))]
+    entries = [watched.accept(*records) for records in ((wrong,), (back, right), (corrected,))]
     assert watched.names(*watched.outbox().about([wrong.hash.hex()])) == watched.names(*entries)
 
 
 def test_an_index_that_does_not_fit_is_made_anew(watched: WatchedOutbox) -> None:
-    """Gone, damaged, half of it, an older copy, or one with entries that are no longer there."""
+    """The index is missing, damaged, cut off or old, or names an entry that is gone."""
     path, wanted = watched.folder / INDEX_FILE, mark(3)
     whole = path.read_bytes()
     watched.accept(mark(100))
@@ -102,13 +100,12 @@ def test_an_index_that_does_not_fit_is_made_anew(watched: WatchedOutbox) -> None
         path.unlink(missing_ok=True)
         if data is not None:
             path.write_bytes(data)
-        assert [len(one.records) for one in watched.outbox().about([wanted.hash.hex()])] == [2]
+        assert [len(entry.records) for entry in watched.outbox().about([wanted.hash.hex()])] == [2]
     next(iter((watched.folder / "accepted").glob("*.sealed"))).unlink()
     assert watched.outbox().about([mark(100).hash.hex()])
 
 
-def test_the_index_shows_nothing_to_whoever_steals_the_disk(watched: WatchedOutbox) -> None:
-    """No record hash, pseudonym, field or kind; only names of files, which the folder shows too."""
+def test_the_index_has_no_hash_pseudonym_or_kind_in_the_clear(watched: WatchedOutbox) -> None:
     one = mark(3)
     data = b"".join(path.read_bytes() for path in watched.folder.glob(f"{INDEX_FILE}*"))
     canaries = (one.hash, one.hash.hex().encode(), one.subject, one.subject.hex().encode(), b"subject_result")
@@ -117,7 +114,7 @@ def test_the_index_shows_nothing_to_whoever_steals_the_disk(watched: WatchedOutb
 
 
 def test_facts_taken_back_are_known_without_opening_an_entry(watched: WatchedOutbox) -> None:
-    """Not even the first time, when the index has none of the entries."""
+    """No entry is opened even if the index is missing."""
     (watched.folder / INDEX_FILE).unlink()
     first, second = watched.outbox().tags.fact_of(mark(3)), watched.outbox().tags.fact_of(mark(4))
     assert first and second
@@ -135,8 +132,7 @@ def test_facts_taken_back_are_known_without_opening_an_entry(watched: WatchedOut
         assert watched.outbox().which_taken_back({second}) == set(watched.opened) == set()
 
 
-def test_what_the_node_refused_took_nothing_back(watched: WatchedOutbox) -> None:
-    """Until it is sent again."""
+def test_a_refused_entry_withdraws_nothing_until_it_waits_again(watched: WatchedOutbox) -> None:
     box, fact = watched.outbox(), b"12345678"
     [stored] = sign_records([mark(100)], ["row"], watched.author)
     box.put(stored := replace(stored, taken_back=frozenset([fact])))

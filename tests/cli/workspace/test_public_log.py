@@ -1,5 +1,4 @@
-"""`cli.workspace.public_log` and `cli.commands.registrar_directory`: what a node says is believed only as far
-as it proves it."""
+"""`cli.workspace.public_log` believes a node only as far as it proves; `scope_for` makes scopes."""
 
 from __future__ import annotations
 
@@ -27,7 +26,6 @@ def read(files: dict[str, bytes], agency: str = AGENCY) -> PublicLog:
 
 
 def test_a_good_log_gives_the_keys_to_submit_with() -> None:
-    """From the ledger id on: roster, opening, card, log key, sealing key, and every leaf judged."""
     log = read(WORLD.tree())
     assert target_of(log.state, "http://127.0.0.1:1") == target(WORLD.logs[AGENCY])
     assert [place for place, _ in log.leaves()] == [Place(1, 0), Place(1, 1)]
@@ -75,20 +73,18 @@ ATTACKS: dict[str, tuple[dict[str, bytes], type[LedgerError]]] = {
 
 @pytest.mark.parametrize(("files", "error"), ATTACKS.values(), ids=ATTACKS)
 def test_a_lying_node_is_not_connected_to(files: dict[str, bytes], error: type[LedgerError]) -> None:
-    """Nothing that does not follow from the ledger id gives a key to seal children's records to."""
+    """Only a key that follows from the ledger id may get children's records."""
     with pytest.raises(error):
         read(files)
 
 
 def test_a_node_that_has_not_opened_its_log_says_where_to_look() -> None:
-    """The first clerk of an agency that has just joined."""
     files = {path: data for path, data in WORLD.tree().items() if not path.startswith(BASE)}
     with pytest.raises(Undecided, match="node doctor"):
         read(files)
 
 
 def test_a_log_opened_by_another_root_key_is_refused() -> None:
-    """An impostor with keys of his own and the agency's name."""
     log = World(opened=False).logs[AGENCY]
     opening = log.entry([log.card(log_key=key("impostor").public_key), log.adopt()], by="registrar")
     log.append(log.leaf(opening))
@@ -101,7 +97,6 @@ def scope(role: str, kinds: str) -> Scope:
 
 
 def test_all_means_every_kind_that_the_role_may_write_and_no_other() -> None:
-    """A coach granted everything still writes no marks; an examiner writes exams; a key may only confirm."""
     assert scope("coach", "all").kinds == ("gto_badge", "sport_award")
     assert "subject_result" in scope("examiner", "all").kinds
     assert scope("clerk", "none").kinds == ()
@@ -118,7 +113,6 @@ def test_all_means_every_kind_that_the_role_may_write_and_no_other() -> None:
         ("king", "all", "roles are"),
     ],
 )
-def test_what_staff_cannot_be_given_is_refused_before_it_is_signed(role: str, kinds: str, says: str) -> None:
-    """The message lists what there is."""
+def test_an_impossible_role_or_kind_is_refused_before_it_is_signed(role: str, kinds: str, says: str) -> None:
     with pytest.raises(Usage, match=says):
         scope(role, kinds)

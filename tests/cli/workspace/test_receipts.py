@@ -1,5 +1,4 @@
-"""`cli.workspace.receipts`: receipts become certified ones; what a node lost goes again, what it changed is
-told."""
+"""`cli.workspace.receipts` fetches certified receipts, sends lost entries again, and reports forks."""
 
 from __future__ import annotations
 
@@ -46,7 +45,7 @@ def add_grant(log: Log) -> None:
 
 
 def proof(log: Log, entry_id: bytes, *cosigners: str) -> bytes:
-    """The receipt of an entry under the log's checkpoint now."""
+    """Return the receipt of an entry under the log's newest checkpoint."""
     hashes = [merkle.leaf_hash(leaf) for leaf in log.leaves]
     index = [parse_leaf(leaf).header.entry_id for leaf in log.leaves].index(entry_id)
     path = tuple(merkle.prove_inclusion_in(hashes, index))
@@ -56,7 +55,7 @@ def proof(log: Log, entry_id: bytes, *cosigners: str) -> bytes:
 
 @dataclass
 class ReceiptNode:
-    """What a node of the district would answer; ``cosigners`` have cosigned its newest checkpoint."""
+    """Answers as the district's node would; ``cosigners`` have cosigned the newest checkpoint."""
 
     log: Log
     cosigners: tuple[str, ...] = ()
@@ -72,7 +71,7 @@ class ReceiptNode:
         if request.method == "POST":
             return self._take(open_submission(request.body, seed(f"{AGENCY} sealing")).entry)
         if request.path == "/v1/cards":
-            openings = [parse_leaf(one.leaves[0]).entry for one in self.log.world.logs.values()]
+            openings = [parse_leaf(log.leaves[0]).entry for log in self.log.world.logs.values()]
             return Response(status=200, body=format_card_entries(openings))
         if request.path.startswith("/v1/entries/"):
             return self._receipt(bytes.fromhex(request.path.rpartition("/")[2]))
@@ -121,7 +120,7 @@ class ReceiptHolder:
 
     @property
     def outbox(self) -> Outbox:
-        """As the next command opens it."""
+        """The outbox as the next command opens it."""
         return Outbox(self.folder, staff_key(), self.random)
 
     def accept(self, *records: Record) -> Stored:
@@ -135,21 +134,21 @@ class ReceiptHolder:
         return kept
 
     def look(self) -> Renewal:
-        """What ``outbox send`` would find, against this node."""
+        """Renew the receipts at this node, as ``outbox send`` does."""
         return drive(self.renewing(self.outbox), self.node.answer)
 
     def renewing(self, outbox: Outbox) -> Procedure[Renewal]:
         return renewing(outbox, target(self.log), self.world)
 
     def found(self) -> list[str]:
-        return [one.word for one in self.look().findings]
+        return [finding.word for finding in self.look().findings]
 
     def only(self) -> Stored:
         [stored] = self.outbox.entries()
         return stored
 
     def lose(self, count: int = 1) -> None:
-        """The node is restored to a backup without its last leaves."""
+        """Restore the node from a backup that lacks its last leaves."""
         del self.log.leaves[-count:]
         self.log.rebuild()
 
@@ -160,7 +159,7 @@ def holder(tmp_path: Path) -> ReceiptHolder:
 
 
 def test_a_quorum_s_receipt_takes_the_place_of_the_plain_one(holder: ReceiptHolder) -> None:
-    """Two of three are no quorum of three; once it is certified, nobody is asked any more."""
+    """Two of three agencies are no quorum. A certified entry is not asked about again."""
     plain = holder.accept(record())
     holder.node.cosigners = QUORUM[:2]
     assert holder.found() == [] and holder.only() == plain
@@ -174,17 +173,17 @@ def test_a_quorum_s_receipt_takes_the_place_of_the_plain_one(holder: ReceiptHold
 
 
 def test_a_certified_receipt_under_a_longer_log_must_continue_the_plain_one(holder: ReceiptHolder) -> None:
-    """The proof is computed from the tiles that the node serves, once for all entries of two checkpoints."""
+    """The proof comes from the node's tiles, which are fetched once for all entries."""
     for number in range(3):
         holder.accept(record(number=number, term=f"q{number + 1}"))
     holder.node.cosigners = QUORUM
     assert holder.found() == ["certified"] * 3
-    assert not any(one.earlier for one in holder.outbox.entries())
-    assert sum("/tile/0/" in one for one in holder.node.asked) == 2
+    assert not any(entry.earlier for entry in holder.outbox.entries())
+    assert sum("/tile/0/" in request for request in holder.node.asked) == 2
 
 
 def test_another_history_below_the_same_leaf_is_told_and_both_receipts_stay(holder: ReceiptHolder) -> None:
-    """A forging owner changes what lies below, keeps the entry's leaf and place, and finds a quorum."""
+    """A forging owner changes an earlier leaf, keeps the entry's place, and finds a quorum."""
     plain = holder.accept(record())
     leaves = holder.log.leaves
     leaves[1] = holder.log.leaf(holder.log.entry([holder.log.grant("stranger")], by="registrar"))
@@ -197,7 +196,7 @@ def test_another_history_below_the_same_leaf_is_told_and_both_receipts_stay(hold
 
 
 def test_the_same_entry_at_another_place_is_told_and_both_receipts_stay(holder: ReceiptHolder) -> None:
-    """Told once: the next command has nothing new to say. The content stays as it was."""
+    """The finding is reported once."""
     plain = holder.accept(record())
     holder.lose()
     add_grant(holder.log)
@@ -211,7 +210,7 @@ def test_the_same_entry_at_another_place_is_told_and_both_receipts_stay(holder: 
 
 
 def test_tiles_that_are_not_there_decide_nothing(holder: ReceiptHolder) -> None:
-    """No history is believed unproven, and no owner accused for what it has not published yet."""
+    """The owner may not have published the tiles yet."""
     plain = holder.accept(record())
     add_grant(holder.log)
     holder.node.cosigners = QUORUM
@@ -223,23 +222,25 @@ def test_tiles_that_are_not_there_decide_nothing(holder: ReceiptHolder) -> None:
 
 @pytest.mark.slow
 def test_a_receipt_that_proves_nothing_is_told_and_not_kept(holder: ReceiptHolder) -> None:
-    """Each byte of it changed, or of another entry."""
     plain = holder.accept(record())
     other = holder.accept(record(term="q2"))
     path = f"GET /v1/entries/{plain.entry_id.hex()}"
     good = proof(holder.log, plain.entry_id, *QUORUM)
     spoiled = [*list(flipped(good))[::97], proof(holder.log, other.entry_id, *QUORUM), b"<html>"]
-    for one in spoiled:
-        holder.node.changed[path] = Response(status=200, body=one)
+    for body in spoiled:
+        holder.node.changed[path] = Response(status=200, body=body)
         renewal = holder.look()
-        kept = next(one for one in holder.outbox.entries() if one.entry_id == plain.entry_id)
+        kept = next(entry for entry in holder.outbox.entries() if entry.entry_id == plain.entry_id)
         assert kept.receipt == plain.receipt
-        assert [one.word for one in renewal.findings] in (["false"], [])  # a line of one cosigner spoiled
-    assert [one.word for one in renewal.findings] == ["false"]
+        assert [finding.word for finding in renewal.findings] in (
+            ["false"],
+            [],
+        )  # a line of one cosigner spoiled
+    assert [finding.word for finding in renewal.findings] == ["false"]
 
 
-def test_what_the_node_lost_is_sent_again_as_it_was_signed(holder: ReceiptHolder) -> None:
-    """The same bytes; where they stand at another place now, the receipt of the old place stays too."""
+def test_a_lost_entry_is_sent_again_as_it_was_signed(holder: ReceiptHolder) -> None:
+    """If the entry gets another place, the old receipt stays too."""
     plain = holder.accept(record())
     holder.lose()
     assert holder.found() == ["sent_again"]
@@ -251,8 +252,7 @@ def test_what_the_node_lost_is_sent_again_as_it_was_signed(holder: ReceiptHolder
     assert holder.only().earlier == (plain.receipt,)
 
 
-def test_what_was_lost_and_is_refused_now_is_kept_with_its_receipt(holder: ReceiptHolder) -> None:
-    """It lies among the refused with the reason, and ``--again`` sends it."""
+def test_a_lost_entry_that_is_refused_now_keeps_its_receipt(holder: ReceiptHolder) -> None:
     plain = holder.accept(record())
     holder.lose()
     holder.node.changed["POST"] = format_problem(conflict(plain.records[0].hash))
@@ -268,8 +268,8 @@ BUSY = format_problem(
 )
 
 
-def test_a_node_that_lost_it_and_takes_nothing_now_is_asked_again(holder: ReceiptHolder) -> None:
-    """It may be fetching its log back."""
+def test_a_lost_entry_is_sent_later_if_the_node_is_busy(holder: ReceiptHolder) -> None:
+    """The node may be fetching its log back."""
     plain = holder.accept(record())
     holder.lose()
     holder.node.changed["POST"] = BUSY
@@ -292,16 +292,16 @@ def test_a_node_that_lost_it_and_takes_nothing_now_is_asked_again(holder: Receip
 def test_a_node_that_cannot_say_leaves_everything_as_it_is(
     holder: ReceiptHolder, changed: dict[str, Answer]
 ) -> None:
-    """An older node, a proxy's page, a busy one, none at all: nothing is asked twice, nothing sent."""
+    """Nothing is asked twice, and nothing is sent."""
     plain = [holder.accept(record(term=term)) for term in ("q1", "q2")]
     holder.node.cosigners, holder.node.changed = QUORUM, changed
     assert holder.look().findings == ()
     assert sorted(holder.outbox.entries(), key=lambda one: plain.index(one)) == plain
-    assert len(holder.node.asked) <= 2 and not any("POST" in one for one in holder.node.asked)
+    assert len(holder.node.asked) <= 2 and not any("POST" in request for request in holder.node.asked)
 
 
 def test_a_log_under_another_key_than_the_workspace_knows_is_left_alone(holder: ReceiptHolder) -> None:
-    """By the old key the new receipts would seem false."""
+    """The new receipts would seem false under the old key."""
     plain = holder.accept(record())
     old = replace(target(holder.log), log=verifier_of(str(holder.log.origin), key("other").public_key))
     drive(renewing(holder.outbox, old, holder.world), holder.node.answer)
@@ -309,14 +309,13 @@ def test_a_log_under_another_key_than_the_workspace_knows_is_left_alone(holder: 
 
 
 def test_in_a_ledger_of_one_nobody_is_asked(tmp_path: Path) -> None:
-    """Nobody certifies there: everything stays accepted."""
     holder = ReceiptHolder(tmp_path / "outbox", World([AGENCY]))
     holder.accept(record())
     assert holder.look() == Renewal() and holder.node.asked == ["GET /v1/cards"]
 
 
-def test_what_is_certified_is_not_opened(holder: ReceiptHolder) -> None:
-    """Thousands of entries cost a listing: a file that cannot even be opened does not matter here."""
+def test_a_certified_entry_is_not_opened(holder: ReceiptHolder) -> None:
+    """Thousands of certified entries must cost only a listing."""
     holder.accept(record())
     holder.node.cosigners = QUORUM
     assert holder.found() == ["certified"]
@@ -328,7 +327,7 @@ def test_what_is_certified_is_not_opened(holder: ReceiptHolder) -> None:
 
 
 def test_a_stop_between_any_two_steps_leaves_one_entry(holder: ReceiptHolder) -> None:
-    """In two folders it lies where less is left to do; sent or asked about again, it does no harm."""
+    """An entry in two folders counts in the more advanced state."""
     plain = holder.accept(record())
     [file] = (holder.folder / "accepted").iterdir()
     data = file.read_bytes()
@@ -346,7 +345,7 @@ def test_a_stop_between_any_two_steps_leaves_one_entry(holder: ReceiptHolder) ->
 
 
 def test_a_disk_that_takes_nothing_is_told(holder: ReceiptHolder, monkeypatch: pytest.MonkeyPatch) -> None:
-    """A node is forgiven everything, one's own disk nothing; the plain receipt is still there."""
+    """The plain receipt is still there."""
     plain = holder.accept(record())
     holder.node.cosigners = QUORUM
 
@@ -361,7 +360,6 @@ def test_a_disk_that_takes_nothing_is_told(holder: ReceiptHolder, monkeypatch: p
 
 
 def test_a_node_that_goes_away_ends_the_round(holder: ReceiptHolder) -> None:
-    """What was certified before it stays so; nothing more is asked."""
     for term in ("q1", "q2", "q3"):
         holder.accept(record(term=term))
     holder.node.cosigners = QUORUM
@@ -372,5 +370,5 @@ def test_a_node_that_goes_away_ends_the_round(holder: ReceiptHolder) -> None:
         return down() if len(entries) > 1 else holder.node.answer(request)
 
     renewal = drive(holder.renewing(holder.outbox), leaving)
-    assert [one.word for one in renewal.findings] == ["certified"]
+    assert [finding.word for finding in renewal.findings] == ["certified"]
     assert isinstance(renewal.stopped, Unreachable) and len(entries) == 2

@@ -28,7 +28,7 @@ AWARD = ("contest_award", "event_code=VSOSH-GEO", "level=school", "status=winner
 
 @dataclass
 class Town:
-    """Agencies, their nodes as far as they run, and the district's clerks."""
+    """Agencies, their running nodes, and the district's clerks."""
 
     folder: Path
     agencies: dict[str, Agency]
@@ -40,7 +40,7 @@ class Town:
         return self.agencies["district"]
 
     def start(self, *names: str) -> None:
-        """Start nodes, and wait until the district's says whether it sequences."""
+        """Start the nodes of these agencies in this process."""
         for name in names:
             self.running[name] = self.nodes.serve(self.agencies[name])
 
@@ -49,27 +49,24 @@ class Town:
             self.running.pop(name).stop()
 
     def sizes(self, at: str) -> tuple[int, int]:
-        """Size and certified size of the district's log as a node shows it."""
-        logs = {one["origin"].split("/")[1]: one for one in self.running[at].status()["logs"]}
+        """Return size and certified size of the district's log, as a node shows them."""
+        logs = {node["origin"].split("/")[1]: node for node in self.running[at].status()["logs"]}
         return logs["district"]["size"], logs["district"]["certified_size"]
 
     def wait_sequencing(self) -> None:
         wait_for(lambda: self.running["district"].status()["is_sequencing"], "the answers of the others")
 
     def wait_certified(self, at: Iterable[str] = ("district",)) -> None:
-        """Until all that stands in the district's log is certified.
-
-        Its session may add to it meanwhile: it pins an agency whose card came late.
-        """
+        """Wait until the district's whole log is certified. The node may add entries meanwhile."""
 
         def is_certified() -> bool:
             size = self.log_size()
-            return all(self.sizes(one) == (size, size) for one in at)
+            return all(self.sizes(name) == (size, size) for name in at)
 
         wait_for(is_certified, "the cosignatures")
 
     def log_size(self) -> int:
-        """What the district has sequenced, published or not."""
+        """Return the size of the district's log, with leaves that are not published yet."""
         with open_files(self.district.config()) as files:
             return files.state.size
 
@@ -77,7 +74,7 @@ class Town:
         return clerk_of(self.district, self.folder / name, name)
 
     def back_up(self) -> None:
-        """Copy the district's databases with its instance record, the node being stopped."""
+        """Copy the databases and the instance record of the district's stopped node."""
         shutil.copytree(self.district.config().data, self.folder / "backup")
 
     def restore(self) -> None:
@@ -99,7 +96,7 @@ class Town:
         self.wait_sequencing()
 
     def times_recorded(self, clerk: Clerk) -> dict[str, int]:
-        """How often each entry of a clerk stands in the log."""
+        """Return how many entries of a clerk the log has, and how many entries in all."""
         rows = clerk.ask("log", "--last", "1000")["entries"]
         return {"private": sum(row["author"] == clerk.key for row in rows), "all": len(rows)}
 
@@ -121,11 +118,10 @@ def clerk_in(town: Town) -> Clerk:
 
 
 def words(clerk: Clerk) -> list[bool]:
-    return [one["certified"] for one in clerk.ask("outbox", "list")["entries"]]
+    return [entry["certified"] for entry in clerk.ask("outbox", "list")["entries"]]
 
 
 def test_outbox_send_fetches_certified_receipts_and_other_commands_do_not(town: Town) -> None:
-    """Publishing waits for nobody; the proof holds for ever."""
     clerk = clerk_in(town)
     clerk.enrol()
     assert words(clerk) == [False]
@@ -153,7 +149,7 @@ def test_outbox_send_fetches_certified_receipts_and_other_commands_do_not(town: 
 
 
 def test_a_proof_of_a_certified_receipt_is_verified_at_that_level(town: Town, tmp_path: Path) -> None:
-    """With the dossier; one made before, from the plain receipt, is verified at the level leaf."""
+    """An earlier proof from the plain receipt verifies at the level "leaf"."""
     clerk = clerk_in(town)
     clerk.enrol()
     record = clerk.ask("append", *AWARD, "--pupil", "7a-01")["entries"][0]["records"][0]
@@ -162,7 +158,7 @@ def test_a_proof_of_a_certified_receipt_is_verified_at_that_level(town: Town, tm
     town.wait_certified(NAMES)
     clerk.type("outbox", "send")
     assert clerk.ask("prove", record, "--for-family", "-o", late)["certified"]
-    sources = [f"--from={one.url}" for one in town.agencies.values()]
+    sources = [f"--from={agency.url}" for agency in town.agencies.values()]
     clerk.type("export", *sources, "-o", dossier, "--ledger", town.district.world.ledger_id.hex())
     ledger = ("--keys", dossier, "--ledger", town.district.world.ledger_id.hex())
     assert clerk.ask("verify", late, *ledger, "--level", "certified")["verdict"] == "verified"
@@ -174,8 +170,8 @@ def test_a_proof_of_a_certified_receipt_is_verified_at_that_level(town: Town, tm
     assert cosigners == len(NAMES) and proof_in(early.read_bytes()).count(b"/witness ") <= 1
 
 
-def test_what_a_restored_node_lost_is_posted_again(town: Town) -> None:
-    """Nobody else had it: what rests on it is refused with the command that sends it again; no doubles."""
+def test_entries_that_a_restored_node_lost_are_sent_again(town: Town) -> None:
+    """No peer had the entry. A record that rests on it is refused with the command to type."""
     clerk, colleague = clerk_in(town), town.clerk("colleague")
     town.wait_certified(NAMES)
     with town.losing():
@@ -196,8 +192,7 @@ def test_what_a_restored_node_lost_is_posted_again(town: Town) -> None:
     assert town.times_recorded(clerk)["private"] == 2
 
 
-def test_the_registrars_next_command_looks_after_what_was_granted(town: Town) -> None:
-    """As a clerk's does: receipts become certified, and a grant that the node has lost is sent again."""
+def test_the_registrar_s_next_command_renews_receipts_and_sends_lost_grants_again(town: Town) -> None:
     directory = town.district.directory
     write_secret(directory / "keys" / "registrar.key", "district registrar", "registrar")
     give = partial(grant_by_command, town.district)
@@ -210,15 +205,15 @@ def test_the_registrars_next_command_looks_after_what_was_granted(town: Town) ->
     outbox = agency.outbox(key("district registrar"))
     first, second, third = outbox.entries()
     assert f"no longer knew entry {second.entry_id.hex()[:16]}" in told
-    assert [one.word for one in (first, second, third)] == ["certified", "accepted", "accepted"]
+    assert [entry.word for entry in (first, second, third)] == ["certified", "accepted", "accepted"]
     town.wait_certified(NAMES)
     assert "no longer knew" not in give("fourth")
-    assert [one.word for one in outbox.entries()] == ["certified"] * 3 + ["accepted"]
+    assert [entry.word for entry in outbox.entries()] == ["certified"] * 3 + ["accepted"]
     assert agency.outbox(key("district successor")).entries() == []  # whose keys open none of it
 
 
-def test_what_the_others_hold_is_not_posted_again(town: Town) -> None:
-    """The restored node fetches it back, but not its bodies: it stays in hand until they are taken again."""
+def test_an_entry_that_the_peers_hold_is_not_sent_again(town: Town) -> None:
+    """The node fetches the entry back without its bodies, so the entry stays uncertified here."""
     clerk = clerk_in(town)
     town.stop("district")
     town.back_up()
@@ -239,7 +234,7 @@ def test_what_the_others_hold_is_not_posted_again(town: Town) -> None:
 
 
 def test_a_node_that_shows_the_entry_in_another_history_is_told(town: Town) -> None:
-    """An owner that signs twice: both receipts are in the clerk's hands, whole, and neither is lost."""
+    """The clerk keeps both receipts of an owner that signed twice."""
     clerk = clerk_in(town)
     with town.losing():
         clerk.enrol()
@@ -250,13 +245,12 @@ def test_a_node_that_shows_the_entry_in_another_history_is_told(town: Town) -> N
     assert f"entry {stored.entry_id.hex()[:16]} in another history" in said.stderr
     shown: dict[str, Any] = clerk.ask("show", stored.entry_id.hex())
     [kept] = clerk.entries()
-    assert [one["receipt"].encode() for one in shown["earlier_receipts"]] == [stored.receipt]
+    assert [earlier["receipt"].encode() for earlier in shown["earlier_receipts"]] == [stored.receipt]
     assert isinstance(again, bytes) and kept.receipt != stored.receipt
     assert town.times_recorded(clerk)["private"] == 1
 
 
 def test_without_a_node_nothing_is_told_and_nothing_fails(town: Town) -> None:
-    """The command that was typed does what it does without a node."""
     clerk = clerk_in(town)
     clerk.enrol()
     town.stop(*NAMES)

@@ -23,7 +23,7 @@ NAMES = ("Сказкина Алёна", "Небывалов Тихон")
 
 
 def enrolment(number: int = 0, class_name: str = "7а", **facts: str) -> Movement:
-    """What the register keeps of an enrolment."""
+    """Return an enrolment as the register keeps it."""
     return Movement(record=seed(f"enrolment {number}"), facts={"class": class_name, **facts})
 
 
@@ -42,22 +42,20 @@ def register(count: int = 2) -> Register:
 
 
 @pytest.mark.slow
-def test_what_is_written_is_read_back_one_version_later(tmp_path: Path) -> None:
-    """Pupils come back as they were; the version has grown by one. 10,000 short lines are not too many."""
+def test_a_register_of_10_000_pupils_is_read_back_one_version_later(tmp_path: Path) -> None:
     many = Register(pupils={}).knowing(pupil(number, "7", name="Ли Ян") for number in range(10_000))
-    for number, one in enumerate((register(), many)):
+    for number, written in enumerate((register(), many)):
         path = tmp_path / str(number)
-        write_register(path, one, CLERK)
-        assert read_register(path, CLERK) == replace(one, version=1)
+        write_register(path, written, CLERK)
+        assert read_register(path, CLERK) == replace(written, version=1)
 
 
 def test_nobody_is_named_on_the_disk(tmp_path: Path) -> None:
-    """Neither names nor local ids nor pseudonyms stand in the file in the clear."""
     path = tmp_path / "register.sealed"
     write_register(path, register(), CLERK)
     data = path.read_bytes()
     canaries = [
-        *(one.name.encode() for one in register().pupils.values()),
+        *(line.name.encode() for line in register().pupils.values()),
         b"7a-00",
         *register().pseudonyms().values(),
     ]
@@ -66,7 +64,7 @@ def test_nobody_is_named_on_the_disk(tmp_path: Path) -> None:
 
 
 def test_another_key_s_register_is_not_opened(tmp_path: Path) -> None:
-    """Whoever puts a register in the place of one's own could give one child's marks to another."""
+    """A foreign register could give a child's marks to another child."""
     path = tmp_path / "register.sealed"
     write_register(path, register(), STRANGER)
     with pytest.raises(Unproven):
@@ -74,7 +72,6 @@ def test_another_key_s_register_is_not_opened(tmp_path: Path) -> None:
 
 
 def test_no_changed_byte_is_read(tmp_path: Path) -> None:
-    """Cut short, lengthened, or with any bit turned, the register is refused."""
     path = tmp_path / "register.sealed"
     write_register(path, register(1), CLERK)
     data = path.read_bytes()
@@ -90,10 +87,9 @@ def change(of: Pupil, before: Movement | None = None, after: Movement | None = N
     return Change(record=named.record, pupil=replace(of, movements=()), before=before, after=after)
 
 
-def test_a_withdrawn_enrolment_gives_the_pupil_what_stood_before() -> None:
-    """Whichever of them it was, and in whatever order they are withdrawn."""
+def test_a_withdrawn_enrolment_restores_the_state_before_it() -> None:
     first, second, third = (enrolment(number, f"{number + 7}а") for number in range(3))
-    whole = register(1).after(change(pupil(), after=one) for one in (second, third))
+    whole = register(1).after(change(pupil(), after=entry) for entry in (second, third))
     assert whole.pupils["7a-00"].class_name == "9а"
     without_second = whole.after([change(pupil(), before=second)])
     assert without_second.pupils["7a-00"].class_name == "9а"
@@ -112,18 +108,17 @@ def test_a_change_made_twice_is_made_once_and_can_be_undone() -> None:
 
 
 def test_no_child_ever_takes_the_line_of_another() -> None:
-    """A number given twice, by whatever way: both pupils stay, each with the own pseudonym."""
+    """Two pupils with the same local id both stay, each with a pseudonym."""
     other = pupil(0, pseudonym=portfolio_of("other"), name="Иная")
     both = register(1).after([change(other, after=other.movements[0])])
-    assert {one.pseudonym: one.name for one in both.pupils.values()} == {
+    assert {line.pseudonym: line.name for line in both.pupils.values()} == {
         pupil().pseudonym: NAMES[0],
         other.pseudonym: "Иная",
     }
     assert both.pupils["7a-00"] == pupil()
 
 
-def test_who_comes_back_twice_loses_no_records() -> None:
-    """Each stay keeps its line, also if two ended on one day."""
+def test_a_pupil_who_comes_back_twice_keeps_a_line_for_each_stay() -> None:
     known = Register(pupils={})
     for number in range(3):
         stay = pupil(0, pseudonym=portfolio_of(f"stay {number}"))
@@ -136,7 +131,7 @@ def test_who_comes_back_twice_loses_no_records() -> None:
 
 
 def test_a_write_over_a_version_not_seen_is_refused_and_changes_nothing(tmp_path: Path) -> None:
-    """Two windows that both enrolled do not lose a class."""
+    """Otherwise two windows that both enrol would lose a class."""
     path = tmp_path / "register.sealed"
     first = read_register(path, CLERK)
     write_register(path, first.knowing([pupil(0)]), CLERK)
@@ -147,7 +142,6 @@ def test_a_write_over_a_version_not_seen_is_refused_and_changes_nothing(tmp_path
 
 
 def test_a_write_that_fails_leaves_the_old_register(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """A full disk costs nothing that was there."""
     path = tmp_path / "register.sealed"
     kept = write_register(path, register(1), CLERK)
 
@@ -161,8 +155,7 @@ def test_a_write_that_fails_leaves_the_old_register(tmp_path: Path, monkeypatch:
     assert read_register(path, CLERK) == kept
 
 
-def test_an_absent_register_is_an_empty_one_of_ones_own(tmp_path: Path) -> None:
-    """Before the first enrolment there is nobody, and only oneself as a reader."""
+def test_an_absent_register_is_empty(tmp_path: Path) -> None:
     assert read_register(tmp_path / "none", CLERK) == Register(pupils={})
 
 
@@ -171,13 +164,11 @@ def test_an_absent_register_is_an_empty_one_of_ones_own(tmp_path: Path) -> None:
     [{"name": ""}, {"name": "a\nb"}, {"name": "x" * 121}, {"local_id": "\x1b"}, {"pseudonym": b"short"}],
 )
 def test_a_line_that_could_confuse_is_refused(changes: dict[str, object]) -> None:
-    """Line ends, escapes and endless names do not get into the register."""
     with pytest.raises(Malformed):
         pupil(**changes)
 
 
 def test_one_pseudonym_for_two_children_is_refused(tmp_path: Path) -> None:
-    """Two local ids with one pseudonym would mix two children's records."""
     path = tmp_path / "register.sealed"
     write_register(path, register(1).knowing([pupil(1, pseudonym=pupil(0).pseudonym)]), CLERK)
     with pytest.raises(Malformed, match="once"):
@@ -185,6 +176,6 @@ def test_one_pseudonym_for_two_children_is_refused(tmp_path: Path) -> None:
 
 
 def test_a_register_that_nothing_changes_is_not_made_again() -> None:
-    """A list of marks changes nothing in it, and asks for it four times."""
+    """An import of marks asks for the register four times."""
     one = register()
     assert one.after(iter(())) is one

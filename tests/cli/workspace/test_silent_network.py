@@ -1,4 +1,4 @@
-"""A network that swallows what is sent: said within seconds, once in a command; a slow node has its time."""
+"""A command waits for a silent network once and briefly, but gives a slow node its time."""
 
 from __future__ import annotations
 
@@ -20,22 +20,21 @@ from tests.support.web_pages import WebPages
 
 @pytest.fixture
 def swallowing(new_clerk: Clerk) -> Iterator[Clerk]:
-    """A clerk whose node's address takes no further connection: the kernel drops what would begin one."""
+    """A clerk whose node's port has a full backlog, so the kernel drops new connections."""
     district = new_clerk.agency
     listening = socket.create_server(("127.0.0.1", district.port), backlog=0)
     waiting = [socket.socket() for _ in range(4)]
-    for one in waiting:
-        one.setblocking(False)
-        one.connect_ex(("127.0.0.1", district.port))
+    for pending in waiting:
+        pending.setblocking(False)
+        pending.connect_ex(("127.0.0.1", district.port))
     yield new_clerk
-    for one in (listening, *waiting):
-        one.close()
+    for connection in (listening, *waiting):
+        connection.close()
 
 
 def test_a_network_that_swallows_packets_is_waited_for_once(
     swallowing: Clerk, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Whatever else the command would ask of the node, and in both languages."""
     asked = []
     carry = http_exchange.exchange
 
@@ -54,7 +53,7 @@ def test_a_network_that_swallows_packets_is_waited_for_once(
 def test_a_node_that_took_its_whole_time_is_asked_nothing_more(
     new_clerk: Clerk, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """One that answers byte by byte held a clerk for a minute with each question; what is signed waits."""
+    """A node that answered byte by byte held a clerk for a minute with each request."""
     asked = []
 
     async def drip(_: object, url: str, request: Request) -> Response:
@@ -68,7 +67,7 @@ def test_a_node_that_took_its_whole_time_is_asked_nothing_more(
 
 
 def test_a_name_that_is_never_found_does_not_hold_up_the_end(monkeypatch: pytest.MonkeyPatch) -> None:
-    """The system's resolver may take a minute: nobody waits for it, the command's end neither."""
+    """The system's resolver may take a minute."""
     end, is_over = threading.Event(), []
 
     def hang(*_: object, **__: object) -> list[object]:
@@ -84,7 +83,6 @@ def test_a_name_that_is_never_found_does_not_hold_up_the_end(monkeypatch: pytest
 
 
 def test_a_node_that_is_slow_has_its_time(monkeypatch: pytest.MonkeyPatch) -> None:
-    """It took the connection: its answer may take far longer than that."""
     monkeypatch.setattr(http_client, "CONNECT_TIMEOUT_S", 0.2)
     [port] = free_ports(1)
     slow = WebPages(port, body=b"{}", media_type="application/json", pause_s=0.8)

@@ -1,4 +1,4 @@
-"""What a clerk's computer does about families: slips, erased and disputed records, proofs."""
+"""Families on a clerk's computer: slips, erased records and proofs."""
 
 from __future__ import annotations
 
@@ -28,8 +28,7 @@ pytestmark = pytest.mark.usefixtures("two_marks")
 
 
 @pytest.mark.slow
-def test_a_list_passes_over_what_a_family_had_erased(clerk: Clerk) -> None:
-    """The other rows are recorded; nobody has to take anything out."""
+def test_a_list_passes_over_records_that_a_family_has_erased(clerk: Clerk) -> None:
     [slip] = slips_of(clerk, "7a-01")
     slip.open().ask("erase", {"kinds": ["subject_result"], "period": ""})
     again = clerk.file("again.csv", RESULTS.replace("Алгебра", "Физика"))
@@ -39,20 +38,21 @@ def test_a_list_passes_over_what_a_family_had_erased(clerk: Clerk) -> None:
 
 
 def test_what_the_node_destroyed_leaves_the_clerks_computer_too(clerk: Clerk, nodes: Nodes) -> None:
-    """With the next thing that is sent; the entry's other record stays."""
-    [first, second] = next(one for one in clerk.entries() if one.records[0].kind == "subject_result").records
+    """The other record of the entry stays."""
+    [first, second] = next(
+        entry for entry in clerk.entries() if entry.records[0].kind == "subject_result"
+    ).records
     with stopped_node(clerk.agency, nodes) as node:
         node.bodies.erase([first.hash])
     nodes.serve(clerk.agency)
     assert "1 record was destroyed in the outbox too" in clerk.type("outbox", "send").stderr
-    left = {record.hash for one in clerk.entries() for record in one.records}
+    left = {record.hash for entry in clerk.entries() for record in entry.records}
     assert first.hash not in left and second.hash in left
     assert "destroyed" not in clerk.type("outbox", "send").stderr
 
 
 @pytest.mark.slow
 def test_a_family_keeps_proofs_that_others_can_check(clerk: Clerk, tmp_path: Path) -> None:
-    """Everything in one file, which convicts a node that hides something, and one record for a university."""
     slip = slips_of(clerk, "7a-01")[0].open()
     seen, mark = slip.ask("see", {"proofs": 1}), slip.record("subject_result")
     proofs = {hash_of_parts(owner, shown): proof for owner, shown, proof in seen["proofs"]}
@@ -68,7 +68,7 @@ def test_a_family_keeps_proofs_that_others_can_check(clerk: Clerk, tmp_path: Pat
 
 
 def test_objections_have_the_reasons_of_the_statutory_list() -> None:
-    """The office and the family's page name them too, so as not to read the whole list for that."""
+    """The office and the family's page have their own copies of the reasons."""
     schema: Any = default_schema_json()["kinds"]
     reasons = schema["objection"]["schema"]["properties"]["reason_code"]["enum"]
     page = resources.files("node.web").joinpath("family.js").read_text(encoding="utf-8")
@@ -76,7 +76,7 @@ def test_objections_have_the_reasons_of_the_statutory_list() -> None:
 
 
 class Relay(http.server.BaseHTTPRequestHandler):
-    """Passes everything on to a node, and could show families a page of its own."""
+    """Passes everything on to a node, and could show families a false page."""
 
     node = ""
 
@@ -103,7 +103,7 @@ class Relay(http.server.BaseHTTPRequestHandler):
 
 @pytest.mark.slow
 def test_a_slip_leads_to_the_address_that_the_agency_has_signed(clerk: Clerk) -> None:
-    """Whoever makes the school connect to his own relay leads no family there."""
+    """A school that was made to connect to a relay must not send families there."""
     Relay.node = clerk.agency.url
     with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Relay) as server:
         threading.Thread(target=server.serve_forever, args=(POLL_S,), daemon=True).start()
@@ -115,8 +115,7 @@ def test_a_slip_leads_to_the_address_that_the_agency_has_signed(clerk: Clerk) ->
     assert slip.link.startswith(f"{clerk.agency.url}/family#")
 
 
-def test_nothing_is_printed_that_the_node_does_not_know(clerk: Clerk, nodes: Nodes) -> None:
-    """A slip whose key is in no log would open nothing, and one that waits could be anybody's."""
+def test_no_slip_is_made_without_the_node(clerk: Clerk, nodes: Nodes) -> None:
     nodes.served[0].stop()
     with pytest.raises(Unreachable):
         slips_of(clerk, "7a-01")
