@@ -1,4 +1,4 @@
-"""Keeps the files of these tests in memory where that is possible."""
+"""Fixtures for the tests of `node`."""
 
 import os
 import shutil
@@ -7,6 +7,13 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+
+from tests.support.agencies import found_agencies
+from tests.support.school import office, parent, school
+from tests.support.staff_requests import LocalAgency
+from tests.support.virtual_network import Net, net_of
+
+__all__ = ["office", "parent", "school"]
 
 MEMORY = Path("/dev/shm")
 FREE_BYTES_MIN = 2**30
@@ -21,3 +28,19 @@ def tmp_path(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
             yield Path(folder)
     else:
         yield tmp_path_factory.mktemp("test")
+
+
+@pytest.fixture
+def local(tmp_path: Path) -> Iterator[LocalAgency]:
+    """Yield a single agency whose log has only its opening."""
+    agency = found_agencies(tmp_path)["district"]
+    local = LocalAgency(agency, agency.node())
+    yield local
+    local.node.close()
+
+
+@pytest.fixture
+def net(tmp_path: Path) -> Iterator[Net]:
+    """Yield three agencies on virtual time. No node is started yet."""
+    with net_of(tmp_path, "centre", "district", "sport") as net:
+        yield net

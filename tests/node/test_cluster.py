@@ -1,4 +1,4 @@
-"""An audit on a Dask cluster: real workers, killed in the middle, and the very same report."""
+"""An audit on a Dask cluster gives the same report as on a single machine, even if workers die."""
 
 from __future__ import annotations
 
@@ -33,7 +33,6 @@ def audit(tree: Path, *words: str) -> tuple[int, str]:
 @pytest.mark.slow
 @pytest.mark.filterwarnings("ignore")
 def test_workers_die_and_the_report_is_the_same_byte_for_byte(tmp_path: Path) -> None:
-    """With one false signature in it: whatever its workers do, the cluster's report is one machine's."""
     big_tree.write(tmp_path, ENTRIES)
     bundle = next(tmp_path.glob("log/*/1/tile/entries/050"))
     raw = bytearray(bundle.read_bytes())
@@ -58,13 +57,12 @@ def test_workers_die_and_the_report_is_the_same_byte_for_byte(tmp_path: Path) ->
 
 
 def test_the_help_says_whose_cluster_it_must_be() -> None:
-    """A false worker can have a forged ledger verified, and run code at the auditor's."""
+    """A false worker could pass a forged ledger, and run code on the auditor's computer."""
     shown = " ".join(CliRunner().invoke(pledger, ["verify", "--help"]).stdout.split())
     assert "It must be your own" in shown
 
 
 def test_without_a_scheduler_it_says_so(monkeypatch: pytest.MonkeyPatch) -> None:
-    """An address where nobody answers is named, and nothing hangs."""
     monkeypatch.setattr("node.workers.CONNECT_TIMEOUT_S", 0.2)
     with pytest.raises(LedgerError, match="no Dask scheduler answers"), judging_on("tcp://127.0.0.1:1"):
         pass
@@ -73,7 +71,7 @@ def test_without_a_scheduler_it_says_so(monkeypatch: pytest.MonkeyPatch) -> None
 @pytest.mark.slow
 @pytest.mark.filterwarnings("ignore")
 def test_workers_that_cannot_help_are_named(monkeypatch: pytest.MonkeyPatch) -> None:
-    """A worker without pledger, or with another one, would end with its first bundle."""
+    """A worker without pledger, or with another version, would fail with its first bundle."""
     with LocalCluster(n_workers=0, dashboard_address=None) as cluster:
         with pytest.raises(LedgerError, match="has no workers"), judging_on(cluster.scheduler_address):
             pass

@@ -1,4 +1,4 @@
-"""node.toml: checked whole before anything starts, and every error told at once."""
+"""``node.toml`` is checked before anything starts, and all errors are reported at once."""
 
 from __future__ import annotations
 
@@ -34,14 +34,13 @@ def refused(raw: bytes) -> str:
 
 
 def test_what_is_left_out_has_its_default() -> None:
-    """Four keys are needed, the others are what the format says."""
     config = parse_config(toml(), Path("/srv/district-7"))
     assert (config.host, config.port, config.data) == ("127.0.0.1", 8700, Path("/srv/district-7/data"))
     assert (config.publish_interval_s, config.mirror_interval_s, config.peers) == (1.0, 1.0, {})
 
 
 def test_databases_on_a_server_come_in_pairs_and_without_a_password() -> None:
-    """Keys lie apart from what they open, and the configuration is no place for a secret."""
+    """Keys must lie apart from the records, and the configuration must hold no secret."""
     places = {"log_store": '"postgresql://node@db/log"', "key_store": '"postgresql://node@vault:5433/keys"'}
     config = parse_config(toml(**places), Path("/srv/district-7"))
     assert (config.log_database, config.keys_database) == (config.log_store, config.key_store)
@@ -69,13 +68,11 @@ def test_an_unknown_key_names_the_nearest(key: str, near: str) -> None:
 
 
 def test_a_key_like_no_other_is_answered_with_all_that_are_known() -> None:
-    """Nothing near: the list."""
     said = refused(toml(zzzzzz="1"))
     assert "zzzzzz: unknown key; known are ledger, agency, url, listen" in said
 
 
 def test_all_errors_are_told_at_once() -> None:
-    """One start, one list of what to mend."""
     said = refused(
         toml(ledger="", agency='"Школа"', listen='"nowhere"', url="7", publish_interval_s="0", x="1")
     )
@@ -119,7 +116,6 @@ def test_all_errors_are_told_at_once() -> None:
     ],
 )
 def test_a_value_out_of_its_bounds_is_refused_by_name(changes: dict[str, str]) -> None:
-    """The key stands in the message."""
     [key] = changes
     assert f"node.toml: {key}: " in refused(toml(**changes))
 
@@ -129,7 +125,6 @@ def test_a_value_out_of_its_bounds_is_refused_by_name(changes: dict[str, str]) -
     [b"\xff", b"ledger = ", b"[[[[", b"a" * (FILE_BYTES_MAX + 1), b"x = " + b"[" * 50_000, b"a = 1\na = 2"],
 )
 def test_what_is_no_toml_is_malformed(raw: bytes) -> None:
-    """No traceback for a file of noise."""
     refused(raw)
 
 
@@ -148,7 +143,6 @@ _URLS = st.builds("http://{}:{}{}".format, _HOSTS, st.integers(1, 65535), st.sam
 def test_what_the_tool_writes_is_what_the_node_reads(
     ledger: str, agency: str, url: str, port: int, peers: dict[str, list[str]]
 ) -> None:
-    """format_config and parse_config are each other's inverse."""
     text = format_config(ledger=ledger, agency=agency, url=url, listen=f"127.0.0.1:{port}", peers=peers)
     config = parse_config(text.encode(), Path("/srv"))
     assert (config.ledger, config.agency, config.url, config.port) == (ledger, agency, url, port)
@@ -165,7 +159,6 @@ def test_an_agency_with_a_dot_in_its_name_can_be_a_peer() -> None:
 @settings(max_examples=3 * settings.default.max_examples)
 @given(st.binary(max_size=200) | st.text(max_size=200).map(lambda text: text.encode(errors="replace")))
 def test_noise_is_malformed_and_nothing_else(raw: bytes) -> None:
-    """Any bytes: a configuration or `Malformed`."""
     with pytest.raises(Malformed):
         parse_config(raw, Path("/srv"))
 
@@ -177,7 +170,6 @@ _VALUES: st.SearchStrategy[Any] = (
 
 @given(st.dictionaries(st.sampled_from([*GOOD, "data", "publish_interval_s", "peers", "pears"]), _VALUES))
 def test_any_value_under_any_key_is_taken_or_malformed(values: dict[str, Any]) -> None:
-    """Whatever TOML can say."""
     lines = [f"{key} = {_as_toml(value)}" for key, value in values.items()]
     _never_another_error(lambda: parse_config("\n".join(lines).encode(errors="replace"), Path("/srv")))
 
@@ -198,20 +190,18 @@ def _never_another_error(call: Callable[[], object]) -> None:
 
 
 def test_a_folder_without_a_configuration_says_what_makes_one(tmp_path: Path) -> None:
-    """The message names the command."""
     with pytest.raises(Malformed, match="pledger agency new"):
         load_config(tmp_path)
 
 
 def test_a_configuration_that_cannot_be_read_is_not_to_be_made_again(tmp_path: Path) -> None:
-    """Its keys are there: only the owner or the place is wrong."""
     (tmp_path / "node.toml").mkdir()  # the tests may run as root, who reads whatever has a mode
     with pytest.raises(StoreError, match=r"node\.toml: Is a directory; .*: check the path"):
         load_config(tmp_path)
 
 
 def test_a_node_is_no_peer_of_itself_and_a_name_that_no_roster_has_is_told(tmp_path: Path) -> None:
-    """An agency that is to join may stand there before its roster; a misspelt one is named."""
+    """An agency that is about to join may stand among the peers before its roster exists."""
     agency = found_agencies(tmp_path, ("district", "sport", "centre"))["district"]
     path = agency.directory / "node.toml"
     good = path.read_text()

@@ -1,4 +1,4 @@
-"""Files on disk: whole or not at all, and never through a name that somebody else prepared."""
+"""Files are written completely or not at all, and never through a planted link."""
 
 from __future__ import annotations
 
@@ -21,7 +21,6 @@ def victim(tmp_path: Path) -> Path:
 
 
 def test_no_link_is_written_through(victim: Path, tmp_path: Path) -> None:
-    """A link at the name itself is replaced or refused; what it leads to stays as it was."""
     path = tmp_path / "out"
     path.symlink_to(victim)
     with pytest.raises(Conflict):
@@ -35,7 +34,7 @@ def test_no_link_is_written_through(victim: Path, tmp_path: Path) -> None:
 def test_nobody_can_foresee_the_name_beside_which_a_file_is_written(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """It differs each time, so no link can be planted at it, and a file there is never opened."""
+    """The temporary name differs each time, and an existing file of that name is never opened."""
     names, rename = [], os.replace
     monkeypatch.setattr(os, "replace", lambda one, other: (names.append(Path(one).name), rename(one, other)))
     for _ in range(8):
@@ -49,7 +48,6 @@ def test_nobody_can_foresee_the_name_beside_which_a_file_is_written(
 
 
 def test_a_stream_that_breaks_off_leaves_what_was_there(tmp_path: Path) -> None:
-    """The old content until the new one is whole, and nothing beside it."""
     path = tmp_path / "out"
     replace_file(path, b"old")
     with pytest.raises(TypeError), write_stream(path) as stream:
@@ -61,7 +59,7 @@ def test_a_stream_that_breaks_off_leaves_what_was_there(tmp_path: Path) -> None:
 
 
 def test_a_pipe_or_device_is_not_replaced_by_a_file(tmp_path: Path) -> None:
-    """Root who types ``-o /dev/null`` keeps it."""
+    """``-o /dev/null`` must not replace the device when root types it."""
     path = tmp_path / "pipe"
     os.mkfifo(path)
     with pytest.raises(StoreError, match="no file"):
@@ -71,6 +69,6 @@ def test_a_pipe_or_device_is_not_replaced_by_a_file(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("deep", ["a." * 31 + "b = 1", f"[{'a.' * 31}b]", "x = { " + "a." * 31 + "b = 1 }"])
 def test_tables_within_tables_are_refused_before_toml_is_read(deep: str) -> None:
-    """Python's reader takes the square of their depth: 60 KB of them kept it busy for minutes."""
+    """Python's reader takes quadratic time: 60 KB of nested tables kept the reader busy for minutes."""
     with pytest.raises(Malformed, match="points in line 2"):
         parse_toml(f"x = 1\n{deep}\n".encode())

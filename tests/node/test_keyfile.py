@@ -1,4 +1,4 @@
-"""`node.keyfile`: keys come back with their passphrase and unchanged, or not at all."""
+"""`node.keyfile`: keys come back unchanged with their passphrase, or not at all."""
 
 from __future__ import annotations
 
@@ -52,7 +52,6 @@ def rewrite(path: Path, value: dict[str, Any]) -> None:
 
 
 def test_keys_come_back_with_the_passphrase(tmp_path: Path) -> None:
-    """What was written is read, under the cost of a key that people type a passphrase for."""
     path = tmp_path / "node.keys"
     write(path, cost=keyfile.INTERACTIVE)
     assert read_key_file(path, PASSPHRASE) == SECRETS
@@ -61,7 +60,6 @@ def test_keys_come_back_with_the_passphrase(tmp_path: Path) -> None:
 
 
 def test_names_and_public_keys_need_no_passphrase(tmp_path: Path) -> None:
-    """Ed25519 keys, the X25519 sealing key, and nothing at all for the master key are shown."""
     write(tmp_path / "node.keys")
     public = read_public_keys(tmp_path / "node.keys")
     assert public.name == "school-12"
@@ -74,7 +72,6 @@ def test_names_and_public_keys_need_no_passphrase(tmp_path: Path) -> None:
 
 
 def test_no_secret_stands_in_the_file(tmp_path: Path) -> None:
-    """Neither raw, nor in hex or base64, is a seed in the file; only its owner may read it."""
     data = write(tmp_path / "node.keys")
     for seed in SECRETS.values():
         assert seed not in data and seed.hex().encode() not in data and base64.b64encode(seed) not in data
@@ -84,14 +81,12 @@ def test_no_secret_stands_in_the_file(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("wrong", ["верная лошадь, батаре", PASSPHRASE + " ", PASSPHRASE.upper(), "x"])
 def test_a_wrong_passphrase_is_named_as_such(tmp_path: Path, wrong: str) -> None:
-    """The text speaks of the passphrase, not of damage."""
     write(tmp_path / "node.keys")
     with pytest.raises(Unproven, match="passphrase does not open it"):
         read_key_file(tmp_path / "node.keys", wrong)
 
 
 def test_an_empty_passphrase_is_refused_on_both_sides(tmp_path: Path) -> None:
-    """Keys are never locked under nothing."""
     with pytest.raises(Malformed, match="passphrase"):
         write(tmp_path / "node.keys", passphrase="")
     assert list(tmp_path.iterdir()) == []
@@ -102,7 +97,7 @@ def test_an_empty_passphrase_is_refused_on_both_sides(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("short", ["1", "password", "лошадь и яд"])
 def test_a_passphrase_that_is_soon_guessed_makes_no_keys(tmp_path: Path, short: str) -> None:
-    """Whoever copies the file can try all short ones; the text says so."""
+    """A thief with a copy of the file can try all short passphrases."""
     with pytest.raises(Malformed, match="at least 12 characters"):
         write(tmp_path / "node.keys", passphrase=short)
     assert list(tmp_path.iterdir()) == []
@@ -111,7 +106,7 @@ def test_a_passphrase_that_is_soon_guessed_makes_no_keys(tmp_path: Path, short: 
 def test_keys_under_a_short_passphrase_from_before_still_open(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """And get further keys: nobody is locked out by an upgrade."""
+    """An upgrade must lock nobody out."""
     path = tmp_path / "node.keys"
     with monkeypatch.context() as before:
         before.setattr(keyfile, "PASSPHRASE_CHARS_MIN", 1)
@@ -122,7 +117,7 @@ def test_keys_under_a_short_passphrase_from_before_still_open(
 
 
 def test_a_process_that_has_opened_keys_leaves_no_core_dump(tmp_path: Path) -> None:
-    """Whatever kills it, no file on the disk then has its memory, and so the keys."""
+    """A core dump would contain the keys."""
     write(tmp_path / "node.keys")
     words = [sys.executable, "-c", OPENING, str(tmp_path / "node.keys"), PASSPHRASE]
     assert subprocess.run(words, capture_output=True, text=True, check=True).stdout == "(0, 0) 0\n"
@@ -136,7 +131,6 @@ def test_a_passphrase_typed_on_another_keyboard_is_the_same(tmp_path: Path) -> N
 
 
 def test_existing_keys_are_never_overwritten(tmp_path: Path) -> None:
-    """A second file of the same name is refused and the first stays byte for byte."""
     before = write(tmp_path / "node.keys")
     with pytest.raises(Conflict, match="exists already"):
         write(tmp_path / "node.keys", seed=2)
@@ -144,7 +138,6 @@ def test_existing_keys_are_never_overwritten(tmp_path: Path) -> None:
 
 
 def test_a_failed_write_leaves_nothing(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """When the disk fails while keys are written, no half file is left that a later run trips over."""
     with pytest.raises(StoreError, match="no such file or folder"):
         write(tmp_path / "absent" / "node.keys")
 
@@ -161,7 +154,6 @@ def test_a_failed_write_leaves_nothing(tmp_path: Path, monkeypatch: pytest.Monke
 
 @pytest.mark.slow
 def test_no_changed_byte_goes_unnoticed(tmp_path: Path) -> None:
-    """Each byte with a bit flipped, or put in upper case, is refused before the passphrase is even tried."""
     path = tmp_path / "node.keys"
     good = write(path)
     for place in range(len(good)):
@@ -172,7 +164,6 @@ def test_no_changed_byte_goes_unnoticed(tmp_path: Path) -> None:
 
 
 def test_a_file_cut_short_or_followed_by_more_is_refused(tmp_path: Path) -> None:
-    """Truncated at any byte (a full stick), empty, doubled or padded, it says so."""
     path = tmp_path / "node.keys"
     good = write(path)
     for bad in [*(good[:length] for length in range(len(good))), good + b"\n", good + good, good + b"\0"]:
@@ -182,7 +173,6 @@ def test_a_file_cut_short_or_followed_by_more_is_refused(tmp_path: Path) -> None
 
 
 def test_a_forger_who_mends_the_check_is_found_out(tmp_path: Path) -> None:
-    """A name, public key or key name changed by someone who recomputes the check fails when opened."""
     path = tmp_path / "node.keys"
     for change in ("name", "public", "dropped", "added", "operations", "salt", "locked"):
         path.unlink(missing_ok=True)
@@ -249,7 +239,6 @@ def test_a_hostile_cost_is_refused_before_it_is_paid(tmp_path: Path, field: str,
     ],
 )
 def test_other_files_are_no_key_files(tmp_path: Path, text: str) -> None:
-    """JSON of another shape ends in one clear error and never in a traceback."""
     path = tmp_path / "node.keys"
     path.write_text(text)
     with pytest.raises(Malformed, match="not a key file"):
@@ -257,7 +246,6 @@ def test_other_files_are_no_key_files(tmp_path: Path, text: str) -> None:
 
 
 def test_missing_huge_and_unreadable_files_are_named(tmp_path: Path) -> None:
-    """Absent, a folder, or a gigabyte by mistake: the error names the path."""
     (tmp_path / "huge").write_bytes(bytes(keyfile.FILE_BYTES_MAX + 1))
     (tmp_path / "binary").write_bytes(b"\xff\xfe\x00")
     for name in ("absent", "", "huge", "binary"):
@@ -278,7 +266,6 @@ def test_missing_huge_and_unreadable_files_are_named(tmp_path: Path) -> None:
     ],
 )
 def test_what_no_key_file_can_hold_is_refused(tmp_path: Path, name: str, secrets: dict[str, bytes]) -> None:
-    """Nothing, too much, nameless keys and seeds of another length are refused and nothing is written."""
     with pytest.raises(Malformed):
         write_key_file(tmp_path / "k", name, secrets, PASSPHRASE, random.Random(1).randbytes, cost=CHEAP)
     assert list(tmp_path.iterdir()) == []
@@ -292,7 +279,7 @@ def test_each_file_has_its_own_salt_and_nonce(tmp_path: Path) -> None:
 
 
 def test_a_passphrase_comes_from_a_file_before_a_variable(tmp_path: Path) -> None:
-    """The file named by the caller, then by the environment, then the variable, else None."""
+    """The order is: the caller's file, the file that the environment names, the variable."""
     (tmp_path / "one").write_text("от файла\r\n", encoding="utf-8-sig")  # by Windows' Notepad
     (tmp_path / "two").write_bytes(b"from the variable's file ")
     both = {"PLEDGER_PASSPHRASE": "plain", "PLEDGER_PASSPHRASE_FILE": str(tmp_path / "two")}
@@ -304,7 +291,6 @@ def test_a_passphrase_comes_from_a_file_before_a_variable(tmp_path: Path) -> Non
 
 
 def test_a_passphrase_file_without_one_is_an_error(tmp_path: Path) -> None:
-    """Empty, absent, huge or not text: never silently no passphrase."""
     (tmp_path / "empty").write_text("\n")
     (tmp_path / "binary").write_bytes(b"\xff\xff")
     (tmp_path / "huge").write_bytes(b"x" * 5000)

@@ -1,4 +1,4 @@
-"""Bounds of askers: token buckets, back-off and node headers, each on a clock of the test's."""
+"""Rate limits: token buckets, back-off and node headers, each on the test's own clock."""
 
 from __future__ import annotations
 
@@ -20,7 +20,6 @@ ID = b"i" * 32
 
 
 def test_a_bucket_gives_its_burst_and_then_its_rate() -> None:
-    """Whoever is refused is told when to come back, and is served then."""
     buckets = TokenBuckets(Rate(per_second=2, burst=3))
     assert [buckets.spend("a", 1, 0.0) for _ in range(4)] == [0, 0, 0, 0.5]
     assert buckets.spend("b", 1, 0.0) == 0
@@ -30,14 +29,12 @@ def test_a_bucket_gives_its_burst_and_then_its_rate() -> None:
 
 
 def test_a_cost_above_the_burst_is_not_refused_for_ever() -> None:
-    """It takes all there is."""
     buckets = TokenBuckets(Rate(per_second=1, burst=3))
     assert buckets.spend("a", 100, 0.0) == 0
     assert buckets.spend("a", 1, 0.0) == 1
 
 
 def test_a_flood_of_addresses_costs_bounded_memory() -> None:
-    """The oldest are forgotten."""
     buckets = TokenBuckets(Rate(per_second=1, burst=3))
     for number in range(3 * KEYS_MAX):
         buckets.spend(number, 1, 0.0)
@@ -45,7 +42,7 @@ def test_a_flood_of_addresses_costs_bounded_memory() -> None:
 
 
 def test_an_auditor_of_a_million_entries_is_not_hindered() -> None:
-    """8,000 files as fast as they come, while somebody else floods."""
+    """The auditor reads 8,000 files at full speed while another address floods the node."""
     bounds = Limits()
     assert not any(bounds.pause_s("auditor", "a/1", 0, 0.0) for _ in range(8_000))
     flood = [bounds.pause_s("flood", None, 0, 0.0) for _ in range(20_000)]
@@ -53,7 +50,6 @@ def test_an_auditor_of_a_million_entries_is_not_hindered() -> None:
 
 
 def test_bodies_are_charged_by_their_bytes() -> None:
-    """A flood of the largest submissions ends long before their number is one."""
     bounds = Limits()
     sent = 0
     while not bounds.pause_s("a", None, 12_000_000, 0.0):
@@ -62,7 +58,7 @@ def test_bodies_are_charged_by_their_bytes() -> None:
 
 
 def test_pauses_grow_with_jitter_and_end() -> None:
-    """Doubled each time, up to a bound; a success forgets all of it."""
+    """The pause doubles up to a bound, and a success resets the pause."""
     backoff: Backoff[str] = Backoff(Random(1), base_s=1, pause_max_s=60)
     pauses = []
     for _ in range(40):
@@ -90,7 +86,7 @@ def authenticator() -> Authenticator:
 
 
 def test_a_header_names_its_sender_once() -> None:
-    """A replay is answered like anybody's."""
+    """A replayed header counts as anonymous."""
     door, request = authenticator(), signed()
     assert door.sender(request, 1000) == "sport"
     assert door.sender(request, 1000) is None
@@ -116,12 +112,11 @@ FALSE: dict[str, Callable[[], Request]] = {
 
 @pytest.mark.parametrize("name", FALSE)
 def test_a_false_header_is_no_error_and_names_nobody(name: str) -> None:
-    """Whatever it is made of."""
     assert authenticator().sender(FALSE[name](), 1000) is None
 
 
 def test_what_was_seen_is_bounded_and_never_taken_again(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Beyond the bound older headers are refused, those forgotten included."""
+    """Beyond the bound older headers are refused, including the forgotten headers."""
     monkeypatch.setattr(signed_request, "SEEN_MAX", 10)
     door = authenticator()
     requests = [signed(now_s=900 + number) for number in range(30)]
@@ -131,7 +126,7 @@ def test_what_was_seen_is_bounded_and_never_taken_again(monkeypatch: pytest.Monk
 
 
 def test_a_strangers_batches_cost_what_is_in_them() -> None:
-    """A request of 256 empty submissions holds up the clerks for as long as 256 requests."""
+    """A batch of 256 empty submissions delays the clerks as long as 256 requests."""
     limits = Limits()
     assert [limits.batch_pause_s("192.0.2.1", 256, 0) for _ in range(2)] == [0, 0]
     assert limits.batch_pause_s("192.0.2.1", 256, 0) > 1 and limits.batch_pause_s("192.0.2.2", 256, 0) == 0

@@ -1,4 +1,4 @@
-"""Whether a node may go on, as a table: what others hold of its log against what is here."""
+"""Whether a node may go on, given how much of its log the other nodes hold."""
 
 from __future__ import annotations
 
@@ -61,7 +61,6 @@ TABLE: list[tuple[str, int, dict[str, HeldByPeer], bool, str | None]] = [
 def test_the_table(
     agencies: int, answers: dict[str, HeldByPeer], on_word: bool, expected: str | None
 ) -> None:
-    """None to go on; else the reason, which names who said what."""
     reason = reason_to_wait(answers, agencies=agencies, size=HERE, root_at=root_at, on_word=on_word)
     if expected is None:
         assert reason is None
@@ -71,14 +70,13 @@ def test_the_table(
 
 @pytest.mark.parametrize("agencies", range(2, 40))
 def test_any_quorum_has_met_one_of_those_who_answer(agencies: int) -> None:
-    """q witnesses of n and n - q + 1 answers always share one: nothing certified is overlooked."""
+    """A quorum and n - q + 1 answers always overlap, so no certified entry is overlooked."""
     quorum = 2 * agencies // 3 + 1
     assert quorum + answers_needed(agencies) > agencies
     assert answers_needed(agencies) <= agencies - 1  # the node itself does not answer
 
 
 def test_the_reason_is_the_same_whatever_order_the_answers_came_in() -> None:
-    """Two bad answers: the first by name is told, always."""
     answers = {"b": held(11), "c": held(12)}
     turned = dict(reversed(answers.items()))
     reasons = {
@@ -89,7 +87,7 @@ def test_the_reason_is_the_same_whatever_order_the_answers_came_in() -> None:
 
 
 def test_an_empty_log_is_no_exception() -> None:
-    """A folder lost whole looks like a new one: it waits like any other."""
+    """A folder that was lost looks like a new folder."""
     waits = reason_to_wait({}, agencies=3, size=0, root_at=root_at, on_word=False)
     assert waits is not None and "waiting" in waits
     assert reason_to_wait({"b": held(0)}, agencies=3, size=0, root_at=root_at, on_word=False) is None

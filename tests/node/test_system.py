@@ -53,7 +53,6 @@ def scanning(times: int, call: Callable[..., None]) -> Callable[..., None]:
 def test_a_file_is_held_by_one_alone(
     become: Callable[[pytest.MonkeyPatch], None], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Until the block ends, whatever was written meanwhile."""
     become(monkeypatch)
     path = tmp_path / "lock"
     with open_to_append(path) as one, open_to_append(path) as other:
@@ -71,7 +70,7 @@ def test_a_file_is_held_by_one_alone(
 def test_files_that_a_scanner_holds_are_written_and_deleted_a_moment_later(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Elsewhere the same refusal is final, and at once."""
+    """On other systems the same refusal is final at once."""
     path = tmp_path / "out"
     replace_file(path, b"old")
     monkeypatch.setattr(os, "replace", scanning(3, os.replace))
@@ -104,7 +103,7 @@ def test_files_that_a_scanner_holds_are_written_and_deleted_a_moment_later(
 def test_what_is_to_be_typed_is_quoted_for_powershell(
     word: str, quoted: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Nothing in a value becomes a command of its own, by no quote that PowerShell knows."""
+    """No quote that PowerShell knows turns a value into a command."""
     become_windows(monkeypatch)
     assert system.as_typed(["pledger", word]) == f"pledger {quoted}"
 
@@ -129,7 +128,7 @@ def typed(folder: Path, *words: str | Path, encoding: str = "cp1251", stdin: int
 
 
 def test_staff_work_on_windows(tmp_path: Path) -> None:
-    """In Russian as the computer is, with a list as it saves one, and letters that its old consoles lack."""
+    """The computer speaks Russian, saves lists in cp1251, and has a console that lacks some letters."""
     folder = tmp_path / "Мои документы"
     folder.mkdir()
     connected(folder / ".pledger", World())
@@ -145,7 +144,6 @@ def test_staff_work_on_windows(tmp_path: Path) -> None:
 
 @pytest.mark.slow
 def test_a_dossier_is_checked_on_windows_and_not_written_over_an_open_one(tmp_path: Path) -> None:
-    """Without forks; whoever has it open is told to close it, and still has the old one."""
     world = World()
     for name, data in world.tree().items():
         (tmp_path / "tree" / name).parent.mkdir(parents=True, exist_ok=True)

@@ -1,4 +1,4 @@
-"""Bundles on all cores: the same verdicts as one thread gives."""
+"""Judging bundles on all cores gives the same verdicts as a single thread."""
 
 from __future__ import annotations
 
@@ -15,7 +15,6 @@ from tests.ledger.verify.test_fast_path import RAWS
 
 
 def test_bundles_get_the_verdict_of_one_thread() -> None:
-    """Also one whose last signature is false, and more at once than there are cores."""
     false = RAWS[-1][:-2] + bytes([RAWS[-1][-2] ^ 1]) + RAWS[-1][-1:]
     bundles = [RAWS, [*RAWS[:-1], false], RAWS[3:], RAWS[:1]] * 4
     found = [judge() for judge in [workers.judge_soon(bundle) for bundle in bundles]]
@@ -24,7 +23,7 @@ def test_bundles_get_the_verdict_of_one_thread() -> None:
 
 
 def test_where_no_process_forks_threads_judge_bundles(monkeypatch: pytest.MonkeyPatch) -> None:
-    """As on Windows, where a new process would load everything first."""
+    """On Windows a new process would have to load the whole program first."""
     monkeypatch.setattr(multiprocessing, "get_all_start_methods", lambda: ["spawn"])
     monkeypatch.setattr(workers, "CORES", 2)
     with workers.judging_ahead() as judge_ahead:
@@ -34,7 +33,7 @@ def test_where_no_process_forks_threads_judge_bundles(monkeypatch: pytest.Monkey
 
 
 def test_a_killed_process_changes_no_verdict(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Memory is short on an auditor's laptop: what is not answered goes to the full check."""
+    """A bundle without an answer goes to the full check."""
     monkeypatch.setattr(workers, "stretch_of", _die)
     monkeypatch.setattr(workers, "CORES", 2)
     with workers.judging_ahead() as judge_ahead:

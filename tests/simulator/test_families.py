@@ -59,10 +59,10 @@ from node.agency_node import Node
 from node.protocol.environment import HOUR_MS
 from node.protocol.messages import ProblemDocument
 from node.protocol.signed_request import Asker, ask_staff
-from tests.node.access.test_families import Parent, slip_fields
 from tests.node.access.test_shares import TERMS, Visitor
 from tests.support.agencies import YEAR, mark, records_of
 from tests.support.memory_ledger import record, seed
+from tests.support.school import Parent, slip_fields
 from tests.support.staff_requests import Person
 from tests.support.virtual_network import Net, Peer
 

@@ -29,8 +29,8 @@ from typing import Any
 import pytest
 
 from ledger.crypto import sealing_public_key
-from ledger.governance.events import Grant, format_governance, make_scope, scope_commitment
-from ledger.origin import Origin
+from ledger.governance.events import Grant, Revoke, format_governance, make_scope, scope_commitment
+from ledger.origin import Origin, Place
 from ledger.records.entry import Entry, PrivateBodies, sign_private, sign_public
 from ledger.records.record import Record
 from ledger.records.vocabulary import Scope
@@ -88,6 +88,17 @@ class Agency:
     def config(self) -> Config:
         return load_config(self.directory)
 
+    def change_config(self, old: str, new: str) -> None:
+        """Replace a text in ``node.toml``."""
+        path = self.directory / "node.toml"
+        assert old in path.read_text()
+        path.write_text(path.read_text().replace(old, new))
+
+    def set_peers(self, **places: object) -> None:
+        """Let ``node.toml`` name only these peers, each with an address or a folder."""
+        path, lines = self.directory / "node.toml", [f'{name} = ["{at}"]\n' for name, at in places.items()]
+        path.write_text("".join([path.read_text().partition("[peers]")[0], "[peers]\n", *lines]))
+
     def node(self, *, on_word: bool = True, found: bool = True) -> Node:
         """The node in this very process, without a network, its log opened at `HOUR`."""
         config = self.config()
@@ -116,6 +127,11 @@ class Agency:
             valid_until=DAY + 36_500,
         )
         return Submission(entry=self.public([format_governance(grant)], by=by), scopes=(opening,))
+
+    def revoke(self, name: str = "clerk", suspect_from: Place | None = None) -> Submission:
+        """Return the registrar's revocation of a staff key."""
+        revoke = Revoke(key=key(f"{self.name} {name}").public_key, suspect_from=suspect_from)
+        return Submission(entry=self.public([format_governance(revoke)]))
 
     def public(self, bodies: Sequence[bytes], *, by: str = "registrar") -> Entry:
         fields = {"ledger_id": self.world.ledger_id, "agency": self.name, "created_day": DAY}

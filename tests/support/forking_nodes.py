@@ -19,7 +19,6 @@ from node.protocol.messages import Request
 from node.protocol.sources import ZipSource
 from node.protocol.submission import Submission
 from node.sequencer.opening_file import save_era_opening
-from tests.support.agencies import Agency
 from tests.support.memory_ledger import HOUR, key, seed
 from tests.support.virtual_network import Net, Peer
 
@@ -54,13 +53,17 @@ def reread(peer: Peer, tmp_path: Path, level: Any = "certified") -> tuple[Report
     return verify(read, peer.node.ledger_id, level=level), read
 
 
-def backup(agency: Agency, to: Path) -> None:
-    shutil.copytree(agency.directory / "data", to)
+def stop_and_back_up(net: Net) -> None:
+    """Stop the owner's node, and copy its data folder."""
+    net.stop(OWNER)
+    shutil.copytree(net.agencies[OWNER].directory / "data", net.base / "backup")
 
 
-def restore(agency: Agency, backup_path: Path) -> None:
-    shutil.rmtree(agency.directory / "data")
-    shutil.copytree(backup_path, agency.directory / "data")
+def stop_and_restore(net: Net) -> None:
+    """Stop the owner's node, and put the copy of its data folder back."""
+    net.stop(OWNER)
+    shutil.rmtree(net.agencies[OWNER].directory / "data")
+    shutil.copytree(net.base / "backup", net.agencies[OWNER].directory / "data")
 
 
 def cut_off(net: Net, name: str) -> None:
@@ -78,47 +81,53 @@ def certified(net: Net, origin: Origin) -> bool:
     return all(row is not None and 0 < row.size == row.certified_size for row in rows)
 
 
-def begin(net: Net) -> None:
-    """Start all nodes, and let the owner grant its clerk: on return every log is certified."""
+def branches_at(net: Net, name: str) -> int:
+    return len(net.peers[name].node.store.branches(str(FIRST)))
+
+
+def is_forked_everywhere(net: Net) -> bool:
+    return all(peer.node.forks.is_forked(FIRST) for peer in net.peers.values())
+
+
+def start_certified(net: Net) -> None:
+    """Start all nodes, and wait until every log is certified."""
     net.start_all()
     net.wait(2)
-    net.wait_for(lambda: all(certified(net, Origin("test", one)) for one in net.agencies), 120)
+    net.wait_for(lambda: all(certified(net, Origin("test", name)) for name in net.agencies), 120)
+
+
+def begin(net: Net) -> None:
+    """Start all nodes, and let the owner grant its clerk: on return every log is certified."""
+    start_certified(net)
     take(net, [net.agencies[OWNER].grant()])
     net.wait(2)
     net.wait_for(lambda: certified(net, FIRST), 120)
 
 
-def fork_by_restoring(
-    net: Net, tmp_path: Path, lost: int = 2, new: int = 2
-) -> tuple[list[bytes], list[bytes]]:
+def fork_by_restoring(net: Net, lost: int = 2, new: int = 2) -> tuple[list[bytes], list[bytes]]:
     """Restore the owner's backup by force; return the entries others hold, and those of the restored one."""
     kept, made = pupils(net, range(lost)), pupils(net, range(100, 100 + new))
-    fork_with(net, tmp_path, [], kept, made)
+    fork_with(net, [], kept, made)
     return [[one.entry.header.entry_id for one in some] for some in (kept, made)]  # type: ignore[return-value]
 
 
 def fork_with(
     net: Net,
-    tmp_path: Path,
     shared: Sequence[Submission],
     kept: Sequence[Submission],
     made: Sequence[Submission],
 ) -> None:
     """The owner's log parts behind ``shared``: others hold ``kept``, the restored backup made ``made``."""
-    net.start_all()
-    net.wait(2)
-    net.wait_for(lambda: all(certified(net, Origin("test", name)) for name in net.agencies), 120)
+    start_certified(net)
     take(net, [net.agencies[OWNER].grant(), *shared])
     net.wait(2)
     net.wait_for(lambda: certified(net, FIRST), 120)
-    net.stop(OWNER)
-    backup(net.agencies[OWNER], tmp_path / "backup")
+    stop_and_back_up(net)
     net.start(OWNER, 1)
     take(net, kept)
     net.wait(2)
     net.wait_for(lambda: certified(net, FIRST), 120)
-    net.stop(OWNER)
-    restore(net.agencies[OWNER], tmp_path / "backup")
+    stop_and_restore(net)
     cut_off(net, OWNER)
     net.start(OWNER, 2, on_word=True)
     net.wait(1)
@@ -129,15 +138,13 @@ def fork_with(
 def mend(net: Net, **changes: Any) -> repair.PlannedEra:
     """All are joined again, the fork is found, and the owner opens era 2; return what was planned."""
     net.blocked.clear()
-    net.wait_for(lambda: all(one.node.forks.is_forked(FIRST) for one in net.peers.values()), 120)
+    net.wait_for(lambda: is_forked_everywhere(net), 120)
     net.wait_for(lambda: all(len(one.node.store.branches(str(FIRST))) > 1 for one in net.peers.values()), 120)
     certified_somewhere = max(certified_size(net, one) for one in net.peers)
     net.wait_for(lambda: certified_size(net, OWNER) == certified_somewhere, 120)
-    foreseen = plan(net, **changes)
-    put_opening(net, foreseen)
-    restart(net)
-    net.wait_for(lambda: net.peers[OWNER].node.origin == SECOND, 60)
-    return foreseen
+    planned_era = plan(net, **changes)
+    open_second_era(net, planned_era)
+    return planned_era
 
 
 def certified_size(net: Net, at: str) -> int:
@@ -171,9 +178,9 @@ def plan(net: Net, name: str = "log.2", **changes: Any) -> repair.PlannedEra:
     return repair.plan(node.promises, node.origin, HOUR, Changes(**fields))
 
 
-def put_opening(net: Net, foreseen: repair.PlannedEra) -> None:
+def put_opening(net: Net, planned_era: repair.PlannedEra) -> None:
     """Sign the opening elsewhere, and put it into the owner's directory."""
-    entry = repair.sign_draft(repair.format_draft(foreseen), SigningKey(seed(f"{OWNER} root")))
+    entry = repair.sign_draft(repair.format_draft(planned_era), SigningKey(seed(f"{OWNER} root")))
     save_era_opening(net.agencies[OWNER].directory, entry)
 
 
@@ -184,21 +191,20 @@ def restart(net: Net, number: int = 9, name: str = "log.2") -> None:
     net.start(OWNER, number)
 
 
-def late_branch(
-    net: Net, tmp_path: Path, meanwhile: Sequence[Submission] = ()
-) -> tuple[Submission, list[bytes]]:
+def open_second_era(net: Net, planned_era: repair.PlannedEra) -> None:
+    """Sign the opening, restart the owner's node, and wait until the node has opened the era."""
+    put_opening(net, planned_era)
+    restart(net)
+    net.wait_for(lambda: net.peers[OWNER].node.origin == SECOND, 60)
+
+
+def late_branch(net: Net, meanwhile: Sequence[Submission] = ()) -> tuple[Submission, list[bytes]]:
     """A branch that one agency alone saw surfaces after the repair; return its entry, and the log's.
 
     ``meanwhile`` is taken by the new era before. The entry's bodies are lost with the disk.
     """
-    net.start_all()
-    net.wait(2)
-    net.wait_for(lambda: all(certified(net, Origin("test", one)) for one in net.agencies), 120)
-    assert net.peers[OWNER].submit(net.agencies[OWNER].grant()) == 200
-    net.wait(2)
-    net.wait_for(lambda: certified(net, FIRST), 120)
-    net.stop(OWNER)
-    backup(net.agencies[OWNER], tmp_path / "backup")
+    begin(net)
+    stop_and_back_up(net)
     cut_off(net, "youth")
     cut_off(net, OWNER)
     join(net, OWNER, "youth")
@@ -207,15 +213,12 @@ def late_branch(
     net.wait_for(lambda: net.peers[OWNER].submit(hidden) == 200, 30)
     held = net.peers[OWNER].held(OWNER)
     net.wait_for(lambda: net.peers["youth"].held(OWNER) == held, 60)
-    net.stop(OWNER)
-    restore(net.agencies[OWNER], tmp_path / "backup")
+    stop_and_restore(net)
     net.blocked.clear()
     cut_off(net, "youth")
     net.start(OWNER, 2, on_word=True)
     made = enrol(net, [1])
-    put_opening(net, plan(net, reason_code="key_stolen"))
-    restart(net)
-    net.wait_for(lambda: net.peers[OWNER].node.origin == SECOND, 60)
+    open_second_era(net, plan(net, reason_code="key_stolen"))
     take(net, meanwhile)
     net.wait(2)
     net.blocked.clear()

@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 import os
+import sqlite3
+from contextlib import closing
 from dataclasses import dataclass
+from pathlib import Path
 from typing import TypeVar
 
 from ledger import crypto
 from ledger.records.record import Record
 from node.agency_node import Node
 from node.api import routes
-from node.protocol.messages import ProblemAnswer, ProblemDocument, Procedure, Response, check_answer
+from node.protocol.messages import ProblemAnswer, ProblemDocument, Procedure, Request, Response, check_answer
 from node.protocol.signed_request import (
     Action,
     Asker,
@@ -21,10 +24,13 @@ from node.protocol.signed_request import (
     format_request,
     sign_request,
 )
+from node.protocol.submission import Submission
 from tests.support.agencies import Agency
 from tests.support.memory_ledger import HOUR, key, seed
+from tests.support.procedures import drive
 
-NOW_MS = HOUR * 3_600_000
+MS_PER_DAY, HOUR_MS = 86_400_000, 3_600_000
+NOW_MS = HOUR * HOUR_MS
 Result = TypeVar("Result")
 
 
@@ -66,13 +72,7 @@ class Person:
     def run(self, procedure: Procedure[Result]) -> Result | ProblemDocument:
         """Drive a procedure to its result, or to the problem document that ends it."""
         try:
-            request = next(procedure)
-            while True:
-                response = routes.answer_request(self.node, request.body, self.now_ms)
-                request = procedure.send(response)
-        except StopIteration as stop:
-            result: Result = stop.value
-            return result
+            return drive(procedure, lambda sent: routes.answer_request(self.node, sent.body, self.now_ms))
         except ProblemAnswer as answer:
             return answer.problem
 
@@ -83,8 +83,54 @@ class Person:
         return self.run(ask_read(record_hash, self.asker()))
 
 
-def take(node: Node, agency: Agency, *submissions: object, hour: int = HOUR) -> None:
-    """Post what must be accepted."""
-    for one in submissions:
-        [response] = routes.answer_submissions(node, [agency.seal(one)], hour)  # type: ignore[arg-type]
+def take(node: Node, agency: Agency, *submissions: Submission, hour: int = HOUR) -> bytes:
+    """Post entries that the node must accept, and return the last receipt."""
+    for submission in submissions:
+        [response] = routes.answer_submissions(node, [agency.seal(submission)], hour)
         check_answer(response)
+    return response.body
+
+
+@dataclass
+class LocalAgency:
+    """An agency with its node, which runs in this process without a network."""
+
+    agency: Agency
+    node: Node
+
+    def person(self, name: str = "clerk") -> Person:
+        return Person(self.agency, self.node, name)
+
+    def take(self, *submissions: Submission, hour: int = HOUR) -> bytes:
+        """Post entries that the node must accept, and return the last receipt."""
+        return take(self.node, self.agency, *submissions, hour=hour)
+
+    def enter(self, *records: Record, by: str = "clerk", number: int = 0) -> None:
+        """Sign and post an entry that the node must accept."""
+        self.take(self.agency.entry(records, by=by, number=number))
+
+    def submit(self, *submissions: Submission) -> list[Response]:
+        """Post entries in a single batch, and return the answers."""
+        return self.post(*map(self.agency.seal, submissions))
+
+    def post(self, *bodies: bytes, hour: int = HOUR) -> list[Response]:
+        """Post any bytes as a batch of submissions, and return the answers."""
+        return routes.answer_submissions(self.node, bodies, hour)
+
+    def get(self, path: str) -> Response:
+        return routes.answer(self.node, Request(method="GET", path=path), HOUR)
+
+    def restart(self) -> None:
+        """Close the node without an hourly entry, and open the node again."""
+        self.node.close()
+        self.node = self.agency.node()
+
+    def content(self) -> list[str]:
+        """Return both databases as SQL."""
+        return dump(self.agency.log_path) + dump(self.agency.log_path.with_name("keys.db"))
+
+
+def dump(path: Path) -> list[str]:
+    """Return a database as SQL."""
+    with closing(sqlite3.connect(f"file:{path}?mode=ro", uri=True)) as connection:
+        return list(connection.iterdump())

@@ -40,6 +40,10 @@ class VirtualLoop(asyncio.BaseEventLoop):
     def time(self) -> float:
         return self._selector.now_s
 
+    def idle_s(self) -> float:
+        """Return the seconds until the next callback is due."""
+        return 0.0 if self._ready or not self._scheduled else self._scheduled[0].when() - self.time()
+
     def _process_events(self, event_list: list[Any]) -> None:
         assert not event_list
 

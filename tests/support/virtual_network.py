@@ -169,8 +169,9 @@ class Net:
         """Let time pass until a condition holds; return how long that took, of the virtual clock."""
         start = self.loop.time()
         while not is_done():
-            assert self.loop.time() - start < seconds, f"not within {seconds} s of virtual time"
-            self.wait(0.01)
+            left_s = start + seconds - self.loop.time()
+            assert left_s > 0, f"not within {seconds} s of virtual time"
+            self.wait(max(0.01, min(self.loop.idle_s(), left_s)))  # nothing changes while the loop is idle
         return self.loop.time() - start
 
     def check(self) -> None:

@@ -19,9 +19,9 @@ from node.api import routes
 from node.peers.mirror import pull, pull_certified
 from node.protocol.messages import Request, Response
 from node.service.cosigning import Collector, InFlight, Later, OtherSizeAnswer, read_answer
-from tests.node.peers.test_mirror import drive
 from tests.support.agencies import Agency, found_agencies
 from tests.support.memory_ledger import HOUR
+from tests.support.procedures import drive
 
 NOW_S = HOUR * 3600 + 60
 NAMES = ("district", "sport", "centre")

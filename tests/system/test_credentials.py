@@ -19,12 +19,12 @@ import pytest
 from ledger.json_reader import Json
 from node.api import routes
 from node.protocol.messages import Request
-from tests.node.access.test_families import ANNA, CERTIFICATE, HOUR_MS, Parent, School
-from tests.node.access.test_families import parent as parent
-from tests.node.access.test_families import school as school
 from tests.support.agencies import mark
 from tests.support.memory_ledger import record
-from tests.support.staff_requests import NOW_MS, take
+from tests.support.school import ANNA, CERTIFICATE, Parent, School
+from tests.support.school import parent as parent
+from tests.support.school import school as school
+from tests.support.staff_requests import HOUR_MS, NOW_MS, take
 
 pytestmark = pytest.mark.slow
 

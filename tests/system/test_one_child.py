@@ -35,10 +35,10 @@ from node.protocol.signed_request import Check, Newest, OfFamily, ask_read
 from node.protocol.submission import BATCH_PATH, ENTRIES_PATH, format_batch
 from node.service import service
 from node.web.page import SCRIPTS
-from tests.node.access.test_families import SHARED, Parent, slip_fields
 from tests.support.agencies import mark, records_of
 from tests.support.canaries import found_in
 from tests.support.memory_ledger import DAY, record, seed
+from tests.support.school import SHARED, Parent, slip_fields
 from tests.support.staff_requests import Person
 from tests.support.virtual_network import Peer, net_of
 

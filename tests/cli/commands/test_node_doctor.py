@@ -519,7 +519,7 @@ def test_an_entry_that_a_rule_keeps_out_is_no_late_entry(tmp_path: Path) -> None
     with net_of(tmp_path, "centre", "district", "sport", "youth") as net:
         revoke = Revoke(key=key_of("district clerk").public_key, suspect_from=None)
         revocation = Submission(entry=net.agencies["district"].public([format_governance(revoke)]))
-        hidden, _ = late_branch(net, tmp_path, [revocation])
+        hidden, _ = late_branch(net, [revocation])
         net.wait(5)
         node, entry_id = net.peers["district"].node, hidden.entry.header.entry_id
         status = json.loads(answer(node, Request(method="GET", path="/v1/status"), HOUR).body)

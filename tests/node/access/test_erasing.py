@@ -1,4 +1,4 @@
-"""What was erased is gone: from every file of the node, from copies put back, and from copies a month old."""
+"""Erased records are gone from the node's files, from restored copies, and from copies a month old."""
 
 from __future__ import annotations
 
@@ -20,13 +20,11 @@ from node.keyfile import read_key_file
 from node.store import records
 from node.store.datakeys import KEYS_PER_ROW, SLOT_BITS
 from node.store.wrapping_keys import GONE_AFTER_DAYS, RENEWED_AFTER_DAYS, WrappingKeys
-from tests.node.access.test_families import ANNA, HOUR_MS, MS_PER_DAY, Parent, School, parent, school
 from tests.support.agencies import PASSPHRASE
 from tests.support.canaries import found_in
 from tests.support.memory_ledger import HOUR, record, seed
-from tests.support.staff_requests import NOW_MS, take
-
-__all__ = ["parent", "school"]
+from tests.support.school import ANNA, Parent, School
+from tests.support.staff_requests import HOUR_MS, MS_PER_DAY, NOW_MS
 
 ERASED, KEPT = "KANAREIKA-7531-90", "KANAREIKA-2468-11"
 SOURCE = "Канарейкина.xlsx, строка 12"
@@ -92,7 +90,7 @@ def backup(school: School, target: Path) -> Path:
     """Stop, copy the whole directory, start."""
     school.node.close()
     shutil.copytree(school.agency.directory, target)
-    school.again()
+    school.restart()
     return target
 
 
@@ -104,14 +102,14 @@ def put_back(school: School, copy: Path, *names: str) -> None:
         (data / name).unlink()
         if (copy / "data" / name).exists():
             shutil.copy(copy / "data" / name, data / name)
-    school.again()
+    school.restart()
 
 
 @pytest.fixture
 def erased(school: School, parent: Parent, tmp_path: Path) -> School:
     """Anna's document is recorded, copied (``copy``), and a week after that destroyed; Boris's is not."""
     posted = [certificate("anna", ERASED), certificate("boris", KEPT)]
-    take(school.node, school.agency, school.agency.entry(posted, number=300))
+    school.take(school.agency.entry(posted, number=300))
     assert school.node.enter_journal(NOW_MS + HOUR_MS).kept_back == 0
     backup(school, tmp_path / "copy")
     assert numbers_in(*folders(school)) == {ERASED, KEPT}, "a search that finds nothing proves nothing"
@@ -122,22 +120,22 @@ def erased(school: School, parent: Parent, tmp_path: Path) -> School:
 
 
 def test_no_file_of_the_node_holds_what_was_erased(erased: School) -> None:
-    """While it runs and after it, with every key that its owner has."""
+    """The search uses every key of the node's owner, before and after a restart."""
     for _ in range(2):
         assert numbers_in(*folders(erased)) == {KEPT}
-        erased.again()
+        erased.restart()
 
 
 @pytest.mark.parametrize("names", [(), ("log.db", "log.instance"), ("keys.db",)])
 def test_a_copy_that_is_put_back_destroys_again_before_it_serves(
     erased: School, tmp_path: Path, names: tuple[str, ...]
 ) -> None:
-    """Both databases or one of them; the old entry posted again brings nothing back."""
+    """Neither an old copy of a database nor the old entry posted again brings an erased record back."""
     put_back(erased, tmp_path / "copy", *names)
     gone = certificate("anna", ERASED)
     assert erased.node.bodies.get(gone.hash) is None
     again = erased.agency.entry([gone, certificate("boris", KEPT)], number=300)
-    take(erased.node, erased.agency, again, hour=HOUR + ON * 24)
+    erased.take(again, hour=HOUR + ON * 24)
     erased.node.enter_journal(NOW_MS + (ON + 1) * MS_PER_DAY)
     assert numbers_in(*folders(erased)) == {KEPT}
     with_old_log = tmp_path / "thief"
@@ -150,7 +148,7 @@ def test_a_copy_that_is_put_back_destroys_again_before_it_serves(
 def test_an_older_copy_of_the_keys_destroys_nothing_that_a_family_kept(
     school: School, parent: Parent, tmp_path: Path
 ) -> None:
-    """It opens the family's wish, and not what took the wish back."""
+    """The old keys open the family's request to erase, but not the withdrawal of that request."""
     asked = parent.ask("erase", kinds=["subject_result"], period="")
     assert isinstance(asked, dict) and school.node.enter_journal(NOW_MS + HOUR_MS).kept_back == 0
     backup(school, tmp_path / "copy")
@@ -162,7 +160,7 @@ def test_an_older_copy_of_the_keys_destroys_nothing_that_a_family_kept(
 
 
 def test_a_copy_of_a_month_ago_opens_nothing_erased_with_todays_keys(erased: School, tmp_path: Path) -> None:
-    """Until then it can be put back; afterwards the node goes on without what nobody opens any more."""
+    """A copy can be restored for a month; later the node asks the authors for the records again."""
     copy, (_, keys) = tmp_path / "copy" / "data", folders(erased)
     last = ON + GONE_AFTER_DAYS
     for day in (ON + RENEWED_AFTER_DAYS - 1, ON + RENEWED_AFTER_DAYS, last - 1):
@@ -178,7 +176,6 @@ def test_a_copy_of_a_month_ago_opens_nothing_erased_with_todays_keys(erased: Sch
 
 
 def test_the_page_names_the_day_on_which_no_copy_opens() -> None:
-    """That of the code."""
     page = resources.files("node.web").joinpath("family.js").read_text(encoding="utf-8")
     assert f'"Gone from all backups by"), dayText(daysAfter(day, {GONE_AFTER_DAYS}))' in page
 
@@ -199,17 +196,17 @@ def test_an_old_wrapping_key_is_refused_and_destroys_nothing(erased: School, tmp
 
 
 def test_a_lost_journal_is_made_anew_from_the_database(erased: School, tmp_path: Path) -> None:
-    """And protects the next copy that is put back."""
+    """The new journal of erasures protects the next copy that is restored."""
     path = erased.agency.directory / ERASURES_FILE
     path.unlink()
-    erased.again()
+    erased.restart()
     assert certificate("anna", ERASED).hash.hex() in path.read_text()
     put_back(erased, tmp_path / "copy")
     assert numbers_in(*folders(erased)) == {KEPT}
 
 
-def test_half_a_line_of_the_journal_is_none(erased: School) -> None:
-    """A power cut in the middle of writing, and another erasure after it."""
+def test_half_a_line_in_the_journal_of_erasures_is_ignored(erased: School) -> None:
+    """A power cut in the middle of a line does not spoil the next erasure."""
     journal = journal_of(erased)
     with journal._path.open("ab") as file:
         file.write(b"record 12ab")
@@ -225,9 +222,9 @@ def journal_of(school: School) -> records.ErasureJournal:
 
 
 def test_an_agency_that_left_still_erases_as_it_promised(school: School, parent: Parent) -> None:
-    """Its node waits for ever. Families' records, and what opens old copies, go all the same."""
+    """A node that waits for ever still destroys erased records and old wrapping keys."""
     doomed = certificate("anna", ERASED)
-    take(school.node, school.agency, school.agency.entry([doomed, certificate("boris", KEPT)], number=300))
+    school.enter(doomed, certificate("boris", KEPT), number=300)
     assert isinstance(parent.ask("erase", kinds=["certificate"], period=""), dict)
     assert school.node.enter_journal(NOW_MS + HOUR_MS)
     newest = school.node.rosters[-1]

@@ -1,10 +1,8 @@
-"""The families' door: one key, one child; what they say holds at once, and nobody else can say it."""
+"""Families' requests: a key opens a single portfolio, acts at once, and cannot be imitated."""
 
 from __future__ import annotations
 
-import os
-from collections.abc import Iterator, Mapping
-from dataclasses import dataclass, field, replace
+from dataclasses import replace
 from datetime import date
 from pathlib import Path
 from typing import Any
@@ -12,147 +10,36 @@ from typing import Any
 import pytest
 
 from ledger.crypto import SigningKey
-from ledger.records.access import Recipient, shared_with
 from ledger.records.family import OPEN_DOMAIN, act_fault, act_of
 from ledger.records.portfolio import portfolio_records
-from ledger.records.record import Basis, Record, make_record
+from ledger.records.record import Basis, Record
 from ledger.records.requests import KEY_KIND, number_of, request_value
 from ledger.records.slip import slip_key
 from node.access import families
-from node.api import routes
-from node.protocol.messages import ProblemDocument
-from node.protocol.signed_request import Asker, OfFamily, ask_staff, format_request
-from tests.node.store import test_pupil_summaries
-from tests.support.agencies import Agency, found_agencies, mark, records_of
+from node.protocol.signed_request import OfFamily, format_request
+from tests.node.store.test_pupil_summaries import SummarySchool
+from tests.support.agencies import mark
 from tests.support.attacks import covers
-from tests.support.family_client import ask_family
-from tests.support.memory_ledger import DAY, HOUR, record, seed
-from tests.support.staff_requests import NOW_MS, Person, take
-
-MS_PER_DAY, HOUR_MS = 86_400_000, 3_600_000
-ANNA, BORIS = records_of("anna"), records_of("boris")
-
-
-@dataclass
-class Parent(Person):
-    """Whoever holds a slip of a pupil's, before and after it was opened."""
-
-    seed: bytes = b""
-    own: SigningKey | None = None
-
-    @property
-    def signer(self) -> SigningKey:
-        return self.own or slip_key(self.seed)
-
-    def asker(self) -> Asker:
-        return replace(super().asker(), now_ms=self.now_ms)
-
-    def ask(self, name: str, **arguments: Any) -> Mapping[str, Any] | str:
-        """The answer, or the code of what refuses it."""
-        found = self.run(ask_family(name, arguments, self.asker()))
-        return found.code if isinstance(found, ProblemDocument) else found
-
-    def open(self) -> Mapping[str, Any] | str:
-        """Open the slip with a new key, and ask with that key from now on.
-
-        The family's page derives the key from digits, which is slow on purpose. The node sees no difference.
-        """
-        new = SigningKey(os.urandom(32))
-        answer = self.ask("open", key=new.public_key, proof=new.sign(OPEN_DOMAIN + self.signer.public_key))
-        if answer == {"opened": ""}:
-            self.own = new
-        return answer
-
-    def see(self) -> dict[str, Any]:
-        answer = self.ask("see")
-        assert isinstance(answer, dict), answer
-        return answer
-
-
-@dataclass
-class School:
-    """A node with two pupils, and a slip for each."""
-
-    agency: Agency
-    node: Any
-    slips: dict[str, Parent] = field(default_factory=dict)
-
-    def print_slip(self, pupil: str, name: str = "", *, by_two: bool = False, **fields: str) -> Parent:
-        """Make a slip; once the family has opened one, two of the staff do."""
-        drawn, values = seed(f"slip {pupil} {name}")[:16], {"holder": "guardian", "scope": "full"} | fields
-        printed, number = slip_key(drawn), len(self.slips)
-        key = printed.public_key
-        made = record(
-            KEY_KIND,
-            subject=pupil,
-            number=number,
-            printed=printed,
-            key=key.hex(),
-            made_by="agency",
-            **values,
-        )
-        if by_two:
-            staff = [Person(self.agency, self.node, one) for one in ("clerk", "colleague")]
-            slip = {"subject": made.subject, "key": key, "proof": made.proof, "who": bytes(32)} | values
-            asked = staff[0].run(ask_staff("slip", slip, staff[0].asker()))
-            assert isinstance(asked, dict), asked
-            done = staff[1].run(ask_staff("confirm", {"request": asked["waits"]}, staff[1].asker()))
-            assert isinstance(done, dict), done
-        else:
-            take(self.node, self.agency, self.agency.entry([made], number=100 + len(self.slips)))
-        parent = self.slips[f"{pupil} {name}"] = Parent(self.agency, self.node, seed=drawn)
-        return parent
-
-    def again(self) -> None:
-        """Stop without any care, and start."""
-        self.node.close()
-        self.node = self.agency.node()
-        for parent in self.slips.values():
-            parent.node = self.node
-
-    def reads(self, name: str, one: Record) -> bool:
-        """Whether a member of staff is shown a record."""
-        return isinstance(Person(self.agency, self.node, name).read(one.hash), Record)
-
-    def shows_marks(self) -> bool:
-        """Whether the agency ``north`` is shown Anna's marks by what a parent shares."""
-        portfolio = self.node.requests.release.portfolio(ANNA[0].subject)
-        askers = [
-            Recipient(agency="north", role=role, consent=consent.hash, day=DAY)
-            for consent in portfolio.live.values()
-            if consent.kind == "consent"
-            for role in portfolio.record_schema.roles
-        ]
-        return any(shared_with(portfolio, asker) for asker in askers)
-
-
-def new_school(folder: Path) -> School:
-    """An agency's node with a clerk and a deputy head of one school, and two pupils."""
-    agency = found_agencies(folder)["district"]
-    made = School(agency, agency.node())
-    colleague = agency.grant("colleague", role="deputy_head")
-    take(made.node, agency, agency.grant("clerk"), colleague, agency.enrol("anna"), agency.enrol("boris"))
-    assert made.node.enter_journal(NOW_MS) is None
-    return made
-
-
-@pytest.fixture
-def school(tmp_path: Path) -> Iterator[School]:
-    made = new_school(tmp_path)
-    yield made
-    made.node.close()
-
-
-@pytest.fixture
-def parent(school: School) -> Parent:
-    """Anna's, with the slip opened."""
-    made = school.print_slip("anna")
-    assert made.open() == {"opened": ""}
-    return made
+from tests.support.memory_ledger import HOUR, record, seed
+from tests.support.school import (
+    ANNA,
+    BORIS,
+    CERTIFICATE,
+    SHARED,
+    Parent,
+    School,
+    end_slip,
+    key_record,
+    odd_record,
+    opened,
+    slip_fields,
+    two_parents,
+)
+from tests.support.staff_requests import HOUR_MS, MS_PER_DAY, NOW_MS
 
 
 def test_a_slip_is_opened_once_and_its_own_key_does_nothing_else(school: School) -> None:
-    """Whoever finds it later learns when that was, and no more."""
+    """A later finder of the slip learns only the day of the opening."""
     made = school.print_slip("anna")
     assert (
         made.ask("see") == made.ask("dispute", record=ANNA[2].hash, reason="wrong_fact") == "node.unreadable"
@@ -166,7 +53,7 @@ def test_a_slip_is_opened_once_and_its_own_key_does_nothing_else(school: School)
 
 
 def test_a_family_sees_all_that_is_held_and_who_looked(school: School, parent: Parent) -> None:
-    """Of its own child only; in force before the log has it, and the same afterwards."""
+    """The family sees only its own child, and sees the same before and after the hourly entry."""
     assert school.reads("clerk", ANNA[2]) and school.reads("clerk", BORIS[2])
     for hour in (0, 1):
         seen = parent.see()
@@ -180,7 +67,7 @@ def test_a_family_sees_all_that_is_held_and_who_looked(school: School, parent: P
 
 @pytest.mark.slow
 def test_a_slip_is_told_when_it_was_used_and_nobody_else_is(school: School) -> None:
-    """The last visit of an earlier day stays, however busy today is; all goes with the slip."""
+    """The last visit of an earlier day stays however busy today is, and visits end with the slip."""
     mother, father = two_parents(school)
     first = NOW_MS // HOUR_MS
     hours = [first, first + 1, *range(first + 48, first + 60)]
@@ -191,7 +78,7 @@ def test_a_slip_is_told_when_it_was_used_and_nobody_else_is(school: School) -> N
     father.now_ms = mother.now_ms
     assert father.see()["visits"] == hours[-1:]
     assert mother.open() == {"opened": ""} and mother.see()["visits"] == visits, "new digits, the same slip"
-    school.again()
+    school.restart()
     assert mother.see()["visits"] == visits
     end_slip(school, key_record(school, mother))
     rows = school.node.requests.release.database.rows("SELECT slip FROM visits")
@@ -200,18 +87,17 @@ def test_a_slip_is_told_when_it_was_used_and_nobody_else_is(school: School) -> N
 
 @pytest.mark.slow
 def test_a_no_holds_at_once_and_ends_by_the_key_that_said_it(school: School, parent: Parent) -> None:
-    """Also after a kill; a second parent's key does not end it."""
+    """A restriction survives a kill, and a second parent's key does not end the restriction."""
     assert isinstance(parent.ask("allow", **SHARED), dict) and school.shows_marks()
     no = parent.ask("restrict", scope="showing")
     assert isinstance(no, dict)
     for _ in range(2):
         assert not school.shows_marks() and school.reads("clerk", ANNA[2])
-        school.again()
+        school.restart()
     assert not school.shows_marks()
     assert school.node.enter_journal(NOW_MS + HOUR_MS).kept_back == 0
     assert not school.shows_marks()
-    other = school.print_slip("anna", "father", by_two=True, scope="see_only")
-    assert other.open() == {"opened": ""}
+    other = opened(school.print_slip("anna", "father", by_two=True, scope="see_only"))
     assert other.ask("withdraw", record=no["record"]) == "node.unreadable"
     assert parent.open() == {"opened": ""}  # new digits: the same slip
     assert isinstance(parent.ask("withdraw", record=no["record"]), dict)
@@ -219,14 +105,13 @@ def test_a_no_holds_at_once_and_ends_by_the_key_that_said_it(school: School, par
 
 
 def test_a_dispute_is_seen_beside_its_record(school: School, parent: Parent) -> None:
-    """By the family at once."""
     assert isinstance(parent.ask("dispute", record=ANNA[2].hash, reason="wrong_fact"), dict)
     seen = {one["record"]: one["disputed"] for one in parent.see()["records"]}
     assert seen[ANNA[2].hash] == 1 and seen[ANNA[0].hash] == 0
 
 
 def test_what_is_erased_is_hidden_at_once_and_destroyed_after_a_week(school: School, parent: Parent) -> None:
-    """Nothing opens it again, nothing new of it is taken, and what a law requires stays."""
+    """Erased records cannot be recorded anew, and records that a law requires stay."""
     asked = parent.ask("erase", kinds=["subject_result"], period="")
     assert isinstance(asked, dict) and not school.reads("clerk", ANNA[2])
     assert parent.ask("erase", kinds=["enrolment"], period="") == "node.unreadable"
@@ -235,7 +120,7 @@ def test_what_is_erased_is_hidden_at_once_and_destroyed_after_a_week(school: Sch
     assert hidden["destroyed_on"] == "2026-09-11"
     again = school.agency.entry([mark("anna", "physics", number=5)], number=5)
     with pytest.raises(Exception, match="erased"):
-        take(school.node, school.agency, again)
+        school.take(again)
     school.node.enter_journal(NOW_MS + 6 * MS_PER_DAY)
     assert school.node.bodies.state(ANNA[2].hash) == "held"
     school.node.enter_journal(NOW_MS + 7 * MS_PER_DAY)
@@ -245,7 +130,6 @@ def test_what_is_erased_is_hidden_at_once_and_destroyed_after_a_week(school: Sch
 
 
 def test_an_erasure_taken_back_in_time_erases_nothing(school: School, parent: Parent) -> None:
-    """Within the week."""
     asked = parent.ask("erase", kinds=["subject_result"], period=ANNA[2].period)
     assert isinstance(asked, dict) and not school.reads("clerk", ANNA[2])
     assert isinstance(parent.ask("withdraw", record=asked["record"]), dict)
@@ -255,7 +139,7 @@ def test_an_erasure_taken_back_in_time_erases_nothing(school: School, parent: Pa
 
 
 def test_whatever_is_not_a_keys_to_ask_has_one_answer(school: School, parent: Parent) -> None:
-    """Unknown keys, other children's records, what a law requires: of one length and one text."""
+    """Unknown keys, other children's records and forbidden requests get the same bytes."""
     stranger = Parent(school.agency, school.node, own=SigningKey(seed("nobody")))
     asked = [
         stranger.sign(OfFamily(name="see", arguments={})),
@@ -271,40 +155,30 @@ def test_whatever_is_not_a_keys_to_ask_has_one_answer(school: School, parent: Pa
 
 
 def test_nobody_writes_a_familys_will_but_the_family(school: School, parent: Parent) -> None:
-    """Not the desk by its own word, and no key stands for two children."""
-    forged = record(
-        "restriction",
-        subject="boris",
-        number=3,
-        scope="showing",
-        **{"from": "2026-09-04"},
-    )
+    """The desk key cannot invent a restriction, and no key stands for two children."""
+    forged = record("restriction", subject="boris", number=3, scope="showing", **{"from": "2026-09-04"})
     with pytest.raises(Exception, match="family"):
-        take(school.node, school.agency, school.agency.entry([forged], by="desk", number=71))
+        school.enter(forged, by="desk", number=71)
     fields = {"holder": "guardian", "scope": "full", "made_by": "agency"}
     printed = slip_key(parent.seed)
     shared = record(KEY_KIND, subject="boris", printed=printed, key=printed.public_key.hex(), **fields)
     with pytest.raises(Exception, match="another family"):
-        take(school.node, school.agency, school.agency.entry([shared], number=72))
+        school.enter(shared, number=72)
 
 
 def test_the_desk_writes_what_the_family_signed_and_nothing_else(school: School, parent: Parent) -> None:
-    """Not beside another's signature, and no other words beside the family's own."""
     asked = parent.sign(OfFamily(name="restrict", arguments={"scope": "showing"}))
     held = portfolio_records(school.node.requests.release.portfolio(ANNA[0].subject))
     act = act_of(asked, held)
     assert act is not None
 
     def written(signature: bytes, **fields: str) -> Record:
-        return make_record(
-            subject=ANNA[0].subject,
-            kind=act.kind,
-            period=ANNA[0].period,
-            fields={**act.fields, **fields},
-            basis=Basis(act=held.record_schema.kinds[act.kind].act),
-            salts=(b"1" * 16, b"2" * 16),
-            request=request_value(replace(asked, signature=signature)),
+        basis, request = (
+            Basis(act=held.record_schema.kinds[act.kind].act),
+            replace(asked, signature=signature),
         )
+        more = {"period": ANNA[0].period, "basis": basis, "request": request_value(request)}
+        return odd_record(act.kind, {**act.fields, **fields}, **more)
 
     assert act_fault(written(asked.signature), held) == ""
     assert "signature" in act_fault(written(SigningKey(seed("desk")).sign(asked.raw)), held)
@@ -315,13 +189,13 @@ def test_the_desk_writes_what_the_family_signed_and_nothing_else(school: School,
 
 
 def test_a_clerk_wipes_no_opened_key_away_to_print_another(school: School, parent: Parent) -> None:
-    """As misfiled its body would go, and with it the memory that the family has opened a slip."""
+    """A withdrawal as misfiled would destroy the proof that the family has opened a slip."""
     assert school.node.enter_journal(NOW_MS + HOUR_MS).kept_back == 0
     own = key_record(school, parent)
     for number, reason in enumerate(("misfiled", "court"), start=50):
         wiped = record(KEY_KIND, number=number, supersedes=own.hash, reason_code=reason)
         with pytest.raises(Exception, match="neither corrected nor withdrawn"):
-            take(school.node, school.agency, school.agency.entry([wiped], number=number))
+            school.enter(wiped, number=number)
     end_slip(school, own)
     assert parent.ask("see") == {"ended": 1, "stolen": 0}
     with pytest.raises(Exception, match="a further slip takes a second"):
@@ -329,32 +203,30 @@ def test_a_clerk_wipes_no_opened_key_away_to_print_another(school: School, paren
 
 
 def test_an_opened_slip_binds_the_clerk_within_the_same_hour(school: School, parent: Parent) -> None:
-    """The log does not have the family's key yet."""
+    """The rule holds although the log does not have the family's key yet."""
     with pytest.raises(Exception, match="a further slip takes a second"):
         school.print_slip("anna", "clerk's")
     slip = record(KEY_KIND, number=0, printed=slip_key(parent.seed), **slip_fields(parent))
     for number, reason in enumerate(("misfiled", "court"), start=60):
         ended = record(KEY_KIND, number=number, supersedes=slip.hash, reason_code=reason)
         with pytest.raises(Exception, match="no live record"):
-            take(school.node, school.agency, school.agency.entry([ended], number=number))
+            school.enter(ended, number=number)
     assert school.node.enter_journal(NOW_MS + HOUR_MS).kept_back == 0
     assert parent.see()["key"]["is_open"] == 1
 
 
-def test_a_key_is_one_childs_even_within_an_entry(school: School) -> None:
-    """Or within a commit."""
+def test_a_key_stands_for_a_single_child_within_an_entry_or_a_commit(school: School) -> None:
     shared = Parent(school.agency, school.node, seed=seed("shared")[:16])
     fields = {"printed": slip_key(shared.seed), **slip_fields(shared)}
     both = [record(KEY_KIND, subject=name, number=70, **fields) for name in ("anna", "boris")]  # type: ignore[arg-type]
     with pytest.raises(Exception, match="another family"):
-        take(school.node, school.agency, school.agency.entry(both, number=70))
+        school.take(school.agency.entry(both, number=70))
     posted = [school.agency.entry([one], number=71 + at) for at, one in enumerate(both)]
-    answers = routes.answer_submissions(school.node, [school.agency.seal(one) for one in posted], HOUR)
+    answers = school.submit(*posted)
     assert [one.status for one in answers] == [200, 403]
 
 
 def test_two_families_cannot_open_with_one_key_in_one_hour(school: School) -> None:
-    """One parent, two children, the same digits and a seed of their own making."""
     anna, boris = school.print_slip("anna"), school.print_slip("boris")
     new = SigningKey(seed("one for both"))
     for one, expected in ((anna, {"opened": ""}), (boris, "node.unreadable")):
@@ -369,7 +241,6 @@ ODD += ([], [[]], [{}], [None], ["project", "project"], ["project", "contest_awa
 
 @pytest.mark.slow
 def test_no_odd_argument_stops_the_node_or_its_entry(school: School, parent: Parent) -> None:
-    """Each argument of each action in turn."""
     good: dict[str, dict[str, Any]] = {
         "see": {},
         "open": {"key": b"\1" * 32, "proof": b"\1" * 64},
@@ -389,7 +260,7 @@ def test_no_odd_argument_stops_the_node_or_its_entry(school: School, parent: Par
 
 
 def test_a_mind_changed_often_within_an_hour_reaches_the_log(school: School, parent: Parent) -> None:
-    """In its order, an hour after the other if need be."""
+    """The requests enter in their order, over several hours if necessary."""
     for _ in range(4):
         no = parent.ask("restrict", scope="showing")
         assert isinstance(no, dict) and isinstance(parent.ask("withdraw", record=no["record"]), dict)
@@ -401,18 +272,17 @@ def test_a_mind_changed_often_within_an_hour_reaches_the_log(school: School, par
 
 
 def test_a_slip_tells_when_it_was_opened_also_after_new_digits(school: School, parent: Parent) -> None:
-    """Whoever has the slip alone learns it."""
     assert parent.open() == {"opened": ""}
     late = Parent(school.agency, school.node, seed=parent.seed)
     assert late.open() == {"opened": "2026-09-04"}
 
 
 def test_erasing_brings_nothing_corrected_back(school: School, parent: Parent) -> None:
-    """What a destroyed correction had corrected would stand as live again."""
+    """If only the correction were destroyed, the corrected record would be live again."""
     old = record("certificate", number=80, period="2025/2026", **CERTIFICATE, date="2026-08-01")
     new = record("certificate", number=81, supersedes=old.hash, **CERTIFICATE, date="2026-09-02")
     for number, one in enumerate((old, new), start=80):
-        take(school.node, school.agency, school.agency.entry([one], number=number))
+        school.enter(one, number=number)
     assert isinstance(parent.ask("erase", kinds=["certificate"], period="2026/2027"), dict)
     for day in (1, 7):
         school.node.enter_journal(NOW_MS + day * MS_PER_DAY)
@@ -420,35 +290,32 @@ def test_erasing_brings_nothing_corrected_back(school: School, parent: Parent) -
 
 
 def test_an_exam_stays_where_marks_are_erased(school: School, parent: Parent) -> None:
-    """A law requires it: it is neither hidden nor destroyed."""
+    """A law requires the exam, so the exam is neither hidden nor destroyed."""
     examiner = school.agency.grant("board", unit="exams", role="examiner", is_office=True)
     terms = {"result_type": "exam_oge", "scale": "pt100", "value": "80", "term": "year"}
     exam = mark("anna", "russian", number=82, office="exams", **terms)
-    take(school.node, school.agency, examiner, school.agency.entry([exam], by="board", number=82))
+    school.take(examiner, school.agency.entry([exam], by="board", number=82))
     assert school.reads("clerk", exam)
     assert isinstance(parent.ask("erase", kinds=["subject_result"], period=""), dict)
     assert school.reads("clerk", exam) and not school.reads("clerk", ANNA[2])
 
 
 def test_what_was_disputed_may_be_gone_before_the_log_has_the_dispute(school: School, parent: Parent) -> None:
-    """It enters all the same."""
     assert isinstance(parent.ask("dispute", record=ANNA[2].hash, reason="wrong_child"), dict)
     gone = record(number=83, supersedes=ANNA[2].hash, period="2024/2025", reason_code="misfiled")
-    take(school.node, school.agency, school.agency.entry([gone], number=83))
+    school.enter(gone, number=83)
     assert school.node.enter_journal(NOW_MS + HOUR_MS).kept_back == 0
 
 
 def test_no_clerk_mutes_a_family_by_withdrawing_the_notice(school: School, parent: Parent) -> None:
-    """Nor by moving the enrolment to a later day."""
     gone = record("notice", number=84, supersedes=ANNA[0].hash, period="2024/2025", reason_code="court")
-    take(school.node, school.agency, school.agency.entry([gone], number=84))
+    school.enter(gone, number=84)
     assert isinstance(parent.ask("restrict", scope="showing"), dict)
     assert isinstance(parent.ask("erase", kinds=["subject_result"], period=""), dict)
     assert school.node.enter_journal(NOW_MS + HOUR_MS).kept_back == 0
 
 
 def test_a_family_erases_twice_a_day(school: School, parent: Parent) -> None:
-    """One kind, then another."""
     assert isinstance(parent.ask("erase", kinds=["project"], period=""), dict)
     assert isinstance(parent.ask("erase", kinds=["subject_result"], period=""), dict)
     assert school.node.enter_journal(NOW_MS + HOUR_MS).kept_back == 0
@@ -456,37 +323,34 @@ def test_a_family_erases_twice_a_day(school: School, parent: Parent) -> None:
 
 @covers("record.erased")
 def test_nothing_erased_is_recorded_anew_within_the_hour(school: School, parent: Parent) -> None:
-    """Nor does the node confirm it."""
     assert isinstance(parent.ask("erase", kinds=["subject_result"], period=""), dict)
     with pytest.raises(Exception, match="erased"):
-        take(school.node, school.agency, school.agency.entry([mark("anna", "physics", number=5)], number=5))
-    [verdict] = Person(school.agency, school.node).check(mark("anna", number=6))
+        school.enter(mark("anna", "physics", number=5), number=5)
+    [verdict] = school.person().check(mark("anna", number=6))
     assert verdict.word == "refused"
 
 
 def test_clerks_write_no_act_even_with_the_slips_key(school: School) -> None:
-    """They have it: they print it. Only the desk says on which day it was used."""
+    """Clerks print the slip and so know its key, but only the desk key may record an opening."""
     slip = school.print_slip("anna")
     new = SigningKey(seed("clerk's own"))
     proof = new.sign(OPEN_DOMAIN + slip.signer.public_key)
     asked = slip.sign(OfFamily(name="open", arguments={"key": new.public_key, "proof": proof}))
     old = record(KEY_KIND, number=0, **slip_fields(slip))
-    made = make_record(
-        subject=old.subject,
-        kind=KEY_KIND,
+    fields = {**old.fields, "key": new.public_key.hex(), "made_by": "family"}
+    made = odd_record(
+        KEY_KIND,
+        fields,
         period=old.period,
-        fields={**old.fields, "key": new.public_key.hex(), "made_by": "family"},
         basis=old.basis,
-        salts=(b"1" * 16, b"2" * 16),
         supersedes=old.hash,
         request=request_value(asked),
     )
     with pytest.raises(Exception, match="family"):
-        take(school.node, school.agency, school.agency.entry([made], number=85))
+        school.enter(made, number=85)
 
 
 def test_strangers_write_nothing(school: School, parent: Parent) -> None:
-    """However often they ask."""
     stranger = Parent(school.agency, school.node, own=SigningKey(seed("nobody")))
     files = [one for one in school.agency.directory.glob("data/*") if one.name.endswith((".db", "-wal"))]
     before = [one.read_bytes() for one in files]
@@ -495,7 +359,7 @@ def test_strangers_write_nothing(school: School, parent: Parent) -> None:
 
 
 def test_two_guardians_stop_each_other_and_loosen_nothing(school: School) -> None:
-    """Each ends a consent or an erasure of the other's; a restriction only who asked for it."""
+    """Each guardian can end the other guardian's consent or erasure, but not a restriction."""
     mother, father = two_parents(school)
     no = mother.ask("restrict", scope="showing")
     erased = mother.ask("erase", kinds=["subject_result"], period="")
@@ -520,50 +384,37 @@ def test_two_guardians_stop_each_other_and_loosen_nothing(school: School) -> Non
 def test_an_erasure_survives_a_restart_and_what_a_clerk_does_meanwhile(
     school: School, parent: Parent
 ) -> None:
-    """Corrected or withdrawn before the family asked, and again posted by its author afterwards."""
+    """The clerk corrects the record, withdraws the correction, and posts both again."""
     right = mark("anna", number=90, value="4")
     right = record(number=90, supersedes=ANNA[2].hash, period=right.period, **right.fields)
     posted = school.agency.entry([right], number=90)
-    take(school.node, school.agency, posted)
+    school.take(posted)
     assert isinstance(parent.ask("erase", kinds=["subject_result"], period=""), dict)
     gone = record(number=91, supersedes=right.hash, period=right.period, reason_code="entered_in_error")
-    take(school.node, school.agency, school.agency.entry([gone], number=91))
+    school.enter(gone, number=91)
     for day in (1, 7):
-        school.again()
+        school.restart()
         school.node.enter_journal(NOW_MS + day * MS_PER_DAY)
     for _ in range(2):
         assert {school.node.bodies.state(one) for one in (ANNA[2].hash, right.hash, gone.hash)} == {"erased"}
-        take(school.node, school.agency, school.agency.enrol("anna"), posted, hour=HOUR + 7 * 24)
-        school.again()
+        school.take(school.agency.enrol("anna"), posted, hour=HOUR + 7 * 24)
+        school.restart()
 
 
-def test_no_odd_record_stops_the_door(school: School, parent: Parent) -> None:
-    """Of staff, who may write whatever they like into an entry."""
+def test_odd_records_of_staff_are_refused_without_a_server_error(school: School, parent: Parent) -> None:
     asked = parent.sign(OfFamily(name="erase", arguments={"kinds": [[]], "period": ""}), created_ms=2**62)
     fields = slip_fields(parent)
     requests: tuple[dict[str, Any], ...] = ({}, {"raw": b"", "signature": b""}, request_value(asked))
     made = [record(KEY_KIND, number=99, **fields | {"key": odd}) for odd in ODD]
     for kind, values in ((KEY_KIND, fields | {"made_by": "family"}), ("request", {"type": "erase"})):
-        made += [
-            make_record(
-                subject=ANNA[0].subject,
-                kind=kind,
-                period="2026/2027",
-                fields=values,
-                basis=ANNA[0].basis,
-                salts=(b"1" * 16, b"2" * 16),
-                request=one,
-            )
-            for one in requests
-        ]
+        made += [odd_record(kind, values, request=one) for one in requests]
     for by in ("clerk", "desk"):
         posted = [school.agency.entry([one], by=by, number=200 + at) for at, one in enumerate(made)]
-        answers = routes.answer_submissions(school.node, [school.agency.seal(one) for one in posted], HOUR)
+        answers = school.submit(*posted)
         assert all(400 <= one.status < 500 for one in answers)
 
 
 def test_a_kind_that_left_the_list_stops_no_erasure(school: School, parent: Parent) -> None:
-    """Its records are still held."""
     assert isinstance(parent.ask("erase", kinds=["subject_result"], period=""), dict)
     record_schema = school.node.sequencer.record_schema
     fewer = replace(
@@ -575,7 +426,6 @@ def test_a_kind_that_left_the_list_stops_no_erasure(school: School, parent: Pare
 
 
 def test_a_family_is_told_slips_by_the_numbers_printed_on_them(school: School, parent: Parent) -> None:
-    """After new digits too: what it asked for before is still its own. Whoever may only see does see."""
     father = school.print_slip("anna", "father", by_two=True, scope="see_only")
     assert isinstance(parent.ask("restrict", scope="showing"), dict)
     assert parent.open() == father.open() == {"opened": ""}
@@ -587,7 +437,7 @@ def test_a_family_is_told_slips_by_the_numbers_printed_on_them(school: School, p
 
 
 def test_one_parents_no_does_not_stand_in_the_others_way(school: School) -> None:
-    """Of the same day and the same record: each takes back its own only."""
+    """Both parents object on the same day, and each withdraws only the own objection."""
     mother, father = two_parents(school)
     for name, arguments in (
         ("restrict", {"scope": "showing"}),
@@ -604,7 +454,7 @@ def test_one_parents_no_does_not_stand_in_the_others_way(school: School) -> None
 def test_nobody_fills_the_journal_by_changing_their_mind(
     school: School, parent: Parent, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """New digits do not help; the other parent is not kept from anything."""
+    """New digits do not reset the limit, and the limit does not bind another family."""
     monkeypatch.setattr(families, "ACTS_WAITING_MAX", 3)
     father = school.print_slip("boris", "father")
     assert isinstance(parent.ask("restrict", scope="showing"), dict)
@@ -617,67 +467,60 @@ def test_nobody_fills_the_journal_by_changing_their_mind(
     assert isinstance(parent.ask("restrict", scope="showing"), dict)
 
 
-def test_no_slip_is_laid_by_for_years(school: School) -> None:
-    """Its school year says until when it can be opened."""
+def test_a_slip_for_a_future_school_year_is_refused(school: School) -> None:
     fields = slip_fields(Parent(school.agency, school.node, seed=seed("later")[:16]))
     late = record(KEY_KIND, number=95, period="2030/2031", printed=slip_key(seed("later")[:16]), **fields)
     with pytest.raises(Exception, match="school year"):
-        take(school.node, school.agency, school.agency.entry([late], number=95))
+        school.enter(late, number=95)
 
 
 def test_a_slip_is_opened_within_its_school_year(school: School) -> None:
-    """Found in a drawer the year after it opens nothing."""
     late, last = school.print_slip("anna", "late"), school.print_slip("boris", "last")
     late.now_ms, last.now_ms = (
-        MS_PER_DAY * (date(2027, *at) - date(1970, 1, 1)).days for at in AROUND_SUMMER
+        MS_PER_DAY * (date(2027, *at) - date(1970, 1, 1)).days for at in ((9, 1), (8, 31))
     )
     assert late.open() == "node.unreadable"
     assert last.open() == {"opened": ""}
 
 
 def test_a_pupils_slip_neither_decides_nor_keeps_the_parents_from_deciding(school: School) -> None:
-    """Whichever is opened first."""
-    pupil = school.print_slip("anna", "pupil", holder="pupil", scope="see_only")
-    assert pupil.open() == {"opened": ""}
-    mother = school.print_slip("anna", "mother", by_two=True)
-    assert mother.open() == {"opened": ""}
-    again = school.print_slip("anna", "pupil again", by_two=True, holder="pupil", scope="see_only")
-    assert again.open() == {"opened": ""}
+    pupil = opened(school.print_slip("anna", "pupil", holder="pupil", scope="see_only"))
+    mother = opened(school.print_slip("anna", "mother", by_two=True))
+    opened(school.print_slip("anna", "pupil again", by_two=True, holder="pupil", scope="see_only"))
     assert pupil.ask("restrict", scope="showing") == "node.unreadable"
     assert isinstance(mother.ask("restrict", scope="showing"), dict)
 
 
 @pytest.mark.slow
 def test_a_later_era_keeps_what_families_said(tmp_path: Path) -> None:
-    """In the log and on its way there: keys, a restriction, an erasure, what was taken back."""
-    eras = test_pupil_summaries.School(tmp_path)
-    mother = Parent(eras.agency, eras.door.node, seed=seed("slip")[:16])
+    """Keys, restrictions, erasures and withdrawals survive, whether the log has them yet or not."""
+    eras = SummarySchool(tmp_path)
+    mother = Parent(eras.agency, eras.node, seed=seed("slip")[:16])
     slip = record(KEY_KIND, printed=slip_key(mother.seed), **slip_fields(mother))
-    take(eras.door.node, eras.agency, eras.agency.enrol("anna"), eras.agency.entry([slip], number=1))
-    assert eras.door.node.enter_journal(NOW_MS) is None
+    eras.take(eras.agency.enrol("anna"), eras.agency.entry([slip], number=1))
+    assert eras.node.enter_journal(NOW_MS) is None
     assert mother.open() == {"opened": ""}
     acts = [mother.ask("restrict", scope="showing"), mother.ask("erase", kinds=["project"], period="")]
-    assert eras.door.node.enter_journal(NOW_MS + HOUR_MS).kept_back == 0
+    assert eras.node.enter_journal(NOW_MS + HOUR_MS).kept_back == 0
     assert isinstance(mother.ask("erase", kinds=["subject_result"], period=""), dict)
     assert isinstance(mother.ask("withdraw", record=acts[1]["record"]), dict)  # type: ignore[index]
     for hour in (1, 2, 3):
         eras.begin_era()
-        mother.node = eras.door.node
+        mother.node = eras.node
         mother.now_ms = NOW_MS + hour * HOUR_MS
         seen = mother.see()
         live = {one["kind"] for one in seen["records"] if one["state"] == "live"}
         assert live == {"notice", "enrolment", "subject_result", "restriction", "request"}
         assert {one["destroyed_on"] for one in seen["records"]} == {"", "2026-09-11"}
-        assert Parent(eras.agency, eras.door.node, seed=mother.seed).ask("see") == "node.unreadable"
-        assert eras.door.node.enter_journal(mother.now_ms + HOUR_MS).kept_back == 0
-    eras.door.node.enter_journal(NOW_MS + 7 * MS_PER_DAY)
-    assert eras.door.node.bodies.state(ANNA[2].hash) == "erased"
-    eras.door.node.close()
+        assert Parent(eras.agency, eras.node, seed=mother.seed).ask("see") == "node.unreadable"
+        assert eras.node.enter_journal(mother.now_ms + HOUR_MS).kept_back == 0
+    eras.node.enter_journal(NOW_MS + 7 * MS_PER_DAY)
+    assert eras.node.bodies.state(ANNA[2].hash) == "erased"
+    eras.node.close()
 
 
 def test_no_clerk_looks_through_a_slip_unseen(school: School, parent: Parent) -> None:
-    """A clerk who opens a child's slip first keeps the family's slip shut: it asks the school, which ends the
-    false slip, and two of the staff make another."""
+    """If a clerk opens a slip first, the family's slip stays shut until two of the staff replace it."""
     with pytest.raises(Exception, match="second member of the staff"):
         school.print_slip("anna", "clerk's", scope="see_only")
     secret, mother = school.print_slip("boris", "clerk's"), school.print_slip("boris", "mother")
@@ -687,71 +530,16 @@ def test_no_clerk_looks_through_a_slip_unseen(school: School, parent: Parent) ->
     end_slip(school, key_record(school, secret))
     assert secret.ask("see") == {"ended": 1, "stolen": 0}
     assert mother.open() == {"other_opened": "2026-09-04"}
-    again = school.print_slip("boris", "mother again", by_two=True)
-    assert again.open() == {"opened": ""}
+    again = opened(school.print_slip("boris", "mother again", by_two=True))
     keys = {key["number"]: (key["is_open"], key["is_ended"]) for key in again.see()["keys"]}
     numbers = [number_of(slip_key(one.seed).public_key) for one in (again, secret, mother)]
     assert keys == {numbers[0]: (1, 0), numbers[1]: (1, 1), numbers[2]: (0, 0)}
 
 
-def test_an_older_log_put_back_opens_nothing_erased(school: School, parent: Parent) -> None:
-    """The keys are gone, and are not in that file."""
-    assert isinstance(parent.ask("erase", kinds=["subject_result"], period=""), dict)
-    school.node.enter_journal(NOW_MS + HOUR_MS)
-    school.node.close()
-    backup = school.agency.log_path.read_bytes()
-    school.node = school.agency.node()
-    school.node.enter_journal(NOW_MS + 7 * MS_PER_DAY)
-    school.node.close()
-    school.agency.log_path.write_bytes(backup)
-    school.node = school.agency.node()
-    assert school.node.bodies.state(ANNA[2].hash) == "erased"
-
-
 def test_no_clerk_makes_a_printed_slip_good_again(school: School, parent: Parent) -> None:
-    """Not even for seeing: somebody may have found it."""
+    """A stranger may have found the printed slip, so its key is never granted again."""
     assert school.node.enter_journal(NOW_MS + HOUR_MS).kept_back == 0
     fields = slip_fields(parent) | {"scope": "see_only"}
     again = record(KEY_KIND, number=120, printed=slip_key(parent.seed), **fields)
     with pytest.raises(Exception, match="stood on a slip before"):
-        take(school.node, school.agency, school.agency.entry([again], number=120))
-
-
-AROUND_SUMMER = ((9, 1), (8, 31))
-SHARED = {"kinds": ["subject_result"], "purpose": "admission", "recipient": "north", "lang": "ru"}
-SHARED |= {"text": "ab" * 32, "until": "2026-12-31", "share": "cd" * 32}
-CERTIFICATE = {"type": "diploma", "document_no": "A-1"}
-
-
-def slip_fields(parent: Parent) -> dict[str, str]:
-    """The fields of an unopened slip's record."""
-    key = slip_key(parent.seed).public_key.hex()
-    return {"key": key, "holder": "guardian", "scope": "full", "made_by": "agency"}
-
-
-def opened(slip: Parent) -> Parent:
-    """A slip that its family has opened."""
-    assert slip.open() == {"opened": ""}
-    return slip
-
-
-def two_parents(school: School) -> tuple[Parent, Parent]:
-    """Anna's mother with the first slip, and her father with a slip by two of the staff, both opened."""
-    mother = school.print_slip("anna", "mother")
-    assert mother.open() == {"opened": ""}
-    father = school.print_slip("anna", "father", by_two=True)
-    assert father.open() == {"opened": ""}
-    return mother, father
-
-
-def end_slip(school: School, slip: Record) -> None:
-    """Let the clerk end a slip."""
-    arguments = {"subject": slip.subject, "record": slip.hash, "reason": "court"}
-    clerk = Person(school.agency, school.node)
-    assert isinstance(clerk.run(ask_staff("end_slip", arguments, clerk.asker())), dict)
-
-
-def key_record(school: School, parent: Parent) -> Record:
-    """The record of a family's key, when the log has it."""
-    subject = school.node.requests.families.child_of(parent.signer.public_key)
-    return portfolio_records(school.node.requests.release.portfolio(subject)).keys()[parent.signer.public_key]
+        school.enter(again, number=120)

@@ -1,4 +1,4 @@
-"""Hiding leaves evidence: what a node signs for families convicts it if it hides, never if it is honest."""
+"""Signed inventories convict a node that hides records from a family, and never an honest node."""
 
 from __future__ import annotations
 
@@ -17,29 +17,18 @@ from hypothesis import strategies as st
 from cli.commands.family_check import judge_saved
 from cli.errors import Usage
 from ledger.errors import LedgerError, Malformed, Unproven
-from ledger.records.record import Record, make_record, parse_record
+from ledger.records.record import Record, parse_record
 from ledger.tlog.proof import parse_proof
 from ledger.verify.inventory import Conviction, LogNotes, Saved, kept_back, parse_saved
 from ledger.verify.record_proof import make_record_proof
 from node.access.retention import Retention
 from node.protocol.signed_request import Asker, ask_staff
 from node.store.records import BodyStore
-from tests.node.access.test_families import (
-    ANNA,
-    HOUR_MS,
-    MS_PER_DAY,
-    SHARED,
-    Parent,
-    School,
-    new_school,
-    two_parents,
-)
-from tests.node.access.test_families import parent as parent
-from tests.node.access.test_families import school as school
 from tests.simulator.rereading import Tree
 from tests.support.agencies import mark
 from tests.support.memory_ledger import record
-from tests.support.staff_requests import NOW_MS, Person, take
+from tests.support.school import ANNA, SHARED, Parent, School, new_school, odd_record, opened, two_parents
+from tests.support.staff_requests import HOUR_MS, MS_PER_DAY, NOW_MS, Person, take
 
 
 def hexed(value: Any) -> Any:
@@ -89,7 +78,6 @@ def hide(monkeypatch: pytest.MonkeyPatch, hidden: Record) -> Callable[[], None]:
 
 
 def test_a_family_saves_everything_with_proofs_and_a_signed_inventory(school: School, parent: Parent) -> None:
-    """Each record in the log, each with the proof that an outsider is given."""
     saved = parse_saved(save(parent))
     assert saved.records.keys() > {one.hash for one in ANNA} and saved.inventory is not None
     assert saved.inventory.count == len(saved.records) == len(saved.proofs)
@@ -100,7 +88,6 @@ def test_a_family_saves_everything_with_proofs_and_a_signed_inventory(school: Sc
 def test_a_node_that_hides_a_record_is_convicted_by_whoever_has_its_proof(
     school: School, parent: Parent, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """A teacher's, who was asked why the university knows of it."""
     exhibit = shown(school, ANNA[2])
     assert judge(school, save(parent), exhibit) == []
     school.node.requests.inventories._said.clear()  # a liar forgets
@@ -112,9 +99,8 @@ def test_a_node_that_hides_a_record_is_convicted_by_whoever_has_its_proof(
 def test_two_inventories_that_contradict_convict(
     school: School, parent: Parent, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """One parent is shown less than the other."""
-    father = school.print_slip("anna", "father", by_two=True, scope="see_only")
-    assert father.open() == {"opened": ""}
+    """The node shows one parent fewer records than the other parent."""
+    father = opened(school.print_slip("anna", "father", by_two=True, scope="see_only"))
     first = save(father)
     school.node.requests.inventories._said.clear()
     show = hide(monkeypatch, ANNA[2])
@@ -128,7 +114,7 @@ def test_two_inventories_that_contradict_convict(
 
 
 def test_a_file_does_not_say_to_whom_the_other_parent_shows_records(school: School) -> None:
-    """Nor who looked by that; the inventory counts these records, so none can be left out."""
+    """The inventory still counts the hidden consent, so the node cannot leave it out."""
     mother, father = two_parents(school)
     assert isinstance(mother.ask("allow", **SHARED), dict)
     school.node.enter_journal(NOW_MS + HOUR_MS)
@@ -143,7 +129,7 @@ def test_a_file_does_not_say_to_whom_the_other_parent_shows_records(school: Scho
 
 
 def test_a_family_passes_off_no_part_as_the_whole(school: School, parent: Parent) -> None:
-    """The signed inventory still holds when only the hash of a record is left, such as of a correction."""
+    """A file with only the hash of a record still fits the inventory, but is marked as partial."""
     told = json.loads(save(parent))
     assert parse_saved(json.dumps(told).encode()).is_whole
     owner_part, shown_part, _ = told["proofs"][0]
@@ -153,9 +139,8 @@ def test_a_family_passes_off_no_part_as_the_whole(school: School, parent: Parent
 
 
 def test_no_honest_node_is_framed(school: School, parent: Parent) -> None:
-    """By another child's file, a changed one, another record's proof, or an inventory of somebody else's."""
-    other = school.print_slip("boris")
-    assert other.open() == {"opened": ""}
+    """Changed files, another child's file and foreign proofs are refused and convict nobody."""
+    other = opened(school.print_slip("boris"))
     with pytest.raises(Usage, match="one child"):
         judge(school, save(parent), save(other))
     held = json.loads(save(parent))
@@ -187,30 +172,30 @@ def test_no_honest_node_is_framed(school: School, parent: Parent) -> None:
 
 
 def test_a_node_signs_nothing_that_it_might_contradict(school: School, parent: Parent) -> None:
-    """After a start, and where something was destroyed since the last answer, until the log has grown."""
+    """After a start or an erasure the node signs no inventory until the log has grown."""
     assert parse_saved(save(parent)).inventory is not None
     school.node.bodies.erase([ANNA[2].hash])
     assert parse_saved(save(parent)).inventory is None
     assert school.node.enter_journal(NOW_MS + HOUR_MS) is not None
     assert parse_saved(save(parent)).inventory is not None
-    school.again()
+    school.restart()
     assert parse_saved(save(parent)).inventory is None
 
 
 def test_a_node_that_lost_keys_signs_nothing_of_the_children_concerned(
     school: School, parent: Parent
 ) -> None:
-    """An older key database was put back: a record that does not open is not hidden."""
+    """With an older key database some records do not open, which would look like hiding."""
     other, keys = school.print_slip("boris"), school.agency.log_path.with_name("keys.db")
     assert other.open() == {"opened": ""}
     school.node.close()
     older = keys.read_bytes()
     school.node = school.agency.node()
-    take(school.node, school.agency, school.agency.entry([mark("anna", "physics", number=90)], number=90))
+    school.enter(mark("anna", "physics", number=90), number=90)
     school.node.close()
     keys.write_bytes(older)
-    school.again()
-    take(school.node, school.agency, school.agency.entry([mark("boris", "physics", number=91)], number=91))
+    school.restart()
+    school.enter(mark("boris", "physics", number=91), number=91)
     assert parse_saved(save(parent)).inventory is None
     assert parse_saved(save(other)).inventory is not None
 
@@ -221,7 +206,7 @@ STEPS = (
 )
 
 
-class Honest:
+class HonestSchool:
     """A node that does all by the book, whatever its families and clerks do."""
 
     def __init__(self, made: School) -> None:
@@ -244,7 +229,7 @@ class Honest:
             mother.now_ms = father.now_ms = self.now_ms
             self.school.node.enter_journal(self.now_ms)
         elif word == "start":
-            self.school.again()
+            self.school.restart()
         else:  # a kill between an erasure and the hour's entry
             self.school.node.requests.families.erase_due((self.now_ms + 7 * MS_PER_DAY) // MS_PER_DAY)
 
@@ -297,7 +282,7 @@ class Honest:
 @settings(max_examples=10, deadline=None, phases=[Phase.generate], suppress_health_check=list(HealthCheck))
 @given(steps=st.lists(st.sampled_from(STEPS), min_size=4, max_size=14))
 def test_nothing_convicts_an_honest_node(steps: list[str]) -> None:
-    """No two files of its families, no proof of any record: whatever was erased, misfiled, restarted."""
+    """No sequence of erasures, corrections and restarts makes saved files contradict each other."""
     with tempfile.TemporaryDirectory() as folder:
         made = new_school(Path(folder))
         try:
@@ -310,7 +295,7 @@ def test_nothing_convicts_an_honest_node(steps: list[str]) -> None:
     "steps", ["erase week", "erase hour cut short", "correct misfiled", "misfiled start"]
 )
 def test_what_was_destroyed_by_right_convicts_nobody(school: School, steps: str) -> None:
-    """Whoever kept a copy can still prove that the record stood in the log."""
+    """A kept copy still proves that the destroyed record stood in the log."""
     words = steps.replace("cut short", "cut-short").split()
     destroyed = check_honest(school, [word.replace("-", " ") for word in words])
     assert destroyed
@@ -318,7 +303,7 @@ def test_what_was_destroyed_by_right_convicts_nobody(school: School, steps: str)
 
 def check_honest(made: School, steps: Sequence[str]) -> set[bytes]:
     """Hold all that its families saved against all that was ever recorded; return what is destroyed."""
-    honest = Honest(made)
+    honest = HonestSchool(made)
     for word in ["mother saves", *steps, "mother saves", "hour", "father saves"]:
         honest.step(word)
     saved, exhibits = [parse_saved(one) for one in honest.saved], list(honest.exhibits())
@@ -329,7 +314,7 @@ def check_honest(made: School, steps: Sequence[str]) -> set[bytes]:
 def test_a_node_signs_nothing_before_the_log_has_something_of_that_day(
     school: School, parent: Parent
 ) -> None:
-    """A kill between the destruction of old records and the hour's entry would make it a liar."""
+    """A kill between the destruction of old records and the hourly entry would make the node a liar."""
     before, parent.now_ms = save(parent), NOW_MS + 5 * 366 * MS_PER_DAY
     Retention(release=school.node.requests.release).destroy_due(parent.now_ms // MS_PER_DAY)
     school.node.requests.inventories._said.clear()
@@ -338,7 +323,6 @@ def test_a_node_signs_nothing_before_the_log_has_something_of_that_day(
 
 
 def test_what_is_past_its_last_day_convicts_nobody(school: School, parent: Parent) -> None:
-    """The family has the record of five years ago in its file, the node does not have it any more."""
     before, later = save(parent), NOW_MS + 5 * 366 * MS_PER_DAY
     school.node.enter_journal(later)
     assert school.node.bodies.state(ANNA[2].hash) == "erased"
@@ -347,19 +331,12 @@ def test_what_is_past_its_last_day_convicts_nobody(school: School, parent: Paren
 
 
 def test_no_odd_record_stops_the_check_of_a_file(school: School, parent: Parent) -> None:
-    """Only the node judged the records: one that lies can write an erasure of nothing."""
+    """A lying node can write an erasure that names no kinds."""
     saved = parse_saved(save(parent))
     assert saved.inventory is not None
     notes = LogNotes(set(), {saved.inventory.head})
     notes.eras[saved.inventory.head] = 1
     for kinds in ({}, {"kinds": 5}, {"kinds": [["notice"]]}):
-        odd = make_record(
-            subject=ANNA[0].subject,
-            kind="request",
-            period="2026/2027",
-            fields={"type": "erase", **kinds},
-            basis=ANNA[0].basis,
-            salts=(b"1" * 16, b"2" * 16),
-        )
+        odd = odd_record("request", {"type": "erase", **kinds})
         more = replace(saved, records={**saved.records, odd.hash: odd})
         assert list(kept_back(more, shown(school, ANNA[2]), notes, ())) == []

@@ -1,4 +1,4 @@
-"""Links: anybody who has one sees what still holds, and nobody else sees anything."""
+"""Links show the records that still hold to anybody who has the link, and to nobody else."""
 
 from __future__ import annotations
 
@@ -11,35 +11,33 @@ import pytest
 
 from ledger import codec, crypto
 from ledger.days import day_of
+from ledger.origin import Place
 from ledger.records.record import Record
 from ledger.records.slip import link_key, name_hash, name_secret, seal_name
 from node.access.links import DAYS_MAX, LINKS_MAX
 from node.protocol.messages import ProblemDocument
-from tests.node.access.test_families import (
+from tests.support.agencies import mark
+from tests.support.family_client import ask_family
+from tests.support.memory_ledger import DAY, seed
+from tests.support.school import (
     ANNA,
     BORIS,
-    HOUR_MS,
-    MS_PER_DAY,
     SHARED,
+    Office,
     Parent,
     School,
+    come_of_age,
     end_slip,
     key_record,
     opened,
 )
-from tests.node.access.test_families import school as school
-from tests.node.access.test_paper import Office, come_of_age, revoke_since
-from tests.node.access.test_paper import office as office
-from tests.support.agencies import mark
-from tests.support.family_client import ask_family
-from tests.support.memory_ledger import DAY, seed
-from tests.support.staff_requests import NOW_MS, Person, take
+from tests.support.staff_requests import HOUR_MS, MS_PER_DAY, NOW_MS, Person
 
 NAME = "Skazkina Alyona"
 
 
 @dataclass
-class Reader(Person):
+class LinkReader(Person):
     """Whoever has the link of a secret."""
 
     secret: bytes = b""
@@ -68,12 +66,12 @@ def terms(secret: bytes, *records: Record, days: int = 30, slip: bytes = bytes(1
     return {"key": link, "sealed_name": name, "records": hashes, "until": DAY + days}
 
 
-def show(school: School, parent: Parent, *records: Record, paper: int = 0, **more: Any) -> Reader:
+def show(school: School, parent: Parent, *records: Record, paper: int = 0, **more: Any) -> LinkReader:
     """A link that a parent made."""
     secret = os.urandom(16)
     asked = terms(secret, *records, slip=parent.seed, **more)
     assert parent.ask("link", is_paper=paper, **asked) == {}
-    return Reader(school.agency, school.node, secret=secret)
+    return LinkReader(school.agency, school.node, secret=secret)
 
 
 @pytest.fixture
@@ -86,14 +84,14 @@ def parent(school: School) -> Parent:
 def test_who_has_a_link_sees_the_records_and_the_name_that_the_school_meant(
     school: School, parent: Parent
 ) -> None:
-    """Also after a restart. The node has a hash of the name; the family sees how often it was opened."""
+    """The link survives a restart, and the family sees how often the link was opened."""
     link = show(school, parent)
     found = link.open()
     assert isinstance(found, dict) and (found["agency"], found["school"]) == ("district", "school-1")
     assert [one["kind"] for one in found["records"]] == ["subject_result"] and found["missing"] == 0
     secret, name = codec.decode(crypto.open_sealed(crypto.sealing_seed_of(link.signer), found["sealed_name"]))
     assert name == NAME and name_hash(name, secret).hex() == found["who"]
-    school.again()
+    school.restart()
     link.node = school.node
     assert link.marks() == ["5"]
     [told] = parent.see()["links"]
@@ -107,7 +105,7 @@ def test_who_has_a_link_sees_the_records_and_the_name_that_the_school_meant(
 
 
 def test_a_link_ends_on_its_day_or_when_the_family_says_so(school: School, parent: Parent) -> None:
-    """Then it says that it has ended, never that there was none; its content is destroyed within the hour."""
+    """An ended link says that it has ended, and the node destroys its content within the hour."""
     short, long = show(school, parent, days=1), show(school, parent)
     assert parent.ask("end_link", key=long.signer.public_key) == {}
     short.now_ms = NOW_MS + 2 * MS_PER_DAY
@@ -115,22 +113,22 @@ def test_a_link_ends_on_its_day_or_when_the_family_says_so(school: School, paren
         assert long.open() == {"ended": 1, "stolen": 0}
         school.node.enter_journal(NOW_MS + HOUR_MS)
     rows = school.node.requests.release.database.rows("SELECT sealed IS NULL FROM link ORDER BY until")
-    assert [bool(row[0]) for row in rows] == [True, False] and short.marks
+    assert [bool(row[0]) for row in rows] == [True, False]
     school.node.enter_journal(NOW_MS + 2 * MS_PER_DAY)
     assert school.node.requests.release.database.rows("SELECT 1 FROM link WHERE sealed IS NOT NULL") == []
 
 
 def test_what_ends_a_record_ends_it_in_every_link(school: School, parent: Parent) -> None:
-    """A correction, a withdrawal, an erasure; a dispute and a no hide it while they stand."""
+    """Corrections and erasures remove a record; disputes and restrictions hide it while they stand."""
     physics = mark("anna", "physics", number=4)
-    take(school.node, school.agency, school.agency.entry([physics], number=4))
+    school.enter(physics, number=4)
     link = show(school, parent, ANNA[2], physics)
     assert link.marks() == ["5", "5"]
     disputed = parent.ask("dispute", record=physics.hash, reason="wrong_fact")
     assert isinstance(disputed, dict) and link.marks() == ["5"]
     parent.ask("withdraw", record=disputed["record"])
     corrected = mark("anna", number=5, supersedes=ANNA[2].hash, value="4")
-    take(school.node, school.agency, school.agency.entry([corrected], number=5))
+    school.enter(corrected, number=5)
     found = link.open()
     assert isinstance(found, dict) and found["missing"] == 1
     assert [one["fields"]["subject_code"] for one in found["records"]] == ["physics"]
@@ -155,7 +153,7 @@ def test_a_pupil_of_age_sees_every_certificate_that_still_works(
     school: School, parent: Parent, office: Office
 ) -> None:
     """The parents' certificates and shares end, and the school's certificate stays."""
-    paper, of_school = show(school, parent, paper=1), Reader(school.agency, school.node, secret=bytes(16))
+    paper, of_school = show(school, parent, paper=1), LinkReader(school.agency, school.node, secret=bytes(16))
     assert office.clerk.ask("certificate", **terms(bytes(16)), subject=ANNA[0].subject, who=bytes(32)) == {}
     assert isinstance(parent.ask("allow", **SHARED), dict) and school.shows_marks()
     anna = opened(come_of_age(office))
@@ -167,10 +165,9 @@ def test_a_pupil_of_age_sees_every_certificate_that_still_works(
 def test_the_office_gives_a_certificate_that_the_family_sees_and_can_end(
     school: School, parent: Parent, office: Office
 ) -> None:
-    """Its name is vouched for by the clerk."""
     asked = terms(secret := os.urandom(16)) | {"subject": ANNA[0].subject, "who": bytes(32)}
     assert office.clerk.ask("certificate", **asked) == {}
-    link = Reader(school.agency, school.node, secret=secret)
+    link = LinkReader(school.agency, school.node, secret=secret)
     assert link.marks() == ["5"] and link.open()["who"] == "00" * 32  # type: ignore[index]
     seen = parent.see()
     assert [look["outcome"] for look in seen["looks"]] == ["confirmed"]
@@ -183,7 +180,7 @@ def test_the_office_gives_a_certificate_that_the_family_sees_and_can_end(
 
 
 def test_nobody_shows_what_is_not_the_familys_to_show(school: School, parent: Parent) -> None:
-    """Another child's record, a kind that is not open, a day too far, a name of the family's own making."""
+    """Foreign records, closed kinds, wrong days and invented names are all refused."""
     good = terms(os.urandom(16)) | {"is_paper": 0}
     for wrong in (
         terms(os.urandom(16), BORIS[2]),
@@ -202,14 +199,13 @@ def test_nobody_shows_what_is_not_the_familys_to_show(school: School, parent: Pa
 
 
 def test_no_slip_ends_or_sees_the_links_of_another(school: School, parent: Parent) -> None:
-    """To whom a parent shows records is not the other parent's to know."""
+    """A parent must not learn to whom the other parent shows records."""
     link, father = show(school, parent), opened(school.print_slip("anna", "father", by_two=True))
     assert father.see()["links"] == []
     assert father.ask("end_link", key=link.signer.public_key) == "node.unreadable" and link.marks() == ["5"]
 
 
 def test_a_secret_that_was_changed_opens_nothing(school: School, parent: Parent) -> None:
-    """Nothing says how near it was."""
     link = show(school, parent)
     for at in range(16):
         link.secret = bytes(byte ^ (at == place) for place, byte in enumerate(link.secret))
@@ -217,7 +213,7 @@ def test_a_secret_that_was_changed_opens_nothing(school: School, parent: Parent)
 
 
 def test_no_family_fills_the_node_with_links(school: School, parent: Parent) -> None:
-    """An ended link makes room with the next hour's entry: nobody makes and ends links for ever."""
+    """An ended link makes room only with the next hourly entry."""
     links = [show(school, parent) for _ in range(LINKS_MAX)]
     assert parent.ask("link", is_paper=0, **terms(os.urandom(16))) == "node.unreadable"
     assert parent.ask("end_link", key=links[0].signer.public_key) == {}
@@ -227,7 +223,6 @@ def test_no_family_fills_the_node_with_links(school: School, parent: Parent) -> 
 
 
 def test_no_clerk_of_another_school_gives_a_certificate(office: Office, school: School) -> None:
-    """Nor one who may only read."""
     asked = terms(os.urandom(16)) | {"subject": ANNA[0].subject, "who": bytes(32)}
     for who in (office.elsewhere, office.deputy):
         assert "entered by a clerk of the pupil's school" in str(who.ask("certificate", **asked))
@@ -238,17 +233,17 @@ def test_no_clerk_of_another_school_gives_a_certificate(office: Office, school: 
 def test_what_a_thief_of_a_staff_key_signed_is_shown_to_nobody(
     office: Office, school: School, parent: Parent
 ) -> None:
-    """Neither the marks of the thief, nor a certificate that gives a child's marks to another name."""
+    """Links show neither the thief's marks nor the thief's certificates."""
     link, before = show(school, parent), school.node.sequencer.state.size
     physics = mark("anna", "physics", number=4)
-    take(school.node, school.agency, school.agency.entry([physics], number=4))
+    school.enter(physics, number=4)
     forged = show(school, parent, ANNA[2], physics)
     asked = terms(secret := os.urandom(16)) | {"subject": ANNA[0].subject, "who": bytes(32)}
     assert office.clerk.ask("certificate", **asked) == {}
     by_thief = show(school, opened(school.print_slip("anna", "thief", by_two=True)), paper=1)
     assert school.node.enter_journal(NOW_MS + HOUR_MS).kept_back == 0
-    revoke_since(school, "clerk", before)
+    school.take(school.agency.revoke("clerk", Place(1, before)))
     assert by_thief.open() == {"ended": 1, "stolen": 0}
     assert link.marks() == ["5"]
     assert [one["fields"]["subject_code"] for one in forged.open()["records"]] == ["math"]  # type: ignore[index]
-    assert Reader(school.agency, school.node, secret=secret).open() == {"ended": 1, "stolen": 0}
+    assert LinkReader(school.agency, school.node, secret=secret).open() == {"ended": 1, "stolen": 0}

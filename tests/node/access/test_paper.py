@@ -1,108 +1,53 @@
-"""What staff write for a family: by its signed form, one child at a time, and for most of it two of them."""
+"""Paper forms: staff act for a single child by a signed form, and most acts take two of the staff."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from typing import Any
 
 import pytest
 
 from ledger.crypto import SigningKey
-from ledger.governance.events import Grant, Revoke, format_governance, scope_commitment
+from ledger.governance.events import Grant, format_governance, scope_commitment
 from ledger.origin import Place
 from ledger.records.paper import TAKES_TWO, paper_act, request_fault
 from ledger.records.portfolio import RecordAuthor, judge, portfolio_records
-from ledger.records.record import Basis, Record, make_record
+from ledger.records.record import Basis, Record
 from ledger.records.requests import KEY_KIND, number_of, request_value
-from ledger.records.rights import SLIP_DOMAIN
 from ledger.records.slip import slip_key
 from node.access import paper
 from node.access.families import record_of
-from node.api import routes
-from node.protocol.messages import ProblemDocument
-from node.protocol.signed_request import Asker, OfStaff, PortfolioNews, ask_news, ask_staff
+from node.protocol.signed_request import OfStaff, PortfolioNews, ask_news
 from node.protocol.submission import Submission
 from node.store.records import StoredBody, StoredEntry
-from tests.node.access.test_families import (
+from tests.support.agencies import mark, records_of
+from tests.support.memory_ledger import HOUR, asked_by, key, portfolio_of, record, seed
+from tests.support.school import (
     ANNA,
     BORIS,
-    HOUR_MS,
-    MS_PER_DAY,
     SHARED,
+    Office,
     Parent,
     School,
+    Staff,
+    come_of_age,
     end_slip,
     key_record,
+    odd_record,
+    opened,
+    slip_of,
 )
-from tests.node.access.test_families import parent as parent
-from tests.node.access.test_families import school as school
-from tests.support.agencies import Agency, mark, records_of
-from tests.support.memory_ledger import HOUR, asked_by, key, portfolio_of, record, seed
-from tests.support.staff_requests import NOW_MS, Person, take
+from tests.support.staff_requests import HOUR_MS, MS_PER_DAY, NOW_MS, Person, take
 
 NO = {"action": "restrict", "arguments": {"scope": "showing"}}
 YES = {"action": "allow", "arguments": SHARED}
 ERASE = {"action": "erase", "arguments": {"kinds": ["subject_result"], "period": ""}}
 
 
-@dataclass
-class Staff(Person):
-    """A member of staff whose clock goes with the node's."""
-
-    def asker(self) -> Asker:
-        return replace(super().asker(), now_ms=self.now_ms)
-
-    def ask(self, name: str, **arguments: Any) -> Mapping[str, Any] | str:
-        """The answer, or what is wrong."""
-        found = self.run(ask_staff(name, arguments, self.asker()))
-        return str(found.detail) if isinstance(found, ProblemDocument) else found
-
-    def form(self, wanted: Mapping[str, Any], name: str = "form", **changes: Any) -> Mapping[str, Any] | str:
-        """Enter a form of Anna's family."""
-        form = {"subject": ANNA[0].subject, "scan": seed(name), "signed_on": "2026-09-03", "slip": ""}
-        return self.ask("paper", **form | {**wanted, **changes})
-
-
-@dataclass
-class Office:
-    """The people of a school."""
-
-    school: School
-    clerk: Staff
-    deputy: Staff
-    elsewhere: Staff
-
-    def later(self, days: int = 0, hours: int = 0) -> None:
-        """Let the node's loop run so much after the first request; everybody's clock goes with it."""
-        now_ms = NOW_MS + days * MS_PER_DAY + hours * HOUR_MS
-        self.school.node.enter_journal(now_ms)
-        for one in (self.clerk, self.deputy, self.elsewhere, *self.school.slips.values()):
-            one.now_ms = now_ms
-
-    def both(self, asked: Mapping[str, Any] | str) -> Mapping[str, Any] | str:
-        """Let the deputy confirm what the clerk entered."""
-        assert isinstance(asked, dict) and set(asked) == {"waits", "until"}, asked
-        return self.deputy.ask("confirm", request=asked["waits"])
-
-
-@pytest.fixture
-def office(school: School) -> Office:
-    agency: Agency = school.agency
-    take(
-        school.node,
-        agency,
-        agency.grant("deputy", role="deputy_head"),
-        agency.grant("elsewhere", unit="school-2"),
-    )
-    people = [Staff(agency, school.node, name) for name in ("clerk", "deputy", "elsewhere")]
-    return Office(school, *people)
-
-
 def test_a_no_on_paper_holds_at_once_and_the_family_sees_who_entered_it(
     school: School, office: Office, parent: Parent
 ) -> None:
-    """One member of staff is enough for a no."""
     assert isinstance(parent.ask("allow", **SHARED), dict) and school.shows_marks()
     no = office.clerk.form(NO)
     assert isinstance(no, dict) and not school.shows_marks()
@@ -116,10 +61,10 @@ def test_a_no_on_paper_holds_at_once_and_the_family_sees_who_entered_it(
 def test_what_two_must_sign_is_not_in_force_before_both_have(
     school: School, office: Office, parent: Parent, wanted: Mapping[str, Any]
 ) -> None:
-    """The first request waits, also through a restart; then the act is of the day of the second."""
+    """The first request waits, also over a restart, and the act bears the day of the confirmation."""
     before = {one["record"] for one in parent.see()["records"]}
     asked = office.clerk.form(wanted)
-    school.again()
+    school.restart()
     office.clerk.node = office.deputy.node = school.node
     assert {one["record"] for one in parent.see()["records"]} == before
     office.later(2)
@@ -130,10 +75,9 @@ def test_what_two_must_sign_is_not_in_force_before_both_have(
     assert "2026-09-06" in seen["fields"].values()
 
 
-def test_the_second_is_told_what_it_is_and_the_family_that_it_was_looked_at(
+def test_a_colleague_finds_a_waiting_form_by_its_number_and_the_family_sees_the_look(
     school: School, office: Office, parent: Parent
 ) -> None:
-    """By the number alone, in the words that the first one signed."""
     asked = office.clerk.form(YES)
     assert isinstance(asked, dict)
     number = asked["waits"].hex()[:8]
@@ -146,7 +90,7 @@ def test_the_second_is_told_what_it_is_and_the_family_that_it_was_looked_at(
 def test_a_family_takes_back_by_its_slip_what_it_asked_for_on_paper(
     office: Office, school: School, parent: Parent
 ) -> None:
-    """The slip that decides ends a yes of others too, and a no that one clerk alone has entered."""
+    """A deciding slip ends any consent on paper, and any restriction that a single clerk entered."""
     father = school.print_slip("anna", "father", by_two=True, scope="see_only")
     printed = number_of(slip_key(parent.seed).public_key)
     assert father.open() == {"opened": ""}
@@ -163,7 +107,6 @@ def test_a_family_takes_back_by_its_slip_what_it_asked_for_on_paper(
 def test_a_no_that_two_of_the_staff_entered_takes_two_again(
     office: Office, school: School, parent: Parent
 ) -> None:
-    """They have seen the paper of a parent without a slip."""
     no = office.clerk.form(NO)
     assert isinstance(no, dict)
     back = {"action": "withdraw", "arguments": {"record": no["record"]}}
@@ -173,7 +116,7 @@ def test_a_no_that_two_of_the_staff_entered_takes_two_again(
 
 
 def test_a_no_of_a_slip_ends_by_paper_with_two(office: Office, school: School, parent: Parent) -> None:
-    """A family that lost its slip is not bound for ever; one clerk does not unbind it."""
+    """A family that lost its slip is not bound for ever, but a single clerk cannot unbind the family."""
     assert isinstance(parent.ask("allow", **SHARED), dict)
     no = parent.ask("restrict", scope="showing")
     assert isinstance(no, dict)
@@ -185,7 +128,6 @@ def test_a_no_of_a_slip_ends_by_paper_with_two(office: Office, school: School, p
 def test_a_further_slip_takes_two_and_the_others_see_it(
     office: Office, school: School, parent: Parent
 ) -> None:
-    """Of a second parent, or for lost digits; it speaks for the family as the first did."""
     drawn = seed("further")[:16]
     asked = office.clerk.ask("slip", **slip_of(drawn), holder="guardian", scope="full")
     further = school.slips["further"] = Parent(school.agency, school.node, seed=drawn)
@@ -199,7 +141,6 @@ def test_a_further_slip_takes_two_and_the_others_see_it(
 
 
 def test_a_slip_that_staff_end_learns_only_that(office: Office, school: School, parent: Parent) -> None:
-    """Within the hour in which it was opened too; its printed code opens nothing either."""
     found = office.clerk.ask("family", subject=ANNA[0].subject)
     assert isinstance(found, dict)
     [slip] = found["slips"]
@@ -209,32 +150,14 @@ def test_a_slip_that_staff_end_learns_only_that(office: Office, school: School, 
     assert parent.open() == {"ended": 1, "stolen": 0}
     for hour in (1, 2):
         office.later(hours=hour)
-    assert not school.node.requests.release.journal.waiting() and parent.ask("see") == {
-        "ended": 1,
-        "stolen": 0,
-    }
-
-
-def slip_of(drawn: bytes) -> dict[str, bytes]:
-    """What staff ask for a further slip of Anna's."""
-    printed, subject = slip_key(drawn), ANNA[0].subject
-    proof = printed.sign(SLIP_DOMAIN + subject)
-    return {"subject": subject, "key": printed.public_key, "proof": proof, "who": bytes(32)}
-
-
-def come_of_age(office: Office) -> Parent:
-    """Let two of the staff give Anna a slip of her own."""
-    drawn = seed("of age")[:16]
-    asked = office.clerk.ask("slip", **slip_of(drawn), holder="pupil", scope="full")
-    assert isinstance(office.both(asked), dict)
-    made = office.school.slips["of age"] = Parent(office.school.agency, office.school.node, seed=drawn)
-    return made
+    assert not school.node.requests.release.journal.waiting()
+    assert parent.ask("see") == {"ended": 1, "stolen": 0}
 
 
 def test_who_is_of_age_decides_and_the_parents_slips_end(
     office: Office, school: School, parent: Parent
 ) -> None:
-    """One record does both, whatever the hour's entry takes first. No clerk lets a parent see again."""
+    """A single record gives the pupil a slip and ends the parents' slips, and no clerk can undo that."""
     father = school.print_slip("anna", "father", by_two=True, scope="see_only")
     anna = come_of_age(office)
     assert parent.ask("see") == father.ask("open") == {"ended": 1, "stolen": 0}
@@ -255,7 +178,7 @@ def test_who_is_of_age_decides_and_the_parents_slips_end(
 
 
 def test_whoever_has_a_slip_is_told_its_state_before_any_digits(office: Office, school: School) -> None:
-    """By the slip's own key, which is told nothing else; a stranger's key has the one answer."""
+    """The printed key learns only the state, and a stranger's key gets the usual refusal."""
 
     def state(slip: Parent, day: str = "", until: str = "") -> str:
         answer = replace(slip, own=None).ask("slip_state")
@@ -284,7 +207,7 @@ def test_whoever_has_a_slip_is_told_its_state_before_any_digits(office: Office, 
 
 
 def test_no_parent_binds_a_pupil_of_age(office: Office, school: School, parent: Parent) -> None:
-    """The parents' slips ended, and what they forbade could else be undone by the staff only."""
+    """The adult pupil can withdraw the parents' restrictions and objections without the staff."""
     said = [parent.ask("restrict", scope=scope) for scope in ("showing", "recording")]
     said.append(parent.ask("dispute", record=ANNA[2].hash, reason="wrong_fact"))
     anna = come_of_age(office)
@@ -295,9 +218,7 @@ def test_no_parent_binds_a_pupil_of_age(office: Office, school: School, parent: 
 
 
 def test_each_parent_can_undo_an_objection_to_the_same_record(school: School, parent: Parent) -> None:
-    """The page offers "Undo" for each objection that is not settled."""
-    father = school.print_slip("anna", "father", by_two=True)
-    assert father.open() == {"opened": ""}
+    father = opened(school.print_slip("anna", "father", by_two=True))
     for objector, reason in ((parent, "wrong_fact"), (father, "outdated")):
         assert isinstance(objector.ask("dispute", record=ANNA[2].hash, reason=reason), dict)
     seen = [record for record in parent.see()["records"] if record["kind"] == "objection"]
@@ -307,7 +228,7 @@ def test_each_parent_can_undo_an_objection_to_the_same_record(school: School, pa
 def test_an_adult_pupil_gets_another_slip_and_comes_of_age_once(
     office: Office, school: School, parent: Parent
 ) -> None:
-    """The first was misprinted, the second is lost three days later."""
+    """The first slip is misprinted, and the second slip is lost three days later."""
     anna = come_of_age(office)
     assert anna.open() == {"opened": ""}
     for days, name in ((0, "misprinted"), (3, "lost")):
@@ -324,16 +245,16 @@ def test_an_adult_pupil_gets_another_slip_and_comes_of_age_once(
 def test_no_clerk_looks_unseen_while_the_notice_is_withdrawn(
     office: Office, school: School, parent: Parent
 ) -> None:
-    """The log takes no such look before the notice stands again: the family sees it at once."""
+    """The log takes no access record without a notice, but the family still sees the look."""
     gone = record("notice", number=84, supersedes=ANNA[0].hash, period="2024/2025", reason_code="court")
-    take(school.node, school.agency, school.agency.entry([gone], number=84))
+    school.enter(gone, number=84)
     assert isinstance(office.clerk.ask("family", subject=ANNA[0].subject), dict)
     office.later(hours=1)
     assert [one["outcome"] for one in parent.see()["looks"]] == ["confirmed"]
 
 
 def test_no_clerk_consents_for_a_class(office: Office, school: School) -> None:
-    """Each child has a form of its own, and each form a colleague who confirms it, one by one."""
+    """Each child needs a form, and a colleague must confirm each form."""
     asked = [
         office.clerk.form(YES, name, subject=pupil[0].subject)
         for name, pupil in (("one", ANNA), ("two", BORIS))
@@ -347,7 +268,7 @@ def test_no_clerk_consents_for_a_class(office: Office, school: School) -> None:
 
 
 def test_nobody_elsewhere_enters_or_confirms(office: Office) -> None:
-    """A clerk of another school; and in the pupil's own school only a clerk enters."""
+    """Only a clerk of the pupil's own school enters a form."""
     asked = office.clerk.form(YES)
     assert isinstance(asked, dict)
     refused = office.elsewhere.ask("confirm", request=asked["waits"])
@@ -358,7 +279,6 @@ def test_nobody_elsewhere_enters_or_confirms(office: Office) -> None:
 
 
 def test_a_form_is_one_childs_and_good_once(office: Office, school: School) -> None:
-    """Before the log has it and after."""
     assert isinstance(office.clerk.form(NO), dict)
     for hour in (1, 2):
         again = office.clerk.form({"action": "restrict", "arguments": {"scope": "recording"}})
@@ -368,7 +288,6 @@ def test_a_form_is_one_childs_and_good_once(office: Office, school: School) -> N
 
 
 def test_two_requests_by_one_form_do_not_both_pass_the_second(office: Office) -> None:
-    """They waited side by side."""
     asked = [office.clerk.form(YES), office.clerk.form(YES, subject=BORIS[0].subject), office.clerk.form(YES)]
     assert isinstance(office.both(asked[0]), dict)
     assert "form of its own" in str(office.both(asked[1])) and "recorded already" in str(
@@ -378,12 +297,10 @@ def test_two_requests_by_one_form_do_not_both_pass_the_second(office: Office) ->
 
 @pytest.mark.parametrize("signed_on", ["2026-08-01", "2026-09-06", "yesterday"])
 def test_no_old_form_is_entered(office: Office, signed_on: str) -> None:
-    """Nor one that is signed tomorrow, or on no day."""
     assert "the form" in str(office.clerk.form(NO, signed_on=signed_on))
 
 
 def test_what_nobody_confirms_lapses_and_is_destroyed(office: Office, school: School) -> None:
-    """After a week, with its key."""
     asked = office.clerk.form(YES)
     office.later(7)
     assert isinstance(asked, dict) and asked["until"] == "2026-09-11"
@@ -397,7 +314,7 @@ def test_what_nobody_confirms_lapses_and_is_destroyed(office: Office, school: Sc
 def test_no_clerk_fills_the_node_with_what_nobody_confirms(
     office: Office, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Each answer about what waits opens all of it. A no is entered all the same."""
+    """A restriction needs no confirmation, so the limit does not stop a restriction."""
     monkeypatch.setattr(paper, "WAITING_MAX", 3)
     first, *_ = [office.clerk.form(YES, f"form {number}") for number in range(3)]
     assert isinstance(first, dict) and "wait already" in office.clerk.form(ERASE, "one more")
@@ -407,7 +324,6 @@ def test_no_clerk_fills_the_node_with_what_nobody_confirms(
 
 
 def test_a_confirmed_form_is_not_confirmed_twice(office: Office) -> None:
-    """Nor is the same request answered twice."""
     asked = office.clerk.form(YES)
     assert isinstance(office.both(asked), dict)
     assert "nothing with this number waits" in str(office.both(asked))
@@ -417,15 +333,13 @@ def test_a_confirmed_form_is_not_confirmed_twice(office: Office) -> None:
 
 
 def test_a_revoked_clerks_forms_are_confirmed_by_nobody(office: Office, school: School) -> None:
-    """Whoever has the lost key entered them."""
     asked = office.clerk.form(YES)
-    revoke = Revoke(key=key("district clerk").public_key, suspect_from=None)
-    take(school.node, school.agency, Submission(entry=school.agency.public([format_governance(revoke)])))
+    school.take(school.agency.revoke())
     assert "revoked" in str(office.both(asked))
 
 
 def test_the_desk_writes_what_staff_signed_and_nothing_else(office: Office, school: School) -> None:
-    """Not for another child, in other words, with one signature for two, or with two by one key."""
+    """The record must fit the signed form, and two different keys must have signed in time."""
     portfolio = school.node.requests.release.portfolio(ANNA[0].subject)
     held = portfolio_records(portfolio)
     form = {"subject": ANNA[0].subject, "scan": seed("form"), "signed_on": "2026-09-03", "slip": ""}
@@ -437,9 +351,7 @@ def test_the_desk_writes_what_staff_signed_and_nothing_else(office: Office, scho
     def fault(second: Any, subject: bytes = ANNA[0].subject, **fields: str) -> str:
         act = paper_act(first, held, second)
         act = act._replace(fields=act.fields | fields)
-        made: Record = record_of(
-            act, subject, portfolio, request_value(first, second), HOUR, lambda size: bytes(size)
-        )
+        made: Record = record_of(act, subject, portfolio, request_value(first, second), HOUR, bytes)
         return request_fault(made, held)
 
     second = confirmed(office.deputy)
@@ -453,14 +365,12 @@ def test_the_desk_writes_what_staff_signed_and_nothing_else(office: Office, scho
     assert "signature" in fault(forged)
     forged = replace(first, signature=forged.signature)
     act = paper_act(first, held, second)
-    made = record_of(
-        act, ANNA[0].subject, portfolio, request_value(forged, second), HOUR, lambda size: bytes(size)
-    )
+    made = record_of(act, ANNA[0].subject, portfolio, request_value(forged, second), HOUR, bytes)
     assert "signature" in request_fault(made, held)
 
 
 def test_one_request_makes_one_record(office: Office, school: School) -> None:
-    """A slip has no form by which a second record would be known."""
+    """A slip has no paper form by which a second record could be recognised."""
     arguments: dict[str, Any] = {**slip_of(seed("slip")[:16]), "holder": "guardian", "scope": "full"}
     asked = office.clerk.sign(OfStaff(name="slip", arguments=arguments))
     assert office.clerk.post(asked).status == 200
@@ -469,75 +379,51 @@ def test_one_request_makes_one_record(office: Office, school: School) -> None:
     portfolio = school.node.requests.release.portfolio(ANNA[0].subject)
     held = portfolio_records(portfolio)
     made = record_of(
-        paper_act(asked, held, second),
-        ANNA[0].subject,
-        portfolio,
-        request_value(asked, second),
-        HOUR,
-        lambda size: bytes(size),
+        paper_act(asked, held, second), ANNA[0].subject, portfolio, request_value(asked, second), HOUR, bytes
     )
     assert "another record" in request_fault(made, held)
 
 
-def test_no_odd_paper_stops_the_door(office: Office, school: School) -> None:
-    """Of staff, who may write whatever they like into an entry."""
+def test_odd_paper_requests_of_staff_are_refused_without_a_server_error(
+    office: Office, school: School
+) -> None:
     form = {"subject": ANNA[0].subject, "scan": seed("form"), "signed_on": "2026-09-03", "slip": ""}
     late = office.clerk.sign(OfStaff(name="paper", arguments=form | ERASE), created_ms=2**62)
     odd = office.clerk.sign(OfStaff(name="paper", arguments={"scan": b"", "slip": []}))
     values: list[dict[str, Any]] = [request_value(late), request_value(odd), request_value(late, odd)]
     values += [request_value(late) | {"second": one} for one in ({}, [], "", request_value(late, late))]
-    made = [
-        make_record(
-            subject=ANNA[0].subject,
-            kind="request",
-            period="2026/2027",
-            fields={"type": "erase"},
-            basis=ANNA[0].basis,
-            salts=(b"1" * 16, b"2" * 16),
-            request=one,
-        )
-        for one in values
-    ]
+    made = [odd_record("request", {"type": "erase"}, request=one) for one in values]
     for by in ("clerk", "desk"):
         posted = [school.agency.entry([one], by=by, number=300 + at) for at, one in enumerate(made)]
-        answers = routes.answer_submissions(school.node, [school.agency.seal(one) for one in posted], HOUR)
+        answers = school.submit(*posted)
         assert all(400 <= one.status < 500 for one in answers)
     desk = RecordAuthor(office="desk")
     fields = {"state": "open", "type": "erase", "received_on": "2026-09-04", "deadline": "2026-09-11"}
-    whole = make_record(
-        subject=ANNA[0].subject,
-        kind="request",
-        period="2026/2027",
-        fields=fields,
-        basis=Basis(act="152-fz"),
-        salts=(b"1" * 16, b"2" * 16),
-        request=values[0],
-    )
+    whole = odd_record("request", fields, basis=Basis(act="152-fz"), request=values[0])
     portfolio = school.node.requests.release.portfolio(ANNA[0].subject)
     assert [one.rule.name for one in judge(portfolio, whole, desk, day=HOUR // 24)] == ["record.request"]
 
 
 def test_no_clerk_makes_a_child_of_age(office: Office, school: School) -> None:
-    """The parents' slips would end with that."""
+    """A slip for an adult pupil would end the parents' slips."""
     with pytest.raises(Exception, match="second member of the staff"):
         school.print_slip("boris", "pupil", holder="pupil")
 
 
 def test_nothing_erased_on_paper_is_recorded_anew(office: Office, school: School) -> None:
-    """As where the family asked by its slip."""
     assert isinstance(office.both(office.clerk.form(ERASE)), dict)
     with pytest.raises(Exception, match="erased"):
-        take(school.node, school.agency, school.agency.entry([mark("anna", "physics", number=5)], number=5))
+        school.enter(mark("anna", "physics", number=5), number=5)
 
 
 def test_a_record_of_the_wrong_child_is_hidden_at_once_and_destroyed_by_two(
     office: Office, school: School, parent: Parent
 ) -> None:
-    """One clerk alone could else destroy what a colleague recorded, and say that it was misfiled."""
+    """Otherwise a single clerk could destroy a colleague's record by calling the record misfiled."""
     wrong = mark("anna", "physics", number=5)
-    take(school.node, school.agency, school.agency.entry([wrong], number=5))
+    school.enter(wrong, number=5)
     hidden = record(number=6, supersedes=wrong.hash, period=wrong.period, reason_code="misfiled")
-    take(school.node, school.agency, school.agency.entry([hidden], number=6))
+    school.enter(hidden, number=6)
     assert not school.reads("clerk", wrong) and school.node.bodies.state(wrong.hash) == "held"
     asked = {"request": hidden.hash}
     assert "ask a colleague" in str(office.clerk.ask("confirm", **asked))
@@ -550,20 +436,20 @@ def test_a_record_of_the_wrong_child_is_hidden_at_once_and_destroyed_by_two(
 
 
 def test_an_auditor_is_none_of_the_staff(office: Office, school: School) -> None:
-    """An auditor's grant names the school too. It confirms no form, and destroys no record."""
-    take(school.node, school.agency, school.agency.grant("auditor", role="auditor"))
+    """An auditor's grant names the school too, but an auditor confirms nothing."""
+    school.take(school.agency.grant("auditor", role="auditor"))
     auditor = Staff(school.agency, school.node, "auditor")
     asked = office.clerk.form(YES)
     assert isinstance(asked, dict)
     assert "clerk of the pupil's school" in str(auditor.ask("confirm", request=asked["waits"]))
     hidden = record(number=6, supersedes=ANNA[2].hash, period=ANNA[2].period, reason_code="misfiled")
-    take(school.node, school.agency, school.agency.entry([hidden], number=6))
+    school.enter(hidden, number=6)
     assert "clerk of the pupil's school" in str(auditor.ask("confirm", request=hidden.hash))
     assert school.node.bodies.state(ANNA[2].hash) == "held"
 
 
 def test_nobody_gives_parents_a_slip_of_a_pupil_of_age(office: Office, school: School) -> None:
-    """Neither a clerk alone nor two of the staff. If the age was wrong, they end that slip first."""
+    """If the age was wrong, the staff must end the pupil's slip first."""
     anna = come_of_age(office)
     office.later(hours=1)
     with pytest.raises(Exception, match="the pupil is of age"):
@@ -580,66 +466,47 @@ def test_nobody_gives_parents_a_slip_of_a_pupil_of_age(office: Office, school: S
 
 
 def test_no_two_slips_have_one_number(school: School) -> None:
-    """The number has 32 bits, and says whose no a slip may undo: a clerk could make a second key of it."""
+    """The number has only 32 bits and decides which restrictions a slip may undo."""
     keys = [slip_key(number.to_bytes(16)) for number in (25475, 71156)]
+    fields = {"made_by": "agency", "holder": "guardian", "scope": "full"}
     slips = [
-        record(
-            KEY_KIND,
-            number=number,
-            printed=printed,
-            key=printed.public_key.hex(),
-            made_by="agency",
-            holder="guardian",
-            scope="full",
-        )
+        record(KEY_KIND, number=number, printed=printed, key=printed.public_key.hex(), **fields)
         for number, printed in enumerate(keys)
     ]
     assert len({number_of(printed.public_key) for printed in keys}) == 1
-    take(school.node, school.agency, school.agency.entry(slips[:1], number=50))
+    school.take(school.agency.entry(slips[:1], number=50))
     with pytest.raises(Exception, match="stood on a slip before"):
-        take(school.node, school.agency, school.agency.entry(slips[1:], number=51))
+        school.take(school.agency.entry(slips[1:], number=51))
 
 
 def test_an_erasure_that_waits_for_the_other_parent_ends_with_its_slip(
     office: Office, school: School, parent: Parent
 ) -> None:
-    """Also after the week in which it could be taken back: nothing was destroyed yet."""
-    father = school.print_slip("anna", "father", by_two=True)
-    assert father.open() == {"opened": ""}
+    """Nothing was destroyed yet, even after the week in which the erasure could be withdrawn."""
+    father = opened(school.print_slip("anna", "father", by_two=True))
     assert isinstance(father.ask("erase", kinds=["subject_result"], period=""), dict)
     office.later(10)
     assert school.node.requests.release.portfolio(ANNA[0].subject).erased
-    found = office.clerk.ask("family", subject=ANNA[0].subject)
-    assert isinstance(found, dict)
-    number = number_of(slip_key(father.seed).public_key)
-    [slip] = [slip["record"] for slip in found["slips"] if slip["number"] == number]
-    ended = office.clerk.ask("end_slip", subject=ANNA[0].subject, record=slip, reason="court")
-    assert isinstance(ended, dict)
+    end_slip(school, key_record(school, father))
     assert not school.node.requests.release.portfolio(ANNA[0].subject).erased
-
-
-def revoke_since(school: School, name: str, index: int) -> None:
-    """Revoke the key of a member of the staff, suspected from a place of the log on."""
-    revoke = Revoke(key=key(f"district {name}").public_key, suspect_from=Place(1, index))
-    take(school.node, school.agency, Submission(entry=school.agency.public([format_governance(revoke)])))
 
 
 def test_what_a_thief_entered_in_the_hour_of_the_revocation_is_void(
     office: Office, school: School, parent: Parent
 ) -> None:
-    """The key is suspected from the place of the revocation on, and the form gets its place after that."""
+    """The form enters the log after the place from which the key is suspected."""
     assert isinstance(office.both(office.clerk.form(YES)), dict) and school.shows_marks()
-    revoke_since(school, "deputy", school.node.sequencer.state.size)
+    school.take(school.agency.revoke("deputy", Place(1, school.node.sequencer.state.size)))
     assert not school.shows_marks()
     office.later(hours=1)
     assert not school.shows_marks()
 
 
 def test_what_a_thief_called_misfiled_is_destroyed_by_nobody(office: Office, school: School) -> None:
-    """A colleague who confirms it would be the only honest one of two."""
+    """The confirming colleague would be the only honest person of the two."""
     hidden = record(number=6, supersedes=ANNA[2].hash, period=ANNA[2].period, reason_code="misfiled")
-    take(school.node, school.agency, school.agency.entry([hidden], number=6))
-    revoke_since(school, "clerk", 0)
+    school.enter(hidden, number=6)
+    school.take(school.agency.revoke("clerk", Place(1, 0)))
     assert "stolen key" in str(office.deputy.ask("confirm", request=hidden.hash))
     assert school.node.bodies.state(ANNA[2].hash) == "held"
 
@@ -648,7 +515,7 @@ def test_what_a_thief_called_misfiled_is_destroyed_by_nobody(office: Office, sch
 def test_a_slip_ends_with_the_registrar_whose_grant_it_rests_on(
     office: Office, school: School, *, elsewhere: bool
 ) -> None:
-    """Though the printer has a good grant for another school."""
+    """A valid grant of the printer for another school does not save the slip."""
     agency, node = school.agency, school.node
     if elsewhere:
         take(node, agency, agency.grant("accomplice", unit="school-2"))
@@ -670,9 +537,7 @@ def test_a_slip_ends_with_the_registrar_whose_grant_it_rests_on(
 
 def test_a_form_at_another_school_neither_blocks_nor_tells(office: Office, school: School) -> None:
     """A court's paper about a child who was moved lies at both schools."""
-    take(
-        school.node, school.agency, school.agency.entry(records_of("kim", school="school-2"), by="elsewhere")
-    )
+    school.take(school.agency.entry(records_of("kim", school="school-2"), by="elsewhere"))
     assert isinstance(office.clerk.form(NO, "a court's"), dict)
     assert isinstance(office.elsewhere.form(NO, "a court's", subject=portfolio_of("kim", "school-2")), dict)
 
@@ -680,10 +545,10 @@ def test_a_form_at_another_school_neither_blocks_nor_tells(office: Office, schoo
 def test_a_family_hears_of_no_other_school_where_its_clerk_works(
     office: Office, school: School, parent: Parent
 ) -> None:
-    """Neither beside a look nor beside a record: the other parent would learn where to search."""
-    take(school.node, school.agency, school.agency.grant("elsewhere"))
+    """Otherwise a parent would learn where to search for a child who was moved."""
+    school.take(school.agency.grant("elsewhere"))
     written = mark("anna", "physics", number=7)
-    take(school.node, school.agency, school.agency.entry([written], by="elsewhere", number=17))
+    school.enter(written, by="elsewhere", number=17)
     assert isinstance(office.elsewhere.check(*ANNA), list)
     seen = parent.see()
     assert [look["unit"] for look in seen["looks"]] == ["school-1"]
@@ -691,30 +556,29 @@ def test_a_family_hears_of_no_other_school_where_its_clerk_works(
 
 
 def test_an_office_hears_neither_when_a_child_came_nor_when_it_left(office: Office, school: School) -> None:
-    """It knows the portfolio's name, and may add results of its own."""
-    take(school.node, school.agency, school.agency.grant("examiner", unit="exams", is_office=True))
+    school.take(school.agency.grant("examiner", unit="exams", is_office=True))
     day = {"date": "2026-09-03", "from_org": "school-1", "exit_type": "transferred"}
-    take(school.node, school.agency, school.agency.entry([record("transfer", **day)], number=90))
+    school.enter(record("transfer", **day), number=90)
     early = {"event_code": "vsosh", "level": "school", "status": "winner", "date": "2024-05-01"}
     award = record("contest_award", office="exams", period="2023/2024", **early)
-    take(school.node, school.agency, school.agency.entry([award], by="examiner", number=91))
+    school.enter(award, by="examiner", number=91)
     enrolled = school.agency.entry([record("enrolment", office="exams", number=9)], by="examiner", number=92)
-    [answer] = routes.answer_submissions(school.node, [school.agency.seal(enrolled)], HOUR)
+    [answer] = school.submit(enrolled)
     assert answer.status == 403 and b"2026-09-03" not in answer.body
 
 
 def test_nobody_finds_a_mark_by_posting_all_without_a_trace(
     office: Office, school: School, parent: Parent
 ) -> None:
-    """Whoever has no right to marks learns nothing; of a colleague who has it the family sees that."""
+    """Staff without the right to marks learn nothing, and the family sees the guesses of a teacher."""
     coach = {"role": "coach", "kinds": ("sport_award",)}
     auditor, teacher = {"role": "auditor"}, {"role": "subject_teacher"}
     found = {}
     for name, scope in {"coach": coach, "auditor": auditor, "teacher": teacher}.items():
-        take(school.node, school.agency, school.agency.grant(name, **scope))
+        school.take(school.agency.grant(name, **scope))
         guesses = [mark("anna", number=at, value=value) for at, value in enumerate("345", start=20)]
         posted = [school.agency.entry([guess], by=name, number=at) for at, guess in enumerate(guesses, 400)]
-        answers = routes.answer_submissions(school.node, [school.agency.seal(one) for one in posted], HOUR)
+        answers = school.submit(*posted)
         found[name] = [b"already recorded" in answer.body for answer in answers]
         assert len(parent.see()["looks"]) == (name == "teacher")
     nothing = [False] * 3
@@ -724,22 +588,16 @@ def test_nobody_finds_a_mark_by_posting_all_without_a_trace(
 def test_a_share_ends_on_the_day_on_which_its_slip_is_ended(
     office: Office, school: School, parent: Parent
 ) -> None:
-    """The other parent and the other agency read that day."""
     father = school.print_slip("anna", "father", by_two=True)
     assert father.open() == {"opened": ""} and isinstance(father.ask("allow", **SHARED), dict)
-    found = office.clerk.ask("family", subject=ANNA[0].subject)
-    assert isinstance(found, dict)
-    number = number_of(slip_key(father.seed).public_key)
-    [slip] = [slip["record"] for slip in found["slips"] if slip["number"] == number]
-    ended = office.clerk.ask("end_slip", subject=ANNA[0].subject, record=slip, reason="court")
-    assert isinstance(ended, dict)
+    end_slip(school, key_record(school, father))
     assert [share["ended"] for share in parent.see()["shares"]] == ["2026-09-04"]
 
 
 def test_who_left_a_school_hears_no_more_what_its_families_dispute(
     office: Office, school: School, parent: Parent
 ) -> None:
-    """A teacher works at another school now, with the same key."""
+    """The teacher works at another school now, with the same key."""
     agency, node, own = school.agency, school.node, mark("anna", "physics", number=5)
     opening = agency.scope_opening("teacher")
     mine, scope = key("district teacher").public_key, scope_commitment(opening)
@@ -757,7 +615,7 @@ def test_who_left_a_school_hears_no_more_what_its_families_dispute(
 
 
 def test_who_may_not_read_marks_hears_nothing_of_them(school: School, parent: Parent) -> None:
-    """The entries' names are public: a coach could ask about all, and learn which mark is right."""
+    """Entry ids are public, so a coach could ask about all entries and learn the right marks."""
     agency, node, own = school.agency, school.node, mark("anna", "physics", number=5)
     entry = agency.entry([own], number=5)
     take(
@@ -777,36 +635,25 @@ def test_who_may_not_read_marks_hears_nothing_of_them(school: School, parent: Pa
 
 
 def test_a_request_of_no_known_form_stops_no_reading(school: School) -> None:
-    """An era can bring it from another branch, and where a key was stolen each record is looked at."""
-    revoke_since(school, "clerk", 0)
-    strange = make_record(
-        subject=ANNA[0].subject,
-        kind="request",
-        period=ANNA[0].period,
-        fields={},
-        basis=ANNA[0].basis,
-        salts=(bytes(16), bytes(16)),
-        request={"raw": b"", "signature": b""},
-    )
+    """An era can bring such a request from another branch."""
+    school.take(school.agency.revoke("clerk", Place(1, 0)))
+    strange = odd_record("request", {}, period=ANNA[0].period, request={"raw": b"", "signature": b""})
     assert school.node.sequencer.stolen_among([strange]) == frozenset()
 
 
 def test_a_stolen_key_voids_what_it_signed_on_a_branch_that_the_log_lacks(school: School) -> None:
-    """A slip of a pupil of age ends the parents' slips, also from there: nobody may open it."""
+    """The thief's slip for an adult pupil would end the parents' slips."""
     slip = {"subject": ANNA[0].subject, "key": seed("a thief's"), "holder": "pupil", "scope": "full"}
-    strange = make_record(
-        subject=ANNA[0].subject,
-        kind=KEY_KIND,
-        period=ANNA[0].period,
-        fields={
+    strange = odd_record(
+        KEY_KIND,
+        {
             "key": seed("a thief's").hex(),
             "holder": "pupil",
             "scope": "full",
             "made_by": "agency",
             "who": "0f" * 32,
         },
-        basis=ANNA[0].basis,
-        salts=(bytes(16), bytes(16)),
+        period=ANNA[0].period,
         request=request_value(asked_by(key("district clerk"), "slip", slip)),
     )
     tags = seed("a subject")[:8], seed("an identity")[:8]
@@ -814,5 +661,5 @@ def test_a_stolen_key_voids_what_it_signed_on_a_branch_that_the_log_lacks(school
     entry = StoredEntry(entry_id=seed("rejected"), place=Place(1, 900), records=[body])
     with school.node.requests.release.database.transaction():
         school.node.bodies.put([entry])
-    revoke_since(school, "clerk", 0)
+    school.take(school.agency.revoke("clerk", Place(1, 0)))
     assert school.node.sequencer.stolen_among([strange]) == {strange.hash}

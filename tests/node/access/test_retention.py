@@ -1,4 +1,4 @@
-"""Nothing is kept beyond its last day, and nothing is lost before it."""
+"""A node keeps each record until its last day, and no longer."""
 
 from __future__ import annotations
 
@@ -7,11 +7,9 @@ from datetime import date
 import pytest
 
 from node.access import retention
-from tests.node.access.test_families import ANNA, HOUR_MS, MS_PER_DAY, Parent, School
-from tests.node.access.test_families import parent as parent
-from tests.node.access.test_families import school as school
 from tests.support.agencies import mark
-from tests.support.staff_requests import NOW_MS, take
+from tests.support.school import ANNA, Parent, School
+from tests.support.staff_requests import HOUR_MS, MS_PER_DAY, NOW_MS
 
 
 def last_day_ms(parent: Parent) -> int:
@@ -24,7 +22,7 @@ def last_day_ms(parent: Parent) -> int:
 def test_a_record_is_destroyed_after_the_day_that_the_family_is_told(
     school: School, parent: Parent, monkeypatch: pytest.MonkeyPatch, at_once: int
 ) -> None:
-    """And no list brings it back; what a law keeps for longer stays. However little is done in an hour."""
+    """No list brings the record back, and records that a law keeps for longer stay."""
     monkeypatch.setattr(retention, "AT_ONCE_MAX", at_once)
     last = last_day_ms(parent)
     school.node.enter_journal(last)
@@ -35,11 +33,11 @@ def test_a_record_is_destroyed_after_the_day_that_the_family_is_told(
     assert states == ["held", "held", "erased"]
     again = school.agency.entry([mark("anna", number=5)], number=5)
     with pytest.raises(Exception, match="no longer kept"):
-        take(school.node, school.agency, again, hour=last // HOUR_MS + 60)
+        school.take(again, hour=last // HOUR_MS + 60)
 
 
 def test_a_clock_that_jumps_ahead_empties_no_node(school: School, parent: Parent) -> None:
-    """The schedule follows by a day an hour: time to set the clock right."""
+    """The schedule advances by at most a day each hour, which leaves time to set the clock right."""
     last = last_day_ms(parent)
     school.node.enter_journal(NOW_MS + HOUR_MS)
     for hour in range(3):

@@ -1,4 +1,4 @@
-"""What a family shows another agency: by number, for one purpose, until it ends; and who keeps notes."""
+"""Shares: a family shows records to another agency by a number, for a purpose, until the share ends."""
 
 from __future__ import annotations
 
@@ -12,7 +12,6 @@ import pytest
 
 from ledger import codec
 from ledger.crypto import SigningKey
-from ledger.governance.events import Revoke, format_governance
 from ledger.records.slip import share_mark, share_of
 from node.protocol.messages import ProblemDocument
 from node.protocol.signed_request import (
@@ -23,11 +22,10 @@ from node.protocol.signed_request import (
     ask_scopes,
     format_request,
 )
-from node.protocol.submission import Submission
-from tests.node.access.test_families import HOUR_MS, MS_PER_DAY, Parent, School
 from tests.support.agencies import Agency, mark
 from tests.support.memory_ledger import key
-from tests.support.staff_requests import NOW_MS, Person, take
+from tests.support.school import Parent, School, opened
+from tests.support.staff_requests import HOUR_MS, MS_PER_DAY, NOW_MS, Person, take
 from tests.support.witness_nodes import Ledger, ledger
 
 NUMBER, OTHER = "1234567890123452", "0000000000000000"
@@ -61,7 +59,7 @@ class Visitor(Person):
 
 
 @dataclass
-class Region:
+class SharingLedger:
     """A school's node and those of two more agencies, which it mirrors."""
 
     ledger: Ledger
@@ -85,19 +83,18 @@ class Region:
 
 
 @pytest.fixture
-def region(tmp_path: Path) -> Iterator[Region]:
+def region(tmp_path: Path) -> Iterator[SharingLedger]:
     with ledger(tmp_path) as made:
         school = School(made.agencies["district"], made.nodes["district"])
-        take(school.node, school.agency, school.agency.grant("clerk"))
-        take(school.node, school.agency, school.agency.enrol("anna"), school.agency.enrol("boris"))
+        school.take(school.agency.grant("clerk"))
+        school.take(school.agency.enrol("anna"), school.agency.enrol("boris"))
         assert school.node.enter_journal(NOW_MS) is None
-        parent = school.print_slip("anna")
-        assert parent.open() == {"opened": ""}
-        yield Region(made, school, parent)
+        parent = opened(school.print_slip("anna"))
+        yield SharingLedger(made, school, parent)
 
 
-def test_the_recipient_sees_what_the_family_named_and_the_family_sees_that(region: Region) -> None:
-    """At once and after the hour's entry; with nothing by which two agencies could match a child."""
+def test_the_recipient_sees_what_the_family_named_and_the_family_sees_that(region: SharingLedger) -> None:
+    """The answer contains nothing by which two agencies could match a child."""
     clerk, consent = region.visitor(), region.allow()
     for hour in (0, 1):
         answer = clerk.ask()
@@ -112,8 +109,8 @@ def test_the_recipient_sees_what_the_family_named_and_the_family_sees_that(regio
         assert region.school.node.enter_journal(NOW_MS + (hour + 1) * HOUR_MS).kept_back == 0
 
 
-def test_numbers_that_are_not_for_the_asker_have_one_answer(region: Region) -> None:
-    """Unknown, another agency's, another role's; of those that exist the family hears."""
+def test_numbers_that_are_not_for_the_asker_have_one_answer(region: SharingLedger) -> None:
+    """Unknown and foreign numbers get the same refusal, and the family hears of existing numbers."""
     region.allow()
     clerk, stranger = region.visitor(), region.visitor("centre")
     assert clerk.ask(OTHER) == stranger.ask() == "node.unreadable"
@@ -124,8 +121,7 @@ def test_numbers_that_are_not_for_the_asker_have_one_answer(region: Region) -> N
 
 
 @pytest.mark.slow
-def test_a_role_that_the_list_does_not_name_for_the_purpose_sees_nothing(region: Region) -> None:
-    """A consent opens no kind to whoever may not read it for that purpose."""
+def test_a_role_that_the_list_does_not_name_for_the_purpose_sees_nothing(region: SharingLedger) -> None:
     region.allow()
     answer = region.visitor(name="coach", role="coach").ask()
     assert isinstance(answer, dict) and answer["records"] == []
@@ -133,8 +129,8 @@ def test_a_role_that_the_list_does_not_name_for_the_purpose_sees_nothing(region:
 
 
 @pytest.mark.slow
-def test_no_other_no_of_the_family_ends_by_sharing(region: Region) -> None:
-    """Whichever came first: a restriction, an erasure, an objection."""
+def test_no_other_no_of_the_family_ends_by_sharing(region: SharingLedger) -> None:
+    """Restrictions, erasures and objections hold, whether they came before or after the share."""
     clerk, parent = region.visitor(), region.parent
     region.allow()
     for act, arguments in {
@@ -156,8 +152,8 @@ def test_no_other_no_of_the_family_ends_by_sharing(region: Region) -> None:
 
 
 @pytest.mark.slow
-def test_a_withdrawn_number_is_dead_and_whoever_saw_something_destroys_notes(region: Region) -> None:
-    """The family sees who has not said so; whoever saw nothing does not hear of the consent."""
+def test_a_withdrawn_number_is_dead_and_whoever_saw_something_destroys_notes(region: SharingLedger) -> None:
+    """The family sees who still keeps notes, and staff who saw nothing learn nothing of the consent."""
     clerk, late, parent = region.visitor(), region.visitor(name="late"), region.parent
     consent = region.allow()
     assert isinstance(clerk.ask(), dict)
@@ -176,8 +172,7 @@ def test_a_withdrawn_number_is_dead_and_whoever_saw_something_destroys_notes(reg
 
 
 @pytest.mark.slow
-def test_a_consent_ends_on_its_last_day(region: Region) -> None:
-    """By the node's clock; a year at most."""
+def test_a_consent_ends_on_its_last_day(region: SharingLedger) -> None:
     clerk = region.visitor()
     region.allow(until="2026-09-10")
     assert isinstance(clerk.ask(), dict)
@@ -188,11 +183,10 @@ def test_a_consent_ends_on_its_last_day(region: Region) -> None:
 
 
 @pytest.mark.slow
-def test_a_number_leads_to_one_child(region: Region) -> None:
-    """Another family that drew the same is asked to draw again."""
+def test_a_number_leads_to_one_child(region: SharingLedger) -> None:
+    """A second family that draws the same number must draw again."""
     region.allow()
-    other = region.school.print_slip("boris")
-    assert other.open() == {"opened": ""}
+    other = opened(region.school.print_slip("boris"))
     share = share_of(NUMBER, region.school.agency.world.ledger_id, "district")
     terms = TERMS | {"kinds": ["subject_result"], "share": share_mark(share)}
     for hour in (1, 2):
@@ -200,8 +194,7 @@ def test_a_number_leads_to_one_child(region: Region) -> None:
         assert region.school.node.enter_journal(NOW_MS + hour * HOUR_MS).kept_back == 0
 
 
-def test_staff_learn_from_their_own_node_what_to_show_elsewhere(region: Region) -> None:
-    """The openings of their own grants, and of no others."""
+def test_staff_learn_from_their_own_node_what_to_show_elsewhere(region: SharingLedger) -> None:
     agency = region.school.agency
     take(region.school.node, agency, agency.grant("other"))
     scopes = Person(agency, region.school.node).run(ask_scopes(Person(agency, region.school.node).asker()))
@@ -209,20 +202,18 @@ def test_staff_learn_from_their_own_node_what_to_show_elsewhere(region: Region) 
 
 
 @pytest.mark.slow
-def test_a_revoked_key_asks_in_vain(region: Region) -> None:
-    """As soon as the family's node has heard of it."""
+def test_a_revoked_key_asks_in_vain(region: SharingLedger) -> None:
     region.allow()
     clerk, home = region.visitor(), region.ledger.agencies["sport"]
     assert isinstance(clerk.ask(), dict)
-    revoked = format_governance(Revoke(key=clerk.signer.public_key, suspect_from=None))
-    region.ledger.append("sport", Submission(entry=home.public([revoked])))
+    region.ledger.append("sport", home.revoke())
     region.ledger.mirror("district", "sport")
     assert clerk.ask() == "author.revoked"
 
 
 @pytest.mark.slow
-def test_whoever_destroys_notes_before_the_end_and_looks_again_has_notes(region: Region) -> None:
-    """Else all would say so after the first look, and no family would ever hear of notes."""
+def test_whoever_destroys_notes_before_the_end_and_looks_again_has_notes(region: SharingLedger) -> None:
+    """Otherwise all staff would report the destruction after the first look."""
     clerk, consent = region.visitor(), region.allow()
     assert isinstance(clerk.ask(), dict)
     assert clerk.ask(word="destroyed") == {"ended": ""}
@@ -232,8 +223,8 @@ def test_whoever_destroys_notes_before_the_end_and_looks_again_has_notes(region:
 
 
 @pytest.mark.slow
-def test_who_destroys_the_notes_of_two_numbers_at_once_keeps_none(region: Region) -> None:
-    """The second word within an hour is about another number, and no repetition."""
+def test_who_destroys_the_notes_of_two_numbers_at_once_keeps_none(region: SharingLedger) -> None:
+    """The second report within an hour is about another number, so the report is no repetition."""
     clerk, numbers = region.visitor(), (NUMBER, OTHER)
     for number in numbers:
         consent = region.allow(number)
@@ -245,16 +236,15 @@ def test_who_destroys_the_notes_of_two_numbers_at_once_keeps_none(region: Region
 
 
 @pytest.mark.slow
-def test_nobody_elsewhere_fills_a_childs_page_by_looking(region: Region) -> None:
-    """The same look within an hour is told once, so that what else happened is not lost among thousands."""
+def test_nobody_elsewhere_fills_a_childs_page_by_looking(region: SharingLedger) -> None:
+    """Equal looks within an hour are recorded once, so that they hide no other looks."""
     clerk, _ = region.visitor(), region.allow()
     assert all("records" in clerk.ask() for _ in range(3))
     assert len(region.parent.see()["looks"]) == 1
 
 
 @pytest.mark.slow
-def test_an_exam_that_no_family_can_erase_can_be_shared(region: Region) -> None:
-    """Who had marks erased applies with the exam that stayed."""
+def test_an_exam_that_no_family_can_erase_can_be_shared(region: SharingLedger) -> None:
     school, agency = region.school, region.school.agency
     take(school.node, agency, agency.grant("examiner", unit="exams", role="examiner", is_office=True))
     terms = {"term": "year", "result_type": "exam_ege", "scale": "pt100", "value": "87"}
@@ -267,31 +257,31 @@ def test_an_exam_that_no_family_can_erase_can_be_shared(region: Region) -> None:
 
 
 @pytest.mark.slow
-def test_a_disputed_mark_that_is_recorded_again_is_still_disputed(region: Region) -> None:
-    """Until the school corrects it to what the family has named."""
+def test_a_disputed_mark_that_is_recorded_again_is_still_disputed(region: SharingLedger) -> None:
+    """The dispute ends only when the school records the value that the family named."""
     clerk, _, school = region.visitor(), region.allow(), region.school
     assert isinstance(region.parent.ask("dispute", record=MARK.hash, reason="wrong_fact", right="3"), dict)
     again = mark("anna", number=5, supersedes=MARK.hash)
-    take(school.node, school.agency, school.agency.entry([again], number=5))
+    school.enter(again, number=5)
     answer = clerk.ask()
     assert isinstance(answer, dict) and answer["records"] == []
     other = mark("anna", number=6, supersedes=again.hash, value="3")
-    take(school.node, school.agency, school.agency.entry([other], number=6))
+    school.enter(other, number=6)
     answer = clerk.ask()
     assert isinstance(answer, dict) and [one["fields"]["value"] for one in answer["records"]] == ["3"]
 
 
 @pytest.mark.slow
-def test_no_agency_makes_its_staff_a_guardian(region: Region) -> None:
-    """Families' roles read what no office does; another agency may write them into its own grants."""
+def test_no_agency_makes_its_staff_a_guardian(region: SharingLedger) -> None:
+    """Another agency can write a family's role into its own grants."""
     region.allow(kinds=["enrolment"], purpose="portfolio")
     answer = region.visitor(name="false parent", role="guardian").ask()
     assert isinstance(answer, dict) and answer["records"] == []
 
 
 @pytest.mark.slow
-def test_a_no_that_was_lost_with_keys_is_no_yes(region: Region) -> None:
-    """An older copy of ``keys.db`` opens the consent, and not what ended it."""
+def test_a_no_that_was_lost_with_keys_is_no_yes(region: SharingLedger) -> None:
+    """An older ``keys.db`` opens the consent, but not the withdrawal of the consent."""
     clerk, consent, school = region.visitor(), region.allow(), region.school
     assert school.node.enter_journal(NOW_MS + HOUR_MS).kept_back == 0
     keys = school.agency.log_path.with_name("keys.db")
@@ -309,8 +299,7 @@ def test_a_no_that_was_lost_with_keys_is_no_yes(region: Region) -> None:
 
 
 @pytest.mark.slow
-def test_nobody_on_the_way_sees_by_its_length_what_a_query_finds(region: Region) -> None:
-    """Whether something is shown, how much, or that it has ended."""
+def test_nobody_on_the_way_sees_by_its_length_what_a_query_finds(region: SharingLedger) -> None:
     clerk, consent = region.visitor(), region.allow()
     assert clerk.home is not None
     share = share_of(NUMBER, region.school.agency.world.ledger_id, "district")
@@ -323,8 +312,8 @@ def test_nobody_on_the_way_sees_by_its_length_what_a_query_finds(region: Region)
 
 
 @pytest.mark.slow
-def test_whoever_reads_a_consent_cannot_ask_by_it(region: Region) -> None:
-    """A clerk of the school may read it, and has a friend in the other office."""
+def test_whoever_reads_a_consent_cannot_ask_by_it(region: SharingLedger) -> None:
+    """A clerk of the school may read the consent, and may have a friend at the other agency."""
     consent = region.school.node.requests.release.journal.pending
     clerk, name = region.visitor(), region.allow()
     [given] = [one for one in consent() if one.hash == name]

@@ -1,16 +1,14 @@
-"""Awards for wallets: only the family's own, and only what may be shown to anybody."""
+"""Awards for wallets: a node signs only the family's own records, and only of open kinds."""
 
 from __future__ import annotations
 
 import json
 
 from node.api.awards import Awards
-from tests.node.access.test_families import ANNA, BORIS, HOUR_MS, Parent, School, opened
-from tests.node.access.test_families import parent as parent
-from tests.node.access.test_families import school as school
 from tests.support.agencies import mark
 from tests.support.memory_ledger import HOUR
-from tests.support.staff_requests import NOW_MS, take
+from tests.support.school import ANNA, BORIS, Parent, School, opened
+from tests.support.staff_requests import HOUR_MS, NOW_MS
 
 
 def place_of(parent: Parent, record: bytes) -> str:
@@ -23,7 +21,7 @@ def place_of(parent: Parent, record: bytes) -> str:
 
 
 def test_nobody_has_an_award_signed_that_is_not_the_familys_to_show(school: School, parent: Parent) -> None:
-    """Another child's record, a kind that is not open, a disputed mark; a slip that does not decide."""
+    """Foreign records, closed kinds, disputed marks and slips that only see are all refused."""
     for wrong in (BORIS[2].hash, ANNA[1].hash, bytes(32)):
         assert parent.ask("award", record=wrong, lang="en") == "node.unreadable"
     child = opened(school.print_slip("anna", "child", by_two=True, scope="see_only"))
@@ -33,7 +31,7 @@ def test_nobody_has_an_award_signed_that_is_not_the_familys_to_show(school: Scho
 
 
 def test_a_stranger_who_asks_for_an_award_writes_nothing(school: School, parent: Parent) -> None:
-    """Not even a nonce: else anybody could fill the disk of a node."""
+    """Otherwise anybody could fill the node's disk with nonces."""
     database = school.node.requests.release.database
     nonces = database.rows("SELECT count(*) FROM nonce")
     stranger = Parent(school.agency, school.node, seed=bytes(16))
@@ -42,11 +40,10 @@ def test_a_stranger_who_asks_for_an_award_writes_nothing(school: School, parent:
 
 
 def test_an_award_has_one_place_until_its_record_ends(school: School, parent: Parent) -> None:
-    """Asked for twice, it ends in both files."""
     place = place_of(parent, ANNA[2].hash)
     assert place_of(parent, ANNA[2].hash) == place
     corrected = mark("anna", number=5, supersedes=ANNA[2].hash, value="4")
-    take(school.node, school.agency, school.agency.entry([corrected], number=5))
+    school.enter(corrected, number=5)
     awards: Awards = school.node.requests.awards
     database = school.node.requests.release.database
     for hour in range(24):

@@ -1,4 +1,4 @@
-"""A node over real sockets: its routes, its end, and peers that mean it ill."""
+"""A node over real sockets: routes, shutdown, and hostile peers."""
 
 from __future__ import annotations
 
@@ -27,18 +27,29 @@ from node.protocol.upload import STRANGER_BYTES_MAX
 from node.rate_limits import STRANGER_BYTES
 from node.web.page import security_headers
 from tests.node.api.test_server import flood
-from tests.support.agencies import REPOSITORY, Agency, Nodes, RunningNode, found_agencies, post, wait_for
+from tests.support.agencies import (
+    REPOSITORY,
+    Agency,
+    Nodes,
+    RunningNode,
+    ServedNode,
+    found_agencies,
+    post,
+    wait_for,
+)
 
 AGENCIES = ("district", "sport", "centre")
 
 
-def ask(agency: Agency, path: str, method: str = "GET", **headers: str) -> http.client.HTTPResponse:
+def ask(
+    agency: Agency, path: str, method: str = "GET", body: bytes | None = None, **headers: str
+) -> http.client.HTTPResponse:
     """One plain request, with the whole answer read into ``data``."""
     connection = http.client.HTTPConnection("127.0.0.1", agency.port, timeout=30)
     try:
-        connection.request(method, path, headers=headers)
+        connection.request(method, path, body, headers=headers)
         answer = connection.getresponse()
-        answer.data = answer.read()  # type: ignore[attr-defined]
+        answer.data = answer.read()
         return answer
     finally:
         connection.close()
@@ -46,17 +57,17 @@ def ask(agency: Agency, path: str, method: str = "GET", **headers: str) -> http.
 
 def _problem(answer: http.client.HTTPResponse) -> dict[str, Any]:
     assert answer.headers["Content-Type"] == "application/problem+json"
-    value: dict[str, Any] = json.loads(answer.data)  # type: ignore[attr-defined]
+    value: dict[str, Any] = json.loads(answer.data)
     assert value["status"] == answer.status and value["type"] == f"urn:pledger:{value['code']}"
     return value
 
 
 @pytest.fixture(scope="module")
-def served(tmp_path_factory: pytest.TempPathFactory) -> Iterator[RunningNode]:
+def served(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ServedNode]:
     """A node that is only asked, the same for many tests."""
     nodes = Nodes()
     try:
-        yield _with_an_entry(tmp_path_factory.mktemp("served"), nodes)
+        yield _with_an_entry(tmp_path_factory.mktemp("served"), nodes.serve)
     finally:
         nodes.end()
 
@@ -64,13 +75,13 @@ def served(tmp_path_factory: pytest.TempPathFactory) -> Iterator[RunningNode]:
 @pytest.fixture
 def running(tmp_path: Path, nodes: Nodes) -> RunningNode:
     """A node of a test's own."""
-    return _with_an_entry(tmp_path, nodes)
+    return _with_an_entry(tmp_path, nodes.start)
 
 
-def _with_an_entry(folder: Path, nodes: Nodes) -> RunningNode:
+def _with_an_entry(folder: Path, start: Callable[[Agency], Any]) -> Any:
     """A ledger of one, with a grant and an entry, published."""
     agency = found_agencies(folder)["district"]
-    node = nodes.start(agency)
+    node = start(agency)
     with HttpClient(agency.url) as client:
         for step in (agency.grant(), agency.enrol("anna")):
             assert isinstance(post(client, agency, step), bytes)
@@ -78,8 +89,7 @@ def _with_an_entry(folder: Path, nodes: Nodes) -> RunningNode:
     return node
 
 
-def test_every_route_answers_over_a_real_socket(served: RunningNode) -> None:
-    """Status, content type and what may be cached, route by route."""
+def test_every_route_answers_over_a_real_socket(served: ServedNode) -> None:
     base = f"/{served.agency.origin.path}"
     entry_id = served.agency.enrol("anna").entry.header.entry_id.hex()
     for path, kind, cache in (
@@ -101,12 +111,12 @@ def test_every_route_answers_over_a_real_socket(served: RunningNode) -> None:
         found = (answer.status, answer.headers["Content-Type"], answer.headers["Cache-Control"])
         assert found == (200, kind, cache), path
         head = ask(served.agency, path, "HEAD")
-        assert (head.status, head.data) == (200, b"")  # type: ignore[attr-defined]
+        assert (head.status, head.data) == (200, b"")
         lengths = {one.headers["Content-Length"] for one in (answer, head)}
-        assert lengths == {str(len(answer.data))}, path  # type: ignore[attr-defined]
+        assert lengths == {str(len(answer.data))}, path
     assert security_headers("/family").items() <= dict(ask(served.agency, "/family").headers).items()
-    head_list = decode_head_list(ask(served.agency, "/v1/heads").data)  # type: ignore[attr-defined]
-    status = json.loads(ask(served.agency, "/v1/status").data)  # type: ignore[attr-defined]
+    head_list = decode_head_list(ask(served.agency, "/v1/heads").data)
+    status = json.loads(ask(served.agency, "/v1/status").data)
     assert [row.size for row in head_list.rows] == [3]
     assert (status["agency"], status["size"], status["is_sequencing"]) == ("district", 3, True)
 
@@ -139,15 +149,14 @@ def test_every_route_answers_over_a_real_socket(served: RunningNode) -> None:
         "/" + "x" * 4000,
     ],
 )
-def test_a_path_that_is_nothing_is_not_found(served: RunningNode, path: str) -> None:
-    """A problem document, whatever was asked; nothing outside the grammar is ever read."""
+def test_an_unknown_path_gets_404_with_a_problem_document(served: ServedNode, path: str) -> None:
     answer = ask(served.agency, path)
     assert answer.status == 404
     assert _problem(answer)["code"] in ("node.path", "node.entry")
 
 
-def test_bytes_that_are_no_text_in_a_request_do_no_harm(served: RunningNode) -> None:
-    """Sent as they are, past every client library: an answer below 500, and the node serves on."""
+def test_bytes_that_are_no_text_in_a_request_do_no_harm(served: ServedNode) -> None:
+    """The bytes go past every client library, and the node serves on."""
     for line in (
         b"GET /\xff\xfe HTTP/1.1",
         b"GET /\xed\xa0\x80 HTTP/1.1",
@@ -174,25 +183,25 @@ def test_bytes_that_are_no_text_in_a_request_do_no_harm(served: RunningNode) -> 
     ],
 )
 def test_another_method_is_refused_and_the_right_one_named(
-    served: RunningNode, method: str, path: str, allow: str
+    served: ServedNode, method: str, path: str, allow: str
 ) -> None:
-    """405 with Allow, as RFC 9110 wants it."""
+    """RFC 9110 requires the Allow header with 405."""
     answer = ask(served.agency, path, method)
     assert (answer.status, answer.headers["Allow"]) == (405, allow)
     assert _problem(answer)["code"] == "node.method"
 
 
-def test_a_range_gives_the_rest_of_a_file(served: RunningNode) -> None:
-    """From any offset; other forms are answered whole, one beyond the end is 416."""
+def test_a_range_gives_the_rest_of_a_file(served: ServedNode) -> None:
+    """Other forms of range get the whole file, and a range beyond the end gets 416."""
     path = f"/{served.agency.origin.path}/tile/entries/000.p/3"
-    whole = ask(served.agency, path).data  # type: ignore[attr-defined]
+    whole = ask(served.agency, path).data
     for offset in (1, 100, len(whole) - 1):
         answer = ask(served.agency, path, Range=f"bytes={offset}-")
-        assert (answer.status, answer.data) == (206, whole[offset:])  # type: ignore[attr-defined]
+        assert (answer.status, answer.data) == (206, whole[offset:])
         assert answer.headers["Content-Range"] == f"bytes {offset}-{len(whole) - 1}/{len(whole)}"
     for other in ("bytes=0-", "bytes=5-9", "bytes=-5", "bytes=1-,3-", "lines=1-", "bytes=x-", "bytes=²-"):
         answer = ask(served.agency, path, Range=other.encode().decode("latin-1"))
-        assert (answer.status, answer.data) == (200, whole), other  # type: ignore[attr-defined]
+        assert (answer.status, answer.data) == (200, whole), other
     for offset in (len(whole), len(whole) + 1, 999_999_999_999):
         answer = ask(served.agency, path, Range=f"bytes={offset}-")
         assert answer.status == 416 and _problem(answer)["code"] == "node.range"
@@ -201,7 +210,6 @@ def test_a_range_gives_the_rest_of_a_file(served: RunningNode) -> None:
 
 @pytest.mark.slow
 def test_sigterm_while_appends_are_under_way_loses_no_receipt(running: RunningNode, nodes: Nodes) -> None:
-    """Whoever was answered has a receipt that stays; the node ends by itself with exit code 0."""
     agency, receipts, others = running.agency, {}, []
     appended = threading.Event()
 
@@ -238,7 +246,7 @@ def test_sigterm_while_appends_are_under_way_loses_no_receipt(running: RunningNo
 
 @pytest.mark.slow
 def test_the_container_s_health_is_asked_where_the_node_listens(running: RunningNode) -> None:
-    """By default that is the host of its --url: in a container, not 127.0.0.1, and here not port 8700."""
+    """A node in a container listens neither at 127.0.0.1 nor always at port 8700."""
     dockerfile = (REPOSITORY / "docker" / "Dockerfile").read_text().replace("\\\n", "")
     _, _, words = next(line for line in dockerfile.splitlines() if "HEALTHCHECK" in line).partition("CMD ")
     command = [sys.executable, *json.loads(words)[1:]]
@@ -249,14 +257,12 @@ def test_the_container_s_health_is_asked_where_the_node_listens(running: Running
 
 @pytest.mark.slow
 def test_sigint_ends_a_node_as_well(running: RunningNode) -> None:
-    """Ctrl-C in a terminal is no crash."""
     running.process.send_signal(signal.SIGINT)
     assert running.process.wait(30) == 0
 
 
 @pytest.mark.slow
 def test_a_client_that_sends_half_a_request_does_not_keep_a_node_from_ending(running: RunningNode) -> None:
-    """Open connections are closed when the node ends."""
     with socket.create_connection(("127.0.0.1", running.agency.port), timeout=30) as connection:
         connection.sendall(b"POST /v1/entries HTTP/1.1\r\nHost: x\r\nContent-Length: 1000\r\n\r\nhalf")
         assert ask(running.agency, "/healthz").status == 200
@@ -267,10 +273,8 @@ def test_a_client_that_sends_half_a_request_does_not_keep_a_node_from_ending(run
 def test_a_node_without_addresses_of_the_others_serves_and_says_what_it_waits_for(
     tmp_path: Path, nodes: Nodes
 ) -> None:
-    """It does not end by itself, and does not sequence either."""
     agency = found_agencies(tmp_path, AGENCIES)["district"]
-    toml = agency.directory / "node.toml"
-    toml.write_text(toml.read_text().split("[peers]")[0])
+    agency.set_peers()
     node = nodes.start(agency)
     with HttpClient(agency.url) as client:
         problem = post(client, agency, agency.grant())
@@ -347,12 +351,10 @@ ILL: dict[str, Callable[[BaseHTTPRequestHandler], None]] = {
 @pytest.mark.slow
 @pytest.mark.parametrize("name", ILL)
 def test_a_peer_that_means_ill_costs_itself_only(tmp_path: Path, nodes: Nodes, name: str) -> None:
-    """The node lives, sequences, and its own answers stay whole, however long the peer goes on."""
+    """The node goes on recording, and its status and events stay small."""
     agency = found_agencies(tmp_path, AGENCIES)["district"]
     with serving(ILL[name]) as (port, asked):
-        toml = agency.directory / "node.toml"
-        head = toml.read_text().split("[peers]")[0]
-        toml.write_text(f'{head}[peers]\nsport = ["http://127.0.0.1:{port}"]\n')
+        agency.set_peers(sport=f"http://127.0.0.1:{port}")
         node = nodes.start(agency, "--alone")
         rounds = len(asked)
         wait_for(lambda: len(asked) >= rounds + 6, "three rounds of asking and mirroring")
@@ -371,13 +373,11 @@ def test_a_peer_that_means_ill_costs_itself_only(tmp_path: Path, nodes: Nodes, n
 
 @pytest.mark.slow
 def test_a_peer_that_never_answers_keeps_no_node_from_serving_or_ending(tmp_path: Path, nodes: Nodes) -> None:
-    """While it is waited for at the start, reading works, writing is put off at once, SIGTERM is obeyed."""
+    """While the node waits for peers, reading works, writing gets 503, and SIGTERM is obeyed."""
     agency = found_agencies(tmp_path, AGENCIES)["district"]
     with socket.create_server(("127.0.0.1", 0)) as silent:
         url = f"http://127.0.0.1:{silent.getsockname()[1]}"
-        toml = agency.directory / "node.toml"
-        head = toml.read_text().split("[peers]")[0]
-        toml.write_text(f'{head}[peers]\nsport = ["{url}"]\ncentre = ["{url}"]\n')
+        agency.set_peers(sport=url, centre=url)
         node = nodes.start(agency, wait=False)
         wait_for(lambda: _is_alive(agency), "the address to be served")
         start = time.monotonic()
@@ -396,22 +396,16 @@ def _is_alive(agency: Agency) -> bool:
 
 
 def test_a_busy_node_says_when_to_come_back(tmp_path: Path, nodes: Nodes) -> None:
-    """503 carries Retry-After."""
     agency = found_agencies(tmp_path, AGENCIES)["district"]
-    toml = agency.directory / "node.toml"
-    toml.write_text(toml.read_text().split("[peers]")[0])
-    nodes.start(agency)
-    connection = http.client.HTTPConnection("127.0.0.1", agency.port, timeout=30)
-    connection.request("POST", "/v1/entries", body=b"x")
-    answer = connection.getresponse()
+    agency.set_peers()
+    nodes.serve(agency)
+    answer = ask(agency, "/v1/entries", "POST", b"x")
     assert (answer.status, answer.headers["Retry-After"]) == (503, str(RETRY_AFTER_S))
-    answer.read()
-    connection.close()
 
 
 @pytest.mark.slow
 def test_a_flood_is_told_when_to_come_back(running: RunningNode) -> None:
-    """429 with Retry-After, once the bodies of one address pass its bucket; other addresses are served."""
+    """An address that exceeds its bucket gets 429, and other addresses are served."""
     port, body = running.agency.port, bytes(STRANGER_BYTES_MAX)
     connection = http.client.HTTPConnection("127.0.0.1", port, timeout=60)
     statuses = []
@@ -432,7 +426,6 @@ def test_a_flood_is_told_when_to_come_back(running: RunningNode) -> None:
 
 @pytest.mark.slow
 def test_slow_connections_from_one_address_keep_no_other_from_a_node(running: RunningNode) -> None:
-    """More half requests than one address may have open; clerks and peers elsewhere notice nothing."""
     with contextlib.ExitStack() as held:
         for one in flood(running.agency.port, "127.0.0.2", OF_NETWORK_MAX + 20, b""):
             held.enter_context(one)
@@ -443,7 +436,7 @@ def test_slow_connections_from_one_address_keep_no_other_from_a_node(running: Ru
 
 @pytest.mark.slow
 def test_a_misspelt_agency_among_the_peers_is_told(tmp_path: Path, nodes: Nodes) -> None:
-    """At the start, with the name that may have been meant; the node runs: its address is only not used."""
+    """The event names the agency that may have been meant."""
     agency = found_agencies(tmp_path, AGENCIES)["district"]
     toml = agency.directory / "node.toml"
     toml.write_text(toml.read_text() + 'sprot = ["http://127.0.0.1:1"]\n')
@@ -456,9 +449,9 @@ def test_a_misspelt_agency_among_the_peers_is_told(tmp_path: Path, nodes: Nodes)
 def test_nobody_watches_a_teacher_at_work(tmp_path: Path, nodes: Nodes) -> None:
     """Where checkpoints are published hourly, status and head list do not move with each entry."""
     agency = found_agencies(tmp_path, publish_interval_s=3600)["district"]
-    node = nodes.start(agency)
+    node = nodes.serve(agency)
     with HttpClient(agency.url) as client:
         assert isinstance(post(client, agency, agency.grant()), bytes)
     assert node.status()["size"] == 1
-    head_list = decode_head_list(ask(agency, "/v1/heads").data)  # type: ignore[attr-defined]
+    head_list = decode_head_list(ask(agency, "/v1/heads").data)
     assert [row.size for row in head_list.rows] == [1]

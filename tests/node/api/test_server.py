@@ -1,4 +1,4 @@
-"""The HTTP edge against those who send too much, packed, or drop by drop: real sockets, no node behind."""
+"""The HTTP server without a node, against clients that send too much, compress, or send slowly."""
 
 from __future__ import annotations
 
@@ -30,6 +30,7 @@ from node.protocol.http_exchange import exchange, open_session
 from node.protocol.messages import Procedure, Request, Response
 from node.protocol.upload import STRANGER_BYTES_MAX, Announced, BodyAuthor, parse_announced
 from tests.support.memory_ledger import seed
+from tests.support.procedures import send
 
 CLERK = BodyAuthor(ledger_id=bytes(32), agency="district", signer=SigningKey(seed("clerk")))
 
@@ -81,14 +82,13 @@ def ask(port: int, head: str, body: bytes = b"") -> bytes:
 
 
 def test_a_request_that_is_whole_is_answered(port: int) -> None:
-    """With its query, for which its signature stands."""
+    """The path keeps its query, because signatures cover the query."""
     answer = ask(port, "GET /v1/heads?wait=3 HTTP/1.1\nHost: x\nConnection: close\n\n")
     assert answer.startswith(b"HTTP/1.1 200") and answer.endswith(b"/v1/heads?wait=3")
 
 
 @pytest.mark.parametrize("coding", ["gzip", "deflate", "br", "identity", "x"])
 def test_a_packed_body_is_refused_unread(port: int, coding: str) -> None:
-    """415 for any Content-Encoding: nothing is unpacked here."""
     head = f"POST / HTTP/1.1\nHost: x\nContent-Encoding: {coding}\nContent-Length: 5\n\n"
     answer = ask(port, head, b"\x1f\x8b\x08\x00\x00")
     assert answer.startswith(b"HTTP/1.1 415") and b"node.encoding" in answer
@@ -96,14 +96,12 @@ def test_a_packed_body_is_refused_unread(port: int, coding: str) -> None:
 
 @pytest.mark.parametrize("size", [STRANGER_BYTES_MAX + 1, REQUEST_BYTES_MAX + 1])
 def test_a_body_that_says_it_is_too_large_is_refused_unread(port: int, size: int) -> None:
-    """413 before a byte of it was sent."""
     answer = ask(port, f"POST / HTTP/1.1\nHost: x\nContent-Length: {size}\n\n")
     assert answer.startswith(b"HTTP/1.1 413") and b"node.large" in answer
 
 
 def test_a_body_that_grows_too_large_is_refused(port: int, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Sent in chunks it says no length beforehand; with a chunk for each byte, ten strangers would keep a
-    server busy."""
+    """Chunks announce no length, and a chunk for each byte would keep the server busy."""
     chunks = Mock(wraps=StreamReader.end_http_chunk_receiving)
     monkeypatch.setattr(StreamReader, "end_http_chunk_receiving", lambda self: chunks(self))
     head = "POST / HTTP/1.1\nHost: x\nTransfer-Encoding: chunked\n\n"
@@ -116,16 +114,12 @@ def _post(port: int, body: bytes, author: BodyAuthor | None, announced: bytes | 
     """Post a body; the header announces it, or another one."""
     request = Request(method="POST", path="/", body=announced or body)
     headers = author.sign(request).headers if author else {}
-
-    def procedure() -> Procedure[Response]:
-        return (yield Request(method="POST", path="/", body=body, headers=headers))
-
     with HttpClient(f"http://127.0.0.1:{port}") as client:
-        return client.run(procedure())
+        return client.run(send("POST", "/", body, **headers))
 
 
 def test_a_large_body_is_read_from_a_key_that_may_write(port: int) -> None:
-    """Whoever shows no key, another's or another body's gets little."""
+    """A large body needs a header that a known key has signed for this very body."""
     large = bytes(STRANGER_BYTES_MAX + 1)
     assert _post(port, large, CLERK).status == 200
     assert _post(port, large, None).status == 413
@@ -138,8 +132,7 @@ def test_a_large_body_is_read_from_a_key_that_may_write(port: int) -> None:
 def test_bodies_that_never_end_fill_no_memory_and_stop_no_key(
     port: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Strangers of one network share a small room; beyond it they are told to come back, a known key is
-    not."""
+    """Strangers of a network share a small buffer, and known keys do not need that buffer."""
     monkeypatch.setattr(server, "STRANGER_TIMEOUT_S", 3600.0)
     monkeypatch.setattr(server, "NETWORK_BYTES_MAX", 300_000)
     unfinished = b"POST / HTTP/1.1\r\nHost: x\r\nContent-Length: 100001\r\n\r\n" + bytes(100_000)
@@ -154,7 +147,7 @@ def test_bodies_that_never_end_fill_no_memory_and_stop_no_key(
 
 
 def test_malformed_http_writes_nothing_into_the_log(port: int, caplog: pytest.LogCaptureFixture) -> None:
-    """aiohttp would write an address and a traceback for each: a stranger could fill the disk."""
+    """aiohttp would log a traceback for each request, so a stranger could fill the disk."""
     for noise in ("GET / HTTP/9\n\n", "GET / HTTP/1.1\nHost: x\nA B: c\n\n", "\x16\x03\x01\n\n"):
         assert not ask(port, noise).startswith(b"HTTP/1.1 200")
     flood(port, "127.0.0.1", 1, b"POST / HTTP/1.1\r\nHost: x\r\nContent-Length: 9\r\n\r\nhalf")[0].close()
@@ -164,14 +157,12 @@ def test_malformed_http_writes_nothing_into_the_log(port: int, caplog: pytest.Lo
 
 @pytest.mark.parametrize("sent", ["", "GET / HTTP/1.1\n", "GET / HTTP/1.1\nHost: x\nX-Slow: "])
 def test_a_header_that_never_ends_is_cut_off(port: int, sent: str) -> None:
-    """Slow-loris: the connection ends by itself, without an answer."""
     start = time.monotonic()
     assert ask(port, sent) == b""
     assert time.monotonic() - start < 15
 
 
 def test_a_header_drop_by_drop_is_cut_off(port: int) -> None:
-    """A byte now and then does not keep it open."""
     with socket.create_connection(("127.0.0.1", port), timeout=20) as connection:
         connection.sendall(b"GET / HTTP/1.1\r\nX: ")
         end = time.monotonic() + 15
@@ -183,7 +174,6 @@ def test_a_header_drop_by_drop_is_cut_off(port: int) -> None:
 
 
 def test_a_body_that_never_ends_is_refused(port: int) -> None:
-    """408, and the connection ends."""
     answer = ask(port, "POST / HTTP/1.1\nHost: x\nContent-Length: 100\n\nhalf")
     assert answer.startswith(b"HTTP/1.1 408")
 
@@ -208,8 +198,7 @@ def _is_ended(connection: socket.socket) -> bool:
 
 
 def test_silent_connections_make_room_for_whoever_comes(port: int, monkeypatch: pytest.MonkeyPatch) -> None:
-    """A school shares one address with whoever floods from it: the oldest silent connection ends, not the
-    newest."""
+    """A school may share its address with an attacker, so the oldest silent connection ends first."""
     monkeypatch.setattr(server, "OF_NETWORK_MAX", 8)
     monkeypatch.setattr(server, "HEADER_TIMEOUT_S", 3600.0)
     request = "GET /here HTTP/1.1\nHost: x\nConnection: close\n\n"
@@ -221,7 +210,7 @@ def test_silent_connections_make_room_for_whoever_comes(port: int, monkeypatch: 
 
 
 def test_connections_at_work_do_not_end_for_others(port: int, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Where every place is taken by a request under way, whoever comes is turned away."""
+    """If requests under way take every place, the newcomer is turned away."""
     monkeypatch.setattr(server, "OF_NETWORK_MAX", 2)
     monkeypatch.setattr(server, "STRANGER_TIMEOUT_S", 3600.0)
     begun = b"POST / HTTP/1.1\r\nHost: x\r\nContent-Length: 5\r\nExpect: 100-continue\r\n\r\n"
@@ -235,7 +224,7 @@ def test_connections_at_work_do_not_end_for_others(port: int, monkeypatch: pytes
 
 
 def test_whoever_fills_the_node_makes_room_for_others(port: int, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Bodies that are begun and never sent take no place from a school elsewhere."""
+    """Bodies that are begun and never sent take no place from a school in another network."""
     monkeypatch.setattr(server, "OPEN_MAX", 6)
     monkeypatch.setattr(server, "STRANGER_TIMEOUT_S", 3600.0)
     begun = b"POST / HTTP/1.1\r\nHost: x\r\nContent-Length: 5\r\nExpect: 100-continue\r\n\r\n"
@@ -257,15 +246,14 @@ def test_whoever_fills_the_node_makes_room_for_others(port: int, monkeypatch: py
     ],
 )
 def test_behind_a_proxy_each_school_counts_for_itself(port: int, sender: str, named: str, asker: str) -> None:
-    """Else one flood would shut out all. What a client writes itself stands before the proxy's word, and
-    nobody else's word is heard."""
+    """Only the proxy's own part of X-Forwarded-For counts; otherwise a flood would shut out everybody."""
     sent = f"GET /who HTTP/1.1\r\nHost: x\r\nX-Forwarded-For: {named}\r\n\r\n"
     with flood(port, sender, 1, sent.encode())[0] as connection:
         assert connection.recv(1000).endswith(f"\r\n\r\n{asker}".encode())
 
 
 def test_answers_that_nobody_takes_fill_no_memory(port: int, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Of the network that leaves most untaken, whoever does so longest is cut off; others are not."""
+    """The server cuts off the oldest connection of the network that leaves most bytes unread."""
     monkeypatch.setattr(server, "REST_TIMEOUT_S", 3600.0)
     monkeypatch.setattr(server, "UNTAKEN_BYTES_MAX", 3 * len(LARGE))
     large = b"GET /large HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n"
@@ -287,8 +275,7 @@ def _read_to_end(connection: socket.socket) -> int:
         return 0
 
 
-def test_of_an_address_of_ipv6_the_line_counts() -> None:
-    """Who has a line has 2^64 addresses."""
+def test_ipv6_addresses_count_by_their_64_bit_prefix() -> None:
     assert network_of("2001:db8::1") == network_of("2001:db8::ffff:2")
     assert network_of("2001:db8::1") != network_of("2001:db8:0:1::1")
     assert network_of("fe80::1%eth0") == "fe80::"
@@ -296,8 +283,8 @@ def test_of_an_address_of_ipv6_the_line_counts() -> None:
 
 
 @pytest.mark.slow
-def test_after_ctrl_c_nothing_works_on_that_was_done_meanwhile(caplog: pytest.LogCaptureFixture) -> None:
-    """The node has not answered, and the outbox is being written: whoever holds it must not let go yet."""
+def test_ctrl_c_waits_for_the_work_that_runs_during_a_request(caplog: pytest.LogCaptureFixture) -> None:
+    """The outbox is still being written, so the caller must not release the outbox yet."""
     gc.collect()
     caplog.clear()  # of what tests before have left
     ended = threading.Event()
@@ -322,12 +309,12 @@ def test_after_ctrl_c_nothing_works_on_that_was_done_meanwhile(caplog: pytest.Lo
 
 
 def test_networks_behind_a_proxy_that_writes_ipv6_are_told_apart() -> None:
-    """Else one flood uses up everybody's limits."""
+    """Otherwise a flood would use up everybody's limits."""
     assert network_of("::ffff:192.0.2.7") != network_of("::ffff:198.51.100.9")
 
 
 def test_slow_bodies_of_strangers_keep_no_family_out() -> None:
-    """Eight networks hold back all that strangers may send together."""
+    """Eight networks hold back all the bytes that strangers may send together."""
 
     async def held_back() -> AsyncIterator[bytes]:
         yield bytes(STRANGER_BYTES_MAX - 1)
@@ -352,7 +339,7 @@ def test_slow_bodies_of_strangers_keep_no_family_out() -> None:
 
 
 def test_headers_are_heard_through_a_proxy_that_writes_them_small() -> None:
-    """Their names have no case (RFC 9110, 5.1)."""
+    """Header names are case-insensitive (RFC 9110, 5.1)."""
 
     async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         await reader.readuntil(b"\r\n\r\n")

@@ -1,4 +1,4 @@
-"""`node.api.routes`: anybody sees the logs, who cosigned them, forks, and what to type to check them."""
+"""A node's public page shows the logs, their cosignatures, forks, and the commands to check them."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from tests.support.forking_nodes import FIRST, OWNER, fork_by_restoring
 from tests.support.virtual_network import Net, Peer, net_of
 
 
-class Reader(HTMLParser):
+class PageParser(HTMLParser):
     """What stands on a page, and whether each tag that opens is closed."""
 
     def __init__(self) -> None:
@@ -37,7 +37,7 @@ class Reader(HTMLParser):
 def look(peer: Peer) -> tuple[str, str]:
     """The page as text, and as it is."""
     answer = peer.net.run(peer.service.answer(Request(method="GET", path="/")))
-    page, reader = answer.body.decode(), Reader()
+    page, reader = answer.body.decode(), PageParser()
     reader.feed(page)
     assert answer.status == 200 and not reader.open and "script" not in reader.tags
     style = re.search(r"(?s)<style>(.*)</style>", page)
@@ -51,8 +51,7 @@ def settled(net: Net) -> Peer:
     return net.peers["district"]
 
 
-def test_it_names_each_log_and_who_cosigned_it_when(tmp_path: Path) -> None:
-    """Up to the newest entry, though it was looked at before; in both languages, with commands that fit."""
+def test_the_page_names_each_log_and_its_cosigners_in_both_languages(tmp_path: Path) -> None:
     with net_of(tmp_path, "district", "sport", "centre") as net:
         peer = settled(net)
         text, _ = look(peer)
@@ -70,9 +69,9 @@ def test_it_names_each_log_and_who_cosigned_it_when(tmp_path: Path) -> None:
 
 @pytest.mark.slow
 def test_a_fork_is_shown_to_everybody_with_its_evidence(tmp_path: Path) -> None:
-    """At a node that only heard of it, with a way to the bytes that prove it."""
+    """A node that only heard of the fork links to the evidence too."""
     with net_of(tmp_path, "district", "sport", "centre") as net:
-        fork_by_restoring(net, tmp_path)
+        fork_by_restoring(net)
         other = next(peer for name, peer in net.peers.items() if name != OWNER)
         assert "two histories" not in look(other)[0]
         net.blocked.clear()

@@ -1,4 +1,4 @@
-"""Forks among whole nodes: found, proven, kept by all, and mended by a new era without losing an entry."""
+"""Forks among whole nodes are found, proven, stored everywhere, and repaired without losing an entry."""
 
 from __future__ import annotations
 
@@ -29,20 +29,24 @@ from tests.support.forking_nodes import (
     OWNER,
     SECOND,
     NodeSource,
-    backup,
+    begin,
+    branches_at,
     certified,
     cut_off,
     enrol,
     fork_by_restoring,
     fork_with,
+    is_forked_everywhere,
     join,
     late_branch,
+    open_second_era,
     plan,
     pupils,
     put_opening,
     reread,
-    restart,
-    restore,
+    start_certified,
+    stop_and_back_up,
+    stop_and_restore,
 )
 from tests.support.memory_ledger import HOUR, key, seed
 from tests.support.virtual_network import Lie, Net, net_of
@@ -53,54 +57,43 @@ LOG_KEY = key(f"{OWNER} log")
 
 
 @pytest.mark.slow
-def test_a_restored_backup_that_goes_on_is_caught_and_mended(tmp_path: Path) -> None:
-    """Caught by all, evidence below 4 KiB everywhere, every entry present once, certified again, verified."""
-    with net_of(tmp_path, *THREE) as net:
-        kept, made = fork_by_restoring(net, tmp_path)
-        net.blocked.clear()
-        net.wait_for(lambda: all(one.node.forks.is_forked(FIRST) for one in net.peers.values()), 120)
-        for peer in net.peers.values():
-            pieces = peer.node.forks.evidence.pieces(str(FIRST))
-            assert pieces and all(len(piece) < 4096 for piece in pieces)
-        owner = net.peers[OWNER]
-        assert owner.submit(owner.agency.enrol("late", number=7)) == 503
-        net.wait_for(
-            lambda: all(len(one.node.store.branches(str(FIRST))) == 2 for one in net.peers.values()), 120
-        )
+def test_a_restored_backup_that_goes_on_is_caught_and_mended(net: Net, tmp_path: Path) -> None:
+    """All nodes keep small evidence, and the new era has each entry once and is certified."""
+    kept, made = fork_by_restoring(net)
+    net.blocked.clear()
+    net.wait_for(lambda: is_forked_everywhere(net), 120)
+    for peer in net.peers.values():
+        pieces = peer.node.forks.evidence.pieces(str(FIRST))
+        assert pieces and all(len(piece) < 4096 for piece in pieces)
+    owner = net.peers[OWNER]
+    assert owner.submit(owner.agency.enrol("late", number=7)) == 503
+    net.wait_for(lambda: all(branches_at(net, name) == 2 for name in net.peers), 120)
 
-        foreseen = plan(net)
-        assert [leaf.header.entry_id for leaf in foreseen.plan.lists.moved] == made
-        assert foreseen.value["certified"] == foreseen.value["kept"]
-        put_opening(net, foreseen)
-        restart(net)
-        net.wait_for(lambda: net.peers[OWNER].node.origin == SECOND, 60)
-        net.wait_for(lambda: certified(net, SECOND), 240)
+    planned_era = plan(net)
+    assert [leaf.header.entry_id for leaf in planned_era.plan.lists.moved] == made
+    assert planned_era.value["certified"] == planned_era.value["kept"]
+    open_second_era(net, planned_era)
+    net.wait_for(lambda: certified(net, SECOND), 240)
 
-        node = net.peers[OWNER].node
-        assert node.refusal is None and node.waiting is None
-        assert all(node.sequencer.find(one).era == 1 for one in kept)
-        assert all(node.sequencer.find(one).era == 2 for one in made)
-        later = enrol(net, [200])
-        net.wait(10)  # until that, and the pins of the new card, are published
-        others = [Origin("test", name) for name in THREE if name != OWNER]
-        net.wait_for(lambda: all(certified(net, one) for one in (SECOND, *others)), 240)
-        assert node.sequencer.find(later[0]).era == 2
-        for peer in net.peers.values():
-            report, _ = reread(peer, tmp_path)
-            assert report.verdict == "verified", report.problems
+    node = net.peers[OWNER].node
+    assert node.refusal is None and node.waiting is None
+    assert all(node.sequencer.find(one).era == 1 for one in kept)
+    assert all(node.sequencer.find(one).era == 2 for one in made)
+    later = enrol(net, [200])
+    net.wait(10)  # until that, and the pins of the new card, are published
+    others = [Origin("test", name) for name in THREE if name != OWNER]
+    net.wait_for(lambda: all(certified(net, one) for one in (SECOND, *others)), 240)
+    assert node.sequencer.find(later[0]).era == 2
+    for peer in net.peers.values():
+        report, _ = reread(peer, tmp_path)
+        assert report.verdict == "verified", report.problems
 
 
-def views(net: Net, tmp_path: Path, sides: Sequence[Sequence[str]] = (("centre",), ("sport",))) -> None:
+def views(net: Net, sides: Sequence[Sequence[str]] = (("centre",), ("sport",))) -> None:
     """The owner shows each side another history, one agency after the other, and is gone; who is on none saw
     neither."""
-    net.start_all()
-    net.wait(2)
-    net.wait_for(lambda: all(certified(net, Origin("test", name)) for name in net.agencies), 120)
-    assert net.peers[OWNER].submit(net.agencies[OWNER].grant()) == 200
-    net.wait(2)
-    net.wait_for(lambda: certified(net, FIRST), 120)
-    net.stop(OWNER)
-    backup(net.agencies[OWNER], tmp_path / "backup")
+    begin(net)
+    stop_and_back_up(net)
     for name in net.agencies:
         cut_off(net, name)
     for number, side in enumerate(sides):
@@ -113,12 +106,7 @@ def views(net: Net, tmp_path: Path, sides: Sequence[Sequence[str]] = (("centre",
             net.wait_for(lambda seen_by=seen_by, held=held: net.peers[seen_by].held(OWNER) == held, 60)
             net.wait(5)
             cut_off(net, OWNER)
-        net.stop(OWNER)
-        restore(net.agencies[OWNER], tmp_path / "backup")
-
-
-def branches_at(net: Net, name: str) -> int:
-    return len(net.peers[name].node.store.branches(str(FIRST)))
+        stop_and_restore(net)
 
 
 def heads_at(net: Net, name: str) -> set[Head]:
@@ -126,9 +114,9 @@ def heads_at(net: Net, name: str) -> set[Head]:
 
 
 def test_two_honest_nodes_that_were_shown_two_views_convict_without_the_owner(tmp_path: Path) -> None:
-    """They compare, each fetches the other's branch from the other, and a third learns all from either."""
+    """Each node fetches the other branch, and a third node learns both branches from either node."""
     with net_of(tmp_path, *FOUR) as net:
-        views(net, tmp_path)
+        views(net)
         join(net, "centre", "sport")
         for name in ("centre", "sport"):
             net.wait_for(lambda name=name: branches_at(net, name) == 2, 120)
@@ -141,9 +129,9 @@ def test_two_honest_nodes_that_were_shown_two_views_convict_without_the_owner(tm
 
 @pytest.mark.slow
 def test_a_relay_that_withholds_a_branch_withholds_no_evidence_for_long(tmp_path: Path) -> None:
-    """What one peer hides another shows; that the log is forked is known from the evidence alone."""
+    """The evidence alone shows the fork, and another peer gives the branch."""
     with net_of(tmp_path, *FOUR) as net:
-        views(net, tmp_path)
+        views(net)
         join(net, "centre", "sport")
         net.wait_for(lambda: branches_at(net, "centre") == 2 and branches_at(net, "sport") == 2, 120)
         net.lies["centre"] = _without_branches
@@ -167,23 +155,22 @@ def _no_branches(honest: Response) -> Response:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", ["noise", "of a stranger's key", "of an honest log's notes"])
-def test_false_evidence_stops_nobody(tmp_path: Path, name: str) -> None:
-    """It is checked before it is kept: the peer who shows it is asked less, and no log is called forked."""
-    with net_of(tmp_path, *THREE) as net:
-        pieces = {
-            "noise": b"\xc1" * 300,
-            "of a stranger's key": _forged(net, key("stranger")),
-            "of an honest log's notes": _forged(net, key("sport log"), is_signed=False),
-        }
-        net.lies["centre"] = _showing(pieces[name])
-        net.start_all()
-        net.wait(120)
-        for peer in ("district", "sport"):
-            node = net.peers[peer].node
-            assert not any(node.forks.count(origin) for origin in node.logs())
-            assert node.waiting is None
-        assert ("centre", "/log/district/1/evidence/0") in net.peers["sport"].asked
-        assert net.peers[OWNER].submit(net.agencies[OWNER].grant()) == 200
+def test_false_evidence_stops_nobody(net: Net, name: str) -> None:
+    """Evidence is checked before it is stored."""
+    pieces = {
+        "noise": b"\xc1" * 300,
+        "of a stranger's key": _forged(net, key("stranger")),
+        "of an honest log's notes": _forged(net, key("sport log"), is_signed=False),
+    }
+    net.lies["centre"] = _showing(pieces[name])
+    net.start_all()
+    net.wait(120)
+    for peer in ("district", "sport"):
+        node = net.peers[peer].node
+        assert not any(node.forks.count(origin) for origin in node.logs())
+        assert node.waiting is None
+    assert ("centre", "/log/district/1/evidence/0") in net.peers["sport"].asked
+    assert net.peers[OWNER].submit(net.agencies[OWNER].grant()) == 200
 
 
 def _forged(net: Net, signer: SigningKey, *, is_signed: bool = True) -> bytes:
@@ -217,29 +204,26 @@ def _showing(piece: bytes) -> Lie:
 
 
 @pytest.mark.slow
-def test_a_flood_of_evidence_is_kept_within_its_bound(tmp_path: Path) -> None:
-    """A thief can sign for ever: 64 pieces of an era are kept, the same ones whatever came first."""
-    with net_of(tmp_path, *THREE) as net:
-        net.start_all()
-        net.wait(2)
-        net.wait_for(lambda: all(certified(net, Origin("test", one)) for one in net.agencies), 120)
-        pieces = []
-        for number in range(80):
-            one, two = (
-                sign_checkpoint(Checkpoint(origin=str(FIRST), size=9, root=seed(f"{side} {number}")), LOG_KEY)
-                for side in ("a", "b")
-            )
-            pieces.append(prove_notes(one, two, LOG_KEY.public_key))
-        forks = net.peers["centre"].node.forks, net.peers["sport"].node.forks
-        for piece, other in zip(pieces, reversed(pieces), strict=True):
-            forks[0].take_evidence(piece)
-            forks[1].take_evidence(other)
-        held = [one.evidence.pieces(str(FIRST)) for one in forks]
-        assert len(held[0]) == 64 and held[0] == held[1]
-        assert net.peers["sport"].node.waiting is None
+def test_a_flood_of_evidence_is_kept_within_its_bound(net: Net) -> None:
+    """A thief can sign for ever, and every node keeps the same 64 pieces."""
+    start_certified(net)
+    pieces = []
+    for number in range(80):
+        one, two = (
+            sign_checkpoint(Checkpoint(origin=str(FIRST), size=9, root=seed(f"{side} {number}")), LOG_KEY)
+            for side in ("a", "b")
+        )
+        pieces.append(prove_notes(one, two, LOG_KEY.public_key))
+    forks = net.peers["centre"].node.forks, net.peers["sport"].node.forks
+    for piece, other in zip(pieces, reversed(pieces), strict=True):
+        forks[0].take_evidence(piece)
+        forks[1].take_evidence(other)
+    held = [one.evidence.pieces(str(FIRST)) for one in forks]
+    assert len(held[0]) == 64 and held[0] == held[1]
+    assert net.peers["sport"].node.waiting is None
 
 
-class _Killed(BaseException):
+class SimulatedKill(BaseException):
     """kill -9, as far as memory is concerned."""
 
 
@@ -247,7 +231,7 @@ class _Killed(BaseException):
 def test_a_kill_while_an_era_opens_costs_nothing(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, step: str
 ) -> None:
-    """The next start opens the same bytes again, or finds them open; the old era stays ended."""
+    """The next start opens the same era again, or finds the era open."""
     with net_of(tmp_path, OWNER) as net:
         agency = net.agencies[OWNER]
         net.start(OWNER)
@@ -264,7 +248,7 @@ def test_a_kill_while_an_era_opens_costs_nothing(
                 patch.setattr(node.store, "put_checkpoint", _die)
             else:
                 patch.setattr(node.sequencer, "record", _die)
-            with pytest.raises(_Killed):
+            with pytest.raises(SimulatedKill):
                 node.open_put()
         net.abandon(OWNER)
         net.start(OWNER, 2, on_word=True)
@@ -278,87 +262,74 @@ def test_a_kill_while_an_era_opens_costs_nothing(
 
 
 def _die(*_: object, **__: object) -> None:
-    raise _Killed
+    raise SimulatedKill
 
 
-def test_a_checkpoint_that_a_witness_is_asked_to_cosign_shows_a_fork(tmp_path: Path) -> None:
-    """A note of the size held with another root is evidence at once, whoever brings it."""
-    with net_of(tmp_path, *THREE) as net:
-        net.start_all()
-        net.wait(2)
-        net.wait_for(lambda: all(certified(net, Origin("test", one)) for one in net.agencies), 120)
-        size = net.peers["sport"].held(OWNER)
-        note = sign_checkpoint(Checkpoint(origin=str(FIRST), size=size, root=seed("other")), LOG_KEY)
-        body = format_add_checkpoint(size, [], note)
-        request = Request(method="POST", path="/witness/add-checkpoint", body=body)
-        assert net.run(net.peers["sport"].service.answer(request)).status == 422
-        assert net.peers["sport"].node.forks.is_forked(FIRST)
-        net.wait_for(lambda: all(one.node.forks.is_forked(FIRST) for one in net.peers.values()), 120)
-        assert "forked" in (net.peers[OWNER].node.waiting or "")
-        assert net.peers["centre"].node.waiting is None
+def test_a_checkpoint_that_a_witness_is_asked_to_cosign_shows_a_fork(net: Net) -> None:
+    start_certified(net)
+    size = net.peers["sport"].held(OWNER)
+    note = sign_checkpoint(Checkpoint(origin=str(FIRST), size=size, root=seed("other")), LOG_KEY)
+    body = format_add_checkpoint(size, [], note)
+    request = Request(method="POST", path="/witness/add-checkpoint", body=body)
+    assert net.run(net.peers["sport"].service.answer(request)).status == 422
+    assert net.peers["sport"].node.forks.is_forked(FIRST)
+    net.wait_for(lambda: is_forked_everywhere(net), 120)
+    assert "forked" in (net.peers[OWNER].node.waiting or "")
+    assert net.peers["centre"].node.waiting is None
 
 
-def test_a_note_that_a_relay_made_look_unproven_is_explained_by_its_leaves(tmp_path: Path) -> None:
-    """False tiles below an honest note leave it unproven here until its leaves come, and not longer."""
+def test_a_note_that_a_relay_made_look_unproven_is_explained_by_its_leaves(net: Net) -> None:
+    """False tiles leave an honest note unproven only until the leaves arrive."""
 
     def flip(request: Request, honest: Response) -> Response:
         is_tile = request.path.startswith(f"/log/{OWNER}/1/tile/")
         return replace(honest, body=bytes(len(honest.body))) if is_tile and honest.body else honest
 
-    with net_of(tmp_path, *THREE) as net:
-        net.start_all()
-        net.wait(2)
-        net.wait_for(lambda: all(certified(net, Origin("test", one)) for one in net.agencies), 120)
-        cut_off(net, "centre")
-        assert net.peers[OWNER].submit(net.agencies[OWNER].grant()) == 200
-        net.wait_for(lambda: net.peers["sport"].held(OWNER) == net.peers[OWNER].held(OWNER), 60)
-        net.lies["sport"] = flip
-        join(net, "centre", "sport")
-        centre = net.peers["centre"].node
-        net.wait_for(lambda: centre.forks.evidence.unproven(str(FIRST)), 120)
-        del net.lies["sport"]
-        net.wait_for(lambda: net.peers["centre"].held(OWNER) == net.peers[OWNER].held(OWNER), 600)
-        assert not centre.forks.evidence.unproven(str(FIRST)) and not centre.forks.is_forked(FIRST)
+    start_certified(net)
+    cut_off(net, "centre")
+    assert net.peers[OWNER].submit(net.agencies[OWNER].grant()) == 200
+    net.wait_for(lambda: net.peers["sport"].held(OWNER) == net.peers[OWNER].held(OWNER), 60)
+    net.lies["sport"] = flip
+    join(net, "centre", "sport")
+    centre = net.peers["centre"].node
+    net.wait_for(lambda: centre.forks.evidence.unproven(str(FIRST)), 120)
+    del net.lies["sport"]
+    net.wait_for(lambda: net.peers["centre"].held(OWNER) == net.peers[OWNER].held(OWNER), 600)
+    assert not centre.forks.evidence.unproven(str(FIRST)) and not centre.forks.is_forked(FIRST)
 
 
 @pytest.mark.slow
-def test_a_peer_that_holds_less_of_a_branch_is_not_asked_again_and_again(tmp_path: Path) -> None:
-    """Its claim is of a branch that has grown here since: nothing new comes of it, so it is asked less."""
-    with net_of(tmp_path, *THREE) as net:
-        net.start_all()
-        net.wait(2)
-        net.wait_for(lambda: all(certified(net, Origin("test", one)) for one in net.agencies), 120)
-        net.stop(OWNER)
-        backup(net.agencies[OWNER], tmp_path / "backup")
-        net.start(OWNER, 1)
-        grant, other = net.agencies[OWNER].grant(), net.agencies[OWNER].grant("other")
-        net.wait_for(lambda: net.peers[OWNER].submit(grant) == 200, 30)
-        net.wait(2)
-        net.wait_for(lambda: certified(net, FIRST), 120)
-        cut_off(net, "centre")
-        enrol(net, [0])
-        net.wait_for(lambda: net.peers["sport"].held(OWNER) == net.peers[OWNER].held(OWNER), 60)
-        net.stop(OWNER)
-        restore(net.agencies[OWNER], tmp_path / "backup")
-        cut_off(net, OWNER)
-        owner = net.start(OWNER, 2, on_word=True)
-        net.wait_for(lambda: owner.submit(other) == 200, 30)
-        join(net, OWNER, "centre")
-        net.wait_for(lambda: branches_at(net, OWNER) == 2, 120)
-        join(net, OWNER, "sport")
-        sport = net.peers["sport"]
-        net.wait_for(lambda: owner.node.stored.of_era(FIRST)[1].head.size == sport.held(OWNER), 120)
-        net.wait(5)
-        owner.asked.clear()
-        net.wait(30)
-        assert len(owner.asked) < 60
+def test_a_peer_that_holds_less_of_a_branch_is_not_asked_again_and_again(net: Net) -> None:
+    """The peer's branch has grown here since, so asking brings nothing new."""
+    start_certified(net)
+    stop_and_back_up(net)
+    net.start(OWNER, 1)
+    grant, other = net.agencies[OWNER].grant(), net.agencies[OWNER].grant("other")
+    net.wait_for(lambda: net.peers[OWNER].submit(grant) == 200, 30)
+    net.wait(2)
+    net.wait_for(lambda: certified(net, FIRST), 120)
+    cut_off(net, "centre")
+    enrol(net, [0])
+    net.wait_for(lambda: net.peers["sport"].held(OWNER) == net.peers[OWNER].held(OWNER), 60)
+    stop_and_restore(net)
+    cut_off(net, OWNER)
+    owner = net.start(OWNER, 2, on_word=True)
+    net.wait_for(lambda: owner.submit(other) == 200, 30)
+    join(net, OWNER, "centre")
+    net.wait_for(lambda: branches_at(net, OWNER) == 2, 120)
+    join(net, OWNER, "sport")
+    sport = net.peers["sport"]
+    net.wait_for(lambda: owner.node.stored.of_era(FIRST)[1].head.size == sport.held(OWNER), 120)
+    net.wait(5)
+    owner.asked.clear()
+    net.wait(30)
+    assert len(owner.asked) < 60
 
 
 @pytest.mark.slow
 def test_a_copy_goes_on_although_its_history_is_only_a_branch_elsewhere(tmp_path: Path) -> None:
-    """Who held the first entries of one side learns the rest from a peer whose own copy is of the other."""
     with net_of(tmp_path, *FOUR) as net:
-        views(net, tmp_path, [("centre", "youth"), ("sport",)])
+        views(net, [("centre", "youth"), ("sport",)])
         join(net, "youth", "sport")
         net.wait_for(lambda: branches_at(net, "sport") == 2, 120)
         cut_off(net, "youth")
@@ -369,17 +340,15 @@ def test_a_copy_goes_on_although_its_history_is_only_a_branch_elsewhere(tmp_path
 
 @pytest.mark.slow
 def test_a_file_shows_a_fork_and_its_mending_as_peers_do(tmp_path: Path) -> None:
-    """A node that meets nobody takes evidence and both branches from a folder."""
     with net_of(tmp_path, *FOUR) as net:
-        views(net, tmp_path)
+        views(net)
         join(net, "centre", "sport")
         net.wait_for(lambda: branches_at(net, "centre") == 2 and branches_at(net, "sport") == 2, 120)
         reread(net.peers["centre"], tmp_path, level="leaf")
         centre, folder = NodeSource(net.peers["centre"]), tmp_path / "stick"
         publish(centre, net.peers["centre"].node.ledger_id, centre.branches, str(folder), quiet)
         net.stop("youth")
-        settings = net.agencies["youth"].directory / "node.toml"
-        settings.write_text(f'{settings.read_text().partition("[peers]")[0]}[peers]\ncentre = ["{folder}"]\n')
+        net.agencies["youth"].set_peers(centre=folder)
         youth = net.start("youth", 2, on_word=True).node
         net.wait_for(lambda: branches_at(net, "youth") == 2, 60)
         assert youth.forks.is_forked(FIRST)
@@ -390,9 +359,9 @@ def test_a_file_shows_a_fork_and_its_mending_as_peers_do(tmp_path: Path) -> None
 
 @pytest.mark.slow
 def test_a_branch_that_surfaces_after_the_repair_stops_nobody(tmp_path: Path) -> None:
-    """Kept and shown as late; its entry is appended by itself, and the log goes on."""
+    """The late entry is appended automatically, and the log goes on."""
     with net_of(tmp_path, *FOUR) as net:
-        hidden, made = late_branch(net, tmp_path)
+        hidden, made = late_branch(net)
         node = net.peers[OWNER].node
         assert node.waiting is None and node.sequencer.find(made[0]) is not None
         net.wait_for(lambda: node.sequencer.find(hidden.entry.header.entry_id) is not None, 30)
@@ -400,16 +369,10 @@ def test_a_branch_that_surfaces_after_the_repair_stops_nobody(tmp_path: Path) ->
 
 @pytest.mark.slow
 def test_an_owner_bound_by_the_branch_that_its_log_left_asks_the_others_first(tmp_path: Path) -> None:
-    """Its own witness cosigned the closed branch alone: once others cosign the new era, that is given up."""
+    """The owner's own witness cosigned the closed branch, and yields once others cosign the new era."""
     with net_of(tmp_path, *FOUR) as net:
-        net.start_all()
-        net.wait(2)
-        net.wait_for(lambda: all(certified(net, Origin("test", one)) for one in net.agencies), 120)
-        assert net.peers[OWNER].submit(net.agencies[OWNER].grant()) == 200
-        net.wait(2)
-        net.wait_for(lambda: certified(net, FIRST), 120)
-        net.stop(OWNER)
-        backup(net.agencies[OWNER], tmp_path / "backup")
+        begin(net)
+        stop_and_back_up(net)
         for name in net.agencies:
             cut_off(net, name)
         join(net, OWNER, "sport")
@@ -417,8 +380,7 @@ def test_an_owner_bound_by_the_branch_that_its_log_left_asks_the_others_first(tm
         enrol(net, range(3))
         sport = net.peers["sport"].node.witness
         net.wait_for(lambda: sport.latest(str(FIRST)).size == net.peers[OWNER].held(OWNER), 60)
-        net.stop(OWNER)
-        restore(net.agencies[OWNER], tmp_path / "backup")
+        stop_and_restore(net)
         cut_off(net, OWNER)
         net.start(OWNER, 2, on_word=True)
         enrol(net, [100])
@@ -430,103 +392,91 @@ def test_an_owner_bound_by_the_branch_that_its_log_left_asks_the_others_first(tm
         owner = net.peers[OWNER].node
         own, kept = owner.stored.of_era(FIRST)[0].head, plan(net).plan.reconcile.kept
         assert owner.witness.latest(str(FIRST)).root == own.root and kept != own
-        put_opening(net, plan(net))
-        restart(net)
-        net.wait_for(lambda: net.peers[OWNER].node.origin == SECOND, 60)
+        open_second_era(net, plan(net))
         net.wait_for(lambda: certified(net, SECOND), 240)
         assert net.peers[OWNER].node.witness.latest(str(SECOND)).size > 0
 
 
 @pytest.mark.slow
-def test_an_era_whose_opening_drops_an_entry_is_not_kept(tmp_path: Path) -> None:
-    """A thief of the root key closes a branch and moves one entry less: the plan keeps what was before."""
-    with net_of(tmp_path, *THREE) as net:
-        _, made = fork_by_restoring(net, tmp_path)
-        net.blocked.clear()
-        net.wait_for(lambda: all(branches_at(net, name) == 2 for name in net.agencies), 240)
-        kept = plan(net).plan.reconcile.kept
-        node = net.peers[OWNER].node
-        false = false_era(node, "drops", net.agencies[OWNER].world, HOUR)
-        assert false is not None
-        [shown] = false.shown
-        mirror = node.begin_copy(SECOND, shown.leaves[0])
-        pulled = Pulled(note=shown.note, start=0, leaves=shown.leaves)
-        net.run(net.peers[OWNER].on_store(node.take, SECOND, pulled, verify_many, mirror))
-        foreseen = plan(net)
-        assert foreseen.origin.era == 3 and foreseen.plan.reconcile.kept == kept
-        assert [leaf.header.entry_id for leaf in foreseen.plan.lists.moved] == made
+def test_an_era_whose_opening_drops_an_entry_is_not_kept(net: Net) -> None:
+    """A thief of the root key closes a branch and moves an entry less."""
+    _, made = fork_by_restoring(net)
+    net.blocked.clear()
+    net.wait_for(lambda: all(branches_at(net, name) == 2 for name in net.agencies), 240)
+    kept = plan(net).plan.reconcile.kept
+    node = net.peers[OWNER].node
+    false = false_era(node, "drops", net.agencies[OWNER].world, HOUR)
+    assert false is not None
+    [shown] = false.shown
+    mirror = node.begin_copy(SECOND, shown.leaves[0])
+    pulled = Pulled(note=shown.note, start=0, leaves=shown.leaves)
+    net.run(net.peers[OWNER].on_store(node.take, SECOND, pulled, verify_many, mirror))
+    planned_era = plan(net)
+    assert planned_era.origin.era == 3 and planned_era.plan.reconcile.kept == kept
+    assert [leaf.header.entry_id for leaf in planned_era.plan.lists.moved] == made
 
 
 @pytest.mark.slow
-def test_two_openings_of_one_era_convict_the_root_key(tmp_path: Path) -> None:
-    """A second opening with another log key, shown to another node, is evidence once the two compare."""
-    with net_of(tmp_path, *THREE) as net:
-        net.start_all()
-        net.wait(2)
-        net.wait_for(lambda: all(certified(net, Origin("test", one)) for one in net.agencies), 120)
+def test_two_openings_of_one_era_convict_the_root_key(net: Net) -> None:
+    """Two nodes are shown openings with different log keys, and then compare them."""
+    start_certified(net)
+    stop_and_back_up(net)
+    net.secrets[OWNER] = ["log.2", "log.2b"]
+    for name in net.agencies:
+        cut_off(net, name)
+    for number, (seen_by, log) in enumerate((("centre", "log.2"), ("sport", "log.2b"))):
+        join(net, OWNER, seen_by)
+        net.start(OWNER, number + 1, on_word=True)
+        put_opening(net, plan(net, log, reason_code="key_lost"))
         net.stop(OWNER)
-        net.secrets[OWNER] = ["log.2", "log.2b"]
-        backup(net.agencies[OWNER], tmp_path / "backup")
-        for name in net.agencies:
-            cut_off(net, name)
-        for number, (seen_by, log) in enumerate((("centre", "log.2"), ("sport", "log.2b"))):
-            join(net, OWNER, seen_by)
-            net.start(OWNER, number + 1, on_word=True)
-            put_opening(net, plan(net, log, reason_code="key_lost"))
-            net.stop(OWNER)
-            net.start(OWNER, number + 3, on_word=True)
-            net.wait_for(lambda: net.peers[OWNER].node.origin == SECOND, 30)
-            net.wait_for(lambda seen_by=seen_by: net.peers[seen_by].node.store.size(str(SECOND)) > 0, 120)
-            net.stop(OWNER)
-            net.blocked |= {(OWNER, seen_by), (seen_by, OWNER)}
-            (net.agencies[OWNER].directory / "era.entry").unlink()
-            restore(net.agencies[OWNER], tmp_path / "backup")
-        join(net, "centre", "sport")
-        nodes = [net.peers[name].node for name in ("centre", "sport")]
-        net.wait_for(lambda: all(one.forks.is_forked(SECOND) for one in nodes), 300)
-        net.wait_for(lambda: all(len(one.store.branches(str(SECOND))) == 2 for one in nodes), 300)
-        pieces = [one.forks.evidence.pieces(str(SECOND)) for one in nodes]
-        assert any(parse_evidence(piece).kind == "opening" for piece in pieces[0])
-        assert all(len(piece) < 4096 for piece in pieces[0] + pieces[1])
-        assert all(one.waiting is None for one in nodes)
+        net.start(OWNER, number + 3, on_word=True)
+        net.wait_for(lambda: net.peers[OWNER].node.origin == SECOND, 30)
+        net.wait_for(lambda seen_by=seen_by: net.peers[seen_by].node.store.size(str(SECOND)) > 0, 120)
+        stop_and_restore(net)
+        net.blocked |= {(OWNER, seen_by), (seen_by, OWNER)}
+        (net.agencies[OWNER].directory / "era.entry").unlink()
+    join(net, "centre", "sport")
+    nodes = [net.peers[name].node for name in ("centre", "sport")]
+    net.wait_for(lambda: all(one.forks.is_forked(SECOND) for one in nodes), 300)
+    net.wait_for(lambda: all(len(one.store.branches(str(SECOND))) == 2 for one in nodes), 300)
+    pieces = [one.forks.evidence.pieces(str(SECOND)) for one in nodes]
+    assert any(parse_evidence(piece).kind == "opening" for piece in pieces[0])
+    assert all(len(piece) < 4096 for piece in pieces[0] + pieces[1])
+    assert all(one.waiting is None for one in nodes)
 
 
-def test_as_many_other_notes_are_another_mark(tmp_path: Path) -> None:
-    """Were the mark a count, who saw one unproven note would never fetch what came in its place."""
-    with net_of(tmp_path, *THREE) as net:
-        net.start_all()
-        net.wait(2)
-        net.wait_for(lambda: all(certified(net, Origin("test", one)) for one in net.agencies), 120)
-        peer, name = net.peers["sport"], str(FIRST)
-        forks, marks = peer.node.forks, [peer.node.head_list.row((OWNER, 1)).forks]
-        for word in ("a", "b"):
-            with peer.node._database.transaction():
-                forks.evidence.explain(name, 9, seed("a"))
-            checkpoint = Checkpoint(origin=name, size=9, root=seed(word))
-            assert net.run(peer.on_store(forks.leave_unproven, sign_checkpoint(checkpoint, LOG_KEY)))
-            assert forks.count(FIRST) == 1
-            net.run(peer.on_store(peer.node.show_head_list))
-            marks.append(peer.node.head_list.row((OWNER, 1)).forks)
-        assert marks[0] == 0 and len(set(marks)) == 3
+def test_the_head_list_changes_when_one_unproven_note_replaces_another(net: Net) -> None:
+    """If the mark were a count, a peer would never fetch the new note."""
+    start_certified(net)
+    peer, name = net.peers["sport"], str(FIRST)
+    forks, marks = peer.node.forks, [peer.node.head_list.row((OWNER, 1)).forks]
+    for word in ("a", "b"):
+        with peer.node._database.transaction():
+            forks.evidence.explain(name, 9, seed("a"))
+        checkpoint = Checkpoint(origin=name, size=9, root=seed(word))
+        assert net.run(peer.on_store(forks.leave_unproven, sign_checkpoint(checkpoint, LOG_KEY)))
+        assert forks.count(FIRST) == 1
+        net.run(peer.on_store(peer.node.show_head_list))
+        marks.append(peer.node.head_list.row((OWNER, 1)).forks)
+    assert marks[0] == 0 and len(set(marks)) == 3
 
 
 @pytest.mark.slow
-def test_a_card_of_a_branch_counts_at_whoever_has_another_for_the_main_one(tmp_path: Path) -> None:
-    """Others pin what they met first: were only main branches read, their logs would not be certified."""
-    with net_of(tmp_path, *THREE) as net:
-        net.start_all()
-        net.wait(2)
-        cards = net.peers[OWNER].node.certification.cards()
-        [(before, first)] = [(name, one.card) for name, one in cards.items() if one.card.origin == str(FIRST)]
-        card = replace(first, number=2, before=before)
-        for name in net.agencies:
-            net.stop(name)
-        entry = net.agencies[OWNER].public([format_governance(card)], by="root")
-        fork_with(net, tmp_path, [], [Submission(entry=entry)], pupils(net, [100]))
-        assert _numbers(net, OWNER) == {1}
-        net.blocked.clear()
-        net.wait_for(lambda: all(branches_at(net, name) == 2 for name in net.agencies), 240)
-        assert all(_numbers(net, name) == {1, 2} for name in net.agencies)
+def test_a_card_on_any_branch_counts(net: Net) -> None:
+    """Other agencies pin the card that they met first, and their logs must still be certified."""
+    net.start_all()
+    net.wait(2)
+    cards = net.peers[OWNER].node.certification.cards()
+    [(before, first)] = [(name, one.card) for name, one in cards.items() if one.card.origin == str(FIRST)]
+    card = replace(first, number=2, before=before)
+    for name in net.agencies:
+        net.stop(name)
+    entry = net.agencies[OWNER].public([format_governance(card)], by="root")
+    fork_with(net, [], [Submission(entry=entry)], pupils(net, [100]))
+    assert _numbers(net, OWNER) == {1}
+    net.blocked.clear()
+    net.wait_for(lambda: all(branches_at(net, name) == 2 for name in net.agencies), 240)
+    assert all(_numbers(net, name) == {1, 2} for name in net.agencies)
 
 
 def _numbers(net: Net, name: str) -> set[int]:

@@ -1,4 +1,4 @@
-"""Forks as large as a hostile owner can make them, through the stores of a node that copies his log."""
+"""Forks as large as a hostile owner can make them, in the stores of a node that copies the log."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ OWNER = Origin("test", "district")
 DEPTH = 10_000
 
 
-class Counted:
+class CountingSource:
     """A source that counts what is read of it."""
 
     def __init__(self, log: Log) -> None:
@@ -94,7 +94,7 @@ def planned(node: Node, **changes: Any) -> repair.PlannedEra:
 
 
 def test_a_fork_at_depth_10_000_costs_a_few_tiles_and_one_bundle(sport: tuple[Agency, Node]) -> None:
-    """Found, proven, kept whole, and mended without reading the other history from its start."""
+    """The node does not read the other history from its start."""
     agency, node = sport
     log = opened(agency)
     fill(log, DEPTH)
@@ -103,16 +103,16 @@ def test_a_fork_at_depth_10_000_costs_a_few_tiles_and_one_bundle(sport: tuple[Ag
     work(other, 2)
     take_all(node, MemorySource(log.files()))
     assert node.store.size(str(OWNER)) == len(log.leaves)
-    theirs = Counted(other)
+    theirs = CountingSource(other)
     assert look(node, theirs)
     assert len([one for one in theirs.asked if "/tile/" in one]) < 10
     [piece] = node.forks.evidence.pieces(str(OWNER))
     assert len(piece) < 4096 and node.forks.contested_from(OWNER) == DEPTH + 2
-    foreseen = planned(node)
-    assert [one.header.entry_id for one in foreseen.plan.lists.moved] == shorter
+    planned_era = planned(node)
+    assert [one.header.entry_id for one in planned_era.plan.lists.moved] == shorter
 
 
-class TrueAtLast:
+class SwitchingSource:
     """A peer that shows a false history of one entry, and the true log after its first leaf was read."""
 
     def __init__(self, log: Log) -> None:
@@ -134,20 +134,20 @@ class TrueAtLast:
 
 
 def test_the_log_itself_is_not_kept_as_a_branch_of_itself(sport: tuple[Agency, Node]) -> None:
-    """No other node would ever take that branch, so they would ask for it for ever."""
+    """No other node would ever take that branch, so the nodes would ask for it for ever."""
     agency, node = sport
     log = agency.world.logs["district"]
     log.take(log.leaf(log.opening()))
     take_all(node, MemorySource(log.files()))
     log.take(log.leaf(log.entry([log.grant()], by="registrar")))
     with suppress(LedgerError):  # the peer is told that its first checkpoint was false
-        look(node, TrueAtLast(log))
+        look(node, SwitchingSource(log))
     assert node.forks.is_forked(OWNER)
     assert node.store.branches(str(OWNER)) == [""]
 
 
 def test_of_a_thousand_way_fork_a_few_branches_and_64_pieces_are_kept(sport: tuple[Agency, Node]) -> None:
-    """Whatever a thousand peers show: the rest is refused, and the log can be mended."""
+    """Further branches are refused, and the log can still be repaired."""
     agency, node = sport
     log = opened(agency)
     sides = [cut(log) for _ in range(1000)]
@@ -159,12 +159,12 @@ def test_of_a_thousand_way_fork_a_few_branches_and_64_pieces_are_kept(sport: tup
             look(node, MemorySource(side.files()))
     assert len(node.store.branches(str(OWNER))) == 1 + BRANCHES_MAX
     assert len(node.forks.evidence.pieces(str(OWNER))) == 64
-    foreseen = planned(node)
-    assert len(foreseen.plan.reconcile.closes) == BRANCHES_MAX
+    planned_era = planned(node)
+    assert len(planned_era.plan.reconcile.closes) == BRANCHES_MAX
 
 
 def test_evidence_of_eras_that_nobody_holds_is_not_kept(sport: tuple[Agency, Node]) -> None:
-    """One root key signs pairs of openings for ten thousand of them, 64 pieces each."""
+    """A root key could sign pairs of openings for ten thousand eras."""
     agency, node = sport
     log = opened(agency)
     take_all(node, MemorySource(log.files()))
@@ -193,7 +193,7 @@ def _two_openings(log: Log, era: int) -> bytes:
 
 @pytest.mark.parametrize("is_garbage", [False, True])
 def test_whoever_withholds_the_leaves_is_convicted(sport: tuple[Agency, Node], *, is_garbage: bool) -> None:
-    """The hashes and the signature prove a fork, whatever the leaves are or whether they come."""
+    """The hashes and the signature prove a fork without the leaves."""
     agency, node = sport
     log = opened(agency)
     other = cut(log)
@@ -217,13 +217,13 @@ def test_a_pull_holds_few_bytes_that_nobody_has_judged(sport: tuple[Agency, Node
     files["log/district/1/checkpoint"] = sign_checkpoint(claim, key("district log"))
     mirror = node.copy_of(OWNER)
     assert mirror is not None
-    source = _Weighed(files)
+    source = WeighingSource(files)
     with suppress(LedgerError):
         run_on_files(pull(mirror.state, 2 * 65537), source)
     assert 0 < source.bytes < 40e6
 
 
-class _Weighed(MemorySource):
+class WeighingSource(MemorySource):
     bytes = 0
 
     def read(self, path: str, offset: int = 0, *, bytes_max: int) -> bytes | None:

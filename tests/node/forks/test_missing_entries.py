@@ -1,5 +1,4 @@
-"""node.forks.repair: what late branches have and the log lacks is appended by the owner's node
-itself."""
+"""The owner's node appends the late entries that its log lacks."""
 
 from __future__ import annotations
 
@@ -25,6 +24,8 @@ from tests.support.forking_nodes import (
     certified,
     cut_off,
     enrol,
+    is_forked_everywhere,
+    open_second_era,
     plan,
     put_opening,
     reread,
@@ -33,8 +34,6 @@ from tests.support.forking_nodes import (
 )
 from tests.support.memory_ledger import key
 from tests.support.virtual_network import Net, net_of
-
-THREE = ("centre", "district", "sport")
 
 
 def desk_entry(net: Net) -> Entry:
@@ -50,81 +49,75 @@ def entered_too_late(net: Net) -> bytes:
     net.wait(2)
     take(net, [net.agencies[OWNER].grant(), net.agencies[OWNER].enrol("anna")])
     net.wait_for(lambda: certified(net, FIRST), 120)
-    foreseen = plan(net, reason_code="key_lost")
+    planned_era = plan(net, reason_code="key_lost")
     entry_id = desk_entry(net).header.entry_id
-    put_opening(net, foreseen)
-    restart(net)
-    net.wait_for(lambda: net.peers[OWNER].node.origin == SECOND, 60)
+    open_second_era(net, planned_era)
     return entry_id
 
 
 @pytest.mark.slow
-def test_a_log_that_owes_for_ever_is_seen(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """By what the simulator looks at in the end: only the owner's node can append this."""
+def test_the_simulator_notices_a_late_entry_that_is_never_appended(
+    net: Net, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(Node, "append_late_entries", lambda self, hour: 0)
-    with net_of(tmp_path, *THREE) as net:
-        entered_too_late(net)
-        net.wait_for(lambda: certified(net, SECOND), 240)
-        assert owing(SimpleNamespace(hosts=net.peers), OWNER) == [f"{OWNER} owes 1 entries"]  # type: ignore[arg-type]
+    entered_too_late(net)
+    net.wait_for(lambda: certified(net, SECOND), 240)
+    assert owing(SimpleNamespace(hosts=net.peers), OWNER) == [f"{OWNER} owes 1 entries"]  # type: ignore[arg-type]
 
 
 @pytest.mark.slow
-def test_what_the_desk_enters_between_plan_and_opening_goes_home_after_a_kill(tmp_path: Path) -> None:
-    """It is in nobody's outbox. Once in the log, with its bodies, and the dossier owes nothing."""
-    with net_of(tmp_path, *THREE) as net:
-        entry_id = entered_too_late(net)
-        net.abandon(OWNER)
-        node = net.start(OWNER, 10).node
-        net.wait_for(lambda: node.sequencer.find(entry_id) is not None, 240)
-        assert node.sequencer.find(entry_id).era == 2 and not node.sequencer.lacks_bodies(entry_id)
-        net.wait(2)
-        net.wait_for(lambda: certified(net, SECOND), 240)
-        assert owing(SimpleNamespace(hosts=net.peers), OWNER) == []  # type: ignore[arg-type]
-        for peer in net.peers.values():
-            report, _ = reread(peer, tmp_path)
-            assert report.verdict == "verified", report.problems
+def test_an_hourly_entry_between_plan_and_opening_is_appended_after_a_kill(net: Net, tmp_path: Path) -> None:
+    """The hourly entry is in nobody's outbox, so only the node can append the entry."""
+    entry_id = entered_too_late(net)
+    net.abandon(OWNER)
+    node = net.start(OWNER, 10).node
+    net.wait_for(lambda: node.sequencer.find(entry_id) is not None, 240)
+    assert node.sequencer.find(entry_id).era == 2 and not node.sequencer.lacks_bodies(entry_id)
+    net.wait(2)
+    net.wait_for(lambda: certified(net, SECOND), 240)
+    assert owing(SimpleNamespace(hosts=net.peers), OWNER) == []  # type: ignore[arg-type]
+    for peer in net.peers.values():
+        report, _ = reread(peer, tmp_path)
+        assert report.verdict == "verified", report.problems
 
 
 @pytest.mark.slow
-def test_a_log_that_was_founded_twice_keeps_what_both_acknowledged(tmp_path: Path) -> None:
-    """A data folder was lost: its histories share no leaf, and the repair carries the entries of both."""
-    with net_of(tmp_path, *THREE) as net:
-        begin(net)
-        old = enrol(net, [1, 2, 3])
-        net.wait(2)
-        net.wait_for(lambda: certified(net, FIRST), 120)
-        net.stop(OWNER)
-        cut_off(net, OWNER)
-        shutil.rmtree(net.agencies[OWNER].directory / "data")
-        net.start(OWNER, 1, on_word=True).clock_off_s = 3600.0
-        net.wait_for(lambda: net.peers[OWNER].node.waiting is None, 60)
-        take(net, [net.agencies[OWNER].grant()])
-        new = enrol(net, [11, 12])
-        net.wait(2)
-        net.blocked.clear()
-        net.wait_for(lambda: all(one.node.forks.is_forked(FIRST) for one in net.peers.values()), 300)
-        net.wait(300)
-        put_opening(net, plan(net))
-        restart(net)
-        net.wait_for(lambda: net.peers[OWNER].node.origin == SECOND, 60)
-        assert all(map(net.peers[OWNER].node.sequencer.find, (*old, *new)))
-        net.wait_for(lambda: certified(net, SECOND), 240)
+def test_a_log_that_was_founded_twice_keeps_what_both_acknowledged(net: Net) -> None:
+    """After a lost data folder the two histories share no leaf."""
+    begin(net)
+    old = enrol(net, [1, 2, 3])
+    net.wait(2)
+    net.wait_for(lambda: certified(net, FIRST), 120)
+    net.stop(OWNER)
+    cut_off(net, OWNER)
+    shutil.rmtree(net.agencies[OWNER].directory / "data")
+    net.start(OWNER, 1, on_word=True).clock_off_s = 3600.0
+    net.wait_for(lambda: net.peers[OWNER].node.waiting is None, 60)
+    take(net, [net.agencies[OWNER].grant()])
+    new = enrol(net, [11, 12])
+    net.wait(2)
+    net.blocked.clear()
+    net.wait_for(lambda: is_forked_everywhere(net), 300)
+    net.wait(300)
+    open_second_era(net, plan(net))
+    assert all(map(net.peers[OWNER].node.sequencer.find, (*old, *new)))
+    net.wait_for(lambda: certified(net, SECOND), 240)
 
 
 def test_a_card_that_came_after_the_plan_is_not_forgotten(tmp_path: Path) -> None:
-    """A registrar whose key was stolen would be one again: the operator plans anew."""
+    """Otherwise a registrar whose key was stolen would be a registrar again."""
     with net_of(tmp_path, OWNER) as net:
         net.start_all()
         net.wait(2)
         agency, node = net.agencies[OWNER], net.peers[OWNER].node
         take(net, [agency.grant()])
-        foreseen = plan(net, reason_code="key_stolen")
+        planned_era = plan(net, reason_code="key_stolen")
         placed = node.sequencer.state.authority.card
         assert placed is not None
         keys = (key("new registrar").public_key,)
         card = replace(placed.card, number=2, before=placed.hash, registrar_keys=keys)
         take(net, [Submission(entry=agency.public([format_governance(card)], by="root"))])
-        put_opening(net, foreseen)
+        put_opening(net, planned_era)
         restart(net)
         net.wait(60)
         assert "after this era was planned" in str(net.peers[OWNER].node.waiting)

@@ -1,4 +1,4 @@
-"""Attacks on eras, against whole nodes: dishonest openings, a fork at the first leaf, a thief who goes on."""
+"""Attacks on eras: dishonest openings, a fork at the first leaf, and a thief who goes on signing."""
 
 from __future__ import annotations
 
@@ -13,8 +13,8 @@ from ledger import codec
 from ledger.crypto import SigningKey
 from ledger.forks import repair as repair_rules
 from ledger.forks.evidence import parse_evidence, prove_notes
-from ledger.governance.events import Card, Governance, Reconcile, Revoke, format_governance, parse_governance
-from ledger.origin import Head, Origin
+from ledger.governance.events import Card, Governance, Reconcile, format_governance, parse_governance
+from ledger.origin import Head
 from ledger.records.entry import Entry, sign_public
 from ledger.tlog.checkpoint import Checkpoint, sign_checkpoint
 from ledger.tlog.merkle import leaf_hash, root_of
@@ -26,56 +26,59 @@ from tests.support.forking_nodes import (
     FIRST,
     OWNER,
     SECOND,
-    backup,
     begin,
+    branches_at,
     certified,
     cut_off,
     enrol,
     fork_by_restoring,
     fork_with,
+    is_forked_everywhere,
     mend,
+    open_second_era,
     plan,
     pupils,
     put_opening,
     reread,
     restart,
-    restore,
+    start_certified,
+    stop_and_back_up,
+    stop_and_restore,
     take,
 )
 from tests.support.memory_ledger import DAY, HOUR, key, seed
-from tests.support.virtual_network import Net, net_of
+from tests.support.virtual_network import Net
 
 THREE = ("centre", "district", "sport")
-FOUR = (*THREE, "youth")
 ROOT = SigningKey(seed(f"{OWNER} root"))
 LOG_KEY = key(f"{OWNER} log")
 
 
-def draft(foreseen: repair.PlannedEra, change: Callable[[Governance], Governance]) -> bytes:
+def draft(planned_era: repair.PlannedEra, change: Callable[[Governance], Governance]) -> bytes:
     """What goes to the root key, each record of it changed."""
-    value = codec.decode(repair.format_draft(foreseen), bytes_max=2**20)
+    value = codec.decode(repair.format_draft(planned_era), bytes_max=2**20)
     assert isinstance(value, list)
     value[4] = [format_governance(change(parse_governance(body))) for body in value[4]]
     return codec.encode(value)
 
 
-def dropping(foreseen: repair.PlannedEra) -> Entry:
+def dropping(planned_era: repair.PlannedEra) -> Entry:
     """The last entry of the closed branch is in neither list."""
-    moved = [leaf_hash(leaf.header.entry_id) for leaf in foreseen.plan.lists.moved[:-1]]
+    moved = [leaf_hash(leaf.header.entry_id) for leaf in planned_era.plan.lists.moved[:-1]]
 
     def change(one: Governance) -> Governance:
         is_it = isinstance(one, Reconcile)
         return replace(one, moved=(len(moved), root_of(moved))) if is_it else one  # type: ignore[call-arg]
 
-    return repair.sign_draft(draft(foreseen, change), ROOT)
+    return repair.sign_draft(draft(planned_era, change), ROOT)
 
 
-def by_a_stolen_log_key(foreseen: repair.PlannedEra) -> Entry:
+def by_a_stolen_log_key(planned_era: repair.PlannedEra) -> Entry:
     """Whoever has the log key has not the root key."""
-    return repair.sign_draft(repair.format_draft(foreseen), LOG_KEY)
+    return repair.sign_draft(repair.format_draft(planned_era), LOG_KEY)
 
 
-def closing_what_nobody_has(foreseen: repair.PlannedEra) -> Entry:
+def closing_what_nobody_has(planned_era: repair.PlannedEra) -> Entry:
     """A branch that nobody can check the lists of."""
     nobody = Head(1, 9, seed("nobody"))
 
@@ -84,17 +87,17 @@ def closing_what_nobody_has(foreseen: repair.PlannedEra) -> Entry:
             return one
         return replace(one, closes=tuple(sorted((*one.closes, nobody), key=lambda head: head.root)))
 
-    return repair.sign_draft(draft(foreseen, change), ROOT)
+    return repair.sign_draft(draft(planned_era, change), ROOT)
 
 
-def reviving_a_revoked_key(foreseen: repair.PlannedEra) -> Entry:
+def reviving_a_revoked_key(planned_era: repair.PlannedEra) -> Entry:
     """A key that was revoked comes back as a registrar's."""
     thief = key(f"{OWNER} second").public_key
 
     def change(one: Governance) -> Governance:
         return replace(one, registrar_keys=(thief,)) if isinstance(one, Card) else one
 
-    return repair.sign_draft(draft(foreseen, change), ROOT)
+    return repair.sign_draft(draft(planned_era, change), ROOT)
 
 
 OPENINGS: dict[str, tuple[Callable[[repair.PlannedEra], Entry], str]] = {
@@ -108,8 +111,7 @@ OPENINGS: dict[str, tuple[Callable[[repair.PlannedEra], Entry], str]] = {
 def revoked_second(net: Net) -> list[Submission]:
     """A grant of a second clerk's key, and its end."""
     agency = net.agencies[OWNER]
-    revoke = Revoke(key=key(f"{OWNER} second").public_key, suspect_from=None)
-    return [agency.grant("second"), Submission(entry=agency.public([format_governance(revoke)]))]
+    return [agency.grant("second"), agency.revoke("second")]
 
 
 def has_heard_witnesses(net: Net) -> bool:
@@ -122,66 +124,63 @@ def has_heard_witnesses(net: Net) -> bool:
 
 
 @pytest.mark.slow
-def test_a_dishonest_opening_is_not_opened_and_an_honest_one_after_it_is(tmp_path: Path) -> None:
-    """The node names the rule, moves nothing, and stays where it is until a true opening comes."""
-    with net_of(tmp_path, *THREE) as net:
-        fork_with(net, tmp_path, revoked_second(net), pupils(net, [1]), pupils(net, [2, 3]))
-        net.blocked.clear()
-        net.wait_for(lambda: all(one.node.forks.is_forked(FIRST) for one in net.peers.values()), 120)
-        net.wait_for(lambda: len(net.peers[OWNER].node.store.branches(str(FIRST))) == 2, 120)
-        net.wait_for(lambda: has_heard_witnesses(net), 120)
-        honest = plan(net)
-        assert honest.plan.lists.moved
-        for number, (name, (make, rule)) in enumerate(OPENINGS.items()):
-            save_era_opening(net.agencies[OWNER].directory, make(honest))
-            restart(net, 20 + number)
-            net.wait_for(lambda: rule in str(net.peers[OWNER].node.opening_fault), 30)  # noqa: B023
-            assert net.peers[OWNER].submit(net.agencies[OWNER].enrol("late", number=7)) == 503, name
-            assert all(one.node.store.size(str(SECOND)) == 0 for one in net.peers.values())
-        put_opening(net, honest)
-        restart(net, 30)
-        net.wait_for(lambda: certified(net, SECOND), 240)
-
-
-def test_an_era_planned_before_the_log_went_on_is_planned_again(tmp_path: Path) -> None:
-    """What others cosigned after the plan would be left out, and nobody could ever cosign the new era."""
-    with net_of(tmp_path, *THREE) as net:
-        net.start_all()
-        take(net, [net.agencies[OWNER].grant()])
-        early = plan(net, reason_code="key_lost")
-        enrol(net, [1])
-        net.wait_for(lambda: certified(net, FIRST), 120)
-        put_opening(net, early)
-        restart(net, 20)
-        net.wait_for(lambda: "plan, sign and open again" in str(net.peers[OWNER].node.opening_fault), 30)
+def test_a_dishonest_opening_is_not_opened_and_an_honest_one_after_it_is(net: Net) -> None:
+    """The node names the broken rule and moves nothing."""
+    fork_with(net, revoked_second(net), pupils(net, [1]), pupils(net, [2, 3]))
+    net.blocked.clear()
+    net.wait_for(lambda: is_forked_everywhere(net), 120)
+    net.wait_for(lambda: len(net.peers[OWNER].node.store.branches(str(FIRST))) == 2, 120)
+    net.wait_for(lambda: has_heard_witnesses(net), 120)
+    honest = plan(net)
+    assert honest.plan.lists.moved
+    for number, (name, (make, rule)) in enumerate(OPENINGS.items()):
+        save_era_opening(net.agencies[OWNER].directory, make(honest))
+        restart(net, 20 + number)
+        net.wait_for(lambda: rule in str(net.peers[OWNER].node.opening_fault), 30)  # noqa: B023
+        assert net.peers[OWNER].submit(net.agencies[OWNER].enrol("late", number=7)) == 503, name
         assert all(one.node.store.size(str(SECOND)) == 0 for one in net.peers.values())
-        put_opening(net, plan(net, reason_code="key_lost"))
-        restart(net, 21)
-        net.wait_for(lambda: certified(net, SECOND), 240)
+    put_opening(net, honest)
+    restart(net, 30)
+    net.wait_for(lambda: certified(net, SECOND), 240)
+
+
+def test_an_era_planned_before_the_log_went_on_is_planned_again(net: Net) -> None:
+    """The old plan would leave out cosigned entries, so nobody could cosign the new era."""
+    net.start_all()
+    take(net, [net.agencies[OWNER].grant()])
+    early = plan(net, reason_code="key_lost")
+    enrol(net, [1])
+    net.wait_for(lambda: certified(net, FIRST), 120)
+    put_opening(net, early)
+    restart(net, 20)
+    net.wait_for(lambda: "plan, sign and open again" in str(net.peers[OWNER].node.opening_fault), 30)
+    assert all(one.node.store.size(str(SECOND)) == 0 for one in net.peers.values())
+    put_opening(net, plan(net, reason_code="key_lost"))
+    restart(net, 21)
+    net.wait_for(lambda: certified(net, SECOND), 240)
 
 
 @pytest.mark.slow
-def test_an_owner_that_lost_them_hears_what_the_witnesses_cosigned(tmp_path: Path) -> None:
-    """A new era must keep that; in the restored database nothing of it is left."""
-    with net_of(tmp_path, *THREE) as net:
-        fork_by_restoring(net, tmp_path)
-        promises = net.peers[OWNER].node.promises
+def test_an_owner_that_lost_them_hears_what_the_witnesses_cosigned(net: Net) -> None:
+    """A new era must keep the cosigned entries, and the restored database knows nothing of them."""
+    fork_by_restoring(net)
+    promises = net.peers[OWNER].node.promises
 
-        def has_heard() -> bool:
-            last = promises.last_cosigned(OWNER)
-            return all(any(head.size > 3 for head in last.get(name, ())) for name in ("centre", "sport"))
+    def has_heard() -> bool:
+        last = promises.last_cosigned(OWNER)
+        return all(any(head.size > 3 for head in last.get(name, ())) for name in ("centre", "sport"))
 
-        assert not has_heard()  # of what stands behind the backup
-        for name in ("centre", "sport"):  # each line is left with the witness that gave it, and nowhere else
-            database = net.peers[name].node._database
-            with database.transaction():
-                database.write("DELETE FROM cosignature")
-                database.write("DELETE FROM certified")
-        net.blocked.clear()
-        net.wait_for(has_heard, 120)
-        assert OWNER in promises.last_cosigned(OWNER)  # of two agencies it could outvote the other
-        facts = repair._facts(promises, FIRST, HOUR, promises.logs.branches(OWNER))
-        assert set(facts.last_cosigned) == {"centre", "sport"}
+    assert not has_heard()  # of what stands behind the backup
+    for name in ("centre", "sport"):  # each line is left with the witness that gave it, and nowhere else
+        database = net.peers[name].node._database
+        with database.transaction():
+            database.write("DELETE FROM cosignature")
+            database.write("DELETE FROM certified")
+    net.blocked.clear()
+    net.wait_for(has_heard, 120)
+    assert OWNER in promises.last_cosigned(OWNER)  # of two agencies it could outvote the other
+    facts = repair._facts(promises, FIRST, HOUR, promises.logs.branches(OWNER))
+    assert set(facts.last_cosigned) == {"centre", "sport"}
 
 
 def force(net: Net, entry: Entry, moved: list[Entry]) -> None:
@@ -200,133 +199,118 @@ def _with_moved(moved: list[Entry]) -> Callable[..., list[bytes]]:
 
 
 @pytest.mark.slow
-def test_an_era_that_drops_an_entry_fails_in_every_peers_dossier(tmp_path: Path) -> None:
-    """Its owner forced it open; whoever holds the closed branch shows that the lists are false."""
-    with net_of(tmp_path, *THREE) as net:
-        fork_by_restoring(net, tmp_path)
-        net.blocked.clear()
-        net.wait_for(
-            lambda: all(len(one.node.store.branches(str(FIRST))) == 2 for one in net.peers.values()), 120
-        )
-        foreseen = plan(net)
-        net.secrets[OWNER] = ["log.2"]
-        save_era_opening(net.agencies[OWNER].directory, dropping(foreseen))
-        restart(net, 20)
-        force(net, dropping(foreseen), [leaf.entry for leaf in foreseen.plan.lists.moved[:-1]])
-        net.wait_for(lambda: all(one.node.store.size(str(SECOND)) for one in net.peers.values()), 240)
-        net.wait(30)
-        for name in ("centre", "sport"):
-            report, _ = reread(net.peers[name], tmp_path, level="leaf")
-            assert report.verdict == "failed"
-            assert "reconcile.lists" in {one.violation.rule.name for one in report.problems}
+def test_an_era_that_drops_an_entry_fails_in_every_peers_dossier(net: Net, tmp_path: Path) -> None:
+    """The owner forces the era open, and the closed branch shows that the lists are false."""
+    fork_by_restoring(net)
+    net.blocked.clear()
+    net.wait_for(lambda: all(branches_at(net, name) == 2 for name in net.peers), 120)
+    planned_era = plan(net)
+    net.secrets[OWNER] = ["log.2"]
+    save_era_opening(net.agencies[OWNER].directory, dropping(planned_era))
+    restart(net, 20)
+    force(net, dropping(planned_era), [leaf.entry for leaf in planned_era.plan.lists.moved[:-1]])
+    net.wait_for(lambda: all(one.node.store.size(str(SECOND)) for one in net.peers.values()), 240)
+    net.wait(30)
+    for name in ("centre", "sport"):
+        report, _ = reread(net.peers[name], tmp_path, level="leaf")
+        assert report.verdict == "failed"
+        assert "reconcile.lists" in {one.violation.rule.name for one in report.problems}
 
 
 @pytest.mark.slow
-def test_an_era_that_keeps_less_than_witnesses_cosigned_is_not_certified(tmp_path: Path) -> None:
-    """An old backup opens an era without asking anybody: nobody who cosigned more cosigns it."""
-    with net_of(tmp_path, *THREE) as net:
-        fork_by_restoring(net, tmp_path, new=0)
-        before = {name: net.peers[name].node.store.certified_size(str(FIRST)) for name in ("centre", "sport")}
-        put_opening(net, plan(net, reason_code="key_lost"))
-        restart(net)
-        net.wait_for(lambda: net.peers[OWNER].node.origin == SECOND, 60)
-        net.blocked.clear()
-        net.wait(120)
-        for name, size in before.items():
-            node = net.peers[name].node
-            held = node.store.newest_checkpoint(str(SECOND))
-            assert held is not None and node.store.certified_size(str(SECOND)) == 0
-            assert node.store.certified_size(str(FIRST)) == size
-            state = node.stored.state(SECOND)
-            assert "cosigned" in str(node.promises.why_not(SECOND, state.size, state.tree.root()))
+def test_an_era_that_keeps_less_than_witnesses_cosigned_is_not_certified(net: Net) -> None:
+    """An old backup opens an era without asking anybody."""
+    fork_by_restoring(net, new=0)
+    before = {name: net.peers[name].node.store.certified_size(str(FIRST)) for name in ("centre", "sport")}
+    open_second_era(net, plan(net, reason_code="key_lost"))
+    net.blocked.clear()
+    net.wait(120)
+    for name, size in before.items():
+        node = net.peers[name].node
+        held = node.store.newest_checkpoint(str(SECOND))
+        assert held is not None and node.store.certified_size(str(SECOND)) == 0
+        assert node.store.certified_size(str(FIRST)) == size
+        state = node.stored.state(SECOND)
+        assert "cosigned" in str(node.promises.why_not(SECOND, state.size, state.tree.root()))
 
 
-def test_a_fork_at_index_0_is_caught(tmp_path: Path) -> None:
-    """The owner founds the log again: two histories that share nothing, of one log key."""
-    with net_of(tmp_path, *THREE) as net:
-        net.start_all()
-        net.wait(2)
-        net.wait_for(lambda: all(certified(net, Origin("test", one)) for one in net.agencies), 120)
-        net.stop(OWNER)
+def test_a_fork_at_index_0_is_caught(net: Net) -> None:
+    """The owner founds the log again with the same log key."""
+    start_certified(net)
+    net.stop(OWNER)
+    cut_off(net, OWNER)
+    directory = net.agencies[OWNER].directory
+    shutil.rmtree(directory / "data")
+    again = sign_public(
+        load_opening(directory).bodies,
+        signer=key(f"{OWNER} root"),
+        ledger_id=net.agencies[OWNER].world.ledger_id,
+        agency=OWNER,
+        created_day=DAY + 1,
+    )
+    save_opening(directory, again)
+    net.start(OWNER, 1, on_word=True)
+    net.wait_for(lambda: net.peers[OWNER].node.waiting is None, 60)
+    take(net, [net.agencies[OWNER].grant()])
+    net.wait(2)
+    net.blocked.clear()
+    net.wait_for(lambda: is_forked_everywhere(net), 300)
+    for peer in net.peers.values():
+        pieces = map(parse_evidence, peer.node.forks.evidence.pieces(str(FIRST)))
+        assert any(one.index == 0 or one.kind == "size" for one in pieces)
+        assert peer.node.forks.contested_from(FIRST) in (0, None)
+    assert "forked" in str(net.peers[OWNER].node.waiting)
+    assert all(net.peers[name].node.waiting is None for name in ("centre", "sport"))
+
+
+@pytest.mark.slow
+def test_a_thief_of_a_dead_key_floods_nobody(net: Net) -> None:
+    """After the repair the old log key can sign for ever, but each node keeps a bounded amount."""
+    fork_by_restoring(net)
+    mend(net)
+    net.wait_for(lambda: certified(net, SECOND), 240)
+    for number in range(100):
+        size = 3 + number % 20
+        notes = [
+            sign_checkpoint(Checkpoint(origin=str(FIRST), size=size, root=seed(f"{side} {number}")), LOG_KEY)
+            for side in ("a", "b")
+        ]
+        piece = prove_notes(*notes, LOG_KEY.public_key)
+        for peer in net.peers.values():
+            peer.node.forks.hear(notes[0])
+            peer.node.forks.leave_unproven(notes[1])
+            assert piece is not None
+            peer.node.forks.take_evidence(piece)
+    for peer in net.peers.values():
+        assert peer.node.waiting is None and peer.node.refusal is None
+        assert peer.node.forks.count(FIRST) <= 64 + 64 + BRANCHES_MAX
+    enrol(net, [400])
+    net.wait(2)
+    net.wait_for(lambda: certified(net, SECOND), 240)
+
+
+@pytest.mark.slow
+def test_a_fork_of_many_branches_is_kept_within_its_bound_and_mended(net: Net) -> None:
+    """The owner's disk is restored again and again."""
+    begin(net)
+    stop_and_back_up(net)
+    for number in range(BRANCHES_MAX + 2):
         cut_off(net, OWNER)
-        directory = net.agencies[OWNER].directory
-        shutil.rmtree(directory / "data")
-        again = sign_public(
-            load_opening(directory).bodies,
-            signer=key(f"{OWNER} root"),
-            ledger_id=net.agencies[OWNER].world.ledger_id,
-            agency=OWNER,
-            created_day=DAY + 1,
-        )
-        save_opening(directory, again)
-        net.start(OWNER, 1, on_word=True)
-        net.wait_for(lambda: net.peers[OWNER].node.waiting is None, 60)
-        take(net, [net.agencies[OWNER].grant()])
-        net.wait(2)
+        net.start(OWNER, number + 1, on_word=True)
+        enrol(net, range(10 * number, 10 * number + 1 + number % 3))
+        net.wait(1)
         net.blocked.clear()
-        net.wait_for(lambda: all(one.node.forks.is_forked(FIRST) for one in net.peers.values()), 300)
-        for peer in net.peers.values():
-            pieces = map(parse_evidence, peer.node.forks.evidence.pieces(str(FIRST)))
-            assert any(one.index == 0 or one.kind == "size" for one in pieces)
-            assert peer.node.forks.contested_from(FIRST) in (0, None)
-        assert "forked" in str(net.peers[OWNER].node.waiting)
-        assert all(net.peers[name].node.waiting is None for name in ("centre", "sport"))
-
-
-@pytest.mark.slow
-def test_a_thief_of_a_dead_key_floods_nobody(tmp_path: Path) -> None:
-    """After the repair the old log key signs for ever: what is kept is bounded, and the log goes on."""
-    with net_of(tmp_path, *THREE) as net:
-        fork_by_restoring(net, tmp_path)
-        mend(net)
-        net.wait_for(lambda: certified(net, SECOND), 240)
-        for number in range(100):
-            size = 3 + number % 20
-            notes = [
-                sign_checkpoint(
-                    Checkpoint(origin=str(FIRST), size=size, root=seed(f"{side} {number}")), LOG_KEY
-                )
-                for side in ("a", "b")
-            ]
-            piece = prove_notes(*notes, LOG_KEY.public_key)
-            for peer in net.peers.values():
-                peer.node.forks.hear(notes[0])
-                peer.node.forks.leave_unproven(notes[1])
-                assert piece is not None
-                peer.node.forks.take_evidence(piece)
-        for peer in net.peers.values():
-            assert peer.node.waiting is None and peer.node.refusal is None
-            assert peer.node.forks.count(FIRST) <= 64 + 64 + BRANCHES_MAX
-        enrol(net, [400])
-        net.wait(2)
-        net.wait_for(lambda: certified(net, SECOND), 240)
-
-
-@pytest.mark.slow
-def test_a_fork_of_many_branches_is_kept_within_its_bound_and_mended(tmp_path: Path) -> None:
-    """The owner's disk is put back again and again: so many branches are kept, and an era still opens."""
-    with net_of(tmp_path, *THREE) as net:
-        begin(net)
-        net.stop(OWNER)
-        backup(net.agencies[OWNER], tmp_path / "backup")
-        for number in range(BRANCHES_MAX + 2):
-            cut_off(net, OWNER)
-            net.start(OWNER, number + 1, on_word=True)
-            enrol(net, range(10 * number, 10 * number + 1 + number % 3))
-            net.wait(1)
-            net.blocked.clear()
-            net.wait(10)
-            net.stop(OWNER)
-            restore(net.agencies[OWNER], tmp_path / "backup")
-        net.start(OWNER, 99)
-        net.wait(120)
-        for name in ("centre", "sport"):
-            node = net.peers[name].node
-            assert 2 <= len(node.store.branches(str(FIRST))) <= 1 + BRANCHES_MAX
-            assert 1 <= len(node.forks.evidence.pieces(str(FIRST))) <= 64
-        foreseen = plan(net)
-        put_opening(net, foreseen)
-        restart(net)
-        net.wait_for(lambda: certified(net, SECOND), 300)
-        seen = [one.entry.header.entry_id for one in foreseen.plan.lists.moved]
-        assert len(seen) == len(set(seen)) and seen
+        net.wait(10)
+        stop_and_restore(net)
+    net.start(OWNER, 99)
+    net.wait(120)
+    for name in ("centre", "sport"):
+        node = net.peers[name].node
+        assert 2 <= len(node.store.branches(str(FIRST))) <= 1 + BRANCHES_MAX
+        assert 1 <= len(node.forks.evidence.pieces(str(FIRST))) <= 64
+    planned_era = plan(net)
+    put_opening(net, planned_era)
+    restart(net)
+    net.wait_for(lambda: certified(net, SECOND), 300)
+    seen = [one.entry.header.entry_id for one in planned_era.plan.lists.moved]
+    assert len(seen) == len(set(seen)) and seen

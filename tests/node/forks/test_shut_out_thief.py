@@ -1,10 +1,8 @@
-"""Whoever stole a root key goes on after a roster version has shut him out: his later eras stop nobody."""
+"""A thief of a root key goes on after a roster version has replaced the key, and stops nobody."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from dataclasses import replace
-from pathlib import Path
 
 import pytest
 
@@ -27,19 +25,18 @@ from node.workers import verify_many
 from tests.support.forked_logs import sign_opening
 from tests.support.forking_nodes import FIRST, OWNER, SECOND, begin, certified, enrol, plan, restart
 from tests.support.memory_ledger import HOUR, MemorySource, key, seed
-from tests.support.virtual_network import Net, net_of
+from tests.support.virtual_network import Net
 
 THREE = ("centre", "district", "sport")
 
 
 @pytest.fixture
-def net(tmp_path: Path) -> Iterator[Net]:
+def net(net: Net) -> Net:
     """Version 2 of the roster gave the owner another root key, with which he has opened era 2."""
-    with net_of(tmp_path, *THREE) as made:
-        begin(made)
-        _renew_root(made)
-        made.wait_for(lambda: certified(made, SECOND), 240)
-        yield made
+    begin(net)
+    _renew_root(net)
+    net.wait_for(lambda: certified(net, SECOND), 240)
+    return net
 
 
 def _renew_root(net: Net) -> None:
@@ -103,7 +100,6 @@ def _show_thiefs_era(net: Net, node: Node, number: int) -> None:
 
 @pytest.mark.slow
 def test_his_next_era_does_not_stop_the_owner(net: Net) -> None:
-    """Nor once the owner's node is started anew."""
     _show_thiefs_era(net, net.peers[OWNER].node, 3)
     enrol(net, [1])
     net.stop(OWNER)
@@ -116,7 +112,7 @@ def test_his_next_era_does_not_stop_the_owner(net: Net) -> None:
 
 @pytest.mark.slow
 def test_he_uses_up_no_eras(net: Net) -> None:
-    """Nobody keeps more of his than an honest agency may have, so the owner can always open one."""
+    """The thief's eras are not stored, so the owner can always open another era."""
     node = net.peers["sport"].node
 
     def go_on() -> None:

@@ -1,4 +1,4 @@
-"""`node.ops.backup`: whole, closed, dead a month after an erasure, and never taken for today's log."""
+"""`node.ops.backup`: backups are complete, encrypted, and useless a month after an erasure."""
 
 from __future__ import annotations
 
@@ -21,15 +21,13 @@ from node.store import postgres as postgres_module
 from node.store.database import Row
 from node.store.sqlite import SqliteDatabase
 from node.store.wrapping_keys import GONE_AFTER_DAYS, RENEWED_AFTER_DAYS
-from tests.node.access.test_erasing import ERASED, HOUR_MS, KEPT, MS_PER_DAY, ON, certificate
-from tests.node.access.test_families import Parent, School, parent, school
+from tests.node.access.test_erasing import ERASED, KEPT, ON, certificate
 from tests.support.agencies import PASSPHRASE, Agency, found_agencies, mark
 from tests.support.memory_ledger import HOUR
 from tests.support.operator_commands import ask
 from tests.support.postgres_server import Server
-from tests.support.staff_requests import NOW_MS, take
-
-__all__ = ["parent", "school"]
+from tests.support.school import Parent, School
+from tests.support.staff_requests import HOUR_MS, MS_PER_DAY, NOW_MS, take
 
 MADE = 1_800_000_000
 
@@ -57,10 +55,10 @@ def back_up_now(agency: Agency, name: str = "one") -> tuple[Path, Path]:
     return file, keys
 
 
-def test_all_that_was_recorded_is_in_it_while_the_node_goes_on(
+def test_a_backup_of_a_running_node_has_all_that_was_recorded(
     running: tuple[Agency, Node], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Entries come in between the copies of the two databases, and the record of each entry opens."""
+    """Entries arrive between the copies of the two databases."""
     (agency, node), copy_to = running, SqliteDatabase.copy_to
 
     def copy(database: SqliteDatabase, path: Path) -> None:
@@ -78,7 +76,7 @@ def test_all_that_was_recorded_is_in_it_while_the_node_goes_on(
 
 
 def test_what_a_killed_backup_left_goes_with_a_later_one(running: tuple[Agency, Node]) -> None:
-    """Neither with one that is made at the same time, nor with a folder that somebody else called so."""
+    """The folder of a running backup and a foreign folder with a similar name both stay."""
     data = running[0].config().data
     for name, at in (("killed_1", MADE - 90_000), ("running2", MADE - 60), ("of-2025", MADE - 90_000)):
         (data / f".backup-{name}").mkdir()
@@ -88,7 +86,7 @@ def test_what_a_killed_backup_left_goes_with_a_later_one(running: tuple[Agency, 
 
 
 def test_a_copy_of_a_key_file_that_a_cloud_folder_made_stays_behind(running: tuple[Agency, Node]) -> None:
-    """It would open records that were erased since."""
+    """The copy would open records that were erased since."""
     own = running[0].directory / "keys"
     copy = own / "data (conflicted copy).key"
     copy.write_bytes((own / "data.key").read_bytes())
@@ -99,7 +97,6 @@ def test_a_copy_of_a_key_file_that_a_cloud_folder_made_stays_behind(running: tup
 def test_nothing_in_it_is_readable_and_a_changed_one_leaves_nothing(
     running: tuple[Agency, Node], tmp_path: Path
 ) -> None:
-    """Any byte flipped, the end cut off, something added, another passphrase."""
     file, keys = back_up_now(running[0])
     whole, other = file.read_bytes(), tmp_path / "other.backup"
     assert not [word for word in (b"district", b"SQLite", b"node.toml") if word in whole]
@@ -117,7 +114,7 @@ def test_nothing_in_it_is_readable_and_a_changed_one_leaves_nothing(
 def test_a_backup_of_many_pieces_is_no_backup_without_its_last(
     running: tuple[Agency, Node], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Cut off where a piece ends, or with two pieces exchanged."""
+    """The backup is cut off where a piece ends, or two pieces are exchanged."""
     monkeypatch.setattr(backup, "_PIECE_BYTES", 4096)
     file, keys = back_up_now(running[0])
     whole, size = file.read_bytes(), 4096 + 17
@@ -132,7 +129,6 @@ def test_a_backup_of_many_pieces_is_no_backup_without_its_last(
 
 
 def test_a_restored_node_never_goes_on_in_its_era(running: tuple[Agency, Node], tmp_path: Path) -> None:
-    """Though nobody else knows of what came after the backup."""
     agency, node = running
     file, keys = back_up_now(agency)
     take(node, agency, agency.entry([mark("anna", "art")], number=1))
@@ -144,7 +140,7 @@ def test_a_restored_node_never_goes_on_in_its_era(running: tuple[Agency, Node], 
 
 
 def test_what_is_there_is_not_overwritten(running: tuple[Agency, Node], tmp_path: Path) -> None:
-    """Neither a node, nor a backup, nor another node's keys; and file and keys never lie together."""
+    """Nodes, backups and foreign keys are kept, and a backup never lies beside its keys."""
     agency, _ = running
     file, keys = back_up_now(agency)
     before = {one: one.read_bytes() for one in tmp_path.rglob("*.*") if one.is_file()}
@@ -166,13 +162,12 @@ def test_what_is_there_is_not_overwritten(running: tuple[Agency, Node], tmp_path
 def test_a_database_outside_of_the_folder_is_not_touched_by_a_check(
     running: tuple[Agency, Node], tmp_path: Path
 ) -> None:
-    """``node.toml`` says where it lies: a restoration puts it there, if nothing is in its way."""
+    """A restoration uses the place that ``node.toml`` names, if that place is empty."""
     agency, node = running
     node.close()
     place = tmp_path / "large disk"
     (agency.directory / "data").rename(place)
-    settings = agency.directory / "node.toml"
-    settings.write_text(settings.read_text().replace('data = "data"', f'data = "{place}"'))
+    agency.change_config('data = "data"', f'data = "{place}"')
     before = {one: one.read_bytes() for one in place.glob("*.db")}
     file, keys = back_up_now(agency)
     assert check_backup(file, keys, PASSPHRASE, quiet).size == 3
@@ -185,12 +180,10 @@ def test_a_database_outside_of_the_folder_is_not_touched_by_a_check(
 
 
 def test_an_erasure_reaches_every_backup_within_its_days(school: School, parent: Parent) -> None:
-    """A restored one destroys it again; 30 days later none from before opens, and a newer one does."""
+    """A restored backup destroys the record again, and 30 days later no older backup opens."""
     base = school.agency.directory.parent
     (base / "disk").mkdir()
-    take(
-        school.node,
-        school.agency,
+    school.take(
         school.agency.entry([certificate("anna", ERASED), certificate("boris", KEPT)], number=300),
     )
     old, keys = back_up_now(school.agency, "old")
@@ -211,8 +204,7 @@ def test_an_erasure_reaches_every_backup_within_its_days(school: School, parent:
 def test_a_backup_that_reads_while_the_wrapping_key_changes_shuts_nothing(
     school: School, parent: Parent
 ) -> None:
-    """The node goes on to open its records, and to make keys that open after a restart."""
-    take(school.node, school.agency, school.agency.entry([certificate("anna", ERASED)], number=300))
+    school.enter(certificate("anna", ERASED), number=300)
     assert isinstance(parent.ask("erase", kinds=["certificate"], period=""), dict)
     school.node.enter_journal(NOW_MS + ON * MS_PER_DAY)
     reader = sqlite3.connect(school.agency.config().data / "keys.db", isolation_level=None)
@@ -224,16 +216,15 @@ def test_a_backup_that_reads_while_the_wrapping_key_changes_shuts_nothing(
     reader.close()
     new = [certificate("boris", f"{KEPT}-{at}") for at in range(300)]
     for _ in range(2):
-        take(school.node, school.agency, school.agency.entry(new, number=301), hour=HOUR + 24 * 30)
+        school.take(school.agency.entry(new, number=301), hour=HOUR + 24 * 30)
         assert {school.node.bodies.state(one.hash) for one in new} == {"held"}
-        school.again()
+        school.restart()
 
 
 @pytest.mark.slow
 def test_a_node_on_a_server_is_backed_up_while_it_runs_and_restored_to_files(
     tmp_path: Path, postgres: Server
 ) -> None:
-    """With its key rows, as they stood between two commits."""
     agency = found_agencies(tmp_path)["district"]
     settings = agency.directory / "node.toml"
     stores = postgres.new_database(), postgres.new_database()
@@ -251,7 +242,6 @@ def test_a_node_on_a_server_is_backed_up_while_it_runs_and_restored_to_files(
 
 
 def test_the_commands_say_what_comes_next(running: tuple[Agency, Node], tmp_path: Path) -> None:
-    """From a backup to a folder that the doctor takes over."""
     agency, keys = running[0], tmp_path / "apart"
     made = ask("backup", "--dir", agency.directory, "--to", tmp_path / "disk", "--keys", keys)
     found = ask("restore", made["backup"], "--keys", keys, "--check")
@@ -265,7 +255,7 @@ def test_the_commands_say_what_comes_next(running: tuple[Agency, Node], tmp_path
 def test_a_backup_on_the_disk_that_it_replaces_is_told(
     running: tuple[Agency, Node], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Or where a disk should be mounted and is not; another disk is no reason for a word."""
+    """The command also warns of a disk that should be mounted and is not."""
     words = ("backup", "--dir", running[0].directory, "--keys", tmp_path / "apart", "--to")
     assert [one.partition(" lies ")[2][:24] for one in ask(*words, tmp_path / "disk")["warnings"]] == [
         "on the disk that it is t"
@@ -278,11 +268,10 @@ def test_a_backup_on_the_disk_that_it_replaces_is_told(
 
 @pytest.mark.slow
 def test_a_check_leaves_the_running_node_alone(tmp_path: Path, postgres: Server) -> None:
-    """However its ``node.toml`` writes where the databases are."""
+    """The check finds the databases however ``node.toml`` spells the keys."""
     agency = found_agencies(tmp_path)["district"]
     postgres.keep(agency.directory)
-    settings = agency.directory / "node.toml"
-    settings.write_text(settings.read_text().replace("log_store =", '"log_store" ='))
+    agency.change_config("log_store =", '"log_store" =')
     (tmp_path / "disk").mkdir()
     node = agency.node()
     take(node, agency, agency.grant(), agency.enrol("anna"))
@@ -295,7 +284,7 @@ def test_a_check_leaves_the_running_node_alone(tmp_path: Path, postgres: Server)
 def test_a_large_table_on_a_server_is_backed_up(
     tmp_path: Path, postgres: Server, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """While it is read back from the copy, the server is asked nothing."""
+    """The server must not wait in a transaction while the copy is read back."""
     agency = found_agencies(tmp_path)["district"]
     postgres.keep(agency.directory)
     (tmp_path / "disk").mkdir()

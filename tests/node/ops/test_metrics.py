@@ -1,4 +1,4 @@
-"""`node.ops.metrics`: what Prometheus is told, by whom it is asked, and what an operator does about it."""
+"""`node.ops.metrics`: the values that Prometheus gets, their address, and the alerts."""
 
 from __future__ import annotations
 
@@ -13,11 +13,10 @@ from prometheus_client.parser import text_string_to_metric_families
 from node.ops.metrics import CROWD, METRICS_PATH, Refusals, present_logs
 from node.protocol.environment import HOUR_MS
 from node.protocol.http_client import HttpClient
-from node.protocol.messages import Procedure, Request, Response
-from tests.support.agencies import REPOSITORY, Nodes, found_agencies, free_ports, mark, nodes
+from node.protocol.messages import Request
+from tests.support.agencies import REPOSITORY, Nodes, found_agencies, free_ports, mark
+from tests.support.procedures import send
 from tests.support.virtual_network import Peer, net_of
-
-__all__ = ["nodes"]
 
 ALERTS = REPOSITORY / "docker" / "prometheus" / "alerts.yaml"
 RUNBOOKS = [REPOSITORY / "docs" / name for name in ("OPERATOR.md", "OPERATOR.ru.md")]
@@ -31,30 +30,23 @@ def told(peer: Peer) -> dict[tuple[str, ...], float]:
     return {(one.name, *one.labels.values()): one.value for family in families for one in family.samples}
 
 
-def fetch(path: str) -> Procedure[Response]:
-    return (yield Request(method="GET", path=path))
-
-
-def test_it_is_answered_at_its_own_address_only(tmp_path: Path, nodes: Nodes) -> None:
-    """Without one nowhere."""
+def test_metrics_are_served_at_their_own_address_only(tmp_path: Path, nodes: Nodes) -> None:
     agency, [port] = found_agencies(tmp_path)["district"], free_ports(1)
-    settings = agency.directory / "node.toml"
-    settings.write_text(settings.read_text().replace('metrics = ""', f'metrics = "127.0.0.1:{port}"'))
+    agency.change_config('metrics = ""', f'metrics = "127.0.0.1:{port}"')
     served = nodes.serve(agency)
     with HttpClient(served.url) as client:
-        assert client.run(fetch(METRICS_PATH)).status == 404
+        assert client.run(send("GET", METRICS_PATH)).status == 404
     with HttpClient(f"http://127.0.0.1:{port}") as client:
-        answer = client.run(fetch(METRICS_PATH))
+        answer = client.run(send("GET", METRICS_PATH))
         assert answer.status == 200 and b"pledger_log_entries" in answer.body
-        assert client.run(fetch("/v1/status")).status == 404
+        assert client.run(send("GET", "/v1/status")).status == 404
     assert not promtool("check", "metrics", given=answer.body)
 
 
-def test_it_says_how_far_each_witness_is_and_what_the_doctor_finds(tmp_path: Path) -> None:
-    """One of two others stops: its silence is counted, and the log goes on."""
+def test_metrics_show_how_late_each_witness_is(tmp_path: Path) -> None:
     with net_of(tmp_path, "district", "sport", "centre") as net:
         net.start_all()
-        [district] = [one for one in net.peers.values() if one.agency.name == "district"]
+        district = net.peers["district"]
         net.wait(5)
         origin = str(district.agency.origin)
         before = told(district)
@@ -70,7 +62,7 @@ def test_it_says_how_far_each_witness_is_and_what_the_doctor_finds(tmp_path: Pat
 
 
 def test_refusals_are_told_once_their_hour_is_over() -> None:
-    """At once they would say when a clerk is at work."""
+    """Current counts would tell when a clerk is at work."""
     seen = Refusals()
     seen.add(["record.identity", "record.identity", "author.unknown"], 7)
     assert seen.told(7) == {}
@@ -81,14 +73,14 @@ def test_refusals_are_told_once_their_hour_is_over() -> None:
 
 
 def test_a_mended_fork_and_an_agency_that_left_call_for_nobody() -> None:
-    """What an era gave up is never certified: its alert would stay for ever."""
+    """A closed era is never certified, so its alert would stay for ever."""
     names = ("test/district/2", "test/district/1", "test/sport/1", "test/north/1")
     lines = [{"origin": name} for name in names]
     assert list(present_logs(lines, ("district", "sport"))) == ["test/district/2", "test/sport/1"]
 
 
 def test_who_works_when_is_not_told(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Not by what waits, nor by what is refused now; and it comes out an hour later."""
+    """Neither the queue nor current refusals change a metric before the hour is over."""
     with net_of(tmp_path, "district") as net:
         peer = net.start("district")
         net.wait(2)
@@ -103,7 +95,6 @@ def test_who_works_when_is_not_told(tmp_path: Path, monkeypatch: pytest.MonkeyPa
 
 
 def test_each_alert_has_its_line_in_the_runbook_and_its_metrics(tmp_path: Path) -> None:
-    """In both languages, in the order of the rules."""
     rules = ALERTS.read_text()
     alerts = re.findall(r"- alert: (\w+)", rules)
     assert len(alerts) > 9
@@ -153,10 +144,10 @@ REFUSED = 'pledger_refusals_total{rule="record.identity"}'
         ),
     ],
 )
-def test_who_is_called_by_what(
+def test_alerts_fire_for_a_stalled_log_and_not_for_a_busy_log(
     tmp_path: Path, series: list[tuple[str, dict[str, str]]], *, is_fired: bool
 ) -> None:
-    """A busy log is always a moment ahead of its quorum and its copies: that is work, not silence."""
+    """A busy log is always a moment ahead of its quorum and its copies."""
     text = f"rule_files: ['{ALERTS}']\ntests:\n"
     for alert, values in series:
         at = max(int(one.rpartition("x")[2]) for one in values.values()) - 10
@@ -169,12 +160,12 @@ def test_who_is_called_by_what(
 
 
 def test_a_restart_makes_no_silent_witness_punctual(tmp_path: Path) -> None:
-    """A node that is started anew each night has to say in the end that one is late for a day."""
+    """A node that is restarted each night must still report a witness that is a day late."""
     with net_of(tmp_path, "district", "sport", "centre") as net:
         net.start_all()
         net.wait(5)
         net.stop("sport")
-        district = next(one for one in net.peers.values() if one.agency.name == "district")
+        district = net.peers["district"]
         assert district.submit(district.agency.grant("clerk")) == 200
         net.wait(600)
         before = told(district)["pledger_witness_late_seconds", "sport"]
@@ -185,7 +176,7 @@ def test_a_restart_makes_no_silent_witness_punctual(tmp_path: Path) -> None:
 
 
 def test_alone_nothing_waits_for_a_quorum(tmp_path: Path) -> None:
-    """Its alert would stay for ever."""
+    """Otherwise the alert would stay for ever."""
     with net_of(tmp_path, "district") as net:
         peer = net.start("district")
         net.wait(60)

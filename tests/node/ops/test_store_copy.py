@@ -1,4 +1,4 @@
-"""`pledger store copy`: a node goes on with all it had on a server, and back in files."""
+"""`pledger store copy` moves a node's databases to a server and back, with all their data."""
 
 from __future__ import annotations
 
@@ -60,7 +60,6 @@ def held(agency: Agency) -> list[tuple[str, int]]:
 
 
 def test_a_node_moves_to_a_server_and_back_with_all_it_had(agency: Agency, postgres: Server) -> None:
-    """What was recorded before opens there, what is recorded there opens here again."""
     stores = postgres.new_database(), postgres.new_database()
     words = ("store", "copy", "--dir", agency.directory)
     said = say(*words, "--log-store", stores[0], "--key-store", stores[1])
@@ -79,7 +78,7 @@ def test_a_node_moves_to_a_server_and_back_with_all_it_had(agency: Agency, postg
 
 
 def test_what_is_left_behind_never_goes_on(agency: Agency, postgres: Server) -> None:
-    """Somebody who puts the old configuration back would sign a second history."""
+    """With the old configuration the node would sign a second history."""
     text = (agency.directory / "node.toml").read_bytes()
     copy_stores(agency.config(), postgres.new_database(), postgres.new_database(), lambda *_: None)
     (agency.directory / "node.toml").write_bytes(text)
@@ -89,7 +88,6 @@ def test_what_is_left_behind_never_goes_on(agency: Agency, postgres: Server) -> 
 
 
 def test_nothing_is_copied_over_another_nodes_data(agency: Agency, postgres: Server) -> None:
-    """The node goes on where it was, and a second try with empty databases works."""
     log, keys, other = (postgres.new_database() for _ in range(3))
     with open_database(log, SCHEMAS) as taken, taken.transaction():
         taken.write("INSERT INTO misfiled (identity) VALUES (?)", (b"another node's",))
@@ -104,7 +102,7 @@ def test_nothing_is_copied_over_another_nodes_data(agency: Agency, postgres: Ser
 
 
 def test_a_node_that_runs_or_ran_elsewhere_is_not_copied(agency: Agency, postgres: Server) -> None:
-    """It would write on behind the copy."""
+    """A running node would go on writing after the copy."""
     stores = postgres.new_database(), postgres.new_database()
     with bind("127.0.0.1", agency.port), pytest.raises(StoreError, match="may be running already"):
         copy_stores(agency.config(), *stores, lambda *_: None)
@@ -125,7 +123,6 @@ def test_a_copy_may_take_longer_than_a_transaction_may_stand_still(
 def test_after_an_error_the_node_goes_on_where_it_was(
     agency: Agency, postgres: Server, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """A full disk, or a ``node.toml`` that this user may not replace."""
     before = held(agency)
 
     def refuse(path: Path, _: bytes) -> None:
@@ -140,10 +137,9 @@ def test_after_an_error_the_node_goes_on_where_it_was(
 
 
 def test_another_way_to_the_same_database_is_no_other_database(agency: Agency, postgres: Server) -> None:
-    """A certificate or a timeout more in the address ends no era."""
+    """A further option in the address must not end the era."""
     copy_stores(agency.config(), postgres.new_database(), postgres.new_database(), lambda *_: None)
-    settings = agency.directory / "node.toml"
-    settings.write_text(settings.read_text().replace("/postgres?host=", "/postgres?sslmode=prefer&host="))
+    agency.change_config("/postgres?host=", "/postgres?sslmode=prefer&host=")
     assert held(agency)[-1] == ("log", 3)
 
 
@@ -151,7 +147,7 @@ def test_another_way_to_the_same_database_is_no_other_database(agency: Agency, p
 def test_a_pool_that_keeps_no_session_is_named_before_anything_is_copied(
     agency: Agency, postgres: Server, mode: str
 ) -> None:
-    """The node would wait there for ever."""
+    """The node would wait for ever behind such a pool."""
     program = shutil.which("pgbouncer")
     if program is None:
         pytest.skip("no pgbouncer on PATH (Debian: apt install pgbouncer)")

@@ -1,4 +1,4 @@
-"""A node's clock against other clocks: those of the other agencies' nodes, and of whoever sends an entry."""
+"""A node compares its clock with the clocks of other nodes and of the staff who send entries."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ HOUR = NOW // 3600
 
 
 def test_a_clock_hours_off_is_told_by_enough_others() -> None:
-    """n - q + 1 of them, and most of those heard; set right, it goes on at once."""
+    """It takes n - q + 1 other clocks, and a majority of the clocks that were heard."""
     names = [str(number) for number in range(4)]
     clocks = Clocks(lambda: 50.0)
     clocks.hear("1", NOW + 3 * ASTRAY_S)
@@ -32,7 +32,6 @@ def test_a_clock_hours_off_is_told_by_enough_others() -> None:
 
 
 def test_one_wrong_clock_of_three_stops_only_itself() -> None:
-    """The two others see that it is one of two; it sees that it is both."""
     names = ["a", "b", "c"]
     right, wrong = Clocks(lambda: 0.0), Clocks(lambda: 0.0)
     right.hear("c", NOW - 2 * ASTRAY_S)
@@ -45,14 +44,14 @@ def test_one_wrong_clock_of_three_stops_only_itself() -> None:
 
 
 def test_a_clock_behind_its_own_log_is_wrong() -> None:
-    """An hour is forgiven: the log may be of the last hour."""
+    """An hour is tolerated."""
     clocks = Clocks(lambda: 0.0)
     assert clocks.reason_to_wait(NOW * 1000, ["a"], HOUR + 1) is None
     assert "2 hours behind" in str(clocks.reason_to_wait(NOW * 1000, ["a"], HOUR + 2))
 
 
 def test_the_stamp_of_a_cosignature_is_a_time_that_its_clock_has_passed() -> None:
-    """An old one, given again, accuses nobody; stamps hours ahead say that this clock stands behind."""
+    """An old stamp proves nothing, but stamps hours ahead show that this clock is behind."""
     now_ms, names = 1_700_000_000_000, ["a", "b", "c", "me"]
     clocks = Clocks(lambda: 0.0)
     for name in "abc":
@@ -67,7 +66,6 @@ def test_the_stamp_of_a_cosignature_is_a_time_that_its_clock_has_passed() -> Non
 
 
 def test_clocks_that_stamped_ahead_and_were_set_right_stop_nobody() -> None:
-    """What a clock shows now counts, and no cosignature that it dated wrongly before."""
     clocks = Clocks(lambda: 0.0)
     for name in "ab":
         clocks.hear_stamp(name, NOW + 2 * ASTRAY_S)
@@ -121,7 +119,7 @@ def _start_again(net: Net) -> Peer:
 def test_a_lone_node_whose_clock_is_ahead_records_no_false_hour(
     lone: Net, begin: Callable[[Net], Peer]
 ) -> None:
-    """Neither what its staff sends nor its own entries; set right, it goes on at once."""
+    """The node goes on at once when its clock is set right."""
     district = begin(lone)
     district.clock_off_s = 25 * 3600
     size = district.held("district")
@@ -136,7 +134,7 @@ def test_a_lone_node_whose_clock_is_ahead_records_no_false_hour(
 
 
 def test_a_log_begun_while_the_clock_is_ahead_goes_on_once_it_is_right(tmp_path: Path) -> None:
-    """The opening bears the day on which the root key signed it."""
+    """The opening bears the day on which the root key signed."""
     with net_of(tmp_path, "district") as net:
         district = net.start("district")
         district.clock_off_s = 25 * 3600
@@ -147,7 +145,7 @@ def test_a_log_begun_while_the_clock_is_ahead_goes_on_once_it_is_right(tmp_path:
 
 
 def test_after_weeks_without_an_entry_the_first_is_taken(lone: Net) -> None:
-    """The node was off over the holidays, and nobody else is there to confirm its clock."""
+    """The node was off over the holidays, and no other node can confirm its clock."""
     lone.stop("district")
     lone.wait(21 * DAY_S)
     district = lone.start("district", 1)
@@ -157,7 +155,7 @@ def test_after_weeks_without_an_entry_the_first_is_taken(lone: Net) -> None:
 
 
 def test_a_wrong_clock_of_one_clerk_stops_nobody_else(lone: Net) -> None:
-    """Not even after a start, when nobody has confirmed the node's; once somebody has, nor this clerk."""
+    """Once a colleague has confirmed the node's clock, this clerk's entries are taken too."""
     lone.stop("district")
     lone.wait(21 * DAY_S)
     district = lone.start("district", 1)
@@ -171,7 +169,7 @@ def test_a_wrong_clock_of_one_clerk_stops_nobody_else(lone: Net) -> None:
 
 @pytest.mark.slow
 def test_a_stranger_confirms_no_clock(lone: Net) -> None:
-    """Else anybody could have a node with a wrong clock write its own entries at a false hour."""
+    """Otherwise anybody could make a node with a wrong clock write entries at a false hour."""
     district = lone.peers["district"]
     district.clock_off_s = 25 * 3600
     size = district.held("district")

@@ -1,10 +1,11 @@
-"""A mirror and whoever answers it: nothing false is stored, whatever comes back."""
+"""A mirror stores nothing false, whatever a peer answers."""
 
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Callable, Generator, Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field, replace
+from functools import cache
 from pathlib import Path
 from typing import Any
 
@@ -29,6 +30,7 @@ from node.store.sqlite import SqliteDatabase
 from tests.support import damaged_bytes
 from tests.support.agencies import found_agencies
 from tests.support.memory_ledger import HOUR, Log, World, key, record
+from tests.support.procedures import drive
 
 AGENCIES = ("district", "sport", "centre")
 ORIGIN = Origin("test", "district")
@@ -37,7 +39,7 @@ Answer = Callable[[Request], Response]
 
 
 @dataclass
-class Peer:
+class FilePeer:
     """What a mirror asks: the honest files, or a liar's change of each answer."""
 
     files: dict[str, bytes]
@@ -59,7 +61,7 @@ def _part(data: bytes, offset: int) -> Response:
 
 
 @dataclass
-class Copy:
+class MirrorCopy:
     """A mirror of the district's log in a store of its own."""
 
     database: SqliteDatabase
@@ -77,29 +79,20 @@ class Copy:
         return [rows, self.mirror.state.size, self.mirror.state.head, self.mirror.state.tree.root()]
 
 
-def drive(procedure: Generator[Request, Response, Any], answer: Answer) -> Any:
-    """Run a client procedure by hand."""
-    try:
-        request = next(procedure)
-        while True:
-            request = procedure.send(answer(request))
-    except StopIteration as stop:
-        return stop.value
-
-
 @pytest.fixture
-def copy(tmp_path: Path) -> Iterator[Copy]:
+def copy(tmp_path: Path) -> Iterator[MirrorCopy]:
     with SqliteDatabase(tmp_path / "mirror.db", [logs.SCHEMA]) as database:
         yield empty_copy(database)
 
 
-def empty_copy(database: SqliteDatabase) -> Copy:
+def empty_copy(database: SqliteDatabase) -> MirrorCopy:
     world = World(AGENCIES, opened=False)
     store = LogStore(database)
     state = StoredLogs(store, world.ledger_id, lambda: world.rosters).state(ORIGIN)
-    return Copy(database, Mirror(database, store, state))
+    return MirrorCopy(database, Mirror(database, store, state))
 
 
+@cache
 def grown(entries: int, *, name: str = "", hour: int = HOUR) -> Log:
     """The district's log with some private entries; another name gives another history of the same keys."""
     log = World(AGENCIES).logs["district"]
@@ -109,12 +102,11 @@ def grown(entries: int, *, name: str = "", hour: int = HOUR) -> Log:
     return log
 
 
-def peer_of(log: Log, **changes: Any) -> Peer:
-    return Peer(log.files(), **changes)
+def peer_of(log: Log, **changes: Any) -> FilePeer:
+    return FilePeer(log.files(), **changes)
 
 
-def test_a_mirror_takes_what_a_node_serves(tmp_path: Path, copy: Copy) -> None:
-    """Against another node's routes, without sockets: opening, grant, entry, then nothing new."""
+def test_a_mirror_takes_what_a_node_serves(tmp_path: Path, copy: MirrorCopy) -> None:
     agency = found_agencies(tmp_path, AGENCIES)["district"]
     node = agency.node()
     for step in (agency.grant(), agency.enrol("anna")):
@@ -127,13 +119,12 @@ def test_a_mirror_takes_what_a_node_serves(tmp_path: Path, copy: Copy) -> None:
     node.close()
 
 
-def test_a_node_that_does_not_have_the_log_is_no_fault(copy: Copy) -> None:
-    """404 means that there is nothing to copy."""
-    assert copy.ask(Peer({})) is None
+def test_a_node_that_does_not_have_the_log_is_no_fault(copy: MirrorCopy) -> None:
+    assert copy.ask(FilePeer({})) is None
 
 
-def test_of_two_pulls_of_the_same_leaves_the_slower_one_stores_nothing(copy: Copy) -> None:
-    """Two peers are asked at once: what was pulled behind a state that is no more is not looked at."""
+def test_of_two_pulls_of_the_same_leaves_the_slower_one_stores_nothing(copy: MirrorCopy) -> None:
+    """Two peers are asked at the same time."""
     state, peer = copy.mirror.state, peer_of(grown(3))
     pulled = [drive(pull(state, 0), peer) for _ in range(2)]
     assert copy.mirror.take(pulled[0], crypto.verify_many) == copy.mirror.state.size == 5
@@ -142,8 +133,8 @@ def test_of_two_pulls_of_the_same_leaves_the_slower_one_stores_nothing(copy: Cop
     assert copy.content() == before
 
 
-def test_a_checkpoint_of_another_key_costs_one_file(copy: Copy) -> None:
-    """Once the log's key is known nothing larger is read for a note that it did not sign."""
+def test_a_checkpoint_of_another_key_costs_one_file(copy: MirrorCopy) -> None:
+    """Once the log's key is known, nothing larger is read for a note that the key did not sign."""
     copy.ask(peer_of(grown(3)))
     liar = _with(grown(7), checkpoint=_signed(grown(7), by="sport log"))
     with pytest.raises(Unproven):
@@ -152,8 +143,8 @@ def test_a_checkpoint_of_another_key_costs_one_file(copy: Copy) -> None:
 
 
 @pytest.mark.slow
-def test_growth_reads_only_the_new_bytes(copy: Copy) -> None:
-    """A Range request goes on where the held part of the bundle ends; full bundles are not read again."""
+def test_growth_reads_only_the_new_bytes(copy: MirrorCopy) -> None:
+    """A range request continues the held part of a bundle, and full bundles are not read again."""
     for entries in (3, 200, 254, 300, 301, 600):
         log = grown(entries)
         peer, held = peer_of(log), copy.mirror.state.size
@@ -166,18 +157,18 @@ def test_growth_reads_only_the_new_bytes(copy: Copy) -> None:
         assert peer.bytes_given == checkpoint + after - before
 
 
-def test_a_web_server_that_knows_no_ranges_is_understood(copy: Copy) -> None:
-    """It answers 200 with the whole file, as RFC 9110 lets it."""
+def test_a_web_server_that_knows_no_ranges_is_understood(copy: MirrorCopy) -> None:
+    """RFC 9110 allows a server to answer 200 with the whole file."""
     copy.ask(peer_of(grown(5)))
     log = grown(9)
     whole = log.files()
-    answer = Peer(whole, lie=lambda request, honest: Response(status=200, body=whole[request.path[1:]]))
+    answer = FilePeer(whole, lie=lambda request, honest: Response(status=200, body=whole[request.path[1:]]))
     assert copy.ask(answer) == 4
 
 
 @pytest.mark.slow
-def test_a_log_far_ahead_is_taken_in_parts(copy: Copy) -> None:
-    """Each part is proven by consistency with the signed size; the checkpoint comes with the last one."""
+def test_a_log_far_ahead_is_taken_in_parts(copy: MirrorCopy) -> None:
+    """A consistency proof ties each part to the signed size."""
     log = grown(600)
     taken = [copy.ask(peer_of(log), 1) for _ in range(4)]
     assert taken == [256, 256, 90, 0]
@@ -185,8 +176,7 @@ def test_a_log_far_ahead_is_taken_in_parts(copy: Copy) -> None:
 
 
 @pytest.mark.slow
-def test_a_part_with_any_hash_tile_changed_is_not_taken(copy: Copy) -> None:
-    """The tiles that prove a part are believed as little as the leaves."""
+def test_a_part_with_any_hash_tile_changed_is_not_taken(copy: MirrorCopy) -> None:
     log = grown(600)
     before, files, honest = copy.content(), log.files(), peer_of(log)
     pulled = drive(pull(copy.mirror.state, 0, 1), honest)
@@ -196,7 +186,7 @@ def test_a_part_with_any_hash_tile_changed_is_not_taken(copy: Copy) -> None:
     for path, at in needed:
         if at >= 0:
             with pytest.raises(LedgerError):
-                copy.ask(Peer(files | {path: _flip(files[path], at)}), 1)
+                copy.ask(FilePeer(files | {path: _flip(files[path], at)}), 1)
             assert copy.content() == before
     assert copy.ask(honest, 1) == 256
 
@@ -211,8 +201,7 @@ def _is_bundle(request: Request) -> bool:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("held", [0, 3])
-def test_a_bundle_with_any_byte_flipped_is_not_stored(copy: Copy, held: int) -> None:
-    """At first contact and as a continuation: every byte of every new leaf is bound by something."""
+def test_a_bundle_with_any_byte_flipped_is_not_stored(copy: MirrorCopy, held: int) -> None:
     log = grown(4)
     if held:
         copy.ask(peer_of(grown(held)))
@@ -240,63 +229,65 @@ def _signed(
     return sign_checkpoint(claim, key(by))
 
 
-def _with(log: Log, **files: bytes) -> Peer:
+def _with(log: Log, **files: bytes) -> FilePeer:
     named = {f"{ORIGIN.path}/{name}": data for name, data in files.items()}
-    return Peer(log.files() | named)
+    return FilePeer(log.files() | named)
 
 
-def _another_agencys_log() -> Peer:
+def _another_agencys_log() -> FilePeer:
     sport = World(AGENCIES).logs["sport"]
-    return Peer({name.replace("log/sport/", "log/district/"): data for name, data in sport.files().items()})
+    return FilePeer(
+        {name.replace("log/sport/", "log/district/"): data for name, data in sport.files().items()}
+    )
 
 
-def _another_agencys_leaves() -> Peer:
+def _another_agencys_leaves() -> FilePeer:
     log, sport = grown(3), World(AGENCIES).logs["sport"]
     honest = log.files()
     stolen = {name.replace("log/sport/", "log/district/"): data for name, data in sport.files().items()}
     note = _signed(log, size=len(sport.leaves), root=sport.state.tree.root())
-    return Peer(honest | stolen | {f"{ORIGIN.path}/checkpoint": note})
+    return FilePeer(honest | stolen | {f"{ORIGIN.path}/checkpoint": note})
 
 
-def _another_ledgers_log() -> Peer:
+def _another_ledgers_log() -> FilePeer:
     log = World(AGENCIES, sunset=40_000).logs["district"]
-    return Peer(log.files())
+    return FilePeer(log.files())
 
 
-def _leaf_of_nobody() -> Peer:
-    log = grown(7)
+def _leaf_of_nobody() -> FilePeer:
+    log = grown.__wrapped__(7)  # a log of its own, because it is changed
     log.append(log.leaf(log.private([record("notice", subject="x")], by="stranger", number=99)))
     return peer_of(log)
 
 
-def _unknown_roster() -> Peer:
-    log = grown(7)
+def _unknown_roster() -> FilePeer:
+    log = grown.__wrapped__(7)  # a log of its own, because it is changed
     adopt = log.adopt(version=2, hash=bytes(32))
     log.append(log.leaf(log.entry([adopt], by="desk")))
     return peer_of(log)
 
 
-def _missing_bundle() -> Peer:
+def _missing_bundle() -> FilePeer:
     files = grown(9).files()
-    return Peer({name: data for name, data in files.items() if "/entries/" not in name})
+    return FilePeer({name: data for name, data in files.items() if "/entries/" not in name})
 
 
-def _bundle_of_a_longer_log() -> Peer:
+def _bundle_of_a_longer_log() -> FilePeer:
     """One entry more in the bundle than the signed size says."""
     short, long = grown(7), grown(8)
     name = f"{ORIGIN.path}/tile/entries/000.p/{len(short.leaves)}"
     longer = long.files()[f"{ORIGIN.path}/tile/entries/000.p/{len(long.leaves)}"]
-    return Peer(short.files() | {name: longer})
+    return FilePeer(short.files() | {name: longer})
 
 
-def _other_leaves(change: Callable[[list[bytes]], list[bytes]]) -> Peer:
+def _other_leaves(change: Callable[[list[bytes]], list[bytes]]) -> FilePeer:
     """The honest files with another bundle."""
     log = grown(7)
     bundle = encode_bundle(change(log.leaves))
-    return Peer(log.files() | {f"{ORIGIN.path}/tile/entries/000.p/{len(log.leaves)}": bundle})
+    return FilePeer(log.files() | {f"{ORIGIN.path}/tile/entries/000.p/{len(log.leaves)}": bundle})
 
 
-LIES: dict[str, Callable[[], Peer]] = {
+LIES: dict[str, Callable[[], FilePeer]] = {
     "another agency's log under this name": _another_agencys_log,
     "another agency's leaves under this log's signature": _another_agencys_leaves,
     "another ledger's log": _another_ledgers_log,
@@ -332,8 +323,8 @@ FORKS = {name for name in LIES if "fork" in name}
 @pytest.mark.parametrize(
     ("name", "held"), [(name, held) for name in LIES for held in (0, 3) if held or name not in FORKS]
 )
-def test_a_lie_is_refused_and_nothing_of_it_stored(copy: Copy, name: str, held: int) -> None:
-    """Whatever is held before; and the honest peer who comes next is believed."""
+def test_a_lie_is_refused_and_nothing_of_it_stored(copy: MirrorCopy, name: str, held: int) -> None:
+    """The honest peer that comes next is believed."""
     if held:
         copy.ask(peer_of(grown(held)))
     before = copy.content()
@@ -346,8 +337,7 @@ def test_a_lie_is_refused_and_nothing_of_it_stored(copy: Copy, name: str, held: 
     assert copy.ask(peer_of(honest)) == len(honest.leaves) - len(before[0][1])
 
 
-def test_an_older_checkpoint_of_the_same_history_changes_nothing(copy: Copy) -> None:
-    """A peer that is behind is no liar, and takes nothing back."""
+def test_an_older_checkpoint_of_the_same_history_changes_nothing(copy: MirrorCopy) -> None:
     copy.ask(peer_of(grown(9)))
     before = copy.content()
     for entries in (0, 5, 8):
@@ -355,8 +345,8 @@ def test_an_older_checkpoint_of_the_same_history_changes_nothing(copy: Copy) -> 
     assert copy.content() == before
 
 
-def test_two_histories_of_one_size_are_named(copy: Copy) -> None:
-    """Both roots stand in the message: it is the evidence of a fork."""
+def test_two_histories_of_one_size_are_named(copy: MirrorCopy) -> None:
+    """Both roots stand in the message, because they are the evidence of a fork."""
     held, other = grown(3), grown(3, name="other")
     copy.ask(peer_of(held))
     with pytest.raises(Unproven) as caught:
@@ -365,8 +355,8 @@ def test_two_histories_of_one_size_are_named(copy: Copy) -> None:
     assert other.state.tree.root().hex() in str(caught.value)
 
 
-def test_endless_answers_end(copy: Copy) -> None:
-    """A log of 2^40 entries that a dishonest owner signs costs a bounded number of bounded reads."""
+def test_endless_answers_end(copy: MirrorCopy) -> None:
+    """A dishonest owner signs a log of 2^40 entries."""
     log = grown(300)
     note = _signed(log, size=2**40)
     first = log.files()[f"{ORIGIN.path}/tile/entries/000"]
@@ -385,15 +375,14 @@ def test_endless_answers_end(copy: Copy) -> None:
     assert len(liar.asked) <= PULL_BUNDLES_MAX + 40
 
 
-def test_a_file_larger_than_its_kind_is_refused_unparsed(copy: Copy) -> None:
-    """Each kind of file has its bound."""
+def test_a_file_larger_than_its_kind_is_refused_unparsed(copy: MirrorCopy) -> None:
     for name in ("checkpoint", "tile/entries/000.p/7"):
         files = grown(5).files()
         path = f"{ORIGIN.path}/{name}"
         assert path in files
         files[path] = bytes(bytes_max(parse_tree_path(path)) + 1)
         with pytest.raises(Malformed):
-            copy.ask(Peer(files))
+            copy.ask(FilePeer(files))
 
 
 NOISY = [grown(3).files(), grown(6).files()]
@@ -407,9 +396,9 @@ NOISY = [grown(3).files(), grown(6).files()]
     start=st.integers(0, 4),
 )
 def test_noise_is_refused_as_an_error_of_ours(
-    copy: Copy, bodies: list[bytes], statuses: list[int], start: int
+    copy: MirrorCopy, bodies: list[bytes], statuses: list[int], start: int
 ) -> None:
-    """Honest answers first, then noise: an error of the ledger's tree or nothing, never another exception."""
+    """Noise causes a `LedgerError` or nothing, and never another exception."""
     if copy.mirror.state.size == 0:
         copy.ask(peer_of(grown(3)))
     number = iter(range(1000))
@@ -423,24 +412,22 @@ def test_noise_is_refused_as_an_error_of_ours(
 
     for files in NOISY:
         with contextlib.suppress(LedgerError):
-            copy.ask(Peer(files, lie=noise))
+            copy.ask(FilePeer(files, lie=noise))
     if start < 2:
         assert copy.content() == before
 
 
-def test_every_flip_of_a_checkpoint_is_refused_or_says_the_same(copy: Copy) -> None:
-    """The note's text is signed; its bytes have one form."""
+def test_every_flip_of_a_checkpoint_is_refused_or_says_the_same(copy: MirrorCopy) -> None:
     copy.ask(peer_of(grown(3)))
     before, files = copy.content(), grown(6).files()
     for flipped in damaged_bytes.flipped(files[f"{ORIGIN.path}/checkpoint"]):
         with pytest.raises(LedgerError):
-            copy.ask(Peer(files | {f"{ORIGIN.path}/checkpoint": flipped}))
+            copy.ask(FilePeer(files | {f"{ORIGIN.path}/checkpoint": flipped}))
     assert copy.content() == before
 
 
 @pytest.mark.slow
 def test_a_mirror_goes_on_after_a_restart_where_it_was(tmp_path: Path) -> None:
-    """State is computed from the store, whatever part of the log it holds."""
     path, before = tmp_path / "again.db", 0
     for entries in (3, 255, 256, 500):
         with SqliteDatabase(path, [logs.SCHEMA]) as database:
@@ -451,7 +438,7 @@ def test_a_mirror_goes_on_after_a_restart_where_it_was(tmp_path: Path) -> None:
 
 
 def test_a_bundle_that_ends_before_what_is_held_is_of_another_history() -> None:
-    """The other branch of a fork may take less room: a web server says 416, and the fork is looked into."""
+    """The other branch of a fork may be shorter in bytes, so a web server answers 416."""
     procedure = fetch_leaves(ORIGIN, Tile(level=None, index=0, width=6), 5, 1982)
     assert next(procedure).offset == 1982
     with pytest.raises(Unproven, match="fewer bytes"):

@@ -1,5 +1,4 @@
-"""`node.peers.pull_schedule` by itself, in virtual time: when a pull begins after one that brought
-nothing."""
+"""`node.peers.pull_schedule` on virtual time: when the next pull begins after an empty pull."""
 
 from __future__ import annotations
 
@@ -18,7 +17,7 @@ LOG = Origin("test", "district", 1)
 
 @pytest.mark.parametrize("is_sent", [True, False])
 def test_whoever_was_just_asked_for_is_asked_again_at_once(is_sent: bool) -> None:
-    """A pull that looked too early is no failure of who has it now; without a word of it there is a pause."""
+    """A pull that looked too early is no failure of the peer that has the leaves now."""
     loop = VirtualLoop()
     begun: list[float] = []
 

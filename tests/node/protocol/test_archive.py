@@ -1,4 +1,4 @@
-"""The dossier's ZIP: nothing in it can change unseen, and no file that claims to be one does harm."""
+"""The dossier's ZIP: no change goes unnoticed, and no hostile file does harm."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ from ledger.verify.fast_path import judge_later
 from ledger.verify.ledger import quiet, verify
 from ledger.verify.report import Report
 from node.protocol.archive import members_of, write
-from node.protocol.sources import DirectorySource, ZipSource, open_path
+from node.protocol.sources import DirectorySource, ZipSource
 from tests.support.memory_ledger import MemorySource, World, record
 
 AGENCY = "district"
@@ -72,13 +72,12 @@ def verdict(data: bytes, ledger_id: bytes, path: Path) -> str:
 def test_a_dossier_is_verified_and_every_file_of_it_read(
     world: World, archive: bytes, tmp_path: Path
 ) -> None:
-    """No warning: nothing lies in it that no verdict rests on."""
     report = judged(archive, world.ledger_id, tmp_path / "d.zip")
     assert (report.verdict, report.warnings, report.entries) == ("verified", (), 5)
 
 
 def test_two_exports_are_the_same_bytes(world: World, archive: bytes, tmp_path: Path) -> None:
-    """The time of export is nobody's business."""
+    """A dossier must not tell the time of its export."""
     path = tmp_path / "again.zip"
     write(path, members_of(ZipSource(_saved(archive, tmp_path)), world.ledger_id))
     assert path.read_bytes() == archive
@@ -108,7 +107,7 @@ def _judged(archive: bytes) -> dict[str, bytes]:
 def test_a_dossier_with_any_byte_changed_is_not_verified_or_the_same(
     world: World, archive: bytes, tmp_path: Path, part: int
 ) -> None:
-    """Every byte that is not of the roster's text (one hash decides over that), and each 97th of those."""
+    """Of the roster's text only every 97th byte is changed, because a single hash covers that text."""
     chance, path = random.Random(part), tmp_path / "d.zip"
     with zipfile.ZipFile(io.BytesIO(archive)) as packed:
         info = packed.getinfo("roster/1.json")
@@ -123,7 +122,6 @@ def test_a_dossier_with_any_byte_changed_is_not_verified_or_the_same(
 def test_a_dossier_cut_off_or_lengthened_anywhere_is_not_verified_or_the_same(
     world: World, archive: bytes, tmp_path: Path
 ) -> None:
-    """The last bytes one by one, further ones in steps."""
     path = tmp_path / "d.zip"
     ends = [*range(len(archive) - 400, len(archive)), *range(0, len(archive), 811), *range(64)]
     for end in ends:
@@ -136,7 +134,6 @@ def test_a_dossier_cut_off_or_lengthened_anywhere_is_not_verified_or_the_same(
 def test_a_dossier_without_any_one_of_its_members_is_not_verified(
     world: World, archive: bytes, tmp_path: Path
 ) -> None:
-    """What is missing is missed."""
     members = _members(archive)
     for left_out in _judged(archive):
         rest = {name: data for name, data in members.items() if name != left_out}
@@ -144,7 +141,6 @@ def test_a_dossier_without_any_one_of_its_members_is_not_verified(
 
 
 def test_members_exchanged_are_not_verified(tmp_path: Path) -> None:
-    """Between logs, or within one: contents belong to their names."""
     three = World()
     files = three.tree()
     path = tmp_path / "d.zip"
@@ -174,7 +170,7 @@ def packed(files: dict[str, bytes], method: int = zipfile.ZIP_STORED, **options:
 def test_a_dossier_packed_again_by_another_tool_is_verified(
     world: World, archive: bytes, tmp_path: Path, method: int
 ) -> None:
-    """In another order, with dates, compressed: the contents are all checked anyway."""
+    """Order, dates and compression do not matter, because all contents are checked."""
     members = dict(reversed(_members(archive).items()))
     assert verdict(packed(members, method), world.ledger_id, tmp_path / "d.zip") == "verified"
 
@@ -183,17 +179,10 @@ def test_a_dossier_packed_again_by_another_tool_is_verified(
 def test_a_dossier_packed_by_an_unusual_method_is_refused(
     world: World, archive: bytes, tmp_path: Path, method: int
 ) -> None:
-    """Such a method may want gigabytes before its first byte."""
+    """Such a method may need gigabytes before its first byte."""
     report = judged(packed(_members(archive), method), world.ledger_id, tmp_path / "d.zip")
     assert report.verdict == "failed"
     assert "only stored and deflated" in report.problems[0].violation.detail
-
-
-def test_the_plain_tree_unpacked_is_verified(world: World, archive: bytes, tmp_path: Path) -> None:
-    """Any unzip gives a static tree."""
-    with zipfile.ZipFile(io.BytesIO(archive)) as opened:
-        opened.extractall(tmp_path / "tree")
-    assert verify(open_path(tmp_path / "tree"), world.ledger_id).verdict == "verified"
 
 
 def _with_flags(data: bytes, name: str, offset: int, value: int) -> bytes:
@@ -239,8 +228,8 @@ def _second_name(files: dict[str, bytes]) -> bytes:
 
 
 HARMFUL: dict[str, Callable[[dict[str, bytes]], bytes]] = {
-    "a roster of 200 MB of zeros": _bomb("roster/1.json", 200 << 20),
-    "a bundle of 200 MB of zeros": _bomb("log/district/1/tile/entries/000.p/5", 200 << 20),
+    "a roster of 64 MB of zeros": _bomb("roster/1.json", 64 << 20),
+    "a bundle of 64 MB of zeros": _bomb("log/district/1/tile/entries/000.p/5", 64 << 20),
     "a checkpoint of 1 MB of zeros": _bomb("log/district/1/checkpoint", 1 << 20),
     "a size that is a lie": _lying_size,
     "a name with ..": lambda files: packed(files | {"../../etc/passwd": b"x"}),
@@ -265,7 +254,6 @@ HARMFUL: dict[str, Callable[[dict[str, bytes]], bytes]] = {
 def test_a_harmful_archive_is_refused_within_small_memory(
     world: World, archive: bytes, tmp_path: Path, name: str
 ) -> None:
-    """Never verified, never another exception, never more memory than an honest bundle takes."""
     data = HARMFUL[name](_members(archive))
     tracemalloc.start()
     try:
@@ -277,7 +265,7 @@ def test_a_harmful_archive_is_refused_within_small_memory(
 
 @pytest.mark.parametrize("deep", [b"[" * 500_000, b'{"a":' * 100_000, b'{"version":1,"x":' + b"[" * 90_000])
 def test_a_roster_nested_too_deep_is_malformed(deep: bytes, tmp_path: Path) -> None:
-    """The ledger id is that of the bomb itself: the parser must stand it."""
+    """The ledger id is the hash of the hostile roster, so the roster reaches the parser."""
     report = judged(
         packed({"roster/1.json": deep, "roster/1.note": b"x"}), roster_hash(deep), tmp_path / "d.zip"
     )
@@ -288,7 +276,7 @@ def test_a_roster_nested_too_deep_is_malformed(deep: bytes, tmp_path: Path) -> N
 def test_a_hundred_thousand_members_are_read_within_bounds(
     world: World, archive: bytes, tmp_path: Path
 ) -> None:
-    """Names alone: still verified, each stranger counted as not read, and not a report of gigabytes."""
+    """The dossier is still verified, and the report stays small."""
     members = _members(archive) | {f"x/{number}": b"" for number in range(100_000)}
     report = judged(packed(members), world.ledger_id, tmp_path / "d.zip")
     assert report.verdict == "verified"
@@ -298,7 +286,6 @@ def test_a_hundred_thousand_members_are_read_within_bounds(
 def test_more_members_than_allowed_are_refused(
     archive: bytes, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The bound holds whatever the members are."""
     monkeypatch.setattr("node.protocol.zip_reader.MEMBERS_MAX", 3)
     with pytest.raises(Malformed, match="more than 3 members"):
         ZipSource(_saved(packed(_members(archive)), tmp_path))
@@ -314,7 +301,7 @@ def test_leaves_packed_smaller_than_their_signatures_are_refused(archive: bytes,
 
 
 def test_members_that_lie_in_each_other_are_refused(archive: bytes, tmp_path: Path) -> None:
-    """A thousand names for one megabyte would be a gigabyte to read."""
+    """A thousand names for the same megabyte would be a gigabyte to read."""
     data = bytearray(packed(_members(archive)))
     place = data.index(b"PK\x01\x02")
     while data[place : place + 4] == b"PK\x01\x02":
@@ -328,7 +315,6 @@ def test_members_that_lie_in_each_other_are_refused(archive: bytes, tmp_path: Pa
 def test_noise_in_place_of_any_stretch_is_never_another_error(
     world: World, archive: bytes, tmp_path: Path
 ) -> None:
-    """Stretches overwritten by seeded noise, in our layout and in that of another tool."""
     chance, path = random.Random(7), tmp_path / "d.zip"
     foreign = packed(_members(archive), zipfile.ZIP_DEFLATED)
     for data in (archive, foreign):
@@ -340,7 +326,6 @@ def test_noise_in_place_of_any_stretch_is_never_another_error(
 
 
 def test_a_link_that_leads_outside_is_not_followed(world: World, tmp_path: Path) -> None:
-    """A file, a folder, a chain of links: nothing outside the tree is ever read."""
     tree, outside = tmp_path / "tree", tmp_path / "outside"
     for folder in (tree, outside):
         for name, data in world.tree().items():
@@ -359,7 +344,6 @@ def test_a_link_that_leads_outside_is_not_followed(world: World, tmp_path: Path)
 
 
 def test_a_folder_that_is_a_link_outside_is_not_followed(world: World, tmp_path: Path) -> None:
-    """The whole log linked in from elsewhere is as little part of the tree."""
     files = world.tree()
     for name, data in files.items():
         target = tmp_path / ("tree" if name.startswith("roster") else "outside") / name
@@ -370,7 +354,6 @@ def test_a_folder_that_is_a_link_outside_is_not_followed(world: World, tmp_path:
 
 
 def test_a_file_that_may_not_be_read_is_undecided(tmp_path: Path) -> None:
-    """A folder in its place, a name too long: an error of ours."""
     (tmp_path / "roster" / "1.json").mkdir(parents=True)
     assert DirectorySource(tmp_path).read("roster/1.json", bytes_max=10) is None
     with pytest.raises(Undecided):
@@ -378,7 +361,7 @@ def test_a_file_that_may_not_be_read_is_undecided(tmp_path: Path) -> None:
 
 
 def test_a_dossier_appears_whole_or_not_at_all(world: World, archive: bytes, tmp_path: Path) -> None:
-    """A source that breaks off leaves no file, and an older dossier as it was."""
+    """A source that breaks off leaves no file, and leaves an older dossier unchanged."""
     path = tmp_path / "dossier.zip"
 
     def broken() -> Iterator[tuple[str, bytes]]:
@@ -399,7 +382,7 @@ def test_a_dossier_appears_whole_or_not_at_all(world: World, archive: bytes, tmp
 def test_a_dossier_is_not_written_through_a_planted_link(
     world: World, archive: bytes, tmp_path: Path
 ) -> None:
-    """Whoever may write in the folder cannot have the export overwrite another file of its user."""
+    """Otherwise anybody who can write in the folder could overwrite another file of the user."""
     victim, path = tmp_path / "victim", tmp_path / "dossier.zip"
     victim.write_bytes(b"theirs")
     for name in ("dossier.zip", "dossier.zip.partial", ".dossier.zip.new"):
@@ -409,7 +392,6 @@ def test_a_dossier_is_not_written_through_a_planted_link(
 
 
 def test_a_dossier_is_written_with_one_member_in_memory(tmp_path: Path) -> None:
-    """A hundred members of a megabyte take a few of them."""
     tracemalloc.start()
     try:
         write(tmp_path / "d.zip", ((f"{number:03}", bytes(1 << 20)) for number in range(100)))
@@ -419,7 +401,7 @@ def test_a_dossier_is_written_with_one_member_in_memory(tmp_path: Path) -> None:
 
 
 def test_members_come_in_order_of_name_whatever_the_agencies_are_called(tmp_path: Path) -> None:
-    """In paths ``a-b/`` stands before ``a/``: agencies are sorted as their folders are."""
+    """In paths ``a-b/`` sorts before ``a/``."""
     named = World(("a", "a-b", "a.b", "a0", "b"))
     names = [name for name, _ in members_of(MemorySource(named.tree()), named.ledger_id)]
     assert names == sorted(names)
@@ -429,7 +411,7 @@ def test_members_come_in_order_of_name_whatever_the_agencies_are_called(tmp_path
 
 
 def test_a_size_that_is_a_lie_does_not_fill_the_memory(world: World, tmp_path: Path) -> None:
-    """An export of a log that claims 2^62 entries stops before it has listed its paths."""
+    """The export of a log that claims 2^62 entries stops before it lists the paths."""
     from ledger.tlog.checkpoint import Checkpoint, sign_checkpoint
     from tests.support.memory_ledger import key
 

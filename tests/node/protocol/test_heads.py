@@ -1,4 +1,4 @@
-"""The head list: one form, small, changes that lead where they say, and nothing false taken for true."""
+"""The head list: a single encoding, a small size, and changes that lead to the announced digest."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ def whole(*rows: HeadRow) -> HeadList:
 
 
 def test_the_head_list_of_a_country_fits_8_kb() -> None:
-    """89 regions with names as long as theirs are, logs of a million entries, all certified and cosigned."""
+    """Russia has 89 regions, and each log here has a million entries."""
     longest = "karachayevo-cherkesskaya-respublika"
     rows = [
         replace(row(f"{longest[: 12 + number % 24]}{number:02}", 1_000_000 + number), certified_size=999_000)
@@ -46,7 +46,7 @@ def test_the_head_list_of_a_country_fits_8_kb() -> None:
 
 
 def test_agencies_with_a_thousand_eras_leave_room_for_all_others() -> None:
-    """Each opens as many as it has cards; whoever has few is shown whole, and all can read the answer."""
+    """An agency with few eras is shown whole."""
     hostile = [row(f"hostile{number}", era=era) for number in range(5) for era in range(1, CARDS_MAX + 1)]
     honest = [row("honest", era=era) for era in (1, 2, 3)]
     history = HeadListHistory(ID)
@@ -56,13 +56,12 @@ def test_agencies_with_a_thousand_eras_leave_room_for_all_others() -> None:
 
 
 def test_what_is_encoded_is_decoded() -> None:
-    """And the empty log has no root."""
     head_list = whole(row("a"), row("b", 0), row("b", 5, era=2))
     assert decode_head_list(encode_head_list(head_list)) == head_list
 
 
 def test_every_flipped_byte_of_a_whole_is_refused() -> None:
-    """The digest binds rows and roster; the clock alone may read otherwise."""
+    """The digest covers rows and roster, but not the clock."""
     head_list = whole(row("a"), row("b"))
     for data in damaged_bytes.flipped(encode_head_list(head_list)):
         try:
@@ -86,14 +85,13 @@ def test_every_flipped_byte_of_a_whole_is_refused() -> None:
     ],
 )
 def test_rows_of_another_form_are_refused(rows: list[object]) -> None:
-    """Sorted, each log once, names as names are, a root exactly where there are leaves."""
     value = [1, ID, 7, bytes(32), [1, b"r" * 32], 0, rows]
     with pytest.raises(Malformed):
         decode_head_list(codec.encode(value))
 
 
 def test_changes_lead_to_the_new_digest() -> None:
-    """From every state still remembered; the whole from any other."""
+    """A peer with a forgotten digest gets the whole list."""
     history, states = HeadListHistory(ID), []
     for size in range(1, DIGESTS_REMEMBERED + 10):
         assert history.show(ROSTER, [row("a", size), row("b")])
@@ -113,7 +111,6 @@ def test_changes_lead_to_the_new_digest() -> None:
 
 
 def test_the_same_rows_are_no_news() -> None:
-    """Nobody who waits is woken for nothing."""
     history = HeadListHistory(ID)
     assert history.show(ROSTER, [row("a")])
     assert not history.show(ROSTER, [row("a")])
@@ -121,7 +118,6 @@ def test_the_same_rows_are_no_news() -> None:
 
 
 def test_changes_that_lead_elsewhere_are_refused() -> None:
-    """A forged digest, a row kept back, a row more: the asker begins anew."""
     before = whole(row("a"), row("b"))
     after = whole(row("a", 4), row("b", 5))
     honest = replace(after, is_whole=False)
@@ -139,7 +135,6 @@ def test_changes_that_lead_elsewhere_are_refused() -> None:
 
 
 def test_a_new_node_among_the_most_agencies_can_be_read() -> None:
-    """It holds nothing yet of any of them, and has a row for each."""
     history = HeadListHistory(bytes(32))
     history.show((1, bytes(32)), [HeadRow(agency=f"a-{n:03}", era=1, size=0, root=b"") for n in range(1000)])
     answer = history.answer(None, 0)

@@ -1,4 +1,4 @@
-"""Procedures run from synchronous code."""
+"""`HttpClient` runs procedures from synchronous code."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ class _Answer:
 
 
 def test_an_answer_is_not_written_out_for_the_signal_handler() -> None:
-    """Python writes out a signal handler, and the task that it ends, when it says which handler is set."""
+    """Python formats the signal handler, and with it the task's result, when it reports the handler."""
 
     def ask() -> Procedure[_Answer]:
         yield from ()

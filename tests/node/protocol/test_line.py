@@ -1,4 +1,4 @@
-"""Somebody who waits for a node may rather go on offline: another thread ends the asking."""
+"""Another thread can cancel a request, so that a clerk can go on offline."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from node.protocol.messages import NoConnection
 
 
 def test_a_cut_line_ends_what_waits_and_what_is_asked_later() -> None:
-    """Within a moment, though the server took the connection and would have a minute to answer."""
+    """The server has taken the connection, and would have a minute to answer."""
     line, begun = CancelSwitch(), time.monotonic()
     with socket.create_server(("127.0.0.1", 0)) as server:
         url = f"http://127.0.0.1:{server.getsockname()[1]}"

@@ -1,4 +1,4 @@
-"""A published tree: kept up to date with little work, whole at every moment, and verified where it lies."""
+"""A published tree is updated with little work, is complete at every moment, and can be verified."""
 
 from __future__ import annotations
 
@@ -73,7 +73,6 @@ def judged(world: World, place: str) -> Report:
 
 
 def test_only_what_is_new_is_copied_and_all_of_it_verifies(place: str) -> None:
-    """A log that has grown costs its new tiles and the notes; old partial ones disturb nobody."""
     first = put(grown(800), place)
     assert judged(grown(800), place).verdict == "verified"
     second = put(grown(810), place)
@@ -84,14 +83,16 @@ def test_only_what_is_new_is_copied_and_all_of_it_verifies(place: str) -> None:
 
 @pytest.mark.slow
 def test_a_reader_in_the_middle_sees_the_tree_as_it_was(tmp_path: Path) -> None:
-    """What is written last names what is there already: a stop at any file leaves a tree that verifies."""
+    """Checkpoints are written last, so a stop at any file leaves a tree that verifies."""
     world = grown(1100)
     put(grown(800), str(tmp_path))
     before = judged(world, str(tmp_path))
     tree = world.tree()
     for left in count(1):
         try:
-            publish(_Failing(MemorySource(tree), left), world.ledger_id, lambda _: [], str(tmp_path), quiet)
+            publish(
+                FailingSource(MemorySource(tree), left), world.ledger_id, lambda _: [], str(tmp_path), quiet
+            )
             break
         except ConnectionError:
             assert judged(world, str(tmp_path)).logs == before.logs
@@ -100,20 +101,19 @@ def test_a_reader_in_the_middle_sees_the_tree_as_it_was(tmp_path: Path) -> None:
 
 
 def test_a_source_that_is_behind_takes_nothing_back(tmp_path: Path) -> None:
-    """A timer that asks a node just restored: auditors would see a log that shrinks."""
+    """Auditors would see a shrinking log if a timer asked a node that was just restored."""
     put(grown(810), str(tmp_path))
     assert put(grown(800), str(tmp_path)) == 0
     assert judged(grown(810), str(tmp_path)).entries == 812
 
 
 def test_where_nothing_is_new_nothing_is_written(place: str) -> None:
-    """A timer runs it each minute."""
     assert put(grown(800), place) > 0
     assert put(grown(800), place) == 0
 
 
 def test_half_a_file_of_an_interrupted_copy_is_written_again(tmp_path: Path) -> None:
-    """``file://``, ``sftp://`` and the like write in place."""
+    """``file://``, ``sftp://`` and similar stores write in place."""
     place = f"file://{tmp_path}/tree"
     put(grown(800), place)
     before = {one for one in tmp_path.rglob("*") if one.is_file()}
@@ -128,7 +128,7 @@ def test_half_a_file_of_an_interrupted_copy_is_written_again(tmp_path: Path) -> 
 
 
 def test_a_forked_log_that_another_node_publishes_is_no_mixture(tmp_path: Path) -> None:
-    """Each node calls the history that it met first the main one: tiles of one name then differ."""
+    """Each node treats the history that it met first as the main branch, so equal names differ."""
     for log in (logs := forked([3, 3], shared=2)):
         log.world.logs["district"] = log
         publish(MemorySource(log.world.tree()), log.world.ledger_id, lambda _: [], str(tmp_path), quiet)
@@ -136,7 +136,7 @@ def test_a_forked_log_that_another_node_publishes_is_no_mixture(tmp_path: Path) 
     assert report.verdict == "verified", report.problems
 
 
-class _Failing:
+class FailingSource:
     """A source whose network goes after some files."""
 
     def __init__(self, source: Source, left: int) -> None:
@@ -152,16 +152,15 @@ class _Failing:
         return self._source.names()
 
 
-def test_any_web_server_shows_it(tmp_path: Path) -> None:
-    """A folder behind the plainest server there is: an auditor gives its address."""
+def test_a_plain_web_server_serves_a_published_tree(tmp_path: Path) -> None:
     put(grown(800), str(tmp_path))
-    handler: Callable[..., _Silent] = partial(_Silent, directory=os.fspath(tmp_path))
+    handler: Callable[..., SilentFileServer] = partial(SilentFileServer, directory=os.fspath(tmp_path))
     with http.server.ThreadingHTTPServer(("127.0.0.1", 0), handler) as server:
         threading.Thread(target=server.serve_forever, daemon=True).start()
         assert judged(grown(800), f"http://127.0.0.1:{server.server_port}").verdict == "verified"
         server.shutdown()
 
 
-class _Silent(http.server.SimpleHTTPRequestHandler):
+class SilentFileServer(http.server.SimpleHTTPRequestHandler):
     def log_message(self, *_: object) -> None:
         """Say nothing."""

@@ -1,4 +1,4 @@
-"""Signed requests: one form, one signature, one ledger and agency; nothing else is a request."""
+"""Signed requests have a single form and signature, and hold for a single ledger and agency."""
 
 from __future__ import annotations
 
@@ -48,7 +48,6 @@ def spoiled(place: int, value: object) -> bytes:
 
 
 def test_what_is_signed_is_what_is_read() -> None:
-    """Format and parse are each other's inverse, and the signature holds."""
     request = made(Read(record=seed("a")))
     again = parse_request(format_request(request))
     assert again == request
@@ -56,7 +55,7 @@ def test_what_is_signed_is_what_is_read() -> None:
 
 
 def test_a_check_says_what_the_records_say_and_nothing_that_could_be_kept_of_them() -> None:
-    """Subjects and contents in their order; each content travels once, and no salt, source or hash at all."""
+    """Each content travels once, and no salt, source or hash travels at all."""
     pupils = [
         *records_of("anna"),
         *records_of("boris"),
@@ -77,26 +76,23 @@ def test_a_check_says_what_the_records_say_and_nothing_that_could_be_kept_of_the
 
 
 def test_two_nonces_make_two_ids() -> None:
-    """The id, which an answer must name, is that of the whole request."""
     assert made().id != made(nonce=seed("another")[:16]).id
 
 
 @pytest.mark.parametrize("changes", [{"ledger_id": seed("other")}, {"agency": "sport"}])
 def test_a_request_for_another_ledger_or_agency_is_good_nowhere_else(changes: dict[str, Any]) -> None:
-    """Whoever gets one cannot carry it to a second node."""
     with pytest.raises(Unproven, match="another ledger or agency"):
         check_request(made(**changes), **HEAD)  # type: ignore[arg-type]
 
 
 def test_a_signature_of_another_key_does_not_hold() -> None:
-    """The key that is named must have signed."""
     request = replace(made(), signature=key("thief").sign(DOMAIN + made().raw))
     with pytest.raises(Unproven):
         check_request(request, **HEAD)  # type: ignore[arg-type]
 
 
 def test_a_signature_over_an_entry_is_none_over_a_request() -> None:
-    """The domains keep what one key signs apart."""
+    """Domain separation keeps the signatures of a key apart."""
     request = replace(made(), signature=key("clerk").sign(ENTRY_DOMAIN + made().raw))
     with pytest.raises(Unproven):
         check_request(request, **HEAD)  # type: ignore[arg-type]
@@ -104,7 +100,6 @@ def test_a_signature_over_an_entry_is_none_over_a_request() -> None:
 
 @pytest.mark.parametrize(("off_ms", "expected"), [(0, True), (AGE_MS_MAX, True), (AGE_MS_MAX + 1, False)])
 def test_a_request_is_fresh_for_five_minutes_to_both_sides(off_ms: int, expected: bool) -> None:
-    """A clock may stand before or behind."""
     assert is_fresh(made(), NOW_MS + off_ms) is is_fresh(made(), NOW_MS - off_ms) is expected
 
 
@@ -126,7 +121,7 @@ def test_a_request_is_fresh_for_five_minutes_to_both_sides(off_ms: int, expected
     ],
 )
 def test_another_form_is_malformed(place: int, value: object) -> None:
-    """Actions and their arguments are closed lists, even where the honest key signs others."""
+    """Actions and arguments are closed lists, even under an honest signature."""
     with pytest.raises(Malformed):
         parse_request(spoiled(place, value))
 
@@ -152,7 +147,6 @@ BLANK = [blank(ANNA).owner_part, blank(ANNA).shown_part]
     ],
 )
 def test_another_form_of_a_check_is_malformed(changes: dict[str, Any]) -> None:
-    """Each record has a content and a subject; a content has no salt, no source and no subject."""
     parts = codec.decode(made().raw)
 
     def parse(arguments: dict[str, Any]) -> SignedRequest:
@@ -168,7 +162,6 @@ def test_another_form_of_a_check_is_malformed(changes: dict[str, Any]) -> None:
 
 
 def test_a_request_cut_off_or_with_bytes_behind_it_is_malformed() -> None:
-    """At every length."""
     data = format_request(made())
     for cut in [data[:length] for length in range(len(data))] + [data + b"\0"]:
         with pytest.raises(Malformed):
@@ -176,7 +169,6 @@ def test_a_request_cut_off_or_with_bytes_behind_it_is_malformed() -> None:
 
 
 def test_any_byte_flipped_is_refused() -> None:
-    """Malformed, or a signature that does not hold, or another ledger's."""
     data = format_request(made())
     for at in range(len(data)):
         with pytest.raises(LedgerError):
@@ -185,6 +177,5 @@ def test_any_byte_flipped_is_refused() -> None:
 
 @given(st.binary(max_size=200))
 def test_no_bytes_give_a_traceback(data: bytes) -> None:
-    """Any bytes are a request or malformed."""
     with pytest.raises(Malformed):
         parse_request(data)

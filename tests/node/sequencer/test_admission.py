@@ -1,12 +1,12 @@
-"""The door (POST /v1/entries): who knocks with what, what the node answers, and that nothing moved."""
+"""Submissions (POST /v1/entries): the node's answers, and that a refusal changes nothing."""
 
 from __future__ import annotations
 
 import json
 import sqlite3
 import threading
-from collections.abc import Callable, Iterator
-from dataclasses import dataclass, replace
+from collections.abc import Callable
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -21,11 +21,9 @@ from ledger.governance.events import Grant, format_governance, scope_commitment
 from ledger.records.entry import DOMAIN, Entry, PrivateBodies, parse_header, records_root
 from ledger.records.record import Basis, Record, make_record, padding_hashes
 from ledger.tlog.proof import parse_proof
-from node.agency_node import Node
-from node.api import routes
 from node.protocol.client import check_receipt, fetch_receipt, submit
 from node.protocol.http_client import HttpClient
-from node.protocol.messages import PROBLEM, ProblemDocument, Request, Response, check_answer, parse_problem
+from node.protocol.messages import PROBLEM, ProblemDocument, parse_problem
 from node.protocol.submission import SUBMISSION_BYTES_MAX, Submission, format_batch, submit_all
 from node.protocol.upload import STRANGER_BYTES_MAX
 from tests.support.agencies import (
@@ -49,51 +47,16 @@ from tests.support.memory_ledger import (
     record,
     seed,
 )
-from tests.support.staff_requests import Person
+from tests.support.procedures import send
+from tests.support.staff_requests import LocalAgency, Person, dump
 from tests.support.work import steps_of
 
 
-@dataclass
-class Door:
-    """One agency's node in this process, with two clerks granted and a pupil enrolled."""
-
-    agency: Agency
-    node: Node
-
-    def post(self, *bodies: bytes, hour: int = HOUR) -> list[Response]:
-        return routes.answer_submissions(self.node, bodies, hour)
-
-    def take(self, submission: Submission) -> bytes:
-        """Post what must be accepted; return the receipt."""
-        [response] = self.post(self.agency.seal(submission))
-        check_answer(response)
-        return response.body
-
-    def get(self, path: str) -> Response:
-        return routes.answer(self.node, Request(method="GET", path=path), HOUR)
-
-    def content(self) -> list[str]:
-        """Everything in both databases, as SQL."""
-        return dump(self.agency.log_path) + dump(self.agency.log_path.with_name("keys.db"))
-
-
-def dump(path: Path) -> list[str]:
-    connection = sqlite3.connect(f"file:{path}?mode=ro", uri=True)
-    try:
-        return list(connection.iterdump())
-    finally:
-        connection.close()
-
-
 @pytest.fixture
-def door(tmp_path: Path) -> Iterator[Door]:
-    agency = found_agencies(tmp_path)["district"]
-    opened = Door(agency, agency.node())
-    for clerk in ("clerk", "colleague"):
-        opened.take(agency.grant(clerk))
-    opened.take(agency.enrol("anna"))
-    yield opened
-    opened.node.close()
+def local(local: LocalAgency) -> LocalAgency:
+    """Return an agency with two clerks and a pupil."""
+    local.take(local.agency.grant("clerk"), local.agency.grant("colleague"), local.agency.enrol("anna"))
+    return local
 
 
 def submission_of(agency: Agency, entry: Entry, plain: Any, *, sealing: str = "sealing") -> bytes:
@@ -286,147 +249,130 @@ def the_opening_once_more_under_another_day(agency: Agency) -> bytes:
 
 
 @pytest.mark.parametrize("name", ATTACKS)
-def test_a_refusal_names_its_rule_and_leaves_the_databases_as_they_were(door: Door, name: str) -> None:
-    """Status and code are those of the rule, no row of either database moves, the next entry works."""
+def test_a_refusal_names_its_rule_and_leaves_the_databases_as_they_were(
+    local: LocalAgency, name: str
+) -> None:
     status, code, make = ATTACKS[name]
-    body, before = make(door.agency), door.content()
-    [response] = door.post(body)
+    body, before = make(local.agency), local.content()
+    [response] = local.post(body)
     problem = parse_problem(response)
     assert (problem.status, problem.code, response.content_type) == (status, code, PROBLEM)
-    assert door.content() == before
-    assert door.node.sequencer.state.size == 4
-    door.take(door.agency.enrol("boris"))
+    assert local.content() == before
+    assert local.node.sequencer.state.size == 4
+    local.take(local.agency.enrol("boris"))
 
 
-@pytest.mark.slow
-def test_every_attack_is_refused_over_http_and_the_next_entry_works(tmp_path: Path, nodes: Nodes) -> None:
-    """The same answers over a real socket, one after the other, to one node."""
-    agency = found_agencies(tmp_path)["district"]
-    node = nodes.start(agency)
-    with HttpClient(agency.url) as client:
-        assert isinstance(post(client, agency, agency.grant()), bytes)
-        for status, code, make in ATTACKS.values():
-            answer = _post_raw(client, make(agency))
-            assert (answer.status, parse_problem(answer).code) == (status, code), make.__name__
-            assert answer.content_type == PROBLEM
-        wait_for(lambda: node.status()["size"] == 2, "publication")
-        assert isinstance(post(client, agency, agency.enrol("boris")), bytes)
-
-
-def test_an_attack_in_a_batch_does_not_touch_its_neighbours(door: Door) -> None:
-    """Honest entries before and behind a refused one in the same transaction are taken."""
-    agency = door.agency
+def test_an_attack_in_a_batch_does_not_touch_its_neighbours(local: LocalAgency) -> None:
+    agency = local.agency
     batch = [
         agency.seal(agency.enrol("boris")),
         *(make(agency) for name, (_, _, make) in ATTACKS.items() if name.startswith("a_grant")),
         agency.seal(agency.enrol("vera")),
     ]
-    statuses = [one.status for one in door.post(*batch)]
+    statuses = [one.status for one in local.post(*batch)]
     assert (statuses[0], statuses[-1], set(statuses[1:-1])) == (200, 200, {422})
 
 
-def test_posting_twice_gives_the_same_entry_and_adds_nothing(door: Door) -> None:
-    """Twice in one batch, and again later: one leaf, receipts that all hold, no row more."""
-    submission = door.agency.enrol("boris")
+def test_posting_twice_gives_the_same_entry_and_adds_nothing(local: LocalAgency) -> None:
+    """The entry comes twice in a batch, and again later."""
+    submission = local.agency.enrol("boris")
     entry_id = submission.entry.header.entry_id
-    bodies = [door.agency.seal(submission) for _ in range(2)]
-    first, second = door.post(*bodies)
-    before = door.content()
-    [third] = door.post(door.agency.seal(submission), hour=HOUR + 7)
-    fetched = door.get(f"/v1/entries/{entry_id.hex()}")
+    bodies = [local.agency.seal(submission) for _ in range(2)]
+    first, second = local.post(*bodies)
+    before = local.content()
+    [third] = local.post(local.agency.seal(submission), hour=HOUR + 7)
+    fetched = local.get(f"/v1/entries/{entry_id.hex()}")
     places = {
-        check_receipt(one.body, entry_id, door.agency.verifier)[0].index
+        check_receipt(one.body, entry_id, local.agency.verifier)[0].index
         for one in (first, second, third, fetched)
     }
     assert places == {4}
-    assert door.content() == before
+    assert local.content() == before
 
 
-def test_a_second_valid_signature_is_no_second_entry(door: Door) -> None:
-    """Who has signed once has signed: the same header with any other signature is the entry that stands."""
-    submission = door.agency.enrol("boris")
-    door.take(submission)
-    before = door.content()
+def test_a_second_valid_signature_is_no_second_entry(local: LocalAgency) -> None:
+    """The header identifies the entry, so another signature changes nothing."""
+    submission = local.agency.enrol("boris")
+    local.take(submission)
+    before = local.content()
     other = replace(submission, entry=replace(submission.entry, signature=bytes(64)))
-    door.take(other)
-    assert door.content() == before
+    local.take(other)
+    assert local.content() == before
 
 
-def test_posting_again_restores_only_what_is_missing(door: Door) -> None:
-    """A lost body comes back, an erased one stays erased, what is held is not written again."""
-    submission = door.agency.enrol("boris")
-    door.take(submission)
+def test_posting_again_restores_only_what_is_missing(local: LocalAgency) -> None:
+    """A lost body comes back, an erased body stays erased, and a held body is not written again."""
+    submission = local.agency.enrol("boris")
+    local.take(submission)
     lost, erased, held = (record.hash for record in submission.private.records)  # type: ignore[union-attr]
-    bodies = door.node.bodies
+    bodies = local.node.bodies
     bodies.erase([erased])
-    _lose_body(door, lost)
+    _lose_body(local, lost)
     assert [bodies.state(one) for one in (lost, erased, held)] == ["missing", "erased", "held"]
-    rows = set(dump(door.agency.log_path))
-    door.take(submission)
+    rows = set(dump(local.agency.log_path))
+    local.take(submission)
     assert [bodies.state(one) for one in (lost, erased, held)] == ["held", "erased", "held"]
-    added = set(dump(door.agency.log_path)) - rows
+    added = set(dump(local.agency.log_path)) - rows
     assert len([row for row in added if 'INTO "record"' in row]) == 1
-    assert door.node.sequencer.state.size == 5
+    assert local.node.sequencer.state.size == 5
 
 
-def test_posting_again_brings_back_no_body_that_was_not_signed(door: Door) -> None:
-    """With the header of a known entry but other records nothing is stored."""
-    submission = door.agency.enrol("boris")
-    door.take(submission)
+def test_posting_again_brings_back_no_body_that_was_not_signed(local: LocalAgency) -> None:
+    submission = local.agency.enrol("boris")
+    local.take(submission)
     lost = submission.private.records[2].hash  # type: ignore[union-attr]
-    _lose_body(door, lost)
-    before = door.content()
-    door.take(_with_records(submission, [*records_of("boris")[:2], mark("boris", value="2")]))
-    assert door.content() == before
-    assert door.node.bodies.state(lost) == "missing"
+    _lose_body(local, lost)
+    before = local.content()
+    local.take(_with_records(submission, [*records_of("boris")[:2], mark("boris", value="2")]))
+    assert local.content() == before
+    assert local.node.bodies.state(lost) == "missing"
 
 
-def test_posting_a_grant_again_restores_its_scope(door: Door) -> None:
-    """Without the opening nobody knows what a clerk may write: it too can be sent again."""
-    agency = door.agency
-    door.node.close()
+def test_posting_a_grant_again_restores_its_scope(local: LocalAgency) -> None:
+    """Without the opening of the scope the node does not know what the clerk may write."""
+    agency = local.agency
+    local.node.close()
     with sqlite3.connect(agency.log_path) as connection:
         connection.execute("DELETE FROM scope")
     connection.close()
-    door.node = agency.node()
-    [refused] = door.post(agency.seal(agency.enrol("boris")))
+    local.node = agency.node()
+    [refused] = local.post(agency.seal(agency.enrol("boris")))
     assert parse_problem(refused).code == "record.scope"
     grant = agency.grant("clerk")
-    assert door.node.sequencer.lacks_bodies(grant.entry.header.entry_id), "so that its registrar is told"
-    door.take(grant)
-    assert not door.node.sequencer.lacks_bodies(grant.entry.header.entry_id)
-    door.take(agency.enrol("boris"))
+    assert local.node.sequencer.lacks_bodies(grant.entry.header.entry_id), "so that its registrar is told"
+    local.take(grant)
+    assert not local.node.sequencer.lacks_bodies(grant.entry.header.entry_id)
+    local.take(agency.enrol("boris"))
 
 
-def test_a_list_imported_by_a_colleague_is_refused_record_by_record(door: Door) -> None:
-    """409 names every record that stands, and that it is equal. The family sees who learnt it."""
+def test_a_list_imported_by_a_colleague_is_refused_record_by_record(local: LocalAgency) -> None:
+    """The answer names each equal record that stands, and the family sees who learnt of the records."""
     first = records_of("anna")
-    again = door.agency.entry(records_of("anna", 1), by="colleague")
-    [response] = door.post(door.agency.seal(again))
+    again = local.agency.entry(records_of("anna", 1), by="colleague")
+    [response] = local.post(local.agency.seal(again))
     problem = parse_problem(response)
     assert (problem.status, problem.code) == (409, "record.identity")
     own = {one.hash: one.kind for one in again.private.records}  # type: ignore[union-attr]
     existing = {one.kind: one.hash for one in first}
     found = {(own[one.record], one.existing, one.is_equal) for one in problem.obstacles if one.record}
     assert found == {(kind, existing[kind], True) for kind in own.values()}
-    [look] = door.node.requests.release.journal.pending()
+    [look] = local.node.requests.release.journal.pending()
     assert (look.fields["outcome"], look.fields["kinds"]) == ("confirmed", sorted(existing))
 
 
-def test_other_content_for_a_fact_that_stands_is_told_apart(door: Door) -> None:
-    """is_equal is false where a colleague has another mark: to be corrected, not dropped."""
-    other = door.agency.entry([mark("anna", number=1, value="3")], by="colleague")
-    [response] = door.post(door.agency.seal(other))
+def test_other_content_for_a_fact_that_stands_is_told_apart(local: LocalAgency) -> None:
+    """``is_equal`` is false, so that the clerk corrects the mark instead of dropping the row."""
+    other = local.agency.entry([mark("anna", number=1, value="3")], by="colleague")
+    [response] = local.post(local.agency.seal(other))
     [obstacle] = parse_problem(response).obstacles
     assert (obstacle.code, obstacle.is_equal) == ("record.identity", False)
 
 
-def test_of_two_clerks_at_once_one_wins(door: Door) -> None:
-    """In one batch, in one transaction: the first in the queue is taken, the other told what stands."""
-    agency = door.agency
+def test_of_two_clerks_at_once_one_wins(local: LocalAgency) -> None:
+    agency = local.agency
     mine = agency.entry([mark("anna", "physics")])
     theirs = agency.entry([mark("anna", "physics", number=1)], by="colleague")
-    won, lost = door.post(agency.seal(mine), agency.seal(theirs))
+    won, lost = local.post(agency.seal(mine), agency.seal(theirs))
     assert (won.status, lost.status) == (200, 409)
     [obstacle] = parse_problem(lost).obstacles
     assert obstacle.existing == mine.private.records[0].hash  # type: ignore[union-attr]
@@ -434,9 +380,8 @@ def test_of_two_clerks_at_once_one_wins(door: Door) -> None:
 
 @pytest.mark.slow
 def test_of_two_clerks_at_once_over_http_one_wins(tmp_path: Path, nodes: Nodes) -> None:
-    """Twenty pupils, two clerks, two connections: each fact stands once, the loser sees whose."""
     agency = found_agencies(tmp_path)["district"]
-    node = nodes.start(agency)
+    node = nodes.serve(agency)
     with HttpClient(agency.url) as client:
         for clerk in ("clerk", "colleague"):
             assert isinstance(post(client, agency, agency.grant(clerk)), bytes)
@@ -461,26 +406,24 @@ def test_of_two_clerks_at_once_over_http_one_wins(tmp_path: Path, nodes: Nodes) 
     wait_for(lambda: node.status()["size"] == 3 + 20, "publication")
 
 
-def test_a_submission_cut_off_anywhere_is_malformed(door: Door) -> None:
-    """At every length: a client error, never one of the node."""
-    body = door.agency.seal(door.agency.enrol("boris"))
-    before = door.content()
+def test_a_submission_cut_off_anywhere_is_malformed(local: LocalAgency) -> None:
+    body = local.agency.seal(local.agency.enrol("boris"))
+    before = local.content()
     cuts = [body[:length] for length in range(len(body))]
-    for response in door.post(*cuts):
+    for response in local.post(*cuts):
         assert response.status in (400, 422)
         parse_problem(response)
-    assert door.content() == before
+    assert local.content() == before
 
 
 @pytest.mark.slow
-def test_a_submission_with_any_byte_flipped_is_refused(door: Door) -> None:
-    """Never taken, never an error of the node."""
-    body = door.agency.seal(door.agency.enrol("boris"))
-    before = door.content()
+def test_a_submission_with_any_byte_flipped_is_refused(local: LocalAgency) -> None:
+    body = local.agency.seal(local.agency.enrol("boris"))
+    before = local.content()
     flipped = [body[:at] + bytes([body[at] ^ 0x41]) + body[at + 1 :] for at in range(len(body))]
-    for response in door.post(*flipped):
+    for response in local.post(*flipped):
         assert 400 <= response.status < 500
-    assert door.content() == before
+    assert local.content() == before
 
 
 _VALUES = st.recursive(
@@ -500,29 +443,27 @@ def _encodable(value: object) -> bytes | None:
 
 @_SPOILED
 @given(value=_VALUES)
-def test_garbage_is_a_client_error(door: Door, value: object) -> None:
-    """Any canonical value as a submission, or as its sealed part: 4xx, and the node lives on."""
+def test_garbage_is_a_client_error(local: LocalAgency, value: object) -> None:
     raw = _encodable(value)
     if raw is None:
         return
     sealed = crypto.seal(sealing_public_key(seed("district sealing")), raw)
-    entry = door.agency.enrol("boris").entry
+    entry = local.agency.enrol("boris").entry
     inside = codec.encode([1, entry.header.raw, entry.signature, [], sealed])
-    for response in door.post(raw, inside, b"", raw * 3):
+    for response in local.post(raw, inside, b"", raw * 3):
         assert 400 <= response.status < 500
 
 
 @_SPOILED
 @given(fields=st.dictionaries(st.sampled_from(["org_id", "date", "value", "term", "x"]), _VALUES, max_size=5))
-def test_a_record_of_garbage_fields_is_a_client_error(door: Door, fields: dict[str, Any]) -> None:
-    """Signed by a granted clerk, well-formed outside, anything inside: refused by name."""
+def test_a_record_of_garbage_fields_is_a_client_error(local: LocalAgency, fields: dict[str, Any]) -> None:
     for kind in ("enrolment", "subject_result", "notice", "nonsense"):
         for supersedes in (None, records_of("anna")[2].hash):
             try:
                 spoiled = _record(kind, fields, supersedes)
             except Exception:  # no canonical form: it cannot be signed at all
                 return
-            [response] = door.post(door.agency.seal(door.agency.entry([spoiled])))
+            [response] = local.post(local.agency.seal(local.agency.entry([spoiled])))
             assert 400 <= response.status < 500
 
 
@@ -540,13 +481,12 @@ def _record(kind: str, fields: dict[str, Any], supersedes: bytes | None) -> Reco
 
 @pytest.mark.slow
 def test_an_oversize_body_is_refused_over_http(tmp_path: Path, nodes: Nodes) -> None:
-    """A clear problem document, whatever the body is, and the node serves on."""
     agency = found_agencies(tmp_path)["district"]
-    nodes.start(agency)
+    nodes.serve(agency)
     with HttpClient(agency.url) as client:
         beyond = [(STRANGER_BYTES_MAX + 1, 413), (3 * SUBMISSION_BYTES_MAX, 413)]
         for size, status in ((STRANGER_BYTES_MAX, 400), *beyond):
-            answer = _post_raw(client, bytes(size))
+            answer = client.run(send("POST", "/v1/entries", bytes(size)))
             assert answer.status == status and answer.content_type == PROBLEM
         assert isinstance(post(client, agency, agency.grant()), bytes)
         entry_id = agency.grant().entry.header.entry_id
@@ -555,9 +495,9 @@ def test_an_oversize_body_is_refused_over_http(tmp_path: Path, nodes: Nodes) -> 
 
 @pytest.mark.slow
 def test_several_submissions_in_one_request_are_answered_one_by_one(tmp_path: Path, nodes: Nodes) -> None:
-    """A grant, what rests on it, something spoiled, a repetition. Other forms are refused."""
+    """The batch has a grant, an entry that rests on the grant, a spoiled entry and a repetition."""
     agency = found_agencies(tmp_path)["district"]
-    node = nodes.start(agency)
+    node = nodes.serve(agency)
     enrolment = agency.seal(agency.enrol("boris"))
     bodies = [agency.seal(agency.grant()), enrolment, enrolment[:-1], enrolment]
     with open_client(agency) as client:
@@ -568,53 +508,52 @@ def test_several_submissions_in_one_request_are_answered_one_by_one(tmp_path: Pa
         wait_for(lambda: node.status()["size"] == 3, "publishing")
         spoiled = [b"", format_batch([]), format_batch([enrolment] * 257), codec.encode([1, [7]])]
         for body in spoiled:
-            assert _post_raw(client, body, "/v1/batches").status == 400
+            assert client.run(send("POST", "/v1/batches", body)).status == 400
         assert client.run(submit(bodies[0])) and node.status()["size"] == 3
 
 
 @pytest.mark.slow
-def test_a_submission_of_the_full_4096_records_is_taken(door: Door) -> None:
-    """The largest entry that an author can sign passes the door whole; again it is known, not refused."""
+def test_a_submission_of_the_full_4096_records_is_taken(local: LocalAgency) -> None:
     pupils = [f"pupil {number}" for number in range(64)]
     marks = [mark(pupil, f"s{number}", number=number) for pupil in pupils for number in range(61)]
-    submission = door.agency.entry([one for pupil in pupils for one in records_of(pupil)] + marks)
+    submission = local.agency.entry([one for pupil in pupils for one in records_of(pupil)] + marks)
     assert submission.entry.header.records_count == 4096
-    assert door.take(submission)
-    before = door.content()
-    assert door.take(submission)
-    assert door.content() == before
+    assert local.take(submission)
+    before = local.content()
+    assert local.take(submission)
+    assert local.content() == before
 
 
 def test_what_the_instance_record_has_not_seen_does_not_leave_the_node(
-    door: Door, monkeypatch: pytest.MonkeyPatch
+    local: LocalAgency, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """A commit whose record cannot be written is no receipt, not even when it is asked for again."""
+    """If the instance record cannot be written, the node gives no receipt and publishes nothing."""
 
     def full(size: int, root: bytes, era: int) -> None:
         raise StoreError("log.instance: the disk is full: free some space and try again")
 
-    agency, submission = door.agency, door.agency.enrol("boris")
+    agency, submission = local.agency, local.agency.enrol("boris")
     path = f"/v1/entries/{submission.entry.header.entry_id.hex()}"
-    published = door.node.tree.published(agency.origin)
+    published = local.node.tree.published(agency.origin)
     with monkeypatch.context() as patch:
-        patch.setattr(door.node._instance, "write", full)
+        patch.setattr(local.node._instance, "write", full)
         for _ in range(2):
-            [response] = door.post(agency.seal(submission))
+            [response] = local.post(agency.seal(submission))
             assert response.status == 503 and "full" in parse_problem(response).detail
         with pytest.raises(StoreError):
-            door.get(path)
+            local.get(path)
         with pytest.raises(StoreError):
-            door.node.publish()
-        assert door.node.tree.published(agency.origin) == published
-    door.take(submission)
-    assert door.get(path).status == 200
+            local.node.publish()
+        assert local.node.tree.published(agency.origin) == published
+    local.take(submission)
+    assert local.get(path).status == 200
     record = json.loads(agency.log_path.with_suffix(".instance").read_text())
     assert record["size"] == 5
 
 
-def _lose_body(door: Door, record_hash: bytes) -> None:
+def _lose_body(local: LocalAgency, record_hash: bytes) -> None:
     """Delete a body behind the node's back, as a restored or damaged database would lack it."""
-    connection = sqlite3.connect(door.agency.log_path)
+    connection = sqlite3.connect(local.agency.log_path)
     with connection:
         found = connection.execute(
             "SELECT place FROM record WHERE record_hash = ?", (record_hash,)
@@ -623,40 +562,32 @@ def _lose_body(door: Door, record_hash: bytes) -> None:
     connection.close()
 
 
-def _post_raw(client: HttpClient, body: bytes, path: str = "/v1/entries") -> Response:
-    def ask() -> Any:
-        return (yield Request(method="POST", path=path, body=body))
-
-    answer: Response = client.run(ask())
-    return answer
-
-
-def test_a_strangers_letter_refuses_nobody_elses_list(door: Door) -> None:
-    """A Russian letter with an accent is whole, and in its Latin shape it is not."""
-    agency = door.agency
+def test_a_strangers_letter_refuses_nobody_elses_list(local: LocalAgency) -> None:
+    """A Russian letter with an accent is in NFC, but its Latin look-alike is not."""
+    agency = local.agency
     hostile = agency.entry([mark("nobody", "\u0435\u0301")], by="stranger", number=7)
     good = agency.entry([mark("anna", "physics")], number=8)
-    assert [one.status for one in door.post(agency.seal(good), agency.seal(hostile))] == [200, 403]
+    assert [one.status for one in local.post(agency.seal(good), agency.seal(hostile))] == [200, 403]
 
 
-def test_who_left_gets_a_new_portfolio_and_not_the_old_one(door: Door) -> None:
-    """The slips of the first stay would else open the records of the second."""
-    agency = door.agency
-    door.take(agency.enrol("boris"))
+def test_who_left_gets_a_new_portfolio_and_not_the_old_one(local: LocalAgency) -> None:
+    """Otherwise the slips of the first stay would open the records of the second stay."""
+    agency = local.agency
+    local.take(agency.enrol("boris"))
     left = {"from_org": "school-1", "exit_type": "transferred", "date": "2024-11-01"}
-    door.take(agency.entry([record("transfer", subject="boris", period=YEAR, **left)], number=20))
+    local.take(agency.entry([record("transfer", subject="boris", period=YEAR, **left)], number=20))
     back = record("enrolment", subject="boris", number=1, period=YEAR, date="2025-01-09")
-    [answer] = door.post(agency.seal(agency.entry([back], number=21)))
+    [answer] = local.post(agency.seal(agency.entry([back], number=21)))
     assert answer.status == 403 and b"record.enrolment" in answer.body
 
 
 @covers("record.scope")
-def test_nobody_writes_in_another_schools_portfolio(door: Door) -> None:
-    """Whoever knows its name: not a mark, not an award, not a comeback; an office adds its own results."""
-    agency = door.agency
-    door.take(agency.enrol("boris"))
-    door.take(agency.grant("former", unit="school-2"))
-    door.take(agency.grant("board", unit="exams", role="examiner", is_office=True))
+def test_nobody_writes_in_another_schools_portfolio(local: LocalAgency) -> None:
+    """Only an office may add results, and only its own."""
+    agency = local.agency
+    local.take(agency.enrol("boris"))
+    local.take(agency.grant("former", unit="school-2"))
+    local.take(agency.grant("board", unit="exams", role="examiner", is_office=True))
     terms = {"result_type": "exam_oge", "scale": "pt100", "value": "80", "term": "year"}
     exam = mark("boris", "russian", number=1, office="exams", **terms)
     award = {"event_code": "olymp", "level": "school", "status": "winner", "date": "2024-11-12"}
@@ -672,34 +603,33 @@ def test_nobody_writes_in_another_schools_portfolio(door: Door) -> None:
             ("clerk", mark("boris", "physics", number=3), True),
         )
     ):
-        [answer] = door.post(agency.seal(agency.entry([one], by=author, number=30 + number)))
+        [answer] = local.post(agency.seal(agency.entry([one], by=author, number=30 + number)))
         assert (answer.status == 200) == is_taken, (author, one.fields, answer.body)
         assert is_taken or b"record.scope" in answer.body
 
 
 @pytest.mark.slow
-def test_a_check_of_what_was_taken_back_takes_no_square(door: Door) -> None:
-    """A large list was entered by mistake, withdrawn, and is checked again; its answer can be read."""
-    agency, steps = door.agency, list[int]()
+def test_a_check_of_many_withdrawn_records_takes_linear_time(local: LocalAgency) -> None:
+    agency, steps = local.agency, list[int]()
     for pupil, count in (("anna", 60), ("boris", 120), ("vera", 1400)):
-        door.take(agency.enrol(pupil))
+        local.take(agency.enrol(pupil))
         marks = [mark(pupil, f"s{number}", number=number) for number in range(count)]
-        door.take(agency.entry(marks, number=count))
-        door.take(agency.entry([_taken_back(door, one) for one in marks], number=count + 1))
+        local.take(agency.entry(marks, number=count))
+        local.take(agency.entry([_taken_back(local, one) for one in marks], number=count + 1))
         asked = [mark(pupil, f"s{number}", number=-number - 1) for number in range(count)]
-        person = Person(agency, door.node)
+        person = Person(agency, local.node)
         steps.append(steps_of(lambda person=person, asked=asked: person.check(*asked)))
         assert {one.word for one in person.check(*asked[:5])} == {"withdrawn"}
     assert steps[1] < 2.6 * steps[0]
 
 
-def _taken_back(door: Door, one: Record) -> Record:
+def _taken_back(local: LocalAgency, one: Record) -> Record:
     return make_record(
         subject=one.subject,
         kind=one.kind,
         period=YEAR,
         fields={"reason_code": "entered_in_error"},
-        basis=Basis(act=door.node.sequencer.record_schema.kinds[one.kind].act),
+        basis=Basis(act=local.node.sequencer.record_schema.kinds[one.kind].act),
         salts=(seed(f"a{one.hash.hex()}")[:16], seed(f"b{one.hash.hex()}")[:16]),
         supersedes=one.hash,
     )

@@ -1,4 +1,4 @@
-"""`node.sequencer.lease`: one process writes a database, and a copy of a database never writes on."""
+"""`node.sequencer.lease`: a single process writes a database, and a copy never continues the log."""
 
 from __future__ import annotations
 
@@ -36,7 +36,6 @@ def write(database: Database) -> None:
 
 
 def test_tokens_rise_also_over_restarts(place: Path | str) -> None:
-    """Each holder's token is above all before, so an old one can be told from the newest for ever."""
     tokens = []
     for holder in "abc":
         with open_database(place, [lease.SCHEMA]) as database:
@@ -47,7 +46,7 @@ def test_tokens_rise_also_over_restarts(place: Path | str) -> None:
 
 
 def test_a_holder_that_was_overtaken_commits_nothing(place: Path | str) -> None:
-    """A paused process that wakes after another took the lease is refused, and told by whom."""
+    """A paused process wakes after another process took the lease."""
     with open_database(place, [lease.SCHEMA]) as mine, open_database(place, [lease.SCHEMA]) as theirs:
         held = Lease(mine, "host 1, process 10")
         write(mine)
@@ -60,7 +59,6 @@ def test_a_holder_that_was_overtaken_commits_nothing(place: Path | str) -> None:
 
 
 def test_a_record_comes_back_and_is_replaced(tmp_path: Path) -> None:
-    """What was written last is what is read; nothing else is left in the folder."""
     path = lease.instance_path(tmp_path / "log.db")
     assert path == tmp_path / "log.instance" and read_instance(path) is None
     for size in (7, 8):
@@ -70,7 +68,6 @@ def test_a_record_comes_back_and_is_replaced(tmp_path: Path) -> None:
 
 
 def test_a_crash_while_writing_leaves_the_old_record(tmp_path: Path) -> None:
-    """A half-written new record beside the old one is not read."""
     path = tmp_path / "log.instance"
     write_instance(path, RECORD)
     (tmp_path / f".{'0' * 32}.new").write_bytes(b"{ torn")
@@ -80,7 +77,6 @@ def test_a_crash_while_writing_leaves_the_old_record(tmp_path: Path) -> None:
 
 
 def test_a_damaged_record_is_an_error_and_never_another_record(tmp_path: Path) -> None:
-    """Cut short at any byte, with any byte changed, or followed by more, it is refused."""
     path = tmp_path / "log.instance"
     write_instance(path, RECORD)
     good = path.read_bytes()
@@ -114,7 +110,6 @@ def test_a_damaged_record_is_an_error_and_never_another_record(tmp_path: Path) -
     ],
 )
 def test_other_json_is_no_record(tmp_path: Path, text: str) -> None:
-    """JSON of another shape, however odd, is refused with the same text."""
     path = tmp_path / "log.instance"
     path.write_text(text)
     with pytest.raises(StoreError):
@@ -122,7 +117,6 @@ def test_other_json_is_no_record(tmp_path: Path, text: str) -> None:
 
 
 def test_a_record_that_cannot_be_written_is_an_error(tmp_path: Path) -> None:
-    """A missing folder is named, and nothing is left behind."""
     with pytest.raises(StoreError, match="no such file or folder"):
         write_instance(tmp_path / "absent" / "log.instance", RECORD)
     assert list(tmp_path.iterdir()) == []
@@ -148,14 +142,13 @@ def judge(
 
 
 def test_the_database_last_run_on_goes_on(tmp_path: Path) -> None:
-    """The same database and head, or a log ahead of the record (a crash before it was written), may go on."""
+    """A log may be ahead of the instance record after a crash."""
     assert not judge(RECORD)
     assert not judge(RECORD, size=9)
     assert not judge(None, size=0)
 
 
 def test_a_copy_of_the_database_does_not_go_on() -> None:
-    """Without a record, left behind, behind the head or with other leaves, it never sequences in its era."""
     assert "no instance record" in judge(None)
     assert "was left behind" in judge(RECORD, database="2e")
     assert "older copy" in judge(RECORD, size=6)
@@ -164,7 +157,6 @@ def test_a_copy_of_the_database_does_not_go_on() -> None:
 
 
 def test_a_database_in_another_place_is_told_from_one_that_stays() -> None:
-    """A renamed machine, a moved folder, another name of the server."""
     assert place_before(None, "node-1", RECORD.path) is None
     assert place_before(RECORD, "node-1", RECORD.path) is None
     assert place_before(RECORD, "node-2", RECORD.path) == "node-1:/srv/ä/log.db"
@@ -172,7 +164,7 @@ def test_a_database_in_another_place_is_told_from_one_that_stays() -> None:
 
 
 def test_who_was_overtaken_writes_nothing_more(tmp_path: Path, postgres: Server) -> None:
-    """Though the other has stopped since, nor into the instance record that both machines see."""
+    """The first process must not write the shared instance record either."""
     agency = found_agencies(tmp_path)["district"]
     postgres.keep(agency.directory)
     secrets = read_key_file(agency.directory / NODE_KEY_FILE, PASSPHRASE)

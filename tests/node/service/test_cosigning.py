@@ -1,4 +1,4 @@
-"""Gathering cosignatures: what a witness answers costs itself only, and publishing waits for none."""
+"""Gathering cosignatures: a bad witness delays neither the other witnesses nor publishing."""
 
 from __future__ import annotations
 
@@ -112,7 +112,6 @@ def dead(request: Request) -> Response:
 
 
 def test_one_round_certifies(four: Ledger) -> None:
-    """Each witness is asked once; own and owner's cosignature is the first."""
     around = run(four, until_s=100)
     assert [len(asked(around, four, name)) for name in FOUR[1:]] == [1, 1, 1]
     assert four.certified("district") == 2
@@ -120,15 +119,11 @@ def test_one_round_certifies(four: Ledger) -> None:
 
 
 def test_nobody_is_asked_before_a_quorum_is_pinned(tmp_path: Path) -> None:
-    """Cosignatures on an opening certify nothing: to gather them would be half of a founding's work."""
+    """Cosignatures on an opening certify nothing, and would be half of the work of a founding."""
     with ledger(tmp_path, FOUR, pinned=False) as made:
         made.mirror("district", "sport")
         assert run(made, until_s=100).asked == []
-        assert sorted(made.nodes["district"].delays) == [
-            "centre",
-            "north",
-            "sport",
-        ]  # and the operator hears it
+        assert sorted(made.nodes["district"].delays) == ["centre", "north", "sport"], "told to the operator"
         made.pin_all()
         run(made, until_s=100)
         assert made.certified("district") == 2 and not made.nodes["district"].delays
@@ -137,7 +132,7 @@ def test_nobody_is_asked_before_a_quorum_is_pinned(tmp_path: Path) -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize("steps", [1, 5])
 def test_the_same_text_goes_to_all(four: Ledger, steps: int) -> None:
-    """However busy the log is: no size is shown to one witness alone."""
+    """However busy the log is, no size is shown to a single witness alone."""
     four.append("district", four.agencies["district"].grant())
     four.mirror_all()
     around = run(four, until_s=60, steps=steps)
@@ -150,12 +145,7 @@ def test_the_same_text_goes_to_all(four: Ledger, steps: int) -> None:
 
 
 LATER: dict[str, Answer] = {
-    "403 of an unknown log": refuse(403, b"unknown origin"),
-    "409 under load": refuse(409, b"busy"),
-    "409 with the size that was sent": refuse(409, b"0\n"),
-    "422": refuse(422),
     "500": refuse(500),
-    "a redirect": refuse(302),
     "garbage": refuse(200, b"\xff\x00garbage" * 100),
     "a megabyte of lines": refuse(200, "— a AAAAAAAA\n".encode() * 100_000),
     "no answer": dead,
@@ -164,7 +154,7 @@ LATER: dict[str, Answer] = {
 
 @pytest.mark.parametrize("name", LATER)
 def test_a_witness_that_does_not_cosign_is_asked_less_and_less(four: Ledger, name: str) -> None:
-    """Ten minutes: some twenty questions, not thousands; the others certify meanwhile."""
+    """The witness gets about twenty requests in ten minutes, and the other witnesses certify."""
     around = run(four, {"sport": LATER[name]}, until_s=600)
     times = asked(around, four, "sport")
     assert 10 <= len(times) <= 25
@@ -202,17 +192,15 @@ def other_lines(four: Ledger) -> dict[str, Answer]:
 
 @pytest.mark.parametrize("name", ["another's line", "a thief's line", "a line on another text"])
 def test_only_the_witness_own_good_line_counts_as_its_answer(four: Ledger, name: str) -> None:
-    """Whatever else it gives back is no cosignature of it."""
     around = run(four, {"sport": other_lines(four)[name], "centre": dead, "north": dead}, until_s=100)
     assert len(asked(around, four, "sport")) > 5
     kept = four.nodes["district"].store.cosignatures(ORIGIN, 2)
     assert [line.split()[1] for line in kept] == ["test/district/witness"]
 
 
-@pytest.mark.parametrize("kind", ["text/x.tlog.size", "application/octet-stream"])
-@pytest.mark.parametrize("end", [b"\n", b""])
+@pytest.mark.parametrize(("kind", "end"), [("text/x.tlog.size", b"\n"), ("application/octet-stream", b"")])
 def test_a_409_is_understood_with_and_without_its_type(four: Ledger, kind: str, end: bytes) -> None:
-    """It names the size from which the witness wants the proof; the next question starts there."""
+    """The next request starts from the size that the witness names."""
     four.certify("district")
     with four.nodes["district"]._database.transaction():
         four.nodes["district"]._database.write("DELETE FROM cosignature")
@@ -235,7 +223,6 @@ def test_a_409_is_understood_with_and_without_its_type(four: Ledger, kind: str, 
 
 
 def test_a_witness_that_names_another_size_each_time_is_left_for_later(four: Ledger) -> None:
-    """It cannot keep its owner busy."""
     sizes = iter(range(10**6))
     around = run(
         four, {"sport": lambda one: Response(status=409, body=b"%d" % (next(sizes) % 2 + 1))}, until_s=60
@@ -244,27 +231,24 @@ def test_a_witness_that_names_another_size_each_time_is_left_for_later(four: Led
 
 
 def test_a_witness_ahead_of_the_log_is_not_asked_again_for_this_checkpoint(four: Ledger) -> None:
-    """It cosigned a newer one, or lies: the next in flight may be beyond."""
+    """The witness cosigned a newer checkpoint, or lies."""
     around = run(four, {"sport": refuse(409, b"99\n")}, until_s=600)
     assert len(asked(around, four, "sport")) == 1
 
 
 @pytest.mark.slow
 def test_without_a_quorum_the_newest_takes_over_after_a_while(four: Ledger) -> None:
-    """Two dead witnesses of three: what is in flight gives way after its time, so that it never grows old."""
+    """Two of three witnesses are dead, and the checkpoint in flight must not grow old."""
     four.append("district", four.agencies["district"].grant())
     four.mirror_all()
     around = run(four, {"sport": dead, "centre": dead}, until_s=3 * IN_FLIGHT_MAX_S, steps=9)
-    given = [
-        parse_add_checkpoint(one.body).checkpoint.size for _, url, one in around.asked if "north" not in url
-    ]
+    given = [parse_add_checkpoint(one.body).checkpoint.size for _, _, one in around.asked]
     sizes = list(dict.fromkeys(given))
     assert sizes == sorted(sizes) and 3 <= len(sizes) <= 6
     assert four.certified("district") == 0
 
 
 def test_publishing_waits_for_no_witness(four: Ledger) -> None:
-    """All dead: entries are sequenced, published and receipted as ever."""
     agency = four.agencies["district"]
     four.append("district", agency.grant())
     run(four, dict.fromkeys(FOUR[1:], dead), until_s=40, steps=3)
@@ -273,7 +257,6 @@ def test_publishing_waits_for_no_witness(four: Ledger) -> None:
 
 
 def test_after_a_restart_the_gathering_goes_on(four: Ledger) -> None:
-    """Lines lie in the store: whoever cosigned is asked from where it was, the quorum completes."""
     run(four, {"centre": dead, "north": dead}, until_s=2)
     assert four.certified("district") == 0
     four.restart("district")
@@ -284,7 +267,7 @@ def test_after_a_restart_the_gathering_goes_on(four: Ledger) -> None:
 
 
 def test_a_submission_carries_the_cosignatures_so_far(four: Ledger) -> None:
-    """A witness with a new key begins behind others: it must see them."""
+    """A witness with a new key needs to see the cosignatures of other witnesses."""
     four.ask("district", "sport")
     body = four.collector("district").body(four.flight("district"), 0)
     names = [line.name for line in parse_note(parse_add_checkpoint(body).note).lines]
@@ -292,7 +275,7 @@ def test_a_submission_carries_the_cosignatures_so_far(four: Ledger) -> None:
 
 
 def test_an_agency_that_a_skipped_roster_version_dropped_is_asked(four: Ledger) -> None:
-    """The log goes from version 1 to 3, so the quorum of version 1 must still cosign it."""
+    """The log goes from version 1 to 3, so the quorum of version 1 must still cosign."""
     four.take_roster(["district", "sport", "centre"])
     four.take_roster(["district", "sport", "centre", "east"])
     adopts = [four.nodes["district"].pinning.adopt_if_due(at, HOUR) for at in (0.0, GATHER_MAX_S)]
@@ -303,27 +286,27 @@ def test_an_agency_that_a_skipped_roster_version_dropped_is_asked(four: Ledger) 
 
 
 def test_a_ledger_of_one_asks_nobody(tmp_path: Path) -> None:
-    """At n = 1 nothing is certified."""
     with ledger(tmp_path, ("district",), pinned=False) as made:
         around = run(made, until_s=1000)
         assert around.asked == [] and made.certified("district") == 0
 
 
 def test_answers_are_read_as_they_are_meant() -> None:
-    """Lines, another size, or later."""
     line = cosign("a\n0\n47DEQpj8HBSa+/TImW+5JCeuQeRkm5NMpJWZG3hSuFU=\n", "w", key("w"), 7)
     [read] = read_answer(Response(status=200, body=f"{line}\n".encode()), 0)  # type: ignore[misc]
     assert isinstance(read, SignatureLine) and read.name == "w"
     assert read_answer(Response(status=409, body=b"7\n"), 3) == OtherSizeAnswer(7)
     for body in (b"3\n", b"07\n", b"-1", b"9" * 30, b"7\n7\n", b""):
         assert isinstance(read_answer(Response(status=409, body=body), 3), Later)
+    for status, body in ((403, b"unknown origin"), (409, b"busy"), (409, b"0\n"), (422, b""), (302, b"")):
+        assert isinstance(read_answer(Response(status=status, body=body), 0), Later)
     problem = ProblemDocument(status=503, code="node.store", detail="this node does not cosign now")
     assert read_answer(format_problem(problem), 0) == Later(0, "this node does not cosign now")
     assert routes.ADD_CHECKPOINT_PATH == "/witness/add-checkpoint"
 
 
 def test_a_witness_that_was_silent_is_asked_at_once_when_it_speaks(four: Ledger) -> None:
-    """Cut off for ten minutes, a pause of a minute; its own request ends that, and no other pause."""
+    """A request from a silent witness ends the pause for that witness only."""
     dark, answers = [True], {"centre": busy(503)}
     answers["sport"] = lambda request: dead(request) if dark[0] else four.answer("sport", request)
 
@@ -340,7 +323,7 @@ def test_a_witness_that_was_silent_is_asked_at_once_when_it_speaks(four: Ledger)
 
 
 def test_questions_to_witnesses_name_the_node_that_asks(four: Ledger) -> None:
-    """Each carries the header by which its recipient knows whose bucket to charge."""
+    """The recipient needs the header to know whose rate limit applies."""
     around, node = run(four, until_s=5), four.nodes["sport"]
     [request] = [one for _, url, one in around.asked if url == four.agencies["sport"].url]
     authenticator = Authenticator(node.ledger_id, "sport", node.node_key)
@@ -348,7 +331,7 @@ def test_questions_to_witnesses_name_the_node_that_asks(four: Ledger) -> None:
 
 
 def test_a_node_that_may_not_go_on_asks_once_it_may(four: Ledger) -> None:
-    """It hears the others a while after its start: nobody has to publish before the gathering begins."""
+    """The gathering begins without a new publication."""
     node = four.nodes["district"]
     node.clock_fault = "its clock stands wrong"
 

@@ -1,4 +1,4 @@
-"""Agencies without any network: each publishes into a folder, and `[peers]` of the other names it."""
+"""Agencies without a network: each node publishes into a folder that the other nodes read."""
 
 from __future__ import annotations
 
@@ -37,9 +37,7 @@ def folder_of(net: Net, name: str) -> Path:
 def read_folders(net: Net) -> None:
     """Let every agency know the others by their folders alone."""
     for name, agency in net.agencies.items():
-        path = agency.directory / "node.toml"
-        others = [f'{other} = ["{folder_of(net, other)}"]' for other in net.agencies if other != name]
-        path.write_text("\n".join([path.read_text().partition("[peers]")[0], "[peers]", *others]))
+        agency.set_peers(**{peer: folder_of(net, peer) for peer in net.agencies if peer != name})
 
 
 def put(net: Net, *names: str) -> None:
@@ -74,7 +72,7 @@ def held(peer: Peer) -> dict[str, int]:
 
 @pytest.mark.slow
 def test_nodes_that_never_meet_certify_each_other_s_logs(apart: Net) -> None:
-    """Leaves, cards, pins and cosignatures all travel in folders; an auditor verifies one of them."""
+    """Leaves, cards, pins and cosignatures all travel in folders."""
     fill(apart.peers["district"], "anna", "boris")
     for _ in range(6):
         put(apart, *NAMES)
@@ -88,7 +86,7 @@ def test_nodes_that_never_meet_certify_each_other_s_logs(apart: Net) -> None:
 
 
 def test_a_false_log_in_a_folder_is_named_and_the_others_are_taken(apart: Net) -> None:
-    """One byte of a leaf is another; once the folder is written anew, that log comes too."""
+    """The false log is taken too once its folder is written anew."""
     centre, district, sport = apart.peers.values()
     fill(district, "anna")
     fill(sport, "vera")
@@ -107,7 +105,6 @@ def test_a_false_log_in_a_folder_is_named_and_the_others_are_taken(apart: Net) -
 
 @pytest.mark.slow
 def test_planted_files_keep_no_log_in_a_folder_from_being_certified(apart: Net) -> None:
-    """Who reaches the disk can neither sign nor stop what the agencies exchange there."""
     district, folder = apart.peers["district"], folder_of(apart, "district")
     planted = {
         "log/copy of district/1/checkpoint": b"copied by hand",
@@ -129,7 +126,6 @@ def test_planted_files_keep_no_log_in_a_folder_from_being_certified(apart: Net) 
 
 
 def test_a_folder_of_another_ledger_changes_nothing(apart: Net) -> None:
-    """Somebody has put in a stick of another district."""
     before = held(apart.peers["centre"])
     for name, data in World(("district", "other")).tree().items():
         path = folder_of(apart, "district") / name
@@ -140,7 +136,7 @@ def test_a_folder_of_another_ledger_changes_nothing(apart: Net) -> None:
 
 
 def test_a_folder_that_hangs_delays_no_other(apart: Net, monkeypatch: pytest.MonkeyPatch) -> None:
-    """A network disk answers no more while a bundle is read from it; the node also ends while it hangs."""
+    """A network disk hangs while a bundle is read, and the node can still end."""
     apart.stop("centre")
     for name in ("district", "sport"):
         fill(apart.peers[name], "anna")
@@ -181,7 +177,7 @@ def test_a_folder_that_hangs_delays_no_other(apart: Net, monkeypatch: pytest.Mon
 
 
 def test_the_status_names_no_folder_of_this_node(apart: Net, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Everybody can read it. A stick that fails is named by the file that cannot be read."""
+    """Everybody can read the status, so the status names only the file within the folder."""
     centre, opened = apart.peers["centre"], Path.open
 
     def fail(path: Path, *how: Any, **more: Any) -> Any:

@@ -1,11 +1,10 @@
-"""Gossip among whole nodes on virtual time: logs spread, and whoever lies or stalls costs itself only."""
+"""Gossip among whole nodes on virtual time: logs spread, and a lying or stalling peer harms nobody."""
 
 from __future__ import annotations
 
 import asyncio
 import base64
 import json
-import shutil
 import time
 from collections.abc import Callable, Iterator
 from dataclasses import replace
@@ -43,6 +42,8 @@ from tests.support.forking_nodes import (
     plan,
     put_opening,
     restart,
+    stop_and_back_up,
+    stop_and_restore,
 )
 from tests.support.memory_ledger import HOUR, World, key
 from tests.support.virtual_network import Lie, Net, net_of
@@ -73,7 +74,7 @@ def three(tmp_path: Path) -> Iterator[Net]:
 
 @pytest.mark.slow
 def test_three_nodes_hold_an_append_within_two_seconds(three: Net) -> None:
-    """With the configuration as it is delivered: a tick of one second, and the head list's long-poll."""
+    """The default configuration is used: a tick of a second, and long polls for the head list."""
     for number in range(4):
         three.wait(0.3 * number)
         district = three.peers["district"]
@@ -84,13 +85,8 @@ def test_three_nodes_hold_an_append_within_two_seconds(three: Net) -> None:
         )
 
 
-def test_all_is_certified_and_everybody_shows_it(three: Net) -> None:
-    """The head list says up to where; a copy takes what certifies from whoever has it."""
-    three.wait_for(lambda: all(_certified(three, name) >= 2 for name in THREE), 60)
-
-
 def test_an_append_is_certified_by_one_question_to_each_witness(three: Net) -> None:
-    """A witness that lacks leaves fetches them while the owner waits; what is certified is told at once."""
+    """A witness that lacks leaves fetches the leaves while the owner waits."""
     three.wait_for(lambda: all(_certified(three, name) >= 2 for name in THREE), 60)
     district = three.peers["district"]
     district.asked.clear()
@@ -106,7 +102,7 @@ def test_an_append_is_certified_by_one_question_to_each_witness(three: Net) -> N
 
 
 def test_a_witness_that_cannot_fetch_says_later(three: Net) -> None:
-    """An owner that asks and then gives nothing holds up its own question, and only for a moment."""
+    """An owner that asks and then gives no leaves delays only its own request."""
     sport, district = three.peers["sport"], three.peers["district"]
     three.blocked |= {("sport", "district"), ("centre", "district")}
     assert district.submit(district.agency.grant()) == 200
@@ -124,7 +120,7 @@ def test_a_witness_that_cannot_fetch_says_later(three: Net) -> None:
 
 @pytest.mark.slow
 def test_everybody_is_watched_whatever_chance_says(tmp_path: Path) -> None:
-    """What a node has certified is news that nobody else has: random choices alone leave some unheard."""
+    """Random choices alone would leave the news of some nodes unheard."""
     names = (*FOUR, "arts", "chess", "lyceum")
     with net_of(tmp_path, *names) as net:
         for name in names:
@@ -138,7 +134,7 @@ def _certified(net: Net, name: str) -> int:
 
 @pytest.mark.slow
 def test_at_rest_little_is_said(three: Net) -> None:
-    """Long-polls, and a look at each owner now and then: no more than ten requests a minute."""
+    """An idle node makes at most ten requests a minute."""
     three.wait(120)
     district = three.peers["district"]
     district.asked.clear()
@@ -228,7 +224,7 @@ def _of_another_ledger(honest: Response) -> bytes:
 @pytest.mark.slow
 @pytest.mark.parametrize("name", LIES)
 def test_a_peer_that_lies_costs_itself_only(tmp_path: Path, name: str) -> None:
-    """The others go on, it is asked less and less, and no honest owner is accused of anything for long."""
+    """The honest nodes go on, ask the liar less often, and accuse no honest owner."""
     with net_of(tmp_path, *FOUR) as net:
         net.lies["youth"] = LIES[name]
         net.start_all()
@@ -250,7 +246,6 @@ def test_a_peer_that_lies_costs_itself_only(tmp_path: Path, name: str) -> None:
 
 @pytest.mark.slow
 def test_a_head_list_of_another_ledger_is_not_listened_to(tmp_path: Path) -> None:
-    """Each one costs its sender a longer pause, however true all else in it is."""
 
     def lie(request: Request, honest: Response) -> Response:
         is_head_list = request.path.startswith("/v1/heads")
@@ -264,7 +259,7 @@ def test_a_head_list_of_another_ledger_is_not_listened_to(tmp_path: Path) -> Non
 
 
 def test_a_peer_that_takes_a_question_and_is_silent_holds_up_no_start(tmp_path: Path) -> None:
-    """Enough others have answered: the log is founded within seconds, not when that question has run out."""
+    """The log is founded as soon as enough other peers have answered."""
     with net_of(tmp_path, *FOUR) as net:
         net.lies["youth"] = _stall
         for name in THREE:
@@ -274,7 +269,7 @@ def test_a_peer_that_takes_a_question_and_is_silent_holds_up_no_start(tmp_path: 
 
 @pytest.mark.slow
 def test_an_eclipse_heals(tmp_path: Path) -> None:
-    """All whom a node watches hide what is new: it asks the owner itself, and has it within minutes."""
+    """If all watched peers hide the news, the node asks the owner within minutes."""
     with net_of(tmp_path, *FOUR) as net:
         net.start_all()
         opened(net)
@@ -301,7 +296,6 @@ def test_an_eclipse_heals(tmp_path: Path) -> None:
 
 
 def test_a_log_is_taken_from_whoever_has_it(tmp_path: Path) -> None:
-    """Its owner reached by one peer only: the rest hear of it by that one."""
     with net_of(tmp_path, *FOUR) as net:
         for name in ("centre", "sport"):
             net.blocked |= {(name, "district"), ("district", name)}
@@ -315,7 +309,7 @@ def test_a_log_is_taken_from_whoever_has_it(tmp_path: Path) -> None:
 def test_a_long_log_comes_in_parts_and_each_bundle_once(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """While a part is stored the next one is fetched: none is left out, none comes twice."""
+    """The next part is fetched while a part is stored."""
     monkeypatch.setattr(pull_schedule, "PULL_BUNDLES_MAX", 1)
     with net_of(tmp_path, "district", "sport") as net:
         owner = net.agencies["district"]
@@ -340,7 +334,7 @@ def test_a_long_log_comes_in_parts_and_each_bundle_once(
 
 
 def test_a_pull_under_way_does_not_stand_for_the_one_asked_for(three: Net) -> None:
-    """It looked before the newest entry was there: a witness that took it for news would say "later"."""
+    """The earlier pull looked before the newest entry was there."""
     three.wait_for(lambda: all(_certified(three, name) >= 2 for name in THREE), 60)
     sport, district = three.peers["sport"], three.peers["district"]
     gossip, origin = sport.service.gossip, district.agency.origin
@@ -371,7 +365,7 @@ def test_a_pull_under_way_does_not_stand_for_the_one_asked_for(three: Net) -> No
 
 @pytest.mark.slow
 def test_a_witness_that_lacks_leaves_is_given_them_at_once(three: Net) -> None:
-    """`fetch` asks the owner, however often it is called, a bounded number of times."""
+    """However often `fetch` is called, the owner is asked a bounded number of times."""
     centre = three.peers["centre"]
     centre.asked.clear()
 
@@ -389,32 +383,16 @@ def test_a_witness_that_lacks_leaves_is_given_them_at_once(three: Net) -> None:
     assert 1 <= asked <= WAKES.burst + 2 * WAKES.per_second  # in a second and a little
 
 
-def _saved(net: Net, name: str) -> Path:
-    """Stop a node and keep a copy of its data."""
-    net.stop(name)
-    data = net.agencies[name].directory / "data"
-    saved = net.base / f"saved {name}"
-    shutil.copytree(data, saved)
-    return saved
-
-
-def _restored(net: Net, name: str, saved: Path) -> None:
-    data = net.agencies[name].directory / "data"
-    shutil.rmtree(data)
-    shutil.copytree(saved, data)
-
-
 @pytest.mark.slow
 def test_a_restored_backup_fetches_its_log_back_and_waits(three: Net) -> None:
-    """It says what it found, holds what it had signed, and sequences nothing: after further restarts too."""
-    saved = _saved(three, "district")
+    """The restored node records nothing, after further restarts too."""
+    stop_and_back_up(three)
     district = three.start("district", 1)
     three.wait_for(lambda: district.node.waiting is None, 60)
     assert district.submit(district.agency.grant()) == 200
     three.wait_for(lambda: three.peers["sport"].held("district") == district.held("district"), 60)
     size = district.held("district")
-    three.stop("district")
-    _restored(three, "district", saved)
+    stop_and_restore(three)
     for number in (2, 3):
         district = three.start("district", number)
         three.wait_for(lambda: three.peers["district"].held("district") == size, 60)
@@ -423,33 +401,29 @@ def test_a_restored_backup_fetches_its_log_back_and_waits(three: Net) -> None:
         three.wait(5)
         assert district.held("district") == size
         three.stop("district")
-    assert "fetched back from the others so far" in str(district.node.waiting) or number == 3
+    assert "fetched back from the others so far" in str(district.node.waiting)
 
 
 @pytest.mark.slow
 def test_a_clone_that_goes_on_is_met_and_stops(three: Net) -> None:
-    """On its operator's word, cut off from all: once it hears what others hold of its log it ends itself."""
-    saved = _saved(three, "district")
+    """The clone runs on its operator's word, and stops when it hears what other nodes hold."""
+    stop_and_back_up(three)
     district = three.start("district", 1)
     three.wait_for(lambda: district.node.waiting is None, 60)
     assert district.submit(district.agency.grant()) == 200
     three.wait_for(lambda: three.peers["sport"].held("district") == district.held("district"), 60)
-    three.stop("district")
-    _restored(three, "district", saved)
-    cut = {pair for name in ("centre", "sport") for pair in ((name, "district"), ("district", name))}
-    three.blocked |= cut
+    stop_and_restore(three)
+    cut_off(three, "district")
     clone = three.start("district", 2, on_word=True)
     three.wait_for(lambda: clone.node.waiting is None, 60)
     assert clone.submit(clone.agency.entry([mark("anna")], by="registrar")) != 503
-    three.blocked -= cut
+    three.blocked.clear()
     three.wait_for(lambda: clone.node.refusal is not None, 120)
     assert clone.submit(clone.agency.grant("other")) == 503
 
 
 @pytest.mark.slow
 def test_a_clock_hours_off_stops_its_node_until_it_is_right(three: Net) -> None:
-    """And no other."""
-    three.peers["district"].clock_off_s = -5 * 3600
     three.stop("district")
     district = three.start("district", 1)
     district.clock_off_s = -5 * 3600
@@ -466,7 +440,7 @@ def test_a_clock_hours_off_stops_its_node_until_it_is_right(three: Net) -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize("is_set_at_stop", [False, True])
 def test_a_clock_years_ahead_dates_no_entry(three: Net, is_set_at_stop: bool) -> None:
-    """The desk's entry is due at once by such a clock, and after it nothing could follow for years."""
+    """By such a clock the hourly entry is due at once, and nothing could follow that entry for years."""
     district = three.peers["district"]
     size = district.held("district")
     if is_set_at_stop:
@@ -506,24 +480,22 @@ def second_roster(
     )
 
 
-def test_a_roster_version_travels_and_a_newcomer_is_taken_in(tmp_path: Path) -> None:
-    """One node is given version 2 and the newcomer's address; all have both, durable, without a restart."""
-    with net_of(tmp_path, *THREE) as net:
-        first = next(iter(net.agencies.values()))
-        pair = second_roster(first.world, FOUR)
-        _join(net, first, "youth", pair)
-        net.start_all()
-        net.wait_for(lambda: all(p.node.rosters[-1].version == 2 for p in net.peers.values()), 60)
-        net.wait_for(lambda: all(p.held("youth") >= 1 for p in net.peers.values()), 120)
-        for name in THREE:
-            assert (net.agencies[name].directory / "roster" / "2.json").read_bytes() == pair[0]
-        net.stop("sport")
-        assert net.start("sport", 1).node.others == ["centre", "district", "youth"]
+def test_a_roster_version_travels_and_a_newcomer_is_taken_in(net: Net) -> None:
+    """A single node gets version 2 and the newcomer's address, and no node is restarted."""
+    first = next(iter(net.agencies.values()))
+    pair = second_roster(first.world, FOUR)
+    _join(net, first, "youth", pair)
+    net.start_all()
+    net.wait_for(lambda: all(p.node.rosters[-1].version == 2 for p in net.peers.values()), 60)
+    net.wait_for(lambda: all(p.held("youth") >= 1 for p in net.peers.values()), 120)
+    for name in THREE:
+        assert (net.agencies[name].directory / "roster" / "2.json").read_bytes() == pair[0]
+    net.stop("sport")
+    assert net.start("sport", 1).node.others == ["centre", "district", "youth"]
 
 
 @pytest.mark.slow
 def test_a_flood_of_unknown_logs_costs_no_pull_and_no_memory(three: Net) -> None:
-    """Checkpoints of agencies, eras and ledgers that nobody knows, and of known ones that are not signed."""
     centre = three.peers["centre"]
     logs, pulled = centre.node.logs(), len(centre.asked)
     bodies = [
@@ -542,7 +514,7 @@ def test_a_flood_of_unknown_logs_costs_no_pull_and_no_memory(three: Net) -> None
 
 @pytest.mark.slow
 def test_an_agency_that_a_roster_drops_stops_and_is_served_on(tmp_path: Path) -> None:
-    """All take version 2: the others ask it no more and keep its log; itself it says so and takes nothing."""
+    """The other nodes keep the dropped agency's log, but no longer ask its node."""
     with net_of(tmp_path, *FOUR) as net:
         net.start_all()
         opened(net)
@@ -568,7 +540,7 @@ def test_an_agency_that_a_roster_drops_stops_and_is_served_on(tmp_path: Path) ->
 
 
 def test_an_agency_that_left_cosigns_what_is_carried_to_it(tmp_path: Path) -> None:
-    """The quorum before may need it, and files are the only way to some nodes."""
+    """The earlier quorum may need the cosignature, and files are the only way to some nodes."""
     with ledger(tmp_path, FOUR) as made:
         ends = {"youth": Ends(head=Head(1, 0, bytes(32)), next_era=2)}
         youth, log = made.nodes["youth"], made.agencies["district"]
@@ -582,7 +554,7 @@ def test_an_agency_that_left_cosigns_what_is_carried_to_it(tmp_path: Path) -> No
 
 @pytest.mark.slow
 def test_what_an_agency_wrote_before_it_left_reaches_everybody(tmp_path: Path) -> None:
-    """Whoever hears of the version before the last entries still fetches all up to the end, and no more."""
+    """A node that hears of the roster version first still fetches the log up to its end."""
     with net_of(tmp_path, *FOUR) as net:
         net.start_all()
         opened(net)
@@ -603,25 +575,24 @@ def test_what_an_agency_wrote_before_it_left_reaches_everybody(tmp_path: Path) -
         net.wait_for(lambda: sport.held("youth") == size, 120)
 
 
-def test_a_founder_that_never_came_is_dropped_and_the_others_certify(tmp_path: Path) -> None:
-    """Three need each other; without the one that has no node nothing is certified until it is let go."""
-    with net_of(tmp_path, *THREE) as net:
-        net.start("centre"), net.start("district")
-        net.wait(60)
-        centre = net.peers["centre"]
-        assert centre.node.store.certified_size("test/centre/1") == 0
-        ends = {"sport": Ends(head=Head(1, 0, bytes(32)), next_era=2)}
-        pair = second_roster(centre.agency.world, ("centre", "district"), ends, THREE)
-        centre.node.take_roster(pair)
-        logs = ("test/centre/1", "test/district/1")
-        net.wait_for(
-            lambda: all(p.node.store.certified_size(log) > 0 for p in net.peers.values() for log in logs), 200
-        )
+def test_a_founder_that_never_came_is_dropped_and_the_others_certify(net: Net) -> None:
+    """Three agencies all need each other, so nothing is certified before the third is dropped."""
+    net.start("centre"), net.start("district")
+    net.wait(60)
+    centre = net.peers["centre"]
+    assert centre.node.store.certified_size("test/centre/1") == 0
+    ends = {"sport": Ends(head=Head(1, 0, bytes(32)), next_era=2)}
+    pair = second_roster(centre.agency.world, ("centre", "district"), ends, THREE)
+    centre.node.take_roster(pair)
+    logs = ("test/centre/1", "test/district/1")
+    net.wait_for(
+        lambda: all(p.node.store.certified_size(log) > 0 for p in net.peers.values() for log in logs), 200
+    )
 
 
 @pytest.mark.slow
 def test_agencies_that_a_roster_drops_still_cosign_what_replaces_them(tmp_path: Path) -> None:
-    """Two of four are replaced by one: the quorum before needs one of them, and gets it."""
+    """Two of four agencies are replaced, and the earlier quorum needs at least one of the two."""
     with net_of(tmp_path, *FOUR) as net:
         first = net.agencies["centre"]
         dropped = ("sport", "youth")
@@ -669,7 +640,6 @@ def _join(net: Net, other: Agency, name: str, pair: tuple[bytes, bytes]) -> None
 @pytest.mark.slow
 @pytest.mark.parametrize("what", ["unsigned", "another before", "noise"])
 def test_a_false_roster_version_is_not_taken(three: Net, what: str) -> None:
-    """Whoever shows one is asked less; nothing is written."""
     raw, note = second_roster(three.agencies["sport"].world, FOUR)
     if what == "unsigned":
         note = note.replace(b"\xe2\x80\x94", b"-")
@@ -700,7 +670,7 @@ def test_a_false_roster_version_is_not_taken(three: Net, what: str) -> None:
 
 
 def test_a_machine_that_slept_goes_on_though_nobody_can_be_reached(three: Net) -> None:
-    """Nothing ran for three hours: its clock is right, by what the others' showed before."""
+    """After three hours of sleep the clock is right by what the other clocks showed before."""
     district = three.peers["district"]
     three.blocked |= {("district", name) for name in THREE} | {(name, "district") for name in THREE}
     district.slept_s = 3 * 3600
@@ -713,7 +683,7 @@ def test_a_machine_that_slept_goes_on_though_nobody_can_be_reached(three: Net) -
 
 
 def test_a_node_counts_by_the_clock_that_goes_on_in_sleep(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Of the system's clocks that only grow, one stands still meanwhile."""
+    """CLOCK_MONOTONIC stands still while the machine sleeps."""
     machine = Machine.__new__(Machine)  # needs neither connections nor a thread for this
     clocks = {time.CLOCK_BOOTTIME: 10_800.0, time.CLOCK_MONOTONIC: 0.0}
     monkeypatch.setattr(time, "clock_gettime", clocks.__getitem__)
@@ -730,12 +700,11 @@ PAGES = [
 
 @pytest.mark.parametrize("page", PAGES, ids=lambda page: f"{page.status} {page.content_type}")
 def test_an_error_page_at_the_first_address_leads_to_the_second(tmp_path: Path, page: Response) -> None:
-    """For every question: all logs come, are certified, and the status says which address answers what."""
+    """All logs are copied and certified, and the status names the wrong address."""
     with net_of(tmp_path, "district", "sport") as net:
         net.pages[PROXY] = page
         sport = net.agencies["sport"]
-        toml = net.agencies["district"].directory / "node.toml"
-        toml.write_text(toml.read_text().replace(f'"{sport.url}"', f'"{PROXY}", "{sport.url}"'))
+        net.agencies["district"].change_config(f'"{sport.url}"', f'"{PROXY}", "{sport.url}"')
         net.start_all()
         opened(net)
         net.wait_for(lambda: all(_certified(net, name) >= 2 for name in net.agencies), 60)
@@ -746,7 +715,7 @@ def test_an_error_page_at_the_first_address_leads_to_the_second(tmp_path: Path, 
 
 
 def test_an_error_page_does_not_say_that_nothing_of_this_log_is_held(tmp_path: Path) -> None:
-    """A proxy's 404 for a node that is down would let a restored one go on, and sign a second history."""
+    """A proxy's 404 would let a restored node go on and sign a second history."""
     with net_of(tmp_path, "district", "sport") as net:
         net.pages[net.agencies["sport"].url] = PAGES[0]
         district = net.start("district")
@@ -767,7 +736,6 @@ def states_of(node: Node, state: str) -> list[str]:
 
 @pytest.mark.slow
 def test_forks_of_logs_that_nobody_knows_cost_no_work(three: Net, monkeypatch: pytest.MonkeyPatch) -> None:
-    """One answer names two thousand."""
     rows = tuple(HeadRow(agency=f"x{n:04}", era=1, size=1, root=bytes(32), forks=1) for n in range(2000))
     told, sent = list[int](), list[Origin]()
     monkeypatch.setattr(pull_schedule.Pulls, "send", lambda _, __, origin: sent.append(origin))
@@ -794,23 +762,22 @@ def test_forks_of_logs_that_nobody_knows_cost_no_work(three: Net, monkeypatch: p
 
 
 @pytest.mark.slow
-def test_a_copy_that_was_begun_before_a_roster_version_goes_on_under_it(tmp_path: Path) -> None:
-    """The version comes between the first leaf of a later era and the rest of it."""
-    with net_of(tmp_path, *THREE) as net:
-        begin(net)
-        cut_off(net, "centre")
-        put_opening(net, plan(net, reason_code="key_stolen"))
-        restart(net)
-        owner, node = net.peers[OWNER], net.peers["centre"].node
-        net.wait_for(lambda: owner.node.origin == SECOND, 60)
-        net.wait(5)
-        begun = node.begin_copy(SECOND, owner.node.store.leaf(str(SECOND), 0))
-        node.take_roster(second_roster(net.agencies["centre"].world, THREE))
-        pulled = run_on_files(pull(begun.state, 0), NodeSource(owner))
-        assert pulled is not None and node.take(SECOND, pulled, verify_many, begun)
-        net.blocked.clear()
-        net.wait(300)
-        enrol(net, [5])
-        net.wait(600)
-        copy = node.copy_of(SECOND)
-        assert copy is not None and copy.state.size == owner.node.sequencer.state.size
+def test_a_copy_that_was_begun_before_a_roster_version_goes_on_under_it(net: Net) -> None:
+    """The version arrives between the first leaf of a later era and the remaining leaves."""
+    begin(net)
+    cut_off(net, "centre")
+    put_opening(net, plan(net, reason_code="key_stolen"))
+    restart(net)
+    owner, node = net.peers[OWNER], net.peers["centre"].node
+    net.wait_for(lambda: owner.node.origin == SECOND, 60)
+    net.wait(5)
+    begun = node.begin_copy(SECOND, owner.node.store.leaf(str(SECOND), 0))
+    node.take_roster(second_roster(net.agencies["centre"].world, THREE))
+    pulled = run_on_files(pull(begun.state, 0), NodeSource(owner))
+    assert pulled is not None and node.take(SECOND, pulled, verify_many, begun)
+    net.blocked.clear()
+    net.wait(300)
+    enrol(net, [5])
+    net.wait(600)
+    copy = node.copy_of(SECOND)
+    assert copy is not None and copy.state.size == owner.node.sequencer.state.size

@@ -1,4 +1,4 @@
-"""A node whose database was moved goes on by itself, and a copy of a node that runs never does."""
+"""A node whose database was moved goes on by itself, and a copy of a running node never does."""
 
 from __future__ import annotations
 
@@ -9,12 +9,11 @@ from pathlib import Path
 
 import pytest
 
-from tests.support.agencies import Agency, Nodes, free_ports, nodes, wait_for
+from tests.support.agencies import Agency, Nodes, free_ports, wait_for
 from tests.support.forking_nodes import begin, certified
 from tests.support.operator_commands import ask, founded, say
 from tests.support.virtual_network import Net, Peer, net_of
 
-__all__ = ["nodes"]
 MOVED = "this node was moved or copied"
 
 
@@ -43,7 +42,7 @@ def goes_on(net: Net, peer: Peer, office: str) -> bool:
 
 
 def test_a_moved_node_goes_on_once_the_others_have_confirmed_its_log(three: Net) -> None:
-    """Not before, though its operator gives his word; after it the new place is its own."""
+    """The operator's word is not enough after a move."""
     three.stop("district")
     move(three.agencies["district"], "srv")
     others = ("sport", "centre")
@@ -59,7 +58,7 @@ def test_a_moved_node_goes_on_once_the_others_have_confirmed_its_log(three: Net)
 
 
 def test_an_older_copy_in_another_place_is_refused(three: Net) -> None:
-    """With its instance record: the others hold more of its log."""
+    """The copy has its instance record, but the other nodes hold more of the log."""
     district = three.agencies["district"]
     three.stop("district")
     shutil.copytree(district.directory, three.base / "older")
@@ -74,7 +73,7 @@ def test_an_older_copy_in_another_place_is_refused(three: Net) -> None:
 
 
 def test_a_copy_beside_the_running_node_records_nothing(three: Net) -> None:
-    """Somebody looks into a copy while the node runs at its address: the node itself must not be stopped."""
+    """Starting a copy must not stop the running node."""
     district = three.agencies["district"]
     three.stop("district")
     shutil.copytree(district.directory, three.base / "copy")
@@ -91,7 +90,7 @@ def test_a_copy_beside_the_running_node_records_nothing(three: Net) -> None:
 
 
 def test_a_copy_left_running_where_nobody_reaches_it_stops_before_it_writes(three: Net) -> None:
-    """The old machine came up again behind an address that leads to the new one by now."""
+    """The old machine comes up again, but its address leads to the new machine by now."""
     district = three.agencies["district"]
     three.stop("district")
     shutil.copytree(district.directory, three.base / "new machine")
@@ -108,7 +107,7 @@ def test_a_copy_left_running_where_nobody_reaches_it_stops_before_it_writes(thre
 
 
 def test_alone_the_administrator_confirms_that_no_other_copy_runs(tmp_path: Path, nodes: Nodes) -> None:
-    """And is not believed while one answers at the node's address."""
+    """The confirmation is refused while a node answers at the old address."""
     agency = founded(tmp_path)["district"]
     nodes.serve(agency).stop()
     copy = replace(agency, directory=tmp_path / "copy", port=free_ports(1)[0])

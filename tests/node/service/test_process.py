@@ -1,4 +1,4 @@
-"""node.service.process: where other agencies' cards may send this machine, and what their nodes cost it."""
+"""`node.service.process`: which addresses a node connects to, and how much a peer can make it read."""
 
 from __future__ import annotations
 
@@ -34,8 +34,7 @@ def _ask(config: Config, url: str) -> Response:
 
 @pytest.mark.parametrize("host", ["127.0.0.1", "localhost", "[::1]"])
 def test_a_card_sends_nobody_into_a_private_network(tmp_path: Path, host: str) -> None:
-    """An agency's card may name any address, or a name that leads there: its own network is the
-    operator's."""
+    """Another agency's card may name any address, or a name that resolves to a private address."""
     config = load_config(found_agencies(tmp_path, ("district", "sport"))["district"].directory)
     family = socket.AF_INET6 if "[" in host else socket.AF_INET
     with socket.create_server(
@@ -50,7 +49,7 @@ def test_a_card_sends_nobody_into_a_private_network(tmp_path: Path, host: str) -
 
 
 def test_the_operators_own_peers_and_networks_are_asked(tmp_path: Path) -> None:
-    """Whatever ``node.toml`` names is reached: here nobody listens, which is another error."""
+    """Nobody listens at the address, so the error shows that the node tried to connect."""
     config = load_config(found_agencies(tmp_path, ("district", "sport"))["district"].directory)
     [url] = config.peers["sport"]
     open_config = replace(config, peers={}, networks=(ip_network("127.0.0.0/8"),))
@@ -61,7 +60,7 @@ def test_the_operators_own_peers_and_networks_are_asked(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("begun", [b"HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n", b""])
 def test_a_peer_that_answers_more_than_was_asked_is_cut_off(tmp_path: Path, begun: bytes) -> None:
-    """Behind its answer, on a connection kept for the next question, or before it: each takes a kilobyte."""
+    """Each unasked answer would take a kilobyte, whether it comes before or behind the true answer."""
     config = load_config(found_agencies(tmp_path, ("district", "sport"))["district"].directory)
     unasked = (begun or b"HTTP/1.1 103 -\r\n\r\n") * 1_500
     sent, is_answered = list[int](), threading.Event()
@@ -93,7 +92,6 @@ def test_a_peer_that_answers_more_than_was_asked_is_cut_off(tmp_path: Path, begu
 
 
 def test_an_error_quotes_little_of_what_came() -> None:
-    """Half an answer of a megabyte is no message for a person."""
 
     def answer(peer: socket.socket) -> None:
         for _ in range(2):  # aiohttp tries a second time

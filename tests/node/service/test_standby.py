@@ -1,4 +1,4 @@
-"""`node.service.process`: who counts as gone, and who does not."""
+"""A process that stands by takes over only when the node is gone."""
 
 from __future__ import annotations
 
@@ -44,7 +44,6 @@ def node(agency: Agency) -> Iterator[Node]:
 
 
 def test_a_node_that_shows_that_it_lives_is_left_alone(agency: Agency, node: Node) -> None:
-    """A second one starts beside it, and waits until it has been silent for a while."""
     standby = Standby(agency.config())
     for second in range(10):
         assert node.hold() and not standby.look(float(second))
@@ -57,7 +56,7 @@ def test_a_node_that_shows_that_it_lives_is_left_alone(agency: Agency, node: Nod
 
 
 def test_a_long_commit_is_waited_for(agency: Agency, node: Node) -> None:
-    """Nobody outside sees a sign of life in it; whoever wants to write learns of it when it is over."""
+    """A standby sees no sign of life during a commit, and must wait for the end of the commit."""
     standby, found = Standby(agency.config()), list[bool]()
     assert not standby.look(0)
     thread = threading.Thread(target=lambda: found.append(standby.is_gone()))
@@ -71,8 +70,7 @@ def test_a_long_commit_is_waited_for(agency: Agency, node: Node) -> None:
     standby.close()
 
 
-def test_who_stops_says_so(agency: Agency, node: Node) -> None:
-    """Then nobody waits for its silence; a new agency's databases are free from the start."""
+def test_a_node_that_stops_in_order_is_replaced_at_once(agency: Agency, node: Node) -> None:
     standby = Standby(agency.config())
     assert not standby.look(0)
     node.close()
@@ -81,7 +79,7 @@ def test_who_stops_says_so(agency: Agency, node: Node) -> None:
 
 
 def test_a_node_of_the_last_version_is_upgraded(agency: Agency, node: Node) -> None:
-    """Its tables are not shown before, and keep nobody from opening them."""
+    """The standby does not serve the old tables, and does not keep a node from upgrading the tables."""
     with node.sequencer._database.transaction():
         node.sequencer._database.write("UPDATE schema_version SET version = 1 WHERE part = 'evidence'")
     standby = Standby(agency.config())
@@ -96,13 +94,12 @@ def test_a_node_of_the_last_version_is_upgraded(agency: Agency, node: Node) -> N
 
 
 def test_databases_where_nobody_has_written_are_free(agency: Agency) -> None:
-    """A new agency's node does not stand by."""
     standby = Standby(agency.config())
     assert standby.look(0) and standby.is_gone()
 
 
 def test_a_first_start_that_was_cut_short_is_gone_on_with(agency: Agency) -> None:
-    """A mistyped passphrase, or a kill: some of the tables are there, and nobody has the lease."""
+    """Some tables exist, and nobody has the lease."""
     open_database(agency.config().log_store, SCHEMAS[:1]).close()
     standby = Standby(agency.config())
     assert any(standby.look(float(second)) for second in range(60))
@@ -110,7 +107,7 @@ def test_a_first_start_that_was_cut_short_is_gone_on_with(agency: Agency) -> Non
 
 
 def test_strangers_are_not_told_where_the_databases_are(agency: Agency) -> None:
-    """While the server is away. Prometheus is told that something is the matter."""
+    """While the server is away, only Prometheus is told more."""
     config = replace(agency.config(), log_store="postgresql://ledger@127.0.0.1:1/log")
     standby = Standby(config)
     assert not standby.look(0)

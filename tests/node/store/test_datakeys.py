@@ -1,4 +1,4 @@
-"""`node.store.datakeys`: no key before it is durable, none given twice, none left after erasure."""
+"""`node.store.datakeys`: keys are durable before use, never given twice, and gone after an erasure."""
 
 from __future__ import annotations
 
@@ -56,7 +56,6 @@ def test_a_key_is_on_disk_before_it_is_given_out(database: SqliteDatabase, tmp_p
 
 
 def test_no_key_is_given_out_twice(database: SqliteDatabase) -> None:
-    """Over many requests and a restart, numbers and keys are all distinct."""
     store = open_store(database)
     given = [key for count in (1, 1, 200, 0, 123, 124, 125) for key in store.new_keys(count)]
     given += open_store(database, seed=2).new_keys(50)
@@ -65,7 +64,6 @@ def test_no_key_is_given_out_twice(database: SqliteDatabase) -> None:
 
 
 def test_single_records_share_a_row_and_its_commit(database: SqliteDatabase) -> None:
-    """A hundred keys asked one by one are one row: no commit and no page for each."""
     store = open_store(database)
     for _ in range(KEYS_PER_ROW):
         store.new_keys(1)
@@ -82,13 +80,11 @@ def test_no_key_stands_in_the_files_in_the_clear(database: SqliteDatabase) -> No
 
 
 def test_keys_do_not_show_in_tracebacks(database: SqliteDatabase) -> None:
-    """The repr of a key names its number only."""
     (key,) = open_store(database).new_keys(1)
     assert repr(key) == f"DataKey({key.number})"
 
 
 def test_an_erased_key_is_gone_and_its_neighbours_are_not(database: SqliteDatabase) -> None:
-    """Erasing blanks exactly the keys named, for this process and the next."""
     store = open_store(database)
     keys = store.new_keys(300)
     erased = keys[3:6] + keys[250:251]
@@ -111,7 +107,7 @@ def test_the_old_row_is_in_no_file_after_an_erasure(database: SqliteDatabase) ->
 
 
 def test_an_erasure_that_a_reader_holds_up_is_an_error_and_can_be_repeated(database: SqliteDatabase) -> None:
-    """A backup that reads meanwhile keeps old bytes in the files: that is said, and a second call ends it."""
+    """A backup that reads meanwhile keeps old bytes in the files."""
     store = open_store(database)
     (key,) = store.new_keys(1)
     old = sealed_row(database, key)
@@ -127,7 +123,7 @@ def test_an_erasure_that_a_reader_holds_up_is_an_error_and_can_be_repeated(datab
 
 
 def test_a_key_erased_before_it_was_given_out_is_not_given_out(database: SqliteDatabase) -> None:
-    """A number that somebody guessed and erased never seals a body afterwards."""
+    """A guessed and erased number must never seal a body afterwards."""
     store = open_store(database)
     (first,) = store.new_keys(1)
     store.erase([first.number + 1])
@@ -135,7 +131,6 @@ def test_a_key_erased_before_it_was_given_out_is_not_given_out(database: SqliteD
 
 
 def test_an_unknown_number_is_missing(database: SqliteDatabase) -> None:
-    """A number of a lost row, or a slot that no row has, is missing and erasing it is no error."""
     store = open_store(database)
     (key,) = store.new_keys(1)
     row = key.number >> 7 << 7
@@ -168,7 +163,7 @@ def test_another_master_key_opens_nothing_and_says_so(database: SqliteDatabase) 
 
 
 def test_rows_exchanged_by_a_thief_are_noticed(database: SqliteDatabase) -> None:
-    """A row sealed for one number is not taken for another, though its seal is good."""
+    """A row is bound to its number."""
     store = open_store(database)
     keys = store.new_keys(2 * KEYS_PER_ROW)
     first, second = keys[0].number >> 7, keys[-1].number >> 7
@@ -183,7 +178,6 @@ def test_rows_exchanged_by_a_thief_are_noticed(database: SqliteDatabase) -> None
 
 
 def test_a_changed_row_is_noticed(database: SqliteDatabase) -> None:
-    """A flipped bit in a row is an error, never another key."""
     store = open_store(database)
     (key,) = store.new_keys(1)
     sealed = bytearray(sealed_row(database, key))
@@ -196,7 +190,6 @@ def test_a_changed_row_is_noticed(database: SqliteDatabase) -> None:
 
 @pytest.mark.parametrize("source", [lambda count: bytes(count), lambda count: b"\x07" * count])
 def test_a_broken_random_source_makes_no_keys(database: SqliteDatabase, source: datakeys.Random) -> None:
-    """Zeros would read as erased and repeats would seal two bodies alike: both are refused, nothing kept."""
     store = KeyStore(database, WrappingKeys(database.path.with_name("keys.db.key"), MASTER, source), source)
     with pytest.raises(StoreError, match="random source"):
         store.new_keys(1)
@@ -229,7 +222,7 @@ def test_tags_are_stable_and_blind(database: SqliteDatabase, tmp_path: Path) -> 
 
 
 def test_an_erased_key_is_served_from_no_memory(database: SqliteDatabase) -> None:
-    """Its row was opened before, and is opened between: the neighbours stay."""
+    """The row is read, and so cached, before and between the erasures."""
     store = open_store(database)
     first, second, third = store.new_keys(3)
     assert [store.key(one.number) for one in (first, second, third)] == [first.key, second.key, third.key]

@@ -1,4 +1,4 @@
-"""Disks that fill up, turn read-only or go back in time, and databases that are not the one last run on."""
+"""Disks that fill up or turn read-only, and databases that were restored, moved or replaced."""
 
 from __future__ import annotations
 
@@ -48,8 +48,7 @@ def small_disk(tmp_path: Path) -> Iterator[Path]:
 
 
 def _put_data_on(disk: Path, agency: Agency) -> None:
-    toml = agency.directory / "node.toml"
-    toml.write_text(toml.read_text().replace('data = "data"', f'data = "{disk}"'))
+    agency.change_config('data = "data"', f'data = "{disk}"')
 
 
 def _fill(disk: Path) -> Path:
@@ -104,7 +103,7 @@ def _check_trouble_and_recovery(
 def test_a_full_disk_is_said_and_nothing_is_acknowledged_until_it_is_freed(
     tmp_path: Path, nodes: Nodes, small_disk: Path
 ) -> None:
-    """503 that says to free space; the size stays, reads go on, the next receipt is the next index."""
+    """Reading goes on meanwhile, and the next receipt has the next index."""
     agency = found_agencies(tmp_path)["district"]
     _put_data_on(small_disk, agency)
     node = nodes.start(agency)
@@ -118,7 +117,7 @@ def test_a_full_disk_is_said_and_nothing_is_acknowledged_until_it_is_freed(
 def test_a_file_size_limit_is_said_and_nothing_is_acknowledged_until_it_is_lifted(
     tmp_path: Path, nodes: Nodes
 ) -> None:
-    """The same where nothing can be mounted: the running process may write no byte further in any file."""
+    """This test needs no right to mount a disk."""
     agency = found_agencies(tmp_path)["district"]
     node = nodes.start(agency)
     soft, hard = resource.prlimit(node.process.pid, resource.RLIMIT_FSIZE)
@@ -133,7 +132,6 @@ def test_a_file_size_limit_is_said_and_nothing_is_acknowledged_until_it_is_lifte
 def test_a_node_on_a_read_only_disk_says_so_and_goes_on_when_it_is_writable(
     tmp_path: Path, nodes: Nodes, small_disk: Path
 ) -> None:
-    """It does not start, says what to do, and has changed nothing."""
     agency = found_agencies(tmp_path)["district"]
     _put_data_on(small_disk, agency)
     node = nodes.start(agency)
@@ -155,7 +153,6 @@ def test_a_node_on_a_read_only_disk_says_so_and_goes_on_when_it_is_writable(
 def test_a_node_does_not_start_on_a_full_disk_and_does_when_it_is_freed(
     tmp_path: Path, nodes: Nodes, small_disk: Path
 ) -> None:
-    """The lease cannot be taken: it says so and ends, and nothing is broken."""
     agency = found_agencies(tmp_path)["district"]
     _put_data_on(small_disk, agency)
     nodes.start(agency).kill()
@@ -230,7 +227,7 @@ def _put_another_log_in_place(agency: Agency) -> None:
 def test_a_database_not_the_one_last_run_on_never_sequences_again(
     tmp_path: Path, spoil: Callable[[Agency], None], words: str
 ) -> None:
-    """Not at the first start and not at the second, not on the operator's word; reading goes on."""
+    """Neither a second start nor the operator's word helps, but reading goes on."""
     agency = found_agencies(tmp_path)["district"]
     _history(agency)
     spoil(agency)
@@ -248,7 +245,7 @@ def test_a_database_not_the_one_last_run_on_never_sequences_again(
 
 
 def test_a_log_database_that_was_deleted_is_not_founded_again(tmp_path: Path) -> None:
-    """The instance record remembers that this node has signed: a second opening would be a fork."""
+    """The instance record remembers the signatures, and a second opening would be a fork."""
     agency = found_agencies(tmp_path)["district"]
     _history(agency)
     _delete_log(agency)
@@ -262,7 +259,7 @@ def test_a_log_database_that_was_deleted_is_not_founded_again(tmp_path: Path) ->
 def test_before_an_opening_is_signed_the_instance_record_says_so(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Killed while it founds, its database lost: else it would look new, and sign a second opening."""
+    """Otherwise a node that is killed and loses its database would sign a second opening."""
     agency = found_agencies(tmp_path)["district"]
     node = agency.node(found=False)
 
@@ -278,7 +275,7 @@ def test_before_an_opening_is_signed_the_instance_record_says_so(
 
 
 def test_a_key_database_that_was_deleted_stops_the_node(tmp_path: Path, nodes: Nodes) -> None:
-    """A new one in its place would find no child: the node says so and ends."""
+    """A new key database would find no child."""
     agency = found_agencies(tmp_path)["district"]
     _history(agency)
     agency.log_path.with_name("keys.db").unlink()
@@ -289,7 +286,7 @@ def test_a_key_database_that_was_deleted_stops_the_node(tmp_path: Path, nodes: N
 
 
 def test_a_folder_lost_whole_is_not_founded_again_while_nobody_can_say_that_it_is_new(tmp_path: Path) -> None:
-    """Without its instance record it looks like a new one: only others, or the operator, know."""
+    """Without its instance record the folder looks new."""
     agencies = found_agencies(tmp_path, ("district", "sport", "centre"))
     district = agencies["district"]
     _history(district)
@@ -304,7 +301,7 @@ def test_a_folder_lost_whole_is_not_founded_again_while_nobody_can_say_that_it_i
 
 
 def test_a_new_log_is_founded_once_others_hold_nothing_of_it(tmp_path: Path) -> None:
-    """n - q + 1 empty answers are enough, and an answer of a key that is not the log's is none."""
+    """The node needs n - q + 1 empty answers, and a forged checkpoint is no answer."""
     agencies = found_agencies(tmp_path, ("district", "sport", "centre"))
     district = agencies["district"]
     node = district.node(on_word=False)
@@ -328,7 +325,7 @@ def _newest_note(agency: Agency) -> bytes:
 
 
 def test_a_log_key_that_signed_more_elsewhere_signs_no_more_here(tmp_path: Path, nodes: Nodes) -> None:
-    """A whole folder restored, instance record and all: the peer's copy gives it away, even on the word."""
+    """The whole folder is restored, and only the peer's copy shows that the log went on."""
     agencies = found_agencies(tmp_path, ("district", "sport", "centre"))
     district, sport = agencies["district"], agencies["sport"]
     _history(district)
@@ -349,7 +346,6 @@ def test_a_log_key_that_signed_more_elsewhere_signs_no_more_here(tmp_path: Path,
 
 
 def test_of_two_processes_on_one_database_the_older_commits_nothing(tmp_path: Path, nodes: Nodes) -> None:
-    """The newer takes the lease; the older says who has it, goes on answering, and writes nothing."""
     agency = found_agencies(tmp_path)["district"]
     older = nodes.start(agency)
     with HttpClient(agency.url) as client:
@@ -378,7 +374,7 @@ def _second_process(agency: Agency, nodes: Nodes) -> RunningNode:
 def test_a_node_started_twice_by_mistake_does_not_stop_the_one_that_runs(
     tmp_path: Path, nodes: Nodes
 ) -> None:
-    """The second finds the port taken and ends before it takes the lease."""
+    """The second process finds the port taken, and ends before it takes the lease."""
     agency = found_agencies(tmp_path)["district"]
     nodes.start(agency)
     second = nodes.start(agency, wait=False)
@@ -399,7 +395,7 @@ def test_a_data_folder_that_cannot_be_made_is_no_matter_of_ports(tmp_path: Path,
 
 
 def test_the_same_folder_by_another_name_is_no_move(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """A link, a dot, another working folder: the instance record compares real paths."""
+    """The instance record compares real paths."""
     agency = found_agencies(tmp_path)["district"]
     _history(agency)
     (tmp_path / "link").symlink_to(agency.directory)

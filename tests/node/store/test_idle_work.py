@@ -1,4 +1,4 @@
-"""What would hold up a commit is done at rest: by the node itself, on a virtual clock."""
+"""An idle node does the database work that would delay a commit."""
 
 from __future__ import annotations
 
@@ -9,8 +9,9 @@ import pytest
 from tests.support.virtual_network import net_of
 
 
-def test_a_node_at_rest_copies_its_log_back(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """After a commit the leaf is in the write-ahead log alone; seconds later in the file too."""
+def test_an_idle_node_copies_the_write_ahead_log_into_the_file(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr("node.store.sqlite.SETTLED_ROWS", 1)
     with net_of(tmp_path, "district") as net:
         district = net.start("district")

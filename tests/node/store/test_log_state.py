@@ -1,4 +1,4 @@
-"""node.store.log_state: logs of many eras, as a member of the ledger may make them."""
+"""`node.store.log_state`: logs with as many eras as a hostile agency may open."""
 
 from __future__ import annotations
 
@@ -47,7 +47,7 @@ def stored(database: SqliteDatabase, log: Log, eras: int) -> StoredLogs:
 
 @pytest.mark.slow
 def test_a_node_starts_with_twice_the_eras_in_twice_the_time(tmp_path: Path) -> None:
-    """A member that opened some hundred eras kept every other node from starting for an hour."""
+    """An agency with some hundred eras once kept every other node from starting for an hour."""
 
     def task(eras: int) -> Work:
         database, log = SqliteDatabase(tmp_path / f"{eras}.db", SCHEMAS), alone()
@@ -65,7 +65,7 @@ def test_a_node_starts_with_twice_the_eras_in_twice_the_time(tmp_path: Path) -> 
 
 @pytest.mark.slow
 def test_a_witness_reads_twice_the_eras_in_twice_the_time(tmp_path: Path) -> None:
-    """For each era that it cosigned it read again what all had cosigned, and answered nobody meanwhile."""
+    """The witness once read all cosignatures again for each era."""
 
     def task(eras: int) -> Work:
         database, log = SqliteDatabase(tmp_path / f"{eras}.db", SCHEMAS), alone()
@@ -94,7 +94,7 @@ def test_a_witness_reads_twice_the_eras_in_twice_the_time(tmp_path: Path) -> Non
 
 
 def test_the_newest_of_many_eras_is_read_without_a_call_for_each(database: SqliteDatabase) -> None:
-    """Python gave up at some five hundred, and the node with it."""
+    """Python's recursion limit once ended the node at about five hundred eras."""
     log, eras = alone(), 60
     logs = stored(database, log, eras)
     newest = logs.eras(log.agency)[-1]
@@ -108,7 +108,7 @@ def test_the_newest_of_many_eras_is_read_without_a_call_for_each(database: Sqlit
 
 
 def test_no_agency_has_others_take_eras_without_end(database: SqliteDatabase) -> None:
-    """Its witnesses read them all for each checkpoint: what it opens beyond costs itself alone."""
+    """Witnesses read all eras for each checkpoint."""
     log = alone()
     copies = Copies(database, LogStore(database), stored(database, log, ERAS_MAX - 2), log.origin.ledger)
     copies.load(log.agency)

@@ -1,7 +1,4 @@
-"""`node.store.logs`: one suite of promises, run by every store that the fixture ``store`` lists.
-
-A second store joins by a class with the methods of `Store` and a line in the fixture's list.
-"""
+"""`node.store.logs`: every test runs on SQLite and on PostgreSQL."""
 
 from __future__ import annotations
 
@@ -11,7 +8,6 @@ from collections.abc import Iterator, Sequence
 from contextlib import AbstractContextManager
 from dataclasses import replace
 from pathlib import Path
-from typing import Protocol
 
 import pytest
 
@@ -28,31 +24,7 @@ LOG = "demo/school/1"
 OTHER = "demo/sport/1"
 
 
-class Store(Protocol):
-    """What the suite asks of a store: its log, its transactions, a restart, and a way to attack it."""
-
-    log: LogStore
-    database: Database
-    is_file: bool
-
-    def transaction(self) -> AbstractContextManager[None]:
-        """Open a transaction; an exception undoes it."""
-        ...
-
-    def reopen(self) -> None:
-        """Restart: only what was committed is there afterwards."""
-        ...
-
-    def attack(self, sql: str) -> None:
-        """Run a statement that no store method would, in a transaction of its own."""
-        ...
-
-    def close(self) -> None:
-        """End every connection."""
-        ...
-
-
-class StoreAt:
+class OpenStore:
     """The suite's view of one database."""
 
     def __init__(self, place: Path | str) -> None:
@@ -74,16 +46,13 @@ class StoreAt:
         with self.database.transaction():
             self.database.write(sql)
 
-    def close(self) -> None:
-        self.database.close()
-
 
 @pytest.fixture
-def store(place: Path | str) -> Iterator[Store]:
+def store(place: Path | str) -> Iterator[OpenStore]:
     """An empty store of each kind."""
-    made = StoreAt(place)
+    made = OpenStore(place)
     yield made
-    made.close()
+    made.database.close()
 
 
 def make_leaf(index: int, side: str = "", *, governance: bool = False) -> StoredLeaf:
@@ -109,7 +78,7 @@ def make_leaves(start: int, end: int, side: str = "") -> list[StoredLeaf]:
     return [make_leaf(index, side) for index in range(start, end)]
 
 
-def append(store: Store, leaves: Sequence[StoredLeaf], origin: str = LOG, branch: str = "") -> None:
+def append(store: OpenStore, leaves: Sequence[StoredLeaf], origin: str = LOG, branch: str = "") -> None:
     with store.transaction():
         store.log.append(origin, leaves, branch)
 
@@ -122,16 +91,14 @@ def hashes(leaves: Sequence[StoredLeaf]) -> list[bytes]:
     return [leaf.leaf_hash for leaf in leaves]
 
 
-def test_an_empty_store_knows_nothing(store: Store) -> None:
-    """An unknown log has no leaves, no entries, no checkpoint, and says so without an error."""
+def test_an_empty_store_knows_nothing(store: OpenStore) -> None:
     assert store.log.size(LOG) == 0 and store.log.origins() == [] and store.log.branches(LOG) == []
     assert store.log.find_entry(LOG, entry_id(0)) is None and store.log.newest_checkpoint(LOG) is None
     assert list(store.log.leaves(LOG, 0, 0)) == [] and list(store.log.governance(LOG)) == []
     assert merkle.root_at(store.log.reader(LOG), 0) == merkle.EMPTY_ROOT
 
 
-def test_leaves_come_back_in_order_after_a_restart(store: Store) -> None:
-    """What was appended in several transactions is one log, byte for byte."""
+def test_leaves_come_back_in_order_after_a_restart(store: OpenStore) -> None:
     leaves = make_leaves(0, 700)
     for start, end in ((0, 1), (1, 300), (300, 700)):
         append(store, leaves[start:end])
@@ -143,8 +110,8 @@ def test_leaves_come_back_in_order_after_a_restart(store: Store) -> None:
 
 
 @pytest.mark.parametrize("start", [0, 9, 11, 500])
-def test_an_append_that_does_not_continue_is_refused_unchanged(store: Store, start: int) -> None:
-    """A repeated or missing index (two sequencers, a stale size) is a conflict and writes nothing."""
+def test_an_append_that_does_not_continue_is_refused_unchanged(store: OpenStore, start: int) -> None:
+    """A repeated or missing index is a conflict."""
     append(store, make_leaves(0, 10))
     with pytest.raises(Conflict, match="holds 10 leaves"):
         append(store, make_leaves(start, start + 2, "late"))
@@ -154,7 +121,7 @@ def test_an_append_that_does_not_continue_is_refused_unchanged(store: Store, sta
     append(store, make_leaves(10, 12))
 
 
-def test_a_transaction_undone_leaves_no_trace(store: Store) -> None:
+def test_a_transaction_undone_leaves_no_trace(store: OpenStore) -> None:
     """A failure after the append takes back leaves, subtrees, places, checkpoint and a new log's name."""
 
     def fail() -> None:
@@ -173,8 +140,7 @@ def test_a_transaction_undone_leaves_no_trace(store: Store) -> None:
     assert store.log.hashes(LOG, 1, 0, 1) == [merkle.root_of(hashes(make_leaves(0, 256)))]
 
 
-def test_a_failed_append_leaves_the_store_usable(store: Store) -> None:
-    """After an error in the middle of a transaction the next one works."""
+def test_a_failed_append_leaves_the_store_usable(store: OpenStore) -> None:
     append(store, make_leaves(0, 3))
     bad = StoredLeaf(index=3, leaf=b"x", leaf_hash=b"short", entry_id=None)
     with pytest.raises(StoreError):
@@ -183,8 +149,8 @@ def test_a_failed_append_leaves_the_store_usable(store: Store) -> None:
     assert list(store.log.leaves(LOG, 0, 5)) == raws(make_leaves(0, 5))
 
 
-def test_a_leaf_that_no_bundle_can_hold_is_refused(store: Store) -> None:
-    """65,536 bytes do not fit the length field of a bundle, so they never enter."""
+def test_a_leaf_that_no_bundle_can_hold_is_refused(store: OpenStore) -> None:
+    """65,536 bytes do not fit the length field of a bundle."""
     big = bytes(tiles.ENTRY_BYTES_MAX)
     fits = StoredLeaf(index=0, leaf=big, leaf_hash=merkle.leaf_hash(big), entry_id=None)
     append(store, [fits])
@@ -193,8 +159,8 @@ def test_a_leaf_that_no_bundle_can_hold_is_refused(store: Store) -> None:
     assert store.log.size(LOG) == 1 and store.log.leaf(LOG, 0) == big
 
 
-def test_roots_are_those_of_the_whole_list_however_it_was_appended(store: Store) -> None:
-    """Stored subtrees give the RFC 6962 root at every size, for batches of every length."""
+def test_roots_are_those_of_the_whole_list_however_it_was_appended(store: OpenStore) -> None:
+    """The stored subtrees give the RFC 6962 root at every size."""
     draw = random.Random(3)
     leaves = make_leaves(0, 1400)
     done = 0
@@ -209,7 +175,7 @@ def test_roots_are_those_of_the_whole_list_however_it_was_appended(store: Store)
 
 @pytest.mark.slow
 @pytest.mark.parametrize("place", ["sqlite", pytest.param("postgres", marks=pytest.mark.long)], indirect=True)
-def test_the_second_level_of_tiles_is_kept(store: Store) -> None:
+def test_the_second_level_of_tiles_is_kept(store: OpenStore) -> None:
     """Above 65,536 leaves whole level-1 tiles are one stored hash."""
     leaves = make_leaves(0, 66_000)
     append(store, leaves[:65_500])
@@ -221,7 +187,7 @@ def test_the_second_level_of_tiles_is_kept(store: Store) -> None:
     merkle.check_inclusion(leaves[40_000].leaf_hash, 40_000, 66_000, proof, merkle.root_of(hashes(leaves)))
 
 
-def test_tiles_and_bundles_are_those_of_the_standard(store: Store) -> None:
+def test_tiles_and_bundles_are_those_of_the_standard(store: OpenStore) -> None:
     """A tile is the hashes end to end, a bundle the length-prefixed leaves, whole or partial."""
     leaves = make_leaves(0, 600)
     append(store, leaves)
@@ -235,8 +201,7 @@ def test_tiles_and_bundles_are_those_of_the_standard(store: Store) -> None:
     assert tiles.decode_bundle(store.log.bundle(LOG, 0), 256) == raws(leaves[:256])
 
 
-def test_a_range_request_goes_on_where_it_stopped(store: Store) -> None:
-    """The offset of a leaf in its bundle is where the bytes of the leaves before it end."""
+def test_a_range_request_goes_on_where_it_stopped(store: OpenStore) -> None:
     leaves = make_leaves(0, 600)
     append(store, leaves)
     for index in (256, 257, 300, 511, 512, 600):
@@ -245,8 +210,7 @@ def test_a_range_request_goes_on_where_it_stopped(store: Store) -> None:
         assert store.log.bundle_offset(LOG, index) == len(before)
 
 
-def test_what_is_not_held_is_undecided(store: Store) -> None:
-    """Asking beyond the size, at a wrong width or level, never answers with fewer bytes."""
+def test_what_is_not_held_is_undecided(store: OpenStore) -> None:
     append(store, make_leaves(0, 300))
     log = store.log
     for ask in (
@@ -270,7 +234,7 @@ def test_what_is_not_held_is_undecided(store: Store) -> None:
             ask()
 
 
-def test_governance_is_found_without_reading_the_rest(store: Store) -> None:
+def test_governance_is_found_without_reading_the_rest(store: OpenStore) -> None:
     """Public entries are listed in order with their index, across pages."""
     leaves = [make_leaf(index, governance=index % 2 == 0) for index in range(1100)]
     append(store, leaves)
@@ -278,25 +242,25 @@ def test_governance_is_found_without_reading_the_rest(store: Store) -> None:
     assert list(store.log.governance(LOG)) == expected
 
 
-def test_an_entry_is_found_where_it_first_stands(store: Store) -> None:
-    """An entry id gives its index; an entry repeated by a broken log gives the first place."""
+def test_an_entry_is_found_where_it_first_stands(store: OpenStore) -> None:
     repeated = replace(make_leaf(1), index=3)
     append(store, [*make_leaves(0, 3), repeated])
     assert [store.log.find_entry(LOG, entry_id(index)) for index in range(4)] == [0, 1, 2, None]
     assert store.log.find_entry(OTHER, entry_id(1)) is None
 
 
-def test_an_entry_is_not_taken_for_another_whose_id_begins_as_its_own(store: Store) -> None:
-    """The index knows the first bytes alone; whoever finds an id that shares them hides nothing."""
+def test_an_entry_is_not_taken_for_another_whose_id_begins_as_its_own(store: OpenStore) -> None:
+    """The index holds only the first eight bytes of an id."""
     append(store, make_leaves(0, 3))
     alike = entry_id(1)[:8] + bytes(24)
     assert store.log.find_entry(LOG, alike) is None and not store.log.has_any(LOG, [alike])
     assert store.log.has_any(LOG, [alike, entry_id(1)])
 
 
-def test_an_entry_that_a_fork_repeats_is_found_at_once(store: Store, monkeypatch: pytest.MonkeyPatch) -> None:
-    """An agency that forks on purpose may copy another's entry there until the branch is full: whoever looks
-    that entry up must not read them all."""
+def test_an_entry_that_a_fork_repeats_is_found_at_once(
+    store: OpenStore, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """A hostile agency may fill a branch with copies of another agency's entry."""
     append(store, make_leaves(0, 3))
     append(store, make_leaves(0, 1), OTHER)
     with store.transaction():
@@ -319,7 +283,7 @@ def test_an_entry_that_a_fork_repeats_is_found_at_once(store: Store, monkeypatch
     assert sum(read) < 30
 
 
-def test_logs_of_two_origins_do_not_mix(store: Store) -> None:
+def test_logs_of_two_origins_do_not_mix(store: OpenStore) -> None:
     """Each origin has its own indices, entries and checkpoint."""
     append(store, make_leaves(0, 5))
     append(store, make_leaves(0, 3, "sport"), OTHER)
@@ -333,8 +297,8 @@ def test_logs_of_two_origins_do_not_mix(store: Store) -> None:
     assert store.log.newest_checkpoint(LOG) is None and store.log.newest_checkpoint(OTHER) == b"other"
 
 
-def test_the_newest_checkpoint_never_goes_back(store: Store) -> None:
-    """A smaller one, another root at the same size, or one ahead of the leaves is refused unchanged."""
+def test_the_newest_checkpoint_never_goes_back(store: OpenStore) -> None:
+    """A smaller size, another root and a size beyond the leaves are all refused."""
     append(store, make_leaves(0, 10))
     with store.transaction():
         store.log.put_checkpoint(LOG, b"five", 5, b"5" * 32)
@@ -348,8 +312,8 @@ def test_the_newest_checkpoint_never_goes_back(store: Store) -> None:
 
 
 @pytest.mark.parametrize("table", ["leaf", "node", "entry_place", "governance", "branch"])
-def test_no_statement_changes_or_deletes_what_was_appended(store: Store, table: str) -> None:
-    """Not even a statement sent past our code changes the log: the store itself refuses."""
+def test_no_statement_changes_or_deletes_what_was_appended(store: OpenStore, table: str) -> None:
+    """The database itself refuses statements that bypass the store."""
     append(store, [make_leaf(index, governance=True) for index in range(256)])
     column = {
         "leaf": "leaf",
@@ -368,7 +332,7 @@ def test_no_statement_changes_or_deletes_what_was_appended(store: Store, table: 
     assert list(store.log.leaves(LOG, 0, 256)) == raws(make_leaves(0, 256))
 
 
-def test_a_branch_shares_what_lies_before_it_and_keeps_its_own(store: Store) -> None:
+def test_a_branch_shares_what_lies_before_it_and_keeps_its_own(store: OpenStore) -> None:
     """Both sides of a fork are held and read as whole logs, each with its own root and tiles."""
     main, side = make_leaves(0, 900), make_leaves(300, 700, "side")
     whole = main[:300] + side
@@ -389,7 +353,7 @@ def test_a_branch_shares_what_lies_before_it_and_keeps_its_own(store: Store) -> 
     assert tiles.first_difference(store.log.reader(LOG), 900, store.log.reader(LOG, "f0"), 700) == 300
 
 
-def test_an_entry_of_one_branch_is_not_found_in_the_other(store: Store) -> None:
+def test_an_entry_of_one_branch_is_not_found_in_the_other(store: OpenStore) -> None:
     """Look-ups see what lies below the parting and the branch's own, nothing else."""
     append(store, [make_leaf(index, governance=True) for index in range(10)])
     with store.transaction():
@@ -404,8 +368,7 @@ def test_an_entry_of_one_branch_is_not_found_in_the_other(store: Store) -> None:
     assert store.log.newest_checkpoint(LOG) is None and store.log.newest_checkpoint(LOG, "f0") == b"side note"
 
 
-def test_a_branch_may_part_from_a_branch(store: Store) -> None:
-    """A fork of a fork reads through both, even if it parts where its parent did or before."""
+def test_a_branch_may_part_from_a_branch(store: OpenStore) -> None:
     append(store, make_leaves(0, 8))
     with store.transaction():
         store.log.open_branch(LOG, "a", start=4)
@@ -419,8 +382,7 @@ def test_a_branch_may_part_from_a_branch(store: Store) -> None:
     assert store.log.size(LOG, "c") == 2 and list(store.log.leaves(LOG, 0, 2, "c")) == raws(make_leaves(0, 2))
 
 
-def test_a_branch_needs_a_place_to_part_from(store: Store) -> None:
-    """A branch above its parent's size, of an unknown parent, or of a name taken is refused unchanged."""
+def test_a_branch_needs_a_place_to_part_from(store: OpenStore) -> None:
     append(store, make_leaves(0, 3))
     for name, parent, start, error in (
         ("x", "", 4, Undecided),

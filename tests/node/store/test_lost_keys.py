@@ -1,37 +1,27 @@
-"""An older ``keys.db`` beside a newer ``log.db``: what it lacks is named, and comes back."""
+"""With an older ``keys.db`` the node lists the entries that it cannot open, and takes them back."""
 
 from __future__ import annotations
 
 import contextlib
 import shutil
 from collections.abc import Iterator
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
 from ledger.errors import StoreError
 from ledger.records.record import Record
-from node.agency_node import Node
-from node.api import routes
 from node.protocol.client import parse_names
-from node.protocol.messages import Request
 from node.protocol.submission import Submission
 from node.store import datakeys, lost_keys
 from node.store.sqlite import SqliteDatabase
-from tests.support.agencies import Agency, found_agencies, mark, records_of
-from tests.support.memory_ledger import HOUR
-from tests.support.staff_requests import NOW_MS, Person, take
-
-HOUR_MS = 3_600_000
+from tests.support.agencies import found_agencies, mark, records_of
+from tests.support.staff_requests import HOUR_MS, NOW_MS, LocalAgency, Person, take
 
 
-@dataclass
-class Session:
+class AgencyWithOldKeys(LocalAgency):
     """A node in this process, and a copy of its ``keys.db`` as it was before anybody was enrolled."""
-
-    agency: Agency
-    node: Node
 
     @property
     def keys(self) -> Path:
@@ -49,7 +39,7 @@ class Session:
 
     def listed(self) -> set[bytes]:
         """The entries for whose bodies the node asks."""
-        answer = routes.answer(self.node, Request(method="GET", path="/v1/lacking"), HOUR)
+        answer = self.get("/v1/lacking")
         return set(parse_names(answer.body, 100))
 
     def lost_rows(self) -> list[int]:
@@ -58,12 +48,10 @@ class Session:
 
 
 @pytest.fixture
-def session(tmp_path: Path) -> Iterator[Session]:
+def local(tmp_path: Path) -> Iterator[AgencyWithOldKeys]:
     agency = found_agencies(tmp_path)["district"]
-    node = agency.node()
-    take(node, agency, agency.grant("clerk"))
-    node.close()
-    opened = Session(agency, agency.node())
+    opened = AgencyWithOldKeys(agency, agency.node())
+    opened.take(agency.grant("clerk"))
     opened.node.close()
     shutil.copy(opened.keys, opened.copy)
     opened.node = agency.node()
@@ -75,63 +63,59 @@ def id_of(submission: Submission) -> bytes:
     return submission.entry.header.entry_id
 
 
-def test_what_is_lacking_is_asked_for_until_it_is_back(session: Session) -> None:
-    """Each entry by its id, and no longer than it is lacking; then new records rest on it as before."""
-    agency = session.agency
+def test_what_is_lacking_is_asked_for_until_it_is_back(local: AgencyWithOldKeys) -> None:
+    agency = local.agency
     boris, vera = agency.enrol("boris"), agency.enrol("vera")
-    take(session.node, agency, boris, vera)
-    assert session.listed() == set()
-    session.put_back()
-    assert session.listed() == {id_of(boris), id_of(vera)}
-    take(session.node, agency, boris)
-    assert session.listed() == {id_of(vera)}
-    session.node.close()
-    session.node = agency.node()
-    assert session.listed() == {id_of(vera)}
-    take(session.node, agency, vera, agency.entry([mark("vera", "phys")]))
-    assert session.listed() == set()
-    session.node.close()
-    session.node = agency.node()
-    assert session.lost_rows() == [], "looked for no more"
+    take(local.node, agency, boris, vera)
+    assert local.listed() == set()
+    local.put_back()
+    assert local.listed() == {id_of(boris), id_of(vera)}
+    take(local.node, agency, boris)
+    assert local.listed() == {id_of(vera)}
+    local.restart()
+    assert local.listed() == {id_of(vera)}
+    take(local.node, agency, vera, agency.entry([mark("vera", "phys")]))
+    assert local.listed() == set()
+    local.restart()
+    assert local.lost_rows() == [], "looked for no more"
 
 
-def test_an_erased_record_is_not_asked_for_and_does_not_come_back(session: Session) -> None:
-    """Its key was destroyed after the copy was made, which has it: the rest of its entry comes alone."""
-    agency = session.agency
+def test_an_erased_record_is_not_asked_for_and_does_not_come_back(local: AgencyWithOldKeys) -> None:
+    """The key was destroyed after the copy was made, so the copy still has the key."""
+    agency = local.agency
     boris, vera = agency.enrol("boris"), agency.enrol("vera")
-    take(session.node, agency, boris)
-    session.node._keys_database.checkpoint()
-    shutil.copy(session.keys, session.copy)
-    session.node.close()
-    session.node = agency.node()
-    bodies = session.node.bodies
-    take(session.node, agency, vera)
+    take(local.node, agency, boris)
+    local.node._keys_database.checkpoint()
+    shutil.copy(local.keys, local.copy)
+    local.restart()
+    bodies = local.node.bodies
+    take(local.node, agency, vera)
     gone = [records_in(boris)[2], records_in(vera)[2]]
     bodies.erase([one.hash for one in gone])
-    session.put_back()
-    bodies = session.node.bodies
-    assert session.listed() == {id_of(vera)}
+    local.put_back()
+    bodies = local.node.bodies
+    assert local.listed() == {id_of(vera)}
     assert vera.private is not None
     kept = replace(vera.private, records=records_in(vera)[:2])
-    take(session.node, agency, replace(vera, private=kept))
-    assert session.listed() == set()
+    take(local.node, agency, replace(vera, private=kept))
+    assert local.listed() == set()
     assert [bodies.state(one.hash) for one in records_in(vera)] == ["held", "held", "erased"]
-    take(session.node, agency, vera, boris)
+    take(local.node, agency, vera, boris)
     assert [bodies.state(one.hash) for one in gone] == ["erased", "erased"]
 
 
-def test_what_comes_back_after_its_last_day_is_destroyed_at_once(session: Session) -> None:
-    """It did not open when its day was over, and its author still has it."""
-    boris = session.agency.enrol("boris")
-    take(session.node, session.agency, boris)
-    assert session.node.enter_journal(NOW_MS) is None
-    session.put_back()
+def test_what_comes_back_after_its_last_day_is_destroyed_at_once(local: AgencyWithOldKeys) -> None:
+    """The record did not open on its last day, and its author still has the record."""
+    boris = local.agency.enrol("boris")
+    local.take(boris)
+    assert local.node.enter_journal(NOW_MS) is None
+    local.put_back()
     later = NOW_MS + 5 * 366 * 24 * HOUR_MS
-    session.node.enter_journal(later)
-    take(session.node, session.agency, boris, hour=later // HOUR_MS)
-    assert session.node.bodies.state(records_in(boris)[2].hash) == "held"
-    session.node.enter_journal(later + HOUR_MS)
-    assert [session.node.bodies.state(one.hash) for one in records_in(boris)] == ["held", "held", "erased"]
+    local.node.enter_journal(later)
+    local.take(boris, hour=later // HOUR_MS)
+    assert local.node.bodies.state(records_in(boris)[2].hash) == "held"
+    local.node.enter_journal(later + HOUR_MS)
+    assert [local.node.bodies.state(one.hash) for one in records_in(boris)] == ["held", "held", "erased"]
 
 
 def records_in(submission: Submission) -> list[Record]:
@@ -140,36 +124,36 @@ def records_in(submission: Submission) -> list[Record]:
 
 
 def test_a_crash_between_the_two_databases_is_no_loss(
-    session: Session, monkeypatch: pytest.MonkeyPatch
+    local: AgencyWithOldKeys, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The keys are on disk, what they seal is not yet: nothing rests on them."""
-    agency = session.agency
+    """The keys are on disk, but nothing is sealed with the keys yet."""
+    agency = local.agency
 
     def die(*_: object) -> None:
         raise StoreError("killed")
 
     with monkeypatch.context() as patch:
-        patch.setattr(session.node.store, "put_checkpoint", die)
-        [answer] = routes.answer_submissions(session.node, [agency.seal(agency.enrol("boris"))], HOUR)
+        patch.setattr(local.node.store, "put_checkpoint", die)
+        [answer] = local.submit(agency.enrol("boris"))
         assert answer.status == 503
-    assert session.lost_rows() == [] and session.listed() == set()
+    assert local.lost_rows() == [] and local.listed() == set()
 
 
-def test_a_reading_that_no_key_opens_does_not_hold_up_those_after_it(session: Session) -> None:
-    """Who read before the copy was put back is known to nobody else; who reads afterwards enters the log."""
-    agency = session.agency
+def test_a_reading_that_no_key_opens_does_not_hold_up_those_after_it(local: AgencyWithOldKeys) -> None:
+    """Readings before the restoration are lost, and later readings enter the log."""
+    agency = local.agency
     anna = records_of("anna")
-    take(session.node, agency, agency.enrol("anna"))
-    assert session.node.enter_journal(NOW_MS) is None
-    session.node.close()
-    shutil.copy(session.keys, session.copy)
-    session.node = agency.node()
-    assert isinstance(Person(agency, session.node).read(anna[2].hash), Record)
-    entered = session.node.enter_journal(NOW_MS + HOUR_MS)
+    take(local.node, agency, agency.enrol("anna"))
+    assert local.node.enter_journal(NOW_MS) is None
+    local.node.close()
+    shutil.copy(local.keys, local.copy)
+    local.node = agency.node()
+    assert isinstance(Person(agency, local.node).read(anna[2].hash), Record)
+    entered = local.node.enter_journal(NOW_MS + HOUR_MS)
     assert entered is not None and entered.rows == 1
-    assert isinstance(Person(agency, session.node).read(anna[2].hash), Record)
-    session.put_back()
-    assert session.listed() == set(), "nobody but the desk has them"
-    assert isinstance(Person(agency, session.node).read(anna[2].hash), Record)
-    entered = session.node.enter_journal(NOW_MS + 2 * HOUR_MS)
+    assert isinstance(Person(agency, local.node).read(anna[2].hash), Record)
+    local.put_back()
+    assert local.listed() == set(), "nobody but the desk has them"
+    assert isinstance(Person(agency, local.node).read(anna[2].hash), Record)
+    entered = local.node.enter_journal(NOW_MS + 2 * HOUR_MS)
     assert entered is not None and (entered.rows, entered.kept_back) == (1, 1)

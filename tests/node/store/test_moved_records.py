@@ -1,5 +1,4 @@
-"""node.store.moved_records, through the door of real nodes: what is live after an era in which entries
-moved."""
+"""`node.store.moved_records`: which records are live after an era into which entries moved."""
 
 from __future__ import annotations
 
@@ -12,10 +11,10 @@ from ledger.records.portfolio import Portfolio
 from ledger.records.record import Record
 from node.protocol.submission import Submission
 from tests.ledger.records.test_portfolio import withdrawal
-from tests.node.access.test_paper import Staff
 from tests.support.agencies import YEAR, mark
 from tests.support.forking_nodes import OWNER, SECOND, fork_with, late_branch, mend, pupils, restart, take
 from tests.support.memory_ledger import key, record
+from tests.support.school import Staff
 from tests.support.virtual_network import Net, net_of
 
 THREE = ("centre", "district", "sport")
@@ -34,70 +33,68 @@ def portfolio(net: Net, pupil: str = ANNA) -> Portfolio:
 
 
 @pytest.mark.slow
-def test_after_a_move_each_record_is_judged_where_it_stands_now(tmp_path: Path) -> None:
-    """What both branches recorded is live once; what moved is corrected and withdrawn like any other."""
-    with net_of(tmp_path, *THREE) as net:
-        wrong = mark(ANNA, number=0)
-        kept = [
-            mark(ANNA, "physics", number=1, value="4"),
-            mark(ANNA, number=2, value="3", supersedes=wrong.hash),
-        ]
-        made = [
-            mark(ANNA, "physics", number=3, value="5"),
-            mark(ANNA, number=4, value="2", supersedes=wrong.hash),
-            mark(ANNA, "chemistry", number=5),
-            mark(ANNA, "history", number=6),
-        ]
-        lost = [one_entry(net, one, number) for number, one in enumerate(kept, 1)]
-        moved = [one_entry(net, one, number) for number, one in enumerate(made, 3)]
-        fork_with(net, tmp_path, [net.agencies[OWNER].enrol(ANNA)], lost, moved)
-        assert [one.entry.header.entry_id for one in moved] == [
-            leaf.header.entry_id for leaf in mend(net).plan.lists.moved
-        ]
-        take(net, lost)  # the restored node has lost their bodies: their authors post them again
-        live = set(portfolio(net).live)
-        assert {one.hash for one in (*kept, *made[2:])} <= live
-        assert not {one.hash for one in (*made[:2], wrong)} & live
+def test_after_a_move_each_record_is_judged_where_it_stands_now(net: Net) -> None:
+    """A fact of both branches is live once, and moved records can be corrected and withdrawn."""
+    wrong = mark(ANNA, number=0)
+    kept = [
+        mark(ANNA, "physics", number=1, value="4"),
+        mark(ANNA, number=2, value="3", supersedes=wrong.hash),
+    ]
+    made = [
+        mark(ANNA, "physics", number=3, value="5"),
+        mark(ANNA, number=4, value="2", supersedes=wrong.hash),
+        mark(ANNA, "chemistry", number=5),
+        mark(ANNA, "history", number=6),
+    ]
+    lost = [one_entry(net, one, number) for number, one in enumerate(kept, 1)]
+    moved = [one_entry(net, one, number) for number, one in enumerate(made, 3)]
+    fork_with(net, [net.agencies[OWNER].enrol(ANNA)], lost, moved)
+    assert [one.entry.header.entry_id for one in moved] == [
+        leaf.header.entry_id for leaf in mend(net).plan.lists.moved
+    ]
+    take(net, lost)  # the restored node has lost their bodies: their authors post them again
+    live = set(portfolio(net).live)
+    assert {one.hash for one in (*kept, *made[2:])} <= live
+    assert not {one.hash for one in (*made[:2], wrong)} & live
 
-        submit = net.peers[OWNER].submit
-        assert submit(one_entry(net, mark(ANNA, "chemistry", number=10), 10)) == 409
-        assert submit(one_entry(net, mark(ANNA, number=11, supersedes=made[1].hash), 11)) == 409
-        for number, old in enumerate((*kept, made[2]), 12):
-            code = old.fields["subject_code"]
-            right = mark(ANNA, code, number=number, value="2", supersedes=old.hash)
-            assert submit(one_entry(net, right, number)) == 200
-        assert submit(one_entry(net, withdrawal(made[3], subject=ANNA, period=YEAR), 20)) == 200
-        assert submit(one_entry(net, mark(ANNA, "history", number=21), 21)) == 200
-        before = portfolio(net)
-        restart(net, 10)
-        net.wait_for(lambda: net.peers[OWNER].node.origin == SECOND, 60)
-        assert portfolio(net) == before
+    submit = net.peers[OWNER].submit
+    assert submit(one_entry(net, mark(ANNA, "chemistry", number=10), 10)) == 409
+    assert submit(one_entry(net, mark(ANNA, number=11, supersedes=made[1].hash), 11)) == 409
+    for number, old in enumerate((*kept, made[2]), 12):
+        code = old.fields["subject_code"]
+        right = mark(ANNA, code, number=number, value="2", supersedes=old.hash)
+        assert submit(one_entry(net, right, number)) == 200
+    assert submit(one_entry(net, withdrawal(made[3], subject=ANNA, period=YEAR), 20)) == 200
+    assert submit(one_entry(net, mark(ANNA, "history", number=21), 21)) == 200
+    before = portfolio(net)
+    restart(net, 10)
+    net.wait_for(lambda: net.peers[OWNER].node.origin == SECOND, 60)
+    assert portfolio(net) == before
 
 
 @pytest.mark.slow
-def test_what_was_set_aside_is_no_record_and_a_withdrawal_in_it_acts(tmp_path: Path) -> None:
-    """Its author is revoked by the opening: what told the agency to stop holds, the rest is written again."""
-    with net_of(tmp_path, *THREE) as net:
-        wrong = mark(ANNA, number=0)
-        made = [withdrawal(wrong, subject=ANNA, period=YEAR), mark(ANNA, "physics", number=1)]
-        moved = [one_entry(net, one, number) for number, one in enumerate(made, 1)]
-        fork_with(net, tmp_path, [net.agencies[OWNER].enrol(ANNA)], pupils(net, [1]), moved)
-        foreseen = mend(net, revokes=(Revoke(key=key(f"{OWNER} clerk").public_key, suspect_from=None),))
-        assert len(foreseen.plan.lists.rejected) == 2 and not foreseen.plan.lists.moved
-        assert {wrong.hash, made[1].hash}.isdisjoint(portfolio(net).live)
-        take(net, [net.agencies[OWNER].grant("second")])
-        submit = net.peers[OWNER].submit
-        assert submit(one_entry(net, mark(ANNA, number=2, supersedes=wrong.hash), 2, "second")) == 409
-        assert submit(one_entry(net, mark(ANNA, "physics", number=3), 3, "second")) == 200
-        assert submit(one_entry(net, mark(ANNA, number=4), 4, "second")) == 200
+def test_what_was_set_aside_is_no_record_and_a_withdrawal_in_it_acts(net: Net) -> None:
+    """The opening revokes the author, so the author's records must be written again."""
+    wrong = mark(ANNA, number=0)
+    made = [withdrawal(wrong, subject=ANNA, period=YEAR), mark(ANNA, "physics", number=1)]
+    moved = [one_entry(net, one, number) for number, one in enumerate(made, 1)]
+    fork_with(net, [net.agencies[OWNER].enrol(ANNA)], pupils(net, [1]), moved)
+    planned_era = mend(net, revokes=(Revoke(key=key(f"{OWNER} clerk").public_key, suspect_from=None),))
+    assert len(planned_era.plan.lists.rejected) == 2 and not planned_era.plan.lists.moved
+    assert {wrong.hash, made[1].hash}.isdisjoint(portfolio(net).live)
+    take(net, [net.agencies[OWNER].grant("second")])
+    submit = net.peers[OWNER].submit
+    assert submit(one_entry(net, mark(ANNA, number=2, supersedes=wrong.hash), 2, "second")) == 409
+    assert submit(one_entry(net, mark(ANNA, "physics", number=3), 3, "second")) == 200
+    assert submit(one_entry(net, mark(ANNA, number=4), 4, "second")) == 200
 
 
 @pytest.mark.slow
 def test_a_late_entry_is_appended_and_its_conflicts_are_nobodys_fault(tmp_path: Path) -> None:
-    """A branch surfaces after the repair: its entry is appended although the log says otherwise by now."""
+    """The entry is appended although the log has other records of the same facts by now."""
     with net_of(tmp_path, *THREE, "youth") as net:
         again = net.agencies[OWNER].enrol("hidden", number=500)
-        hidden, _ = late_branch(net, tmp_path, [again])
+        hidden, _ = late_branch(net, [again])
         sequencer = net.peers[OWNER].node.sequencer
         net.wait_for(lambda: sequencer.lacks_bodies(hidden.entry.header.entry_id), 30)
         take(net, [hidden])  # its author posts again what the disk has lost
@@ -110,15 +107,14 @@ def test_a_late_entry_is_appended_and_its_conflicts_are_nobodys_fault(tmp_path: 
 
 
 @pytest.mark.slow
-def test_a_withdrawal_that_does_not_stand_destroys_nothing(tmp_path: Path) -> None:
-    """A colleague confirms it after the log was repaired, which has a correction in its place."""
-    with net_of(tmp_path, *THREE) as net:
-        agency, wrong = net.agencies[OWNER], mark(ANNA, number=0)
-        right = one_entry(net, mark(ANNA, number=1, value="3", supersedes=wrong.hash), 1)
-        hidden = record(number=2, supersedes=wrong.hash, period=YEAR, reason_code="misfiled")
-        fork_with(net, tmp_path, [agency.enrol(ANNA)], [right], [one_entry(net, hidden, 2)])
-        mend(net)
-        take(net, [right, agency.grant("deputy")])
-        node = net.peers[OWNER].node
-        said = Staff(agency, node, "deputy").ask("confirm", request=hidden.hash)
-        assert node.bodies.state(wrong.hash) == "held", said
+def test_a_withdrawal_that_does_not_stand_destroys_nothing(net: Net) -> None:
+    """A colleague confirms the withdrawal after the repair has kept a correction instead."""
+    agency, wrong = net.agencies[OWNER], mark(ANNA, number=0)
+    right = one_entry(net, mark(ANNA, number=1, value="3", supersedes=wrong.hash), 1)
+    hidden = record(number=2, supersedes=wrong.hash, period=YEAR, reason_code="misfiled")
+    fork_with(net, [agency.enrol(ANNA)], [right], [one_entry(net, hidden, 2)])
+    mend(net)
+    take(net, [right, agency.grant("deputy")])
+    node = net.peers[OWNER].node
+    said = Staff(agency, node, "deputy").ask("confirm", request=hidden.hash)
+    assert node.bodies.state(wrong.hash) == "held", said

@@ -1,4 +1,4 @@
-"""`node.store.postgres`: what a server does that a file does not: it dies, waits, and serves others."""
+"""`node.store.postgres`: a server can die, make writers wait, and hold other programs' tables."""
 
 from __future__ import annotations
 
@@ -49,7 +49,6 @@ def numbers(database: Database) -> list[int]:
 
 @pytest.mark.slow
 def test_a_killed_server_keeps_what_was_committed_and_the_connection_ends(postgres: Server) -> None:
-    """What was under way is gone, and whoever goes on has to open the database, and read it, anew."""
     address = postgres.new_database()
     with open_database(address, [NOTES]) as database:
         add(database, 1)
@@ -70,7 +69,6 @@ def test_a_killed_server_keeps_what_was_committed_and_the_connection_ends(postgr
 
 
 def test_two_writers_take_turns(database: Database, address: str) -> None:
-    """Whoever comes second waits, and then sees what the first has written."""
     seen = list[int]()
 
     def second() -> None:
@@ -90,7 +88,7 @@ def test_two_writers_take_turns(database: Database, address: str) -> None:
 def test_who_stands_still_inside_a_transaction_keeps_nobody_out(
     address: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """A paused process loses its transaction: the next one takes over, and the first writes nothing more."""
+    """A paused process loses its transaction, and the next process takes over."""
     monkeypatch.setitem(_settings(), "idle_in_transaction_session_timeout", "200ms")
     with open_database(address, [NOTES, lease.SCHEMA]) as paused:
         Lease(paused, "paused")
@@ -109,7 +107,6 @@ def test_who_stands_still_inside_a_transaction_keeps_nobody_out(
 
 
 def test_a_server_that_is_not_there_is_named_with_what_to_do(postgres: Server) -> None:
-    """As is a database that nobody made."""
     with pytest.raises(StoreError, match=r"127\.0\.0\.1:1/none: .*connection"):
         open_database("postgresql://pledger@127.0.0.1:1/none", [NOTES])
     with pytest.raises(StoreError, match=r"\"none\" does not exist; .*`createdb`"):
@@ -117,7 +114,6 @@ def test_a_server_that_is_not_there_is_named_with_what_to_do(postgres: Server) -
 
 
 def test_a_database_of_another_program_is_refused(postgres: Server, address: str) -> None:
-    """A wrong address does not add our tables to somebody else's."""
     postgres.query(f"CREATE TABLE {address.rpartition('%3D')[2]}.bookmarks (url TEXT)")
     with pytest.raises(StoreError, match="another program"):
         open_database(address, [NOTES])
@@ -125,7 +121,6 @@ def test_a_database_of_another_program_is_refused(postgres: Server, address: str
 
 
 def test_who_only_looks_writes_nothing(database: Database, address: str) -> None:
-    """Beside the node that runs on it."""
     with open_read_only(address, [NOTES]) as looking:
         add(database, 1)
         assert numbers(looking) == [1]
@@ -136,7 +131,7 @@ def test_who_only_looks_writes_nothing(database: Database, address: str) -> None
 
 
 def test_nothing_is_asked_that_a_cluster_lacks(address: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    """CockroachDB or YugabyteDB: no table is made inside a transaction, no trigger has arguments."""
+    """CockroachDB and YugabyteDB make no table inside a transaction, and have no trigger arguments."""
     said = list[str]()
     execute = psycopg.RawCursor.execute
 
@@ -158,7 +153,6 @@ def test_nothing_is_asked_that_a_cluster_lacks(address: str, monkeypatch: pytest
 def test_a_first_start_that_was_interrupted_goes_on(
     address: str, monkeypatch: pytest.MonkeyPatch, made: int
 ) -> None:
-    """Its tables were made one by one, and each stands once."""
     execute, left = psycopg.RawCursor.execute, iter(range(made))
 
     def end(cursor: psycopg.RawCursor[Any], sql: str, *values: Any, **named: Any) -> Any:
@@ -194,7 +188,7 @@ def test_a_transaction_that_ends_without_an_error_is_committed(place: Path | str
 
 
 def test_a_database_without_a_language_keeps_texts(postgres: Server) -> None:
-    """As `createdb` makes it on a server without locales."""
+    """`createdb` makes such a database on a server without locales."""
     postgres.query("CREATE DATABASE plain OWNER pledger TEMPLATE template0 ENCODING SQL_ASCII LOCALE 'C'")
     with open_database(f"postgresql://pledger@/plain?host={postgres.folder}", [lease.SCHEMA]) as database:
         Lease(database, "ärztin")

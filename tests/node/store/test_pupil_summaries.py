@@ -1,4 +1,4 @@
-"""The door's shortcut: what is judged by sealed summaries is judged as if all bodies had been opened."""
+"""Pupil summaries: the node judges by sealed summaries exactly as if it had opened all bodies."""
 
 from __future__ import annotations
 
@@ -32,7 +32,6 @@ from node.sequencer.sequencer import Sequencer
 from node.store.datakeys import KeyStore
 from node.store.logs import StoredLeaf
 from node.store.records import BodyStore
-from tests.node.sequencer.test_admission import Door
 from tests.support.agencies import NODE_SECRETS, YEAR, found_agencies, mark
 from tests.support.memory_ledger import (
     DAY,
@@ -43,6 +42,7 @@ from tests.support.memory_ledger import (
     record,
     seed,
 )
+from tests.support.staff_requests import LocalAgency
 
 PUPILS = ("anna", "boris", "vera")
 GRANTS: dict[str, dict[str, Any]] = {
@@ -66,20 +66,20 @@ STEPS = st.one_of(
 )
 
 
-class School:
+class SummarySchool(LocalAgency):
     """A node with clerks of two schools, and all records that were ever signed."""
 
     def __init__(self, folder: Path) -> None:
         self.agency, self.era = found_agencies(folder)["district"], 1
-        self.door = Door(self.agency, self.agency.node())
+        self.node = self.agency.node()
         self.made: dict[str, list[Record]] = {pupil: [] for pupil in PUPILS}
         self.number = 0
         for name, scope in GRANTS.items():
-            self.door.take(self.agency.grant(name, **scope))
+            self.take(self.agency.grant(name, **scope))
 
     def restart(self) -> None:
-        self.door.node.close()
-        self.door.node = self._node()
+        self.node.close()
+        self.node = self._node()
 
     def _node(self) -> Node:
         names = (*NODE_SECRETS, *(f"log.{era}" for era in range(2, self.era + 1)))
@@ -91,13 +91,13 @@ class School:
     def begin_era(self) -> None:
         """Go on in a later era, which keeps all that is in the log."""
         self.era += 1
-        node, log_key = self.door.node, key(f"{self.agency.name} log.{self.era}").public_key
+        node, log_key = self.node, key(f"{self.agency.name} log.{self.era}").public_key
         changes = repair.EraChanges(log_key=log_key, reason_code="key_stolen")
         draft = repair.format_draft(repair.plan(node.promises, node.origin, HOUR, changes))
         root = SigningKey(seed(f"{self.agency.name} root"))
         save_era_opening(self.agency.directory, repair.sign_draft(draft, root))
         self.restart()
-        assert self.door.node.open_put() and self.door.node.origin.era == self.era
+        assert self.node.open_put() and self.node.origin.era == self.era
 
     def entry(self, facts: Sequence[tuple[str, str, int]], by: str = "clerk") -> Submission:
         self.number += 1
@@ -111,28 +111,28 @@ class School:
         self.made[pupil].append(made)
         return made
 
-    def post(self, *entries: Submission) -> list[list[str]]:
+    def refusals(self, *entries: Submission) -> list[list[str]]:
         """What each entry was refused for, [] if it was taken."""
-        return [_refusals(one) for one in self.door.post(*map(self.agency.seal, entries))]
+        return [_refusals(one) for one in self.submit(*entries)]
 
     @property
     def admission(self) -> Admission:
-        return self.door.node.requests.release.admission()
+        return self.node.requests.release.admission()
 
     @property
     def bodies(self) -> BodyStore:
-        return self.door.node.bodies
+        return self.node.bodies
 
     @property
     def keys(self) -> KeyStore:
-        return self.door.node.requests.release.data_keys
+        return self.node.requests.release.data_keys
 
     def fold(self, subject: bytes) -> Portfolio:
         """What a pupil has by all bodies that open."""
-        return self.admission.portfolio(subject, self.door.node.sequencer.record_schema)
+        return self.admission.portfolio(subject, self.node.sequencer.record_schema)
 
     def verdicts(self, entries: Sequence[tuple[str, Submission]]) -> list[list[str]]:
-        """What `post` must say, by folding every body."""
+        """What `refusals` must say, by folding every body."""
         known: dict[bytes, Portfolio] = {}
         found = []
         for clerk, entry in entries:
@@ -155,7 +155,7 @@ class School:
         for pupil in PUPILS:
             subject = portfolio_of(pupil)
             tag = self.keys.subject_tag(subject)
-            row, moved = self.bodies.summaries.read([tag]).get(tag, b""), self.door.node.sequencer.moved
+            row, moved = self.bodies.summaries.read([tag]).get(tag, b""), self.node.sequencer.moved
             head = (moved.mark() if moved else b"") + subject
             summary = format_summary(self.fold(subject).summary)
             assert not row.startswith(head) or row == head + summary, pupil
@@ -235,13 +235,13 @@ def undone() -> Iterator[None]:
 
 
 @pytest.fixture
-def school(tmp_path: Path) -> Iterator[School]:
-    made = School(tmp_path)
+def school(tmp_path: Path) -> Iterator[SummarySchool]:
+    made = SummarySchool(tmp_path)
     yield made
-    made.door.node.close()
+    made.node.close()
 
 
-def take_step(school: School, word: str, what: Any) -> None:
+def take_step(school: SummarySchool, word: str, what: Any) -> None:
     """Do one thing with the node; whatever it judges must be judged as the bodies say."""
     if word == "restart":
         school.restart()
@@ -254,7 +254,7 @@ def take_step(school: School, word: str, what: Any) -> None:
         entries = [(clerk, school.entry(facts, clerk)) for clerk, facts in what]
         expected = school.verdicts(entries)
         with undone() if word == "undone" else contextlib.nullcontext():
-            answers = school.post(*(entry for _, entry in entries))
+            answers = school.refusals(*(entry for _, entry in entries))
         assert word == "undone" or answers == expected
     school.check_rows()
 
@@ -262,52 +262,52 @@ def take_step(school: School, word: str, what: Any) -> None:
 @pytest.mark.slow
 @settings(max_examples=40, deadline=None, phases=[Phase.generate], suppress_health_check=list(HealthCheck))
 @given(steps=st.lists(STEPS, min_size=2, max_size=10))
-def test_the_door_judges_as_if_it_had_opened_every_body(steps: list[tuple[str, Any]]) -> None:
-    """Over any records, batches, restarts, eras, undone commits, erasures: same verdicts, true summaries."""
+def test_the_node_judges_as_if_it_had_opened_every_body(steps: list[tuple[str, Any]]) -> None:
+    """Verdicts and summaries stay true over batches, restarts, eras, undone commits and erasures."""
     with tempfile.TemporaryDirectory() as folder:
-        school = School(Path(folder))
+        school = SummarySchool(Path(folder))
         try:
             enrolled = [("notice", pupil, 0) for pupil in PUPILS] + [
                 ("school-1", pupil, 0) for pupil in PUPILS
             ]
-            assert school.post(school.entry(enrolled)) == [[]]
+            assert school.refusals(school.entry(enrolled)) == [[]]
             for word, what in steps:
                 take_step(school, word, what)
         finally:
-            school.door.node.close()
+            school.node.close()
 
 
-def enrol(school: School, *pupils: str) -> None:
+def enrol(school: SummarySchool, *pupils: str) -> None:
     facts = [(word, pupil, 0) for pupil in pupils for word in ("notice", "school-1")]
-    assert school.post(school.entry(facts)) == [[]]
+    assert school.refusals(school.entry(facts)) == [[]]
 
 
-def test_what_is_changed_and_changed_back_in_one_commit_is_stored_as_it_was(school: School) -> None:
-    """A second enrolment withdrawn in the same batch leaves no summary that still has its day."""
+def test_what_is_changed_and_changed_back_in_one_commit_is_stored_as_it_was(school: SummarySchool) -> None:
+    """A second enrolment is withdrawn in the same batch."""
     enrol(school, "anna")
     again = school.entry([("school-1", "anna", 1)])
-    assert school.post(again, school.entry([("withdraw", "anna", 0)])) == [[], []]
+    assert school.refusals(again, school.entry([("withdraw", "anna", 0)])) == [[], []]
     school.check_rows()
 
 
-def test_a_body_that_comes_back_is_not_hidden_by_a_summary_made_without_it(school: School) -> None:
-    """The log came back from the others, the bodies did not; what is posted again counts at once."""
+def test_a_body_that_comes_back_is_not_hidden_by_a_summary_made_without_it(school: SummarySchool) -> None:
+    """The log came back from the peers without its bodies."""
     enrol(school, "anna", "boris")
     give_key(school, "anna")
     declined = school.entry([("declined", "anna", 0)])
-    assert school.post(declined) == [[]]
+    assert school.refusals(declined) == [[]]
     assert declined.private is not None
     _forget(school, declined)
-    assert school.post(school.entry([("math", "anna", 0)])) == [[]]
-    assert school.post(declined) == [[]]
+    assert school.refusals(school.entry([("math", "anna", 0)])) == [[]]
+    assert school.refusals(declined) == [[]]
     school.check_rows()
     late = [("clerk", school.entry([("physics", "boris", 0), ("physics", "anna", 0)]))]
-    assert school.post(late[0][1]) == school.verdicts(late) == [["record.declined"]]
+    assert school.refusals(late[0][1]) == school.verdicts(late) == [["record.declined"]]
 
 
-def _forget(school: School, entry: Submission) -> None:
+def _forget(school: SummarySchool, entry: Submission) -> None:
     """As if the entry's leaf had come back from the others: no row of its private side."""
-    database = school.door.node._database
+    database = school.node._database
     found = school.bodies.find(entry.private.records[0].hash)  # type: ignore[union-attr]
     assert found is not None
     places = "BETWEEN (SELECT place FROM body_entry WHERE entry_id = ?) AND "
@@ -319,48 +319,46 @@ def _forget(school: School, entry: Submission) -> None:
     school.restart()
 
 
-def give_key(school: School, pupil: str) -> None:
+def give_key(school: SummarySchool, pupil: str) -> None:
     """Let a family have a key of its own."""
     slip, opened = family(pupil)
     entries = [
         school.agency.entry([slip], by="clerk", number=501),
         school.agency.entry([opened], by="desk", number=502),
     ]
-    assert school.post(*entries) == [[], []]
+    assert school.refusals(*entries) == [[], []]
 
 
-def test_what_a_batch_took_before_an_entry_of_another_branch_still_counts(school: School) -> None:
-    """The pupil is read anew after it, with all that the same batch had taken but not yet written."""
+def test_what_a_batch_took_before_an_entry_of_another_branch_still_counts(school: SummarySchool) -> None:
+    """The pupil is read anew after that entry, with the unwritten records of the batch."""
     enrol(school, "anna")
     owed = school.entry([("project", "anna", 0)])
     assert owed.private is not None
-    record_schema, entry_id = school.door.node.sequencer.record_schema, owed.entry.header.entry_id
-    with school.door.node._database.transaction():
+    record_schema, entry_id = school.node.sequencer.record_schema, owed.entry.header.entry_id
+    with school.node._database.transaction():
         school.bodies.put(
             [school.admission._stored(owed.private, entry_id, record_schema, Place(1, 1 << 36))]
         )
     batch = [school.entry([("physics", "anna", 0)]), owed, school.entry([("physics", "anna", 1)])]
-    assert school.post(*batch) == [[], [], ["record.identity"]]
+    assert school.refusals(*batch) == [[], [], ["record.identity"]]
     school.check_rows()
 
 
-def test_what_a_batch_took_before_a_body_came_back_still_counts(school: School) -> None:
-    """The pupils are read anew after it: with what was taken and not yet written, and with what came back."""
+def test_what_a_batch_took_before_a_body_came_back_still_counts(school: SummarySchool) -> None:
     enrol(school, "anna", "boris")
     give_key(school, "boris")
     declined = school.entry([("declined", "boris", 0)])
-    assert school.post(declined) == [[]]
+    assert school.refusals(declined) == [[]]
     _forget(school, declined)
     batch = [school.entry([("physics", "anna", 0), ("math", "boris", 0)]), declined]
     late = school.entry([("physics", "anna", 1), ("physics", "boris", 0)])
-    assert school.post(*batch, late) == [[], [], ["record.declined", "record.identity"]]
+    assert school.refusals(*batch, late) == [[], [], ["record.declined", "record.identity"]]
 
 
-def test_the_first_record_of_a_batch_changes_what_the_next_may(school: School) -> None:
-    """Consent withdrawn, told, enrolled: within one commit, in one entry and in two."""
+def test_the_first_record_of_a_batch_changes_what_the_next_may(school: SummarySchool) -> None:
     enrol(school, "anna")
     give_key(school, "anna")
-    assert school.post(school.entry([("consent", "anna", 0)])) == [[]]
+    assert school.refusals(school.entry([("consent", "anna", 0)])) == [[]]
     batch = [
         ("clerk", school.entry([("consent withdrawn", "anna", 0)])),
         ("clerk", school.entry([("by consent", "anna", 0)])),
@@ -373,38 +371,36 @@ def test_the_first_record_of_a_batch_changes_what_the_next_may(school: School) -
     ]
     expected = school.verdicts(batch)
     assert [bool(one) for one in expected] == [False, True, True, False, True, False, False, True]
-    assert school.post(*(entry for _, entry in batch)) == expected
+    assert school.refusals(*(entry for _, entry in batch)) == expected
     school.check_rows()
 
 
-def test_one_fact_signed_twice_stands_once(school: School) -> None:
-    """Twice in one entry refuses the entry; in two entries of one commit the first is taken."""
+def test_one_fact_signed_twice_stands_once(school: SummarySchool) -> None:
     enrol(school, "anna", "boris")
     twice = school.entry([("math", "anna", 0), ("math", "boris", 0), ("math", "anna", 1)])
     first, second = (
         school.entry([("math", "anna", 2)]),
         school.entry([("math", "boris", 0), ("math", "anna", 3)]),
     )
-    assert school.post(twice, first, second) == [["record.identity"], [], ["record.identity"]]
+    assert school.refusals(twice, first, second) == [["record.identity"], [], ["record.identity"]]
     school.check_rows()
 
 
-def test_a_fact_that_rests_on_a_consent_is_not_taken_again_by_law(school: School) -> None:
-    """What was judged by all that a pupil has counts for the plain record behind it in the same commit."""
+def test_a_fact_that_rests_on_a_consent_is_not_taken_again_by_law(school: SummarySchool) -> None:
     enrol(school, "anna")
     give_key(school, "anna")
-    assert school.post(school.entry([("consent", "anna", 0)])) == [[]]
+    assert school.refusals(school.entry([("consent", "anna", 0)])) == [[]]
     plain = school.agency.entry([mark("anna", "art", number=99)], number=99)
-    assert school.post(school.entry([("by consent", "anna", 0)]), plain) == [[], ["record.identity"]]
+    assert school.refusals(school.entry([("by consent", "anna", 0)]), plain) == [[], ["record.identity"]]
 
 
-def test_a_summary_goes_with_the_record_that_it_followed_from(school: School) -> None:
-    """Neither the file nor an older copy of the log's database tells the day of an erased enrolment."""
+def test_a_summary_goes_with_the_record_that_it_followed_from(school: SummarySchool) -> None:
+    """No file may tell the day of an erased enrolment."""
     enrol(school, "anna")
     early = record("enrolment", number=77, period="2023/2024", date="2024-08-31")
-    assert school.post(school.agency.entry([early], number=77)) == [[]]
+    assert school.refusals(school.agency.entry([early], number=77)) == [[]]
     tag = school.keys.subject_tag(early.subject)
-    database = school.door.node._database
+    database = school.node._database
     before = database.row("SELECT data_key, sealed FROM summaries WHERE subject = ?", (tag,))
     assert before is not None and b"2024-08-31" in school.bodies.summaries.read([tag]).get(tag, b"")
     school.bodies.erase([early.hash])
@@ -415,47 +411,46 @@ def test_a_summary_goes_with_the_record_that_it_followed_from(school: School) ->
     assert school.fold(early.subject).first_enrolled == "2024-09-01"
 
 
-def test_no_summary_is_left_under_a_key_that_outlives_the_record(school: School) -> None:
-    """One given up because a body came back is blanked with the next, so that no older copy opens it."""
+def test_no_summary_is_left_under_a_key_that_outlives_the_record(school: SummarySchool) -> None:
+    """A summary that was given up is blanked with the next erasure, so that no older copy opens it."""
     enrol(school, "anna")
     entry = school.entry([("school-1", "anna", 1)])
-    assert school.post(entry) == [[]]
+    assert school.refusals(entry) == [[]]
     record_hash = entry.private.records[0].hash  # type: ignore[union-attr]
-    database = school.door.node._database
+    database = school.node._database
     rows = database.rows("SELECT data_key FROM summaries")
     with database.transaction():
         database.write(
             "UPDATE record SET data_key = NULL, sealed = NULL WHERE record_hash = ?", (record_hash,)
         )
-    assert school.post(entry) == [[]]
+    assert school.refusals(entry) == [[]]
     school.bodies.erase([record_hash])
     assert not [number for (number,) in rows if isinstance(school.keys.key(number), bytes)]
 
 
-def test_a_summary_made_under_other_eras_is_not_believed(school: School) -> None:
-    """What an entry of an earlier era says may have changed by the opening, or by a branch that came late."""
+def test_a_summary_made_under_other_eras_is_not_believed(school: SummarySchool) -> None:
+    """An opening or a late branch may change what an entry of an earlier era means."""
     enrol(school, "anna")
     give_key(school, "anna")
-    assert school.post(school.entry([("declined", "anna", 0)])) == [[]]
+    assert school.refusals(school.entry([("declined", "anna", 0)])) == [[]]
     subject = portfolio_of("anna")
     false = SUMMARY_FORM + subject + format_summary(replace(school.fold(subject).summary, is_declined=False))
-    with school.door.node._database.transaction():
+    with school.node._database.transaction():
         rows = {school.keys.subject_tag(subject): false}
         school.bodies.summaries.put(rows, frozenset(), iter(school.keys.new_keys(1)))
-    assert school.post(school.entry([("math", "anna", 0)])) == [[]]
+    assert school.refusals(school.entry([("math", "anna", 0)])) == [[]]
     school.begin_era()
-    assert school.post(school.entry([("physics", "anna", 0)])) == [["record.declined"]]
+    assert school.refusals(school.entry([("physics", "anna", 0)])) == [["record.declined"]]
     school.check_rows()
 
 
-def test_what_was_held_of_earlier_eras_marks_the_summaries(school: School) -> None:
-    """Another branch of an earlier era, and each leaf that it grows by, is another mark."""
+def test_each_change_of_an_earlier_era_changes_the_mark_of_the_summaries(school: SummarySchool) -> None:
     enrol(school, "anna")
     school.begin_era()
-    moved, store, first = school.door.node.sequencer.moved, school.door.node.store, "test/district/1"
+    moved, store, first = school.node.sequencer.moved, school.node.store, "test/district/1"
     assert moved is not None
     marks = [moved.mark()]
-    with school.door.node._database.transaction():
+    with school.node._database.transaction():
         store.open_branch(first, "late", start=2)
         marks.append(moved.mark())
         leaf = store.leaf(first, 2)
@@ -464,19 +459,19 @@ def test_what_was_held_of_earlier_eras_marks_the_summaries(school: School) -> No
     assert len(set(marks)) == 3
 
 
-def test_an_entry_of_another_branch_changes_by_what_the_next_is_judged(school: School) -> None:
-    """It comes into the log without being judged: the summary from before it is given up."""
+def test_an_entry_of_another_branch_changes_by_what_the_next_is_judged(school: SummarySchool) -> None:
+    """The entry comes into the log without being judged, so the earlier summary is given up."""
     enrol(school, "anna")
     give_key(school, "anna")
     school.begin_era()
     owed = school.entry([("declined", "anna", 0)])
     assert owed.private is not None
-    record_schema, entry_id = school.door.node.sequencer.record_schema, owed.entry.header.entry_id
-    with school.door.node._database.transaction():
+    record_schema, entry_id = school.node.sequencer.record_schema, owed.entry.header.entry_id
+    with school.node._database.transaction():
         school.bodies.put(
             [school.admission._stored(owed.private, entry_id, record_schema, Place(1, 1 << 36))]
         )
-    assert school.post(school.entry([("math", "anna", 0)])) == [[]]
-    assert school.post(owed) == [[]]
-    assert school.post(school.entry([("physics", "anna", 0)])) == [["record.declined"]]
+    assert school.refusals(school.entry([("math", "anna", 0)])) == [[]]
+    assert school.refusals(owed) == [[]]
+    assert school.refusals(school.entry([("physics", "anna", 0)])) == [["record.declined"]]
     school.check_rows()

@@ -1,4 +1,4 @@
-"""Stored records: much shorter than they were signed, and the same bytes again when they are read."""
+"""Stored records are much shorter than signed records, and come back as the same bytes."""
 
 from __future__ import annotations
 
@@ -19,13 +19,11 @@ PARTS = st.lists(PIECES, max_size=12).map(b"".join)
 
 @given(records=st.lists(st.tuples(PARTS, PARTS), max_size=4), filling=st.integers(0, 32))
 def test_any_bytes_come_back(records: list[tuple[bytes, bytes]], filling: int) -> None:
-    """Marks, what repeats and halves of it side by side, however far the row was filled up."""
     stored = [lengthen(one + bytes(filling)) for one in shorten_each(records)]
     assert stored == [owner + shown + bytes(filling) for owner, shown in records]
 
 
 def test_the_parts_of_records_come_back_and_take_much_less() -> None:
-    """Names go, values stay: a mark shrinks by a third at least."""
     for record in (*records_of("anna"), mark("anna")):
         parts = record.owner_part + record.shown_part
         [stored] = shorten_each([(record.owner_part, record.shown_part)])
@@ -34,6 +32,6 @@ def test_the_parts_of_records_come_back_and_take_much_less() -> None:
 
 
 def test_a_number_on_disk_means_the_same_for_ever() -> None:
-    """More is added at the end only: a body stored by an older version opens as it was."""
+    """New abbreviations are only added at the end, so that bodies of older versions still open."""
     assert lengthen(b"\xc1\x01\xc1\xff") == b"\xa7subject\xc4\x10\xc1"
     assert lengthen(b"\xc1\x0c\xc1\x10") == b"\xa92025/2026\xa92029/2030"

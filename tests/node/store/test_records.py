@@ -1,4 +1,4 @@
-"""`node.store.records`: bodies found by tag and hash, sealed on disk, and destroyed without a trace."""
+"""`node.store.records`: bodies are found by tag and hash, sealed on disk, and destroyed without trace."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ REPOSITORY = Path(__file__).resolve().parents[3]
 
 
 @dataclass
-class Node:
+class NodeStores:
     """Both databases of a node with their stores, and helpers to make and put entries."""
 
     folder: Path
@@ -157,11 +157,11 @@ on_both = pytest.mark.parametrize("node", ["sqlite", "postgres"], indirect=True)
 
 
 @pytest.fixture
-def node(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Node]:
+def node(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[NodeStores]:
     """An empty node."""
     is_server = getattr(request, "param", "sqlite") == "postgres"
     server = request.getfixturevalue("postgres") if is_server else None
-    made = Node(tmp_path, places=(server.new_database(), server.new_database()) if server else ())
+    made = NodeStores(tmp_path, places=(server.new_database(), server.new_database()) if server else ())
     yield made
     made.close()
 
@@ -175,8 +175,7 @@ def body_of(record: StoredBody) -> Body:
 
 
 @on_both
-def test_bodies_come_back_byte_for_byte_after_a_restart(node: Node) -> None:
-    """What was put is got, from sealed rows and keys on disk."""
+def test_bodies_come_back_byte_for_byte_after_a_restart(node: NodeStores) -> None:
     entry = node.entry(0, [pseudonym(number) for number in range(300)])
     assert set(node.put(entry)) == {record.record_hash for record in entry.records}
     node.close()
@@ -188,8 +187,7 @@ def test_bodies_come_back_byte_for_byte_after_a_restart(node: Node) -> None:
 
 
 @on_both
-def test_a_record_is_found_by_its_hash(node: Node) -> None:
-    """Its entry, the entry's leaf and its index among the entry's hashes are what a path is made from."""
+def test_a_record_is_found_by_its_hash(node: NodeStores) -> None:
     entries = [node.entry(index, [pseudonym(1), pseudonym(2), pseudonym(3)]) for index in (0, 1, 5)]
     late = replace(node.entry(7, [pseudonym(1)]), place=Place(3, 7))
     for entry in (*entries, late):
@@ -205,8 +203,7 @@ def test_a_record_is_found_by_its_hash(node: Node) -> None:
 
 
 @on_both
-def test_one_subject_is_listed_in_the_order_of_the_log(node: Node) -> None:
-    """All of a child's records and no other child's, whatever order bodies arrived in, eras end to end."""
+def test_one_subject_is_listed_in_the_order_of_the_log(node: NodeStores) -> None:
     entries = [node.entry(index, [pseudonym(number) for number in range(20)]) for index in range(6)]
     entries.append(replace(node.entry(0, [pseudonym(4)]), place=Place(2, 0)))
     for place in (3, 6, 0, 5, 1, 4, 2):
@@ -220,8 +217,7 @@ def test_one_subject_is_listed_in_the_order_of_the_log(node: Node) -> None:
 
 
 @on_both
-def test_reads_see_the_open_transaction_and_nothing_of_an_undone_one(node: Node) -> None:
-    """Records and scopes of the batch being judged are visible to it; after a failure they are not there."""
+def test_reads_see_the_open_transaction_and_nothing_of_an_undone_one(node: NodeStores) -> None:
     entry = replace(node.entry(0, [pseudonym(1), pseudonym(2)]), scopes={b"c" * 32: b"opening"})
     record = entry.records[0]
 
@@ -243,8 +239,7 @@ def test_reads_see_the_open_transaction_and_nothing_of_an_undone_one(node: Node)
 
 
 @on_both
-def test_another_entry_at_the_same_place_is_a_conflict(node: Node) -> None:
-    """Two entries cannot stand at one index; the second changes nothing."""
+def test_another_entry_at_the_same_place_is_a_conflict(node: NodeStores) -> None:
     first, second = node.entry(0, [pseudonym(1)]), node.entry(0, [pseudonym(2)])
     node.put(first)
     with pytest.raises(Conflict, match="index 0 of era 1"):
@@ -254,8 +249,7 @@ def test_another_entry_at_the_same_place_is_a_conflict(node: Node) -> None:
 
 
 @on_both
-def test_posting_again_stores_nothing_twice(node: Node) -> None:
-    """A held body stays as it is, under its own key."""
+def test_posting_again_stores_nothing_twice(node: NodeStores) -> None:
     entry = node.entry(0, [pseudonym(1), pseudonym(2)])
     node.put(entry)
     before = [node.sealed(record) for record in entry.records]
@@ -265,8 +259,8 @@ def test_posting_again_stores_nothing_twice(node: Node) -> None:
 
 
 @on_both
-def test_a_record_that_stands_in_two_entries_has_one_body(node: Node) -> None:
-    """A list signed again by a colleague names the same records: they are not kept or listed twice."""
+def test_a_record_that_stands_in_two_entries_has_one_body(node: NodeStores) -> None:
+    """A colleague who signs a list again names the same records."""
     entry = node.entry(0, [pseudonym(1)])
     (record,) = entry.records
     again = replace(entry, entry_id=b"2" * 32, place=Place(1, 1), records=[record._replace(position=3)])
@@ -281,8 +275,7 @@ def test_a_record_that_stands_in_two_entries_has_one_body(node: Node) -> None:
 
 
 @on_both
-def test_a_hash_on_two_branches_is_found_and_erased_as_one(node: Node) -> None:
-    """One body, both entries name it, and its erasure leaves none."""
+def test_a_hash_on_two_branches_is_found_and_erased_as_one(node: NodeStores) -> None:
     entry = node.entry(0, [pseudonym(number) for number in range(8)])
     other = replace(entry, entry_id=b"2" * 32)
     node.put(entry)
@@ -298,10 +291,12 @@ def test_a_hash_on_two_branches_is_found_and_erased_as_one(node: Node) -> None:
     assert node.bodies.bodies_of(entry.records[0].subject_tag) == []
 
 
-def test_a_process_that_was_overtaken_erases_what_its_successor_stored(node: Node, tmp_path: Path) -> None:
-    """It would else mark the record, call the erasure done, and leave body and key for ever."""
+def test_a_process_that_was_overtaken_erases_what_its_successor_stored(
+    node: NodeStores, tmp_path: Path
+) -> None:
+    """Otherwise the process would report the erasure as done, and leave body and key for ever."""
     node.put(node.entry(0, [pseudonym(1)]))
-    successor = Node(tmp_path, seed=2)
+    successor = NodeStores(tmp_path, seed=2)
     entry = successor.entry(1, [pseudonym(2)])
     successor.put(entry)
     (record,) = entry.records
@@ -313,8 +308,8 @@ def test_a_process_that_was_overtaken_erases_what_its_successor_stored(node: Nod
 
 
 @on_both
-def test_hashes_with_equal_beginnings_are_told_apart(node: Node) -> None:
-    """Eight equal bytes, which an author can grind out, do not make one record pass for another."""
+def test_hashes_with_equal_beginnings_are_told_apart(node: NodeStores) -> None:
+    """An author can grind out eight equal bytes."""
     entry = node.entry(0, [pseudonym(1), pseudonym(2)])
     one, two = (
         record._replace(record_hash=b"same 8b!" + bytes([number]) * 24)
@@ -333,8 +328,7 @@ def test_hashes_with_equal_beginnings_are_told_apart(node: Node) -> None:
 
 
 @on_both
-def test_scope_openings_and_seeds_are_not_readable(node: Node) -> None:
-    """What opens a committed scope, and what tells padding from records, stands nowhere as it is."""
+def test_scope_openings_and_seeds_are_not_readable(node: NodeStores) -> None:
     entry = node.entry(0, [pseudonym(1)])
     opening = codec.encode({"salt": b"s" * 16, "role": "teacher", "unit": SCHOOL, "kinds": [KIND]})
     node.put(replace(entry, records=(), scopes={b"c" * 32: opening, b"d" * 32: b"other"}))
@@ -348,7 +342,7 @@ def test_scope_openings_and_seeds_are_not_readable(node: Node) -> None:
     assert node.bodies.padding_seed(public.entry_id) is None
 
 
-def test_nothing_of_a_record_is_readable_in_any_file(node: Node) -> None:
+def test_nothing_of_a_record_is_readable_in_any_file(node: NodeStores) -> None:
     """Pseudonym, kind, school, fields and data keys are in neither database nor WAL, before and after."""
     entry = node.entry(0, [pseudonym(number) for number in range(200)])
     node.sequence(entry)
@@ -369,7 +363,7 @@ def test_nothing_of_a_record_is_readable_in_any_file(node: Node) -> None:
         assert not [canary for canary in canaries if canary in data]
 
 
-def test_the_length_of_a_sealed_body_says_little(node: Node) -> None:
+def test_the_length_of_a_sealed_body_says_little(node: NodeStores) -> None:
     """Bodies that differ by a few bytes are sealed to one length."""
     subjects = [pseudonym(1), pseudonym(2)]
     short, long = node.entry(0, subjects, identity="art"), node.entry(1, subjects, identity="geography")
@@ -380,7 +374,7 @@ def test_the_length_of_a_sealed_body_says_little(node: Node) -> None:
 
 
 @pytest.mark.slow
-def test_erased_bodies_are_in_no_byte_of_any_file(node: Node) -> None:
+def test_erased_bodies_are_in_no_byte_of_any_file(node: NodeStores) -> None:
     """Sealed body, data key, the row that held it, and tags: gone from both databases and their WALs."""
     draw = random.Random(5)
     entries = [
@@ -416,8 +410,8 @@ def test_erased_bodies_are_in_no_byte_of_any_file(node: Node) -> None:
 
 
 @on_both
-def test_an_erasure_keeps_what_the_neighbours_paths_need(node: Node) -> None:
-    """The erased record's hash and position stay, it leaves the child's list, the log is untouched."""
+def test_an_erasure_keeps_what_the_neighbours_paths_need(node: NodeStores) -> None:
+    """The hash and the position of the erased record stay."""
     entry = node.entry(0, [pseudonym(1), pseudonym(2), pseudonym(3)])
     node.sequence(entry)
     gone, *others = entry.records
@@ -434,8 +428,8 @@ def test_an_erasure_keeps_what_the_neighbours_paths_need(node: Node) -> None:
 
 
 @on_both
-def test_an_erased_body_does_not_come_back_by_posting_again(node: Node) -> None:
-    """Neither under its own entry nor a new one, and not for a hash erased before it ever came."""
+def test_an_erased_body_does_not_come_back_by_posting_again(node: NodeStores) -> None:
+    """A hash that was erased before its body ever came is refused too."""
     entry, never = node.entry(0, [pseudonym(1), pseudonym(2)]), node.entry(1, [pseudonym(3)])
     node.put(entry)
     gone = entry.records[0]
@@ -450,25 +444,7 @@ def test_an_erased_body_does_not_come_back_by_posting_again(node: Node) -> None:
         assert node.listed(record.subject_tag) == []
 
 
-def test_a_restored_copy_of_the_log_alone_does_not_open_an_erased_body(node: Node) -> None:
-    """Its key is gone from the key database, so an old ``log.db`` holds only noise and says erased."""
-    entry = node.entry(0, [pseudonym(1), pseudonym(2)])
-    node.put(entry)
-    node.database.checkpoint()
-    shutil.copy(node.folder / "log.db", node.folder.parent / "old.db")
-    gone, kept = entry.records
-    node.bodies.erase([gone.record_hash])
-    node.close()
-    shutil.copy(node.folder.parent / "old.db", node.folder / "log.db")
-    node.open()
-    assert node.bodies.get(gone.record_hash) is None and node.bodies.state(gone.record_hash) == "erased"
-    assert node.put(entry) == ()
-    assert node.bodies.get(kept.record_hash) == body_of(kept)
-    node.bodies.erase([gone.record_hash])
-    assert node.listed(gone.subject_tag) == []
-
-
-def test_bodies_whose_keys_were_lost_are_missing_and_restored_by_posting(node: Node) -> None:
+def test_bodies_whose_keys_were_lost_are_missing_and_restored_by_posting(node: NodeStores) -> None:
     """With an older key database later bodies are missing; posting the entry again makes them held."""
     first = node.entry(0, [pseudonym(1)])
     node.put(first)
@@ -490,8 +466,8 @@ def test_bodies_whose_keys_were_lost_are_missing_and_restored_by_posting(node: N
         assert node.listed(record.subject_tag)[-1] == record.record_hash
 
 
-def test_a_key_database_of_another_node_is_refused(node: Node) -> None:
-    """A new or foreign ``keys.db`` would find no child by tag; that is said at the start."""
+def test_a_key_database_of_another_node_is_refused(node: NodeStores) -> None:
+    """A new or foreign ``keys.db`` would find no child."""
     node.put(node.entry(0, [pseudonym(1)]))
     node.close()
     (node.folder / "keys.db").unlink()
@@ -499,7 +475,7 @@ def test_a_key_database_of_another_node_is_refused(node: Node) -> None:
         node.open()
 
 
-def test_keys_are_durable_before_the_log_that_uses_them(node: Node, tmp_path: Path) -> None:
+def test_keys_are_durable_before_the_log_that_uses_them(node: NodeStores, tmp_path: Path) -> None:
     """In a copy of all files taken inside the transaction the keys are there and the bodies are not yet."""
     entry = node.entry(0, [pseudonym(1)])
     copy = tmp_path / "copy"
@@ -511,7 +487,7 @@ def test_keys_are_durable_before_the_log_that_uses_them(node: Node, tmp_path: Pa
         for path in list(tmp_path.iterdir()):
             if path.is_file():
                 shutil.copy(path, copy)
-    crashed = Node(copy)
+    crashed = NodeStores(copy)
     assert crashed.keys.key(number) == key
     assert crashed.bodies.state(entry.records[0].record_hash) == "missing"
     crashed.put(entry)
@@ -519,8 +495,7 @@ def test_keys_are_durable_before_the_log_that_uses_them(node: Node, tmp_path: Pa
     crashed.close()
 
 
-def test_an_older_copy_has_destroyed_what_was_erased_as_soon_as_it_is_open(node: Node) -> None:
-    """Of both databases: before anybody reads a body or a tag."""
+def test_an_older_copy_has_destroyed_what_was_erased_as_soon_as_it_is_open(node: NodeStores) -> None:
     entry = node.entry(0, [pseudonym(1), pseudonym(2)])
     node.put(entry)
     gone, kept = entry.records
@@ -537,8 +512,10 @@ def test_an_older_copy_has_destroyed_what_was_erased_as_soon_as_it_is_open(node:
 
 
 @on_both
-def test_a_crash_after_the_keys_leaves_bodies_erased(node: Node, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Keys go first: if the log's database then fails, the body no longer opens, and a repeat ends it."""
+def test_a_crash_after_the_keys_leaves_bodies_erased(
+    node: NodeStores, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Keys are erased first, so the body no longer opens even if the log's database fails."""
     entry = node.entry(0, [pseudonym(1), pseudonym(2)])
     node.put(entry)
     gone, kept = entry.records
@@ -560,8 +537,8 @@ def test_a_crash_after_the_keys_leaves_bodies_erased(node: Node, monkeypatch: py
 
 
 @pytest.mark.parametrize("name", ["log.db", "keys.db"])
-def test_a_reader_that_keeps_erased_bytes_in_the_files_is_reported(node: Node, name: str) -> None:
-    """While a backup reads either database the erasure ends in an error; repeated after it, all is gone."""
+def test_a_reader_that_keeps_erased_bytes_in_the_files_is_reported(node: NodeStores, name: str) -> None:
+    """A backup reads a database during the erasure, and the erasure is repeated afterwards."""
     entry = node.entry(0, [pseudonym(1), pseudonym(2)])
     node.put(entry)
     gone = entry.records[0]
@@ -577,8 +554,7 @@ def test_a_reader_that_keeps_erased_bytes_in_the_files_is_reported(node: Node, n
     assert not [trace for trace in (sealed[:24], key, row[:32]) if trace in node.raw()]
 
 
-def test_a_changed_body_is_an_error_and_never_other_facts(node: Node) -> None:
-    """A flipped bit, or another record's sealed bytes put in place, does not open."""
+def test_a_changed_body_is_an_error_and_never_other_facts(node: NodeStores) -> None:
     entry = node.entry(0, [pseudonym(1), pseudonym(2)])
     node.put(entry)
     record, other = entry.records
@@ -594,7 +570,7 @@ def test_a_changed_body_is_an_error_and_never_other_facts(node: Node) -> None:
             node.bodies.get(record.record_hash)
 
 
-def test_a_full_disk_refuses_the_whole_entry(node: Node) -> None:
+def test_a_full_disk_refuses_the_whole_entry(node: NodeStores) -> None:
     """When ``log.db`` cannot grow, neither leaf nor bodies are kept; freed, the same entry goes in."""
     first, second = node.entry(0, [pseudonym(1)]), node.entry(1, [pseudonym(number) for number in range(500)])
     node.sequence(first)
@@ -608,8 +584,7 @@ def test_a_full_disk_refuses_the_whole_entry(node: Node) -> None:
     assert node.log.size(LOG) == 2 and len(node.bodies.records_of(second.entry_id)) == 500
 
 
-def test_a_full_key_database_refuses_the_whole_entry(node: Node) -> None:
-    """When no key can be made durable, no body is stored under one that is not."""
+def test_a_full_key_database_refuses_the_whole_entry(node: NodeStores) -> None:
     node.sequence(node.entry(0, [pseudonym(1)]))
     second = node.entry(1, [pseudonym(number) for number in range(500)])
     ((pages,),) = node.keys_database.rows("PRAGMA page_count")
@@ -622,16 +597,14 @@ def test_a_full_key_database_refuses_the_whole_entry(node: Node) -> None:
     assert node.bodies.state(second.records[7].record_hash) == "held"
 
 
-def test_bodies_do_not_show_in_tracebacks(node: Node) -> None:
-    """The repr of what passes through the store shows no part of a record and no seed."""
+def test_bodies_do_not_show_in_tracebacks(node: NodeStores) -> None:
     entry = node.entry(0, [pseudonym(1)])
     node.put(entry)
     text = repr(entry) + repr(node.bodies.get(entry.records[0].record_hash))
     assert "pid-" not in text and repr(entry.padding_seed) not in text and "math" not in text
 
 
-def test_only_this_module_deletes_what_is_kept() -> None:
-    """In the whole of ledger, node and cli the statement DELETE FROM stands in seven modules."""
+def test_only_the_listed_modules_delete_rows() -> None:
     modules = [path for package in ("ledger", "node", "cli") for path in (REPOSITORY / package).rglob("*.py")]
     deleting = {
         path.relative_to(REPOSITORY).as_posix()

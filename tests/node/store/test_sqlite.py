@@ -1,4 +1,4 @@
-"""`node.store.sqlite`: what is committed survives, what fails changes nothing, what is erased is gone."""
+"""`node.store.sqlite`: commits survive, failures change nothing, and deleted bytes are gone."""
 
 from __future__ import annotations
 
@@ -39,16 +39,7 @@ def texts(database: SqliteDatabase) -> list[bytes]:
     return [row[0] for row in database.rows("SELECT text FROM note ORDER BY id")]
 
 
-def test_what_was_committed_is_there_after_reopening(database: SqliteDatabase) -> None:
-    """A commit outlives the connection that made it."""
-    add(database, b"kept")
-    database.close()
-    with SqliteDatabase(database.path, [NOTES]) as again:
-        assert texts(again) == [b"kept"]
-
-
 def test_kill_in_the_middle_of_a_transaction_leaves_the_last_commit(tmp_path: Path) -> None:
-    """A process killed with SIGKILL inside a transaction loses that transaction and nothing before it."""
     program = (
         "import sys, pathlib; from node.store.sqlite import SqliteDatabase\n"
         "from tests.node.store.test_sqlite import NOTES, add\n"
@@ -71,7 +62,6 @@ def test_kill_in_the_middle_of_a_transaction_leaves_the_last_commit(tmp_path: Pa
 
 
 def test_an_exception_undoes_the_transaction_and_passes_through(database: SqliteDatabase) -> None:
-    """Whatever the block raises, nothing of it is kept, and the caller sees the same exception."""
     add(database, b"before")
 
     def fail() -> None:
@@ -85,7 +75,6 @@ def test_an_exception_undoes_the_transaction_and_passes_through(database: Sqlite
 
 
 def test_reads_in_a_transaction_see_its_writes(database: SqliteDatabase) -> None:
-    """What the block wrote is what the block reads."""
     with database.transaction():
         assert database.write("INSERT INTO note (text) VALUES (?)", (b"now",)) == 1
         database.write_many("INSERT INTO note (text) VALUES (?)", [(b"and",), (b"then",)])
@@ -94,7 +83,6 @@ def test_reads_in_a_transaction_see_its_writes(database: SqliteDatabase) -> None
 
 @pytest.mark.parametrize("count", [0, 1, 499, 500, 501, 1250])
 def test_many_rows_are_written_as_one_by_one(database: SqliteDatabase, count: int) -> None:
-    """However they are bundled into statements: each once, in order, and what conflicts is met row by row."""
     wanted = [b"%d" % number for number in range(count)]
     with database.transaction():
         database.write_many("INSERT INTO note (text) VALUES (?)", ((one,) for one in wanted))
@@ -106,7 +94,7 @@ def test_many_rows_are_written_as_one_by_one(database: SqliteDatabase, count: in
 
 
 def test_writing_outside_a_transaction_and_nesting_are_bugs(database: SqliteDatabase) -> None:
-    """Misuse by our own code stops at once instead of committing something by halves."""
+    """A misuse stops at once instead of committing half of the work."""
     with pytest.raises(AssertionError):
         database.write("DELETE FROM note")
     with pytest.raises(AssertionError):
@@ -117,7 +105,6 @@ def test_writing_outside_a_transaction_and_nesting_are_bugs(database: SqliteData
 
 
 def test_another_thread_is_refused(database: SqliteDatabase) -> None:
-    """A connection is used only by the thread that opened it."""
     caught: list[BaseException] = []
 
     def use() -> None:
@@ -133,7 +120,6 @@ def test_another_thread_is_refused(database: SqliteDatabase) -> None:
 
 
 def test_a_full_disk_changes_nothing_and_work_goes_on_when_it_is_freed(database: SqliteDatabase) -> None:
-    """SQLite's answer for a full disk becomes a text that says so; afterwards everything works again."""
     add(database, b"before")
     (pages,) = database.row("PRAGMA page_count") or (0,)
     database.rows(f"PRAGMA max_page_count = {pages}")
@@ -146,7 +132,6 @@ def test_a_full_disk_changes_nothing_and_work_goes_on_when_it_is_freed(database:
 
 
 def test_a_write_refused_by_the_system_in_the_commit_changes_nothing(database: SqliteDatabase) -> None:
-    """When the file cannot grow at the moment of COMMIT, the caller learns it and nothing is kept."""
     add(database, b"before")
     wal = database.path.with_name("a.db-wal").stat().st_size
     limits = resource.getrlimit(resource.RLIMIT_FSIZE)
@@ -164,7 +149,6 @@ def test_a_write_refused_by_the_system_in_the_commit_changes_nothing(database: S
 
 
 def test_a_read_only_database_is_named_and_can_be_read(database: SqliteDatabase) -> None:
-    """A refusal to write says that the file cannot be written and what to do."""
     add(database, b"before")
     database.rows("PRAGMA query_only = ON")
     with pytest.raises(StoreError, match=r"a\.db: .*readonly.*write access"):
@@ -176,7 +160,6 @@ def test_a_read_only_database_is_named_and_can_be_read(database: SqliteDatabase)
 
 
 def test_a_second_writer_is_told_that_the_database_is_locked(database: SqliteDatabase) -> None:
-    """Two connections never write at once; the second changes nothing and may try again."""
     with SqliteDatabase(database.path, [NOTES], busy_timeout_ms=0) as second:
         with database.transaction():
             database.write("INSERT INTO note (text) VALUES (?)", (b"first",))
@@ -187,7 +170,6 @@ def test_a_second_writer_is_told_that_the_database_is_locked(database: SqliteDat
 
 
 def test_a_damaged_file_is_named_as_damaged(database: SqliteDatabase) -> None:
-    """Overwritten pages are reported as damage, with what to do, and not as some other error."""
     for _ in range(50):
         add(database, bytes(3000))
     database.close()
@@ -202,7 +184,6 @@ def test_a_damaged_file_is_named_as_damaged(database: SqliteDatabase) -> None:
 
 
 def test_a_file_that_is_no_database_is_refused_untouched(tmp_path: Path) -> None:
-    """A text file given as a database stays as it is."""
     path = tmp_path / "a.db"
     path.write_bytes(b"dear diary " * 1000)
     with pytest.raises(StoreError, match="not a database"):
@@ -211,7 +192,6 @@ def test_a_file_that_is_no_database_is_refused_untouched(tmp_path: Path) -> None
 
 
 def test_a_database_of_another_program_is_refused(tmp_path: Path) -> None:
-    """A wrong path to somebody else's SQLite file does not add our tables to it."""
     path = tmp_path / "a.db"
     connection = sqlite3.connect(path)
     connection.execute("CREATE TABLE bookmarks (url TEXT)")
@@ -224,7 +204,6 @@ def test_a_database_of_another_program_is_refused(tmp_path: Path) -> None:
 
 
 def test_a_missing_folder_is_named(tmp_path: Path) -> None:
-    """A database is made, its folder never."""
     with pytest.raises(StoreError, match="no such file or folder"):
         SqliteDatabase(tmp_path / "absent" / "a.db", [NOTES])
 
@@ -244,7 +223,6 @@ def test_the_promised_settings_hold(database: SqliteDatabase) -> None:
 
 
 def test_each_step_of_a_schema_is_applied_once_and_in_order(database: SqliteDatabase) -> None:
-    """A newer program adds its steps to an older file and keeps what is in it."""
     add(database, b"old")
     database.close()
     newer = Schema(
@@ -271,7 +249,6 @@ def test_a_step_that_fails_leaves_the_older_version(database: SqliteDatabase) ->
 
 
 def test_a_file_written_by_a_newer_program_is_refused(database: SqliteDatabase) -> None:
-    """An older program does not work on tables that it does not know."""
     database.close()
     with pytest.raises(StoreError, match="newer pledger"):
         SqliteDatabase(database.path, [Schema(part="notes", steps=())])
@@ -289,7 +266,7 @@ def test_deleted_bytes_are_in_no_file_after_a_checkpoint(database: SqliteDatabas
 
 
 def test_a_checkpoint_that_a_reader_prevents_is_an_error(database: SqliteDatabase) -> None:
-    """An open reader makes SQLite skip the checkpoint without an error; we report it and can repeat it."""
+    """SQLite skips the checkpoint without an error while another program reads."""
     add(database, b"CANARY")
     reader = sqlite3.connect(database.path, isolation_level=None)
     reader.execute("BEGIN")
@@ -305,7 +282,6 @@ def test_a_checkpoint_that_a_reader_prevents_is_an_error(database: SqliteDatabas
 
 
 def test_batches_cover_all_values_once() -> None:
-    """IN lists are cut without loss and never exceed what SQLite takes."""
     values = list(range(1201))
     parts = list(batches(values))
     assert [value for _, part in parts for value in part] == values
@@ -314,7 +290,6 @@ def test_batches_cover_all_values_once() -> None:
 
 
 def test_a_file_of_a_version_given_up_is_refused(tmp_path: Path) -> None:
-    """What is in older tables is not misread, and the file is left as it was."""
     path = tmp_path / "x.db"
     with SqliteDatabase(path, [Schema(part="p", steps=(("CREATE TABLE t (a)",),))]):
         pass

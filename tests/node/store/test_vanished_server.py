@@ -1,4 +1,4 @@
-"""`node.store.postgres`, where the machine of the server loses its power: no packet says so."""
+"""`node.store.postgres` when the server's machine loses power, so that no packet reports the loss."""
 
 from __future__ import annotations
 
@@ -53,8 +53,8 @@ def _answers(host: str) -> bool:
     return False
 
 
-def test_it_is_noticed_within_seconds(postgres: Server, network: Network) -> None:
-    """The kernel alone would wait for a quarter of an hour, and so would the machine that stands by."""
+def test_a_vanished_server_is_noticed_within_seconds(postgres: Server, network: Network) -> None:
+    """The kernel alone would wait for a quarter of an hour."""
     found = list[StoreError]()
     address = postgres.new_database().replace("@/", f"@{network.host('server')}/")
     database = open_database(address.replace(f"host={postgres.folder}&", ""), [lease.SCHEMA])

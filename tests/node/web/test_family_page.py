@@ -1,4 +1,4 @@
-"""The family's page and the page of a link as files: size, policy, and what must never stand in them."""
+"""The family's page and the page of a link as files: size, security policy and forbidden contents."""
 
 from __future__ import annotations
 
@@ -34,12 +34,11 @@ def script(path: str) -> str:
 
 
 def test_the_page_is_short(path: str) -> None:
-    """A parent opens it on an old phone, on the way."""
+    """Parents open the page on old phones."""
     assert len(page_at(path)) < 120_000
 
 
 def test_the_page_loads_nothing_and_names_nobody(path: str) -> None:
-    """One file: no node, agency or other address stands in it but an example."""
     page = page_at(path).decode()
     assert set(re.findall(r"https?://([\w.-]+)", page)) <= {"school.example", "www.w3.org"}
     assert set(re.findall(r'(?:src|href)="([^":]*:)', page)) == {"data:"}
@@ -47,7 +46,6 @@ def test_the_page_loads_nothing_and_names_nobody(path: str) -> None:
 
 
 def test_the_policy_allows_this_script_and_this_style_only(path: str) -> None:
-    """Another one, or a handler in an attribute, does not run: from a node or from disk."""
     page, policy = page_at(path).decode(), security_headers(path)["Content-Security-Policy"]
     for tag in ("script", "style"):
         (text,) = re.findall(f"(?s)<{tag}>(.*?)</{tag}>", page)
@@ -62,17 +60,15 @@ def test_the_policy_allows_this_script_and_this_style_only(path: str) -> None:
 
 @pytest.mark.parametrize("word", FORBIDDEN.split())
 def test_the_script_keeps_nothing_and_makes_no_markup(path: str, word: str) -> None:
-    """Answers are set as text, and nothing outlives the tab."""
     assert word not in script(path)
 
 
 def test_each_sentence_stands_between_its_signs() -> None:
-    """The page has them in few texts, with "|" between: none may have one itself."""
+    """The page joins sentences with "|", so no sentence may contain that sign."""
     assert "|" not in (WEB / "words.json").read_text()
 
 
 def test_the_parts_of_the_page_are_packaged() -> None:
-    """Installed from a wheel the page is there too."""
     packaged = tomllib.loads((ROOT / "pyproject.toml").read_text())["tool"]["setuptools"]["package-data"]
     suffixes = {f"*{Path(one).suffix}" for one in WEB.iterdir() if one.is_file()} - {"*.py"}
     assert set(packaged["node.web"]) == suffixes

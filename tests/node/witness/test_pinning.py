@@ -1,4 +1,4 @@
-"""The desk pins the others' cards by itself: soon, never back, and not at anybody's bidding."""
+"""A node pins the other agencies' cards by itself: soon, never backwards, and at a bounded rate."""
 
 from __future__ import annotations
 
@@ -53,7 +53,6 @@ def new_card(made: Ledger, name: str) -> None:
 
 
 def test_founders_are_pinned_at_once_when_all_are_known(founded: Ledger) -> None:
-    """One adopt, not one for each."""
     assert adopt(founded, 0) is None
     founded.mirror_all()
     assert adopt(founded, 0.1) == {"sport": 1, "centre": 1}
@@ -63,8 +62,7 @@ def test_founders_are_pinned_at_once_when_all_are_known(founded: Ledger) -> None
 
 @pytest.mark.slow
 def test_who_comes_late_is_waited_for_until_it_is_quiet(tmp_path: Path) -> None:
-    """Each card that comes meanwhile saves an adopt, which all would fetch and cosign; whoever makes new ones
-    all the time holds up nobody for ever."""
+    """Each card that arrives meanwhile saves an adopt, but new cards cannot delay the adopt for ever."""
     names = ("district", "sport", "centre", "north", "east", "west", "south")
     with ledger(tmp_path, names, pinned=False) as made:
         for second, name in enumerate(names[1:5]):
@@ -87,7 +85,7 @@ def test_who_comes_late_is_waited_for_until_it_is_quiet(tmp_path: Path) -> None:
 
 
 def test_no_adopt_is_written_that_could_certify_nothing(founded: Ledger) -> None:
-    """Of three all must be pinned: an entry for one of them alone would cost everybody work for nothing."""
+    """Of three agencies all must be pinned before anything can be certified."""
     founded.mirror("district", "sport")
     assert adopt(founded, 10) is None and adopt(founded, 10_000) is None
     assert founded.nodes["district"].sequencer.state.size == 1
@@ -96,7 +94,6 @@ def test_no_adopt_is_written_that_could_certify_nothing(founded: Ledger) -> None
 
 
 def test_a_rotated_card_is_pinned(founded: Ledger) -> None:
-    """The newest, by number and hash, as the mirrored log has it."""
     founded.pin_all()
     new_card(founded, "sport")
     founded.mirror_all()
@@ -107,7 +104,7 @@ def test_a_rotated_card_is_pinned(founded: Ledger) -> None:
 
 
 def test_a_card_that_goes_back_is_not_pinned(founded: Ledger) -> None:
-    """A peer that shows an older log, or a node that lost its mirror: the pin stays."""
+    """A peer shows an older log, or the node has lost its copy."""
     founded.pin_all()
     new_card(founded, "sport")
     founded.mirror_all()
@@ -122,7 +119,6 @@ def test_a_card_that_goes_back_is_not_pinned(founded: Ledger) -> None:
 
 
 def test_a_card_not_by_the_root_key_of_the_roster_is_not_pinned(founded: Ledger) -> None:
-    """It would count for nothing."""
     founded.mirror_all()
     own = founded.nodes["district"].sequencer.state
     sport = founded.nodes["district"].mirrors["sport"].state
@@ -135,7 +131,7 @@ def test_a_card_not_by_the_root_key_of_the_roster_is_not_pinned(founded: Ledger)
 
 @pytest.mark.slow
 def test_a_hostile_agency_with_a_card_a_second_makes_few_adopts(founded: Ledger) -> None:
-    """Each would stand in everybody's log for ever: a burst, then one in half a minute with the newest."""
+    """Each adopt would stay in every log for ever."""
     founded.pin_all()
     written = []
     for second in range(60):
@@ -149,7 +145,7 @@ def test_a_hostile_agency_with_a_card_a_second_makes_few_adopts(founded: Ledger)
 
 
 def test_a_refused_adopt_costs_its_turn_and_changes_nothing(founded: Ledger) -> None:
-    """A desk key that is not the card's: told, and not tried at every tick."""
+    """A wrong desk key is not tried again at every tick."""
     founded.mirror_all()
     node = founded.nodes["district"]
     node.pinning._signer = key("not the desk")
@@ -163,7 +159,6 @@ def test_a_refused_adopt_costs_its_turn_and_changes_nothing(founded: Ledger) -> 
 
 
 def test_a_node_that_waits_writes_no_adopt(founded: Ledger) -> None:
-    """It sequences nothing."""
     founded.mirror_all()
     founded.nodes["district"].close()
     founded.nodes["district"] = founded.agencies["district"].node(on_word=False, found=False)
@@ -183,7 +178,7 @@ def roster_after(world: World, agencies: dict[str, bytes], **more: object) -> by
 
 
 def test_the_newest_version_in_hand_is_adopted_with_its_agencies(founded: Ledger) -> None:
-    """A new agency is pinned to nothing until its card is here."""
+    """A new agency has no pin until its card arrives."""
     founded.pin_all()
     node, world = founded.nodes["district"], founded.agencies["district"].world
     second = parse_roster(
@@ -201,7 +196,7 @@ def test_the_newest_version_in_hand_is_adopted_with_its_agencies(founded: Ledger
 
 @pytest.mark.slow
 def test_the_more_founders_there_are_the_longer_one_is_waited_for(tmp_path: Path) -> None:
-    """One card more is one adopt more, which all others fetch and cosign."""
+    """Each further adopt must be fetched and cosigned by all other nodes."""
     names = ("district", *(f"agency-{number}" for number in range(11)))
     with ledger(tmp_path, names, pinned=False) as made:
         for name in names[1:-1]:
@@ -213,8 +208,7 @@ def test_the_more_founders_there_are_the_longer_one_is_waited_for(tmp_path: Path
 
 
 def test_whoever_leaves_before_it_was_pinned_is_pinned_first(founded: Ledger) -> None:
-    """Of three all must cosign the transition into a version that also names somebody new: without a pin the
-    cosignature of whoever left would never count, and the log never be certified again."""
+    """Without a pin the leaving agency's cosignature would never count for the transition."""
     founded.mirror_all()
     node, world = founded.nodes["district"], founded.agencies["district"].world
     agencies = {name: root for name, root in world.roster.agencies.items() if name != "centre"}
@@ -230,7 +224,7 @@ def test_whoever_leaves_before_it_was_pinned_is_pinned_first(founded: Ledger) ->
 
 
 def test_whoever_leaves_with_a_new_key_is_pinned_with_it_first(founded: Ledger) -> None:
-    """Its former key is gone, and the log's entries before the next version may need its cosignature."""
+    """The former key is gone, and the entries before the next version may need the cosignature."""
     founded.pin_all()
     new_card(founded, "centre")
     founded.mirror_all()
@@ -241,7 +235,7 @@ def test_whoever_leaves_with_a_new_key_is_pinned_with_it_first(founded: Ledger) 
 
 
 def test_the_log_of_whoever_leaves_is_waited_for_to_its_end(founded: Ledger) -> None:
-    """A new card may stand there; nobody waits for ever."""
+    """A new card may stand at the end of that log, but the wait is bounded."""
     founded.pin_all()
     new_card(founded, "centre")
     replace_centre(founded, size=founded.nodes["centre"].sequencer.state.size)
@@ -261,7 +255,7 @@ def replace_centre(made: Ledger, size: int = 1) -> None:
 
 
 def test_who_leaves_is_pinned_though_others_are_still_unknown(founded: Ledger) -> None:
-    """Whoever stays is pinned later, under the next version, which waits for a quiet while and no longer."""
+    """The remaining agencies are pinned later, under the next version."""
     founded.mirror("district", "centre")
     replace_centre(founded)
     assert adopt(founded, 0) is None
@@ -271,7 +265,7 @@ def test_who_leaves_is_pinned_though_others_are_still_unknown(founded: Ledger) -
 
 
 def test_whoever_leaves_and_is_not_known_yet_is_waited_for(founded: Ledger) -> None:
-    """Its card comes a moment after the version that replaces it: not adopted before, but one day."""
+    """The card arrives a moment after the version that replaces the agency."""
     founded.mirror("district", "sport")
     replace_centre(founded)
     assert adopt(founded, 0) is None and adopt(founded, GATHER_MAX_S - 1) is None
@@ -282,7 +276,7 @@ def test_whoever_leaves_and_is_not_known_yet_is_waited_for(founded: Ledger) -> N
 
 
 def test_a_version_that_ends_this_agency_is_not_adopted_by_its_desk(founded: Ledger) -> None:
-    """Leaving, or another root key, is for people."""
+    """Only people may decide on leaving or on another root key."""
     founded.pin_all()
     node, world = founded.nodes["district"], founded.agencies["district"].world
     others = {name: mirror.state for name, mirror in node.mirrors.items()}
@@ -298,6 +292,5 @@ def test_a_version_that_ends_this_agency_is_not_adopted_by_its_desk(founded: Led
 
 
 def test_a_log_without_an_opening_pins_nothing(founded: Ledger) -> None:
-    """There is no desk yet."""
     state = open_log(founded.nodes["district"].ledger_id, Origin("test", "district"), {})
     assert wanted_adopt(state, {}, founded.nodes["district"].rosters) is None

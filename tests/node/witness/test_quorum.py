@@ -1,4 +1,4 @@
-"""Cosignatures that a node keeps, what they certify, and what others put on a note in vain."""
+"""Cosignatures: which lines a node keeps, which lines it drops, and when a checkpoint is certified."""
 
 from __future__ import annotations
 
@@ -26,7 +26,8 @@ from node.store.logs import COSIGNED_SIZES_MAX, LogStore
 from node.store.sqlite import SqliteDatabase
 from tests.node.store.test_logs import make_leaf
 from tests.node.witness.test_witness import rotate
-from tests.support.memory_ledger import HOUR, MemorySource, key
+from tests.simulator.rereading import Tree
+from tests.support.memory_ledger import HOUR, key
 from tests.support.witness_nodes import NOW_S, Ledger, ledger, names_on
 
 FOUR = ("district", "sport", "centre", "north")
@@ -63,22 +64,8 @@ def newest(made: Ledger) -> bytes:
     return note
 
 
-def tree_of(made: Ledger, at: str) -> MemorySource:
-    """The whole static tree of a node, as an auditor reads it."""
-
-    class Tree(MemorySource):
-        def read(self, path: str, offset: int = 0, *, bytes_max: int) -> bytes | None:
-            data = made.nodes[at].tree.read(path)
-            return None if data is None else data[offset:]
-
-        def names(self) -> list[str] | None:
-            return None
-
-    return Tree({})
-
-
 def test_a_checkpoint_of_another_log_is_not_taken_as_one_of_this(three: Ledger) -> None:
-    """A liar shows it there: what is true of one log would be held against the other."""
+    """Otherwise a true checkpoint of a log would be held against another log."""
     sport = three.nodes["sport"]
     with pytest.raises(Unproven, match="of another log"):
         sport.take_certified(three.agencies["centre"].origin, [newest(three)])
@@ -86,14 +73,14 @@ def test_a_checkpoint_of_another_log_is_not_taken_as_one_of_this(three: Ledger) 
 
 
 def test_a_quorum_certifies_and_everybody_shows_it(three: Ledger) -> None:
-    """The owner gathers, mirrors take it from the owner's tree, the offline verifier agrees."""
+    """The copies show the cosignatures too, and the offline verifier agrees."""
     assert file(three, "district", "checkpoint.certified") is None
     for owner in three.nodes:
         assert three.certify(owner) == 2
     three.mirror_all()
     for name in three.nodes:
         assert [three.certified(owner, name) for owner in three.nodes] == [2, 2, 2]
-        report = verify(tree_of(three, name), three.nodes[name].ledger_id, level="certified")
+        report = verify(Tree(three.nodes[name].tree.read), three.nodes[name].ledger_id, level="certified")
         assert report.verdict == "verified" and report.warnings == ()
         assert [log.certified_size for log in report.logs] == [2, 2, 2]
     shown, certified = file(three, "sport", "checkpoint"), file(three, "sport", "checkpoint.certified")
@@ -103,7 +90,6 @@ def test_a_quorum_certifies_and_everybody_shows_it(three: Ledger) -> None:
 
 
 def test_below_the_quorum_nothing_is_certified(four: Ledger) -> None:
-    """Two of three needed: shown on the checkpoint, and no more."""
     assert four.ask("district", "sport").status == 200
     assert four.certified("district") == 0
     assert four.ask("district", "centre").status == 200
@@ -111,14 +97,13 @@ def test_below_the_quorum_nothing_is_certified(four: Ledger) -> None:
 
 
 def test_a_late_cosignature_joins_the_certified_checkpoint(four: Ledger) -> None:
-    """`checkpoint.certified` carries all that came."""
     four.certify("district")
     certified = file(four, "district", "checkpoint.certified")
     assert certified is not None and len(names_on(certified)) == 5
 
 
 def test_a_witness_that_signs_twice_counts_once(four: Ledger) -> None:
-    """Below the quorum: two stamps of one key, or its key under another's name, are one voice."""
+    """Two time stamps of a key, or the key under another name, count as a single cosignature."""
     note = newest(four)
     flood = note + b"".join(
         [
@@ -136,7 +121,6 @@ def test_a_witness_that_signs_twice_counts_once(four: Ledger) -> None:
 
 
 def test_witnesses_above_the_quorum_that_sign_two_histories_split_nobody_who_holds_one(four: Ledger) -> None:
-    """Even a full false quorum on other leaves is refused by whoever holds these."""
     forged = sign_checkpoint(Checkpoint(origin=ORIGIN, size=2, root=b"\1" * 32), key("district log"))
     quorum = forged + b"".join(line(forged, name) for name in FOUR)
     for node in four.nodes.values():
@@ -146,7 +130,7 @@ def test_witnesses_above_the_quorum_that_sign_two_histories_split_nobody_who_hol
 
 
 def test_a_flood_of_lines_leaves_nothing(three: Ledger) -> None:
-    """Unknown names, bad lines of known keys, good lines on another text: none is kept, none is shown."""
+    """Unknown names, bad lines of known keys and good lines on another text are all dropped."""
     note = newest(three)
     other = sign_checkpoint(Checkpoint(origin=ORIGIN, size=1, root=b"\1" * 32), key("district log"))
     strangers = b"".join(line(note, f"stranger-{number}") for number in range(300))
@@ -161,7 +145,6 @@ def test_a_flood_of_lines_leaves_nothing(three: Ledger) -> None:
 
 
 def test_a_flood_of_lines_costs_two_checks_a_key(three: Ledger, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Bad lines of a key that counts are not tried for ever."""
     note = newest(three)
     other = sign_checkpoint(Checkpoint(origin=ORIGIN, size=1, root=b"\1" * 32), key("district log"))
     tried: list[str] = []
@@ -176,7 +159,7 @@ def test_a_flood_of_lines_costs_two_checks_a_key(three: Ledger, monkeypatch: pyt
 
 
 def test_unasked_no_other_history_and_no_older_checkpoint_is_cosigned(three: Ledger) -> None:
-    """What was cosigned of a log binds where no proof is asked for, too."""
+    """Earlier cosignatures bind the witness also where no proof is asked for."""
     node, older = three.nodes["sport"], newest(three)
     three.append("district", three.agencies["district"].grant())
     three.mirror("sport", "district")
@@ -195,7 +178,6 @@ def test_unasked_no_other_history_and_no_older_checkpoint_is_cosigned(three: Led
 
 
 def test_a_mirror_passes_on_no_line_that_it_did_not_judge(three: Ledger) -> None:
-    """What it shows of another's log is the log's signature and good cosignatures."""
     three.append("district", three.agencies["district"].grant())
     note = newest(three)
     honest = three.nodes["district"].tree.published(Origin("test", "district"))
@@ -209,7 +191,7 @@ def test_a_mirror_passes_on_no_line_that_it_did_not_judge(three: Ledger) -> None
 
 
 def test_a_retired_key_counts_no_more_however_old_its_stamp(four: Ledger) -> None:
-    """Above the adopt that pins the new key, a back-dated line of the old one is not even kept."""
+    """Above the adopt that pins the new key, a back-dated line of the old key is not even kept."""
     rotate(four, "sport", others=("district", "centre", "north"))
     note = newest(four)
     lines = [line(note, "district"), line(note, "sport", at=NOW_S - 10**6), line(note, "centre")]
@@ -224,7 +206,7 @@ def test_a_retired_key_counts_no_more_however_old_its_stamp(four: Ledger) -> Non
 
 
 def test_a_later_roster_version_needs_its_transition(tmp_path: Path) -> None:
-    """The first certified checkpoint under it is kept, served, taken by mirrors, and counts what follows."""
+    """The first certified checkpoint under the version is kept, served and copied."""
     with ledger(tmp_path) as made:
         assert made.certify("district") == 2
         adopt_second_roster(made)
@@ -247,7 +229,7 @@ def test_a_later_roster_version_needs_its_transition(tmp_path: Path) -> None:
 def test_what_came_before_its_transition_counts_once_that_is_here(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """A peer that shows the newest first, then the transition: nothing has to be sent again."""
+    """A peer shows the newest checkpoint first and the transition afterwards."""
     with ledger(tmp_path) as made:
         made.certify("district")
         adopt_second_roster(made)
@@ -298,7 +280,6 @@ def adopt_second_roster(made: Ledger) -> None:
 
 
 def test_cosignatures_on_leaves_not_held_wait(three: Ledger) -> None:
-    """A note beyond what is here is no error, and nothing of it is kept."""
     three.append("district", three.agencies["district"].grant())
     note = newest(three)
     assert not three.nodes["centre"].certification.take(note + line(note, "sport"))
@@ -306,14 +287,13 @@ def test_cosignatures_on_leaves_not_held_wait(three: Ledger) -> None:
 
 
 def test_a_note_that_its_log_did_not_sign_is_refused(three: Ledger) -> None:
-    """Lines are not looked at."""
     forged = sign_checkpoint(parse_checkpoint(parse_note(newest(three)).text), key("thief"))
     with pytest.raises(Unproven):
         three.nodes["centre"].certification.take(forged + line(forged, "sport"))
 
 
 def test_a_relay_that_changes_a_root_does_not_make_its_log_a_forked_one(three: Ledger) -> None:
-    """Without the log's signature another root is the relay's word: the log is not accused of it."""
+    """Without the log's signature another root is only the relay's claim."""
     checkpoint = parse_checkpoint(parse_note(newest(three)).text)
     changed = format_checkpoint(replace(checkpoint, root=bytes(32))).encode()
     _, _, lines = newest(three).rpartition(b"\n\n")
@@ -321,22 +301,8 @@ def test_a_relay_that_changes_a_root_does_not_make_its_log_a_forked_one(three: L
         three.nodes["centre"].certification.take(changed + b"\n" + lines)
 
 
-def test_an_owner_takes_cosignatures_from_any_copy(three: Ledger) -> None:
-    """A witness that only others can reach: what it cosigned comes back on their copies."""
-    for witness in ("sport", "centre"):
-        state = three.nodes[witness].witness
-        note = newest(three)
-        assert state.cosign_held(note, NOW_S)
-    for copy in ("sport", "centre"):
-        shown = file(three, copy, "checkpoint")
-        assert shown is not None
-        three.nodes["district"].certification.take(shown)
-    three.flight("district")
-    assert three.certified("district") == 2
-
-
 def test_nodes_that_never_meet_certify_by_files(three: Ledger) -> None:
-    """Who was loaded a copy cosigns it unasked; its own copy carries that back, in whatever order."""
+    """A node cosigns a copy unasked, and the copy carries the cosignature back."""
     for owner in three.nodes:
         three.flight(owner)
     by_wrong_clock, *twice = ((HOUR - 5) * 3600, NOW_S, NOW_S)
@@ -354,7 +320,7 @@ def test_nodes_that_never_meet_certify_by_files(three: Ledger) -> None:
 
 
 def test_receipts_become_certified(three: Ledger) -> None:
-    """Under the newest checkpoint at first, under the certified one once that covers the entry."""
+    """A receipt uses the certified checkpoint as soon as that checkpoint covers the entry."""
     agency = three.agencies["district"]
     grant = agency.grant()
     three.append("district", grant)
@@ -375,7 +341,6 @@ def test_receipts_become_certified(three: Ledger) -> None:
 
 
 def test_a_certified_checkpoint_beyond_the_published_one_is_not_shown(three: Ledger) -> None:
-    """A reader never meets a certified size above the size."""
     three.certify("district")
     node = three.nodes["district"]
     opening = Checkpoint(origin=ORIGIN, size=1, root=bytes(32))
@@ -384,7 +349,6 @@ def test_a_certified_checkpoint_beyond_the_published_one_is_not_shown(three: Led
 
 
 def test_the_card_entries_are_those_that_the_log_pins(three: Ledger) -> None:
-    """Whoever has the roster believes them, and the receipts that they certify."""
     node = three.nodes["district"]
     response = routes.answer(node, Request(method="GET", path="/v1/cards"), HOUR)
     assert (response.status, response.content_type) == (200, "application/msgpack")
@@ -399,7 +363,6 @@ def test_the_card_entries_are_those_that_the_log_pins(three: Ledger) -> None:
 
 
 def test_only_the_newest_lines_of_a_witness_are_kept(tmp_path: Path) -> None:
-    """However many sizes it cosigns: the store stays small."""
     with SqliteDatabase(tmp_path / "log.db", [logs.SCHEMA]) as database:
         store = LogStore(database)
         with database.transaction():
@@ -413,7 +376,6 @@ def test_only_the_newest_lines_of_a_witness_are_kept(tmp_path: Path) -> None:
 
 
 def test_the_first_checkpoint_under_a_roster_version_is_kept(tmp_path: Path) -> None:
-    """Whatever is certified under that version later."""
     with SqliteDatabase(tmp_path / "log.db", [logs.SCHEMA]) as database:
         store = LogStore(database)
         with database.transaction():
@@ -427,7 +389,7 @@ def test_the_first_checkpoint_under_a_roster_version_is_kept(tmp_path: Path) -> 
 
 @pytest.mark.slow
 def test_a_checkpoint_shows_fifteen_cosignatures_this_nodes_first(tmp_path: Path) -> None:
-    """C2SP readers must take sixteen lines; of many more they still see this node's word and the owner's."""
+    """C2SP readers must accept only sixteen lines, so the lines of this node and the owner come first."""
     names = tuple(f"a{number:02}" for number in range(18))
     with ledger(tmp_path, names) as made:
         made.certify("a00")

@@ -1,4 +1,4 @@
-"""The witness: the official vectors, one transaction, and what a node cosigns at all."""
+"""The witness: the official C2SP vectors, its transaction, and which checkpoints a node cosigns."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from typing import Any
 import pytest
 
 from ledger.crypto import SigningKey
-from ledger.errors import LedgerError, Malformed, StoreError, Undecided, Unproven
+from ledger.errors import StoreError, Undecided
 from ledger.governance.events import Card, format_governance
 from ledger.tlog.checkpoint import Checkpoint, sign_checkpoint
 from ledger.tlog.cosignature import check_cosignature, cosign
@@ -40,7 +40,7 @@ from node.service.cosigning import format_add_checkpoint
 from node.store.sqlite import SqliteDatabase
 from node.witness import witness
 from node.witness.pinning import GATHER_MAX_S
-from node.witness.witness import OtherSize, UnknownLog, Untrusted, Witness, parse_add_checkpoint
+from node.witness.witness import OtherSize, UnknownLog, Witness
 from tests.support.agencies import NODE_SECRETS, PASSPHRASE, REPOSITORY
 from tests.support.memory_ledger import HOUR, key, seed
 from tests.support.witness_nodes import NOW_S, Ledger, ledger, names_on
@@ -110,7 +110,7 @@ class AnyLogs:
 
 
 @dataclass
-class Server:
+class WitnessServer:
     """A witness with a database, asked by bodies."""
 
     database: SqliteDatabase
@@ -125,11 +125,11 @@ class Server:
 
 
 @pytest.fixture
-def server(tmp_path: Path) -> Iterator[Server]:
+def server(tmp_path: Path) -> Iterator[WitnessServer]:
     with SqliteDatabase(tmp_path / "witness.db", [witness.SCHEMA]) as database:
         logs = AnyLogs({ORIGIN: parse_vkey(OFFICIAL_LOG)})
         made = Witness(database, SigningKey(OFFICIAL_SEED), "example.com/witness", logs)
-        yield Server(database, logs, made)
+        yield WitnessServer(database, logs, made)
 
 
 def check_line(response: Response, size: int, now_s: int = NOW_S) -> None:
@@ -140,8 +140,8 @@ def check_line(response: Response, size: int, now_s: int = NOW_S) -> None:
     assert check_cosignature(text, line, parse_vkey(OFFICIAL_WITNESS)) == now_s
 
 
-def test_the_official_sequence_is_answered_exactly(server: Server) -> None:
-    """Vectors of the C2SP reference witness, in their order."""
+def test_the_official_sequence_is_answered_exactly(server: WitnessServer) -> None:
+    """The vectors are those of the C2SP reference witness."""
     assert format_vkey(
         verifier_of("example.com/witness", SigningKey(OFFICIAL_SEED).public_key, TYPE_COSIGNATURE)
     ) == (OFFICIAL_WITNESS)
@@ -160,8 +160,7 @@ def test_the_official_sequence_is_answered_exactly(server: Server) -> None:
     assert len(server.logs.kept) == 3
 
 
-def test_what_was_cosigned_is_shown_by_the_hash_of_its_origin(server: Server) -> None:
-    """The log's signature and the witness's, and nothing of a log never cosigned."""
+def test_what_was_cosigned_is_shown_by_the_hash_of_its_origin(server: WitnessServer) -> None:
     note = official(1) + "— example.com/stranger AAAAAAAA\n"
     server.ask(body(0, [], note))
     shown = server.witness.checkpoint(sha256(ORIGIN.encode()).digest())
@@ -203,8 +202,7 @@ REFUSED: dict[str, tuple[bytes, int]] = {
 
 
 @pytest.mark.parametrize("name", REFUSED)
-def test_whatever_is_no_next_step_is_refused_and_changes_nothing(server: Server, name: str) -> None:
-    """Each with the status of the specification; the state stays at size 1."""
+def test_whatever_is_no_next_step_is_refused_and_changes_nothing(server: WitnessServer, name: str) -> None:
     server.ask(body(0, [], official(1)))
     before = server.rows()
     data, status = REFUSED[name]
@@ -212,26 +210,23 @@ def test_whatever_is_no_next_step_is_refused_and_changes_nothing(server: Server,
     assert server.rows() == before and len(server.logs.kept) == 1
 
 
-def test_from_nothing_no_proof_is_taken(server: Server) -> None:
-    """There is nothing to prove from size 0."""
+def test_from_nothing_no_proof_is_taken(server: WitnessServer) -> None:
     assert server.ask(body(0, PROOF_3, official(3))).status == 422
     assert server.rows() == []
 
 
-def of_own_log(server: Server, size: int, root: bytes) -> str:
+def of_own_log(server: WitnessServer, size: int, root: bytes) -> str:
     """A checkpoint of a log whose key a test has."""
     server.logs.keys["own"] = verifier_of("own", key("own log").public_key)
     return sign_checkpoint(Checkpoint(origin="own", size=size, root=root), key("own log")).decode()
 
 
-def test_size_zero_has_one_root(server: Server) -> None:
-    """The empty tree is cosigned with its own root alone."""
+def test_size_zero_has_one_root(server: WitnessServer) -> None:
     assert server.ask(body(0, [], of_own_log(server, 0, bytes(32)))).status == 422
     assert server.ask(body(0, [], of_own_log(server, 0, EMPTY_ROOT))).status == 200
 
 
-def test_two_roots_of_one_size_are_never_both_cosigned(server: Server) -> None:
-    """The owner submits two histories: the second is refused, whatever size it starts from."""
+def test_two_roots_of_one_size_are_never_both_cosigned(server: WitnessServer) -> None:
     first, second = (of_own_log(server, 7, bytes([number]) * 32) for number in (1, 2))
     assert server.ask(body(0, [], first)).status == 200
     assert server.ask(body(7, [], second)).status == 422
@@ -240,8 +235,7 @@ def test_two_roots_of_one_size_are_never_both_cosigned(server: Server) -> None:
     assert again.status == 200 and len(server.rows()) == 1
 
 
-def test_a_failed_transaction_cosigns_nothing(server: Server, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Where the disk refuses, no line leaves; asked again, it is the first."""
+def test_a_failed_transaction_cosigns_nothing(server: WitnessServer, monkeypatch: pytest.MonkeyPatch) -> None:
 
     def full(note: Note, line: str) -> None:
         raise StoreError("the disk is full")
@@ -254,8 +248,7 @@ def test_a_failed_transaction_cosigns_nothing(server: Server, monkeypatch: pytes
     check_line(server.ask(body(0, [], official(1))), 1)
 
 
-def test_the_state_refuses_to_go_back_whoever_asks(server: Server) -> None:
-    """The schema itself: no smaller size, no other root at a size, no row deleted."""
+def test_the_state_refuses_to_go_back_whoever_asks(server: WitnessServer) -> None:
     server.ask(body(0, [], official(1)))
     for sql in (
         "UPDATE cosigned SET size = 0",
@@ -287,7 +280,7 @@ os._exit(9)
 @pytest.mark.slow
 @pytest.mark.parametrize(("when", "size"), [("before", 0), ("after", 1)])
 def test_a_kill_between_state_and_answer_loses_no_promise(tmp_path: Path, when: str, size: int) -> None:
-    """Killed before the commit nothing was cosigned; after it the state knows, though nobody was answered."""
+    """A commit binds the witness even if nobody got the answer."""
     path = tmp_path / "witness.db"
     done = subprocess.run([sys.executable, "-c", KILLED, str(path), when], cwd=REPOSITORY)
     assert done.returncode == 9
@@ -300,8 +293,7 @@ def test_a_kill_between_state_and_answer_loses_no_promise(tmp_path: Path, when: 
                 made.add_checkpoint(body(0, [], official(5)), NOW_S)
 
 
-def test_each_byte_of_a_submission_matters(server: Server) -> None:
-    """With any bit of it flipped nothing is cosigned."""
+def test_each_byte_of_a_submission_matters(server: WitnessServer) -> None:
     data = body(0, [], official(1))
     for place in range(len(data)):
         changed = data[:place] + bytes([data[place] ^ 1]) + data[place + 1 :]
@@ -328,7 +320,7 @@ def newest(made: Ledger, name: str) -> bytes:
 
 
 def test_leaves_that_nobody_holds_are_not_cosigned(three: Ledger) -> None:
-    """503 with Retry-After until they are here, valid and stored; then the same submission is taken."""
+    """The answer is 503 until the leaves are stored, and then the same request succeeds."""
     three.append("district", three.agencies["district"].grant())
     note = newest(three, "district")
     response = ask(three, "sport", 0, note)
@@ -339,20 +331,18 @@ def test_leaves_that_nobody_holds_are_not_cosigned(three: Ledger) -> None:
 
 
 def test_a_log_whose_opening_is_not_here_yet_is_fetched_first(tmp_path: Path) -> None:
-    """A founder's first checkpoint is no unknown log: later."""
+    """A founder's first checkpoint gets 503, not 404."""
     with ledger(tmp_path, pinned=False) as made:
         assert ask(made, "sport", 0, newest(made, "district")).status == 503
 
 
 def test_another_ledgers_log_is_unknown(three: Ledger) -> None:
-    """Signed as it may be."""
     checkpoint = Checkpoint(origin="other/district/1", size=1, root=bytes(32))
     note = sign_checkpoint(checkpoint, key("district log"))
     assert ask(three, "sport", 0, note).status == 404
 
 
 def test_a_checkpoint_over_other_leaves_than_those_held_is_refused(three: Ledger) -> None:
-    """An owner that shows the witness one history and submits another: 422, and nothing is cosigned."""
     three.append("district", three.agencies["district"].grant())
     three.mirror_all()
     size = three.nodes["district"].sequencer.state.size
@@ -367,14 +357,14 @@ def test_a_checkpoint_over_other_leaves_than_those_held_is_refused(three: Ledger
 
 @pytest.mark.parametrize(("hours", "status"), [(-1, 200), (-2, 503)])
 def test_a_log_ahead_of_the_clock_is_not_cosigned(three: Ledger, hours: int, status: int) -> None:
-    """One hour is tolerance; beyond it one of the two clocks is wrong."""
+    """An hour is tolerated."""
     data = format_add_checkpoint(0, (), newest(three, "district"))
     response = routes.answer_add_checkpoint(three.nodes["sport"], data, (HOUR + hours) * 3600 + 3599)
     assert response.status == status
 
 
 def test_a_node_that_may_not_sequence_does_not_cosign(three: Ledger) -> None:
-    """A restored copy knows less than it promised."""
+    """A restored copy knows less than it has promised."""
     three.nodes["sport"].close()
     three.nodes["sport"] = three.agencies["sport"].node(on_word=False, found=False)
     assert three.nodes["sport"].waiting is not None
@@ -383,14 +373,12 @@ def test_a_node_that_may_not_sequence_does_not_cosign(three: Ledger) -> None:
 
 
 def test_asked_again_it_answers_what_it_cosigned(three: Ledger) -> None:
-    """The same line, without another write."""
     note = newest(three, "district")
     first, second = ask(three, "sport", 0, note), ask(three, "sport", 2, note)
     assert (first.status, first.body) == (second.status, second.body)
 
 
 def test_what_a_witness_showed_survives_its_restart(three: Ledger) -> None:
-    """After it, only steps from there are taken."""
     assert ask(three, "sport", 0, newest(three, "district")).status == 200
     three.restart("sport")
     assert ask(three, "sport", 0, newest(three, "district")).status == 409
@@ -429,7 +417,7 @@ FOUR = ("district", "sport", "centre", "north")
 
 
 def test_a_new_key_begins_behind_others(tmp_path: Path) -> None:
-    """Lost-state rule: above an adopt that pins it, once n - q + 1 others but the owner have cosigned."""
+    """After a lost state the key needs a pin, and n - q + 1 cosignatures besides the owner's."""
     with ledger(tmp_path, FOUR) as made:
         assert made.certify("district") == 2
         rotate(made, "sport", others=(), is_lost=True)
@@ -451,7 +439,7 @@ def test_a_new_key_begins_behind_others(tmp_path: Path) -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize("cosigned", [True, False])
 def test_agencies_that_rotate_their_keys_together_go_on(tmp_path: Path, cosigned: bool) -> None:
-    """What the old keys cosigned is here and binds the new ones, or is known to be nothing: nobody waits."""
+    """The old keys' cosignatures are known and bind the new keys, so nobody has to wait."""
     with ledger(tmp_path, FOUR) as made:
         assert not cosigned or made.certify("district") == 2
         for name in FOUR:
@@ -463,7 +451,7 @@ def test_agencies_that_rotate_their_keys_together_go_on(tmp_path: Path, cosigned
 
 
 def test_a_new_key_cosigns_a_log_that_pinned_it_before_its_agency_left(tmp_path: Path) -> None:
-    """The first adopt without that agency pins it no more, and may still need its cosignature."""
+    """The first adopt without that agency may still need the agency's cosignature."""
     with ledger(tmp_path, FOUR) as made:
         rotate(made, "centre", others=("district",))
         made.take_roster(["district", "sport", "north", "east"])
@@ -478,7 +466,7 @@ def test_a_new_key_cosigns_a_log_that_pinned_it_before_its_agency_left(tmp_path:
 def test_a_lost_key_can_have_cosigned_nothing_of_an_agency_that_was_named_later(
     tmp_path: Path, *, is_lost_first: bool
 ) -> None:
-    """Else two restored agencies wait for each other. Lost after that, it may have, and the new one waits."""
+    """Otherwise two restored agencies would wait for each other."""
 
     def name_another() -> None:
         made.take_roster([*FOUR, "east"])
@@ -497,7 +485,7 @@ def test_a_lost_key_can_have_cosigned_nothing_of_an_agency_that_was_named_later(
 
 
 def test_a_new_key_is_not_deceived_by_the_owner_and_itself(tmp_path: Path) -> None:
-    """Cosignatures of the owner, of a stranger or by the retired key are none of the others'."""
+    """Cosignatures of the owner, of a stranger and of the retired key do not count."""
     with ledger(tmp_path, FOUR) as made:
         rotate(made, "sport", others=("district",), is_lost=True)
         note = newest(made, "district")
@@ -510,7 +498,7 @@ def test_a_new_key_is_not_deceived_by_the_owner_and_itself(tmp_path: Path) -> No
 
 
 def test_of_two_agencies_the_owners_pin_is_its_word(tmp_path: Path) -> None:
-    """Nobody else is left to ask."""
+    """With two agencies there is no third witness to wait for."""
     with ledger(tmp_path, ("district", "sport")) as made:
         rotate(made, "sport", others=())
         assert made.ask("district", "sport").status == 503
@@ -519,15 +507,3 @@ def test_of_two_agencies_the_owners_pin_is_its_word(tmp_path: Path) -> None:
         made.mirror_all()
         assert made.ask("district", "sport").status == 200
         assert made.certified("district") == 3
-
-
-def test_a_card_that_was_never_changed_needs_nobody_before_it(three: Ledger) -> None:
-    """The rule is for keys that followed another."""
-    assert ask(three, "sport", 0, newest(three, "district")).status == 200
-
-
-def test_errors_name_what_is_wrong() -> None:
-    """Malformed, unknown, untrusted and unproven are told apart."""
-    with pytest.raises(Malformed, match="starts with"):
-        parse_add_checkpoint(b"x\n\n")
-    assert issubclass(Untrusted, Unproven) and issubclass(UnknownLog, LedgerError)

@@ -1,0 +1,244 @@
+"""A school's node in this process, with two pupils, their parents' slips and the office's staff."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from ledger.crypto import SigningKey
+from ledger.records.access import Recipient, shared_with
+from ledger.records.family import OPEN_DOMAIN
+from ledger.records.portfolio import portfolio_records
+from ledger.records.record import Record, make_record
+from ledger.records.requests import KEY_KIND
+from ledger.records.rights import SLIP_DOMAIN
+from ledger.records.slip import slip_key
+from node.protocol.messages import ProblemDocument
+from node.protocol.signed_request import Asker, ask_staff
+from tests.support.agencies import Agency, found_agencies, records_of
+from tests.support.family_client import ask_family
+from tests.support.memory_ledger import DAY, record, seed
+from tests.support.staff_requests import HOUR_MS, MS_PER_DAY, NOW_MS, LocalAgency, Person, take
+
+ANNA, BORIS = records_of("anna"), records_of("boris")
+SHARED = {"kinds": ["subject_result"], "purpose": "admission", "recipient": "north", "lang": "ru"}
+SHARED |= {"text": "ab" * 32, "until": "2026-12-31", "share": "cd" * 32}
+CERTIFICATE = {"type": "diploma", "document_no": "A-1"}
+
+
+@dataclass
+class Parent(Person):
+    """Whoever holds a slip of a pupil's, before and after it was opened."""
+
+    seed: bytes = b""
+    own: SigningKey | None = None
+
+    @property
+    def signer(self) -> SigningKey:
+        return self.own or slip_key(self.seed)
+
+    def asker(self) -> Asker:
+        return replace(super().asker(), now_ms=self.now_ms)
+
+    def ask(self, name: str, **arguments: Any) -> Mapping[str, Any] | str:
+        """The answer, or the code of what refuses it."""
+        found = self.run(ask_family(name, arguments, self.asker()))
+        return found.code if isinstance(found, ProblemDocument) else found
+
+    def open(self) -> Mapping[str, Any] | str:
+        """Open the slip with a new key, and ask with that key from now on.
+
+        The family's page derives the key from digits, which is slow on purpose. The node sees no difference.
+        """
+        new = SigningKey(os.urandom(32))
+        answer = self.ask("open", key=new.public_key, proof=new.sign(OPEN_DOMAIN + self.signer.public_key))
+        if answer == {"opened": ""}:
+            self.own = new
+        return answer
+
+    def see(self) -> dict[str, Any]:
+        answer = self.ask("see")
+        assert isinstance(answer, dict), answer
+        return answer
+
+
+@dataclass
+class School(LocalAgency):
+    """A node with two pupils, and a slip for each."""
+
+    slips: dict[str, Parent] = field(default_factory=dict)
+
+    def print_slip(self, pupil: str, name: str = "", *, by_two: bool = False, **fields: str) -> Parent:
+        """Make a slip; once the family has opened one, two of the staff do."""
+        drawn, values = seed(f"slip {pupil} {name}")[:16], {"holder": "guardian", "scope": "full"} | fields
+        printed, number = slip_key(drawn), len(self.slips)
+        key = printed.public_key
+        made = record(
+            KEY_KIND, subject=pupil, number=number, printed=printed, key=key.hex(), made_by="agency", **values
+        )
+        if by_two:
+            staff = [Person(self.agency, self.node, one) for one in ("clerk", "colleague")]
+            slip = {"subject": made.subject, "key": key, "proof": made.proof, "who": bytes(32)} | values
+            asked = staff[0].run(ask_staff("slip", slip, staff[0].asker()))
+            assert isinstance(asked, dict), asked
+            done = staff[1].run(ask_staff("confirm", {"request": asked["waits"]}, staff[1].asker()))
+            assert isinstance(done, dict), done
+        else:
+            self.take(self.agency.entry([made], number=100 + len(self.slips)))
+        parent = self.slips[f"{pupil} {name}"] = Parent(self.agency, self.node, seed=drawn)
+        return parent
+
+    def restart(self) -> None:
+        super().restart()
+        for parent in self.slips.values():
+            parent.node = self.node
+
+    def reads(self, name: str, one: Record) -> bool:
+        """Whether a member of staff is shown a record."""
+        return isinstance(Person(self.agency, self.node, name).read(one.hash), Record)
+
+    def shows_marks(self) -> bool:
+        """Whether the agency ``north`` is shown Anna's marks by what a parent shares."""
+        portfolio = self.node.requests.release.portfolio(ANNA[0].subject)
+        askers = [
+            Recipient(agency="north", role=role, consent=consent.hash, day=DAY)
+            for consent in portfolio.live.values()
+            if consent.kind == "consent"
+            for role in portfolio.record_schema.roles
+        ]
+        return any(shared_with(portfolio, asker) for asker in askers)
+
+
+def new_school(folder: Path) -> School:
+    """An agency's node with a clerk and a deputy head of one school, and two pupils."""
+    agency = found_agencies(folder)["district"]
+    made = School(agency, agency.node())
+    colleague = agency.grant("colleague", role="deputy_head")
+    take(made.node, agency, agency.grant("clerk"), colleague, agency.enrol("anna"), agency.enrol("boris"))
+    assert made.node.enter_journal(NOW_MS) is None
+    return made
+
+
+@pytest.fixture
+def school(tmp_path: Path) -> Iterator[School]:
+    made = new_school(tmp_path)
+    yield made
+    made.node.close()
+
+
+@pytest.fixture
+def parent(school: School) -> Parent:
+    """Anna's, with the slip opened."""
+    return opened(school.print_slip("anna"))
+
+
+def slip_fields(parent: Parent) -> dict[str, str]:
+    """The fields of an unopened slip's record."""
+    key = slip_key(parent.seed).public_key.hex()
+    return {"key": key, "holder": "guardian", "scope": "full", "made_by": "agency"}
+
+
+def opened(slip: Parent) -> Parent:
+    """A slip that its family has opened."""
+    assert slip.open() == {"opened": ""}
+    return slip
+
+
+def two_parents(school: School) -> tuple[Parent, Parent]:
+    """Anna's mother with the first slip, and her father with a slip by two of the staff, both opened."""
+    mother = opened(school.print_slip("anna", "mother"))
+    father = opened(school.print_slip("anna", "father", by_two=True))
+    return mother, father
+
+
+def end_slip(school: School, slip: Record) -> None:
+    """Let the clerk end a slip."""
+    arguments = {"subject": slip.subject, "record": slip.hash, "reason": "court"}
+    clerk = school.person()
+    assert isinstance(clerk.run(ask_staff("end_slip", arguments, clerk.asker())), dict)
+
+
+def key_record(school: School, parent: Parent) -> Record:
+    """The record of a family's key, when the log has it."""
+    subject = school.node.requests.families.child_of(parent.signer.public_key)
+    return portfolio_records(school.node.requests.release.portfolio(subject)).keys()[parent.signer.public_key]
+
+
+@dataclass
+class Staff(Person):
+    """A member of staff whose clock goes with the node's."""
+
+    def asker(self) -> Asker:
+        return replace(super().asker(), now_ms=self.now_ms)
+
+    def ask(self, name: str, **arguments: Any) -> Mapping[str, Any] | str:
+        """The answer, or what is wrong."""
+        found = self.run(ask_staff(name, arguments, self.asker()))
+        return str(found.detail) if isinstance(found, ProblemDocument) else found
+
+    def form(self, wanted: Mapping[str, Any], name: str = "form", **changes: Any) -> Mapping[str, Any] | str:
+        """Enter a form of Anna's family."""
+        form = {"subject": ANNA[0].subject, "scan": seed(name), "signed_on": "2026-09-03", "slip": ""}
+        return self.ask("paper", **form | {**wanted, **changes})
+
+
+@dataclass
+class Office:
+    """The people of a school."""
+
+    school: School
+    clerk: Staff
+    deputy: Staff
+    elsewhere: Staff
+
+    def later(self, days: int = 0, hours: int = 0) -> None:
+        """Let the node's loop run so much after the first request; everybody's clock goes with it."""
+        now_ms = NOW_MS + days * MS_PER_DAY + hours * HOUR_MS
+        self.school.node.enter_journal(now_ms)
+        for one in (self.clerk, self.deputy, self.elsewhere, *self.school.slips.values()):
+            one.now_ms = now_ms
+
+    def both(self, asked: Mapping[str, Any] | str) -> Mapping[str, Any] | str:
+        """Let the deputy confirm what the clerk entered."""
+        assert isinstance(asked, dict) and set(asked) == {"waits", "until"}, asked
+        return self.deputy.ask("confirm", request=asked["waits"])
+
+
+@pytest.fixture
+def office(school: School) -> Office:
+    agency: Agency = school.agency
+    take(
+        school.node,
+        agency,
+        agency.grant("deputy", role="deputy_head"),
+        agency.grant("elsewhere", unit="school-2"),
+    )
+    people = [Staff(agency, school.node, name) for name in ("clerk", "deputy", "elsewhere")]
+    return Office(school, *people)
+
+
+def odd_record(kind: str, fields: Mapping[str, Any], **changes: Any) -> Record:
+    """Return a record about Anna with any fields, as a hostile author can make a record."""
+    usual = {"subject": ANNA[0].subject, "period": "2026/2027", "basis": ANNA[0].basis}
+    return make_record(kind=kind, fields=fields, salts=(b"1" * 16, b"2" * 16), **usual | changes)
+
+
+def slip_of(drawn: bytes) -> dict[str, bytes]:
+    """What staff ask for a further slip of Anna's."""
+    printed, subject = slip_key(drawn), ANNA[0].subject
+    proof = printed.sign(SLIP_DOMAIN + subject)
+    return {"subject": subject, "key": printed.public_key, "proof": proof, "who": bytes(32)}
+
+
+def come_of_age(office: Office) -> Parent:
+    """Let two of the staff give Anna a slip of her own."""
+    drawn = seed("of age")[:16]
+    asked = office.clerk.ask("slip", **slip_of(drawn), holder="pupil", scope="full")
+    assert isinstance(office.both(asked), dict)
+    made = office.school.slips["of age"] = Parent(office.school.agency, office.school.node, seed=drawn)
+    return made
