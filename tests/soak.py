@@ -41,7 +41,7 @@ from node.protocol.http_client import HttpClient
 from node.protocol.sources import HttpSource
 from tests.support.agencies import Agency, Nodes, RunningNode, found_agencies, free_ports, wait_for
 from tests.support.clerks import Clerk, clerk_of, grant
-from tests.support.postgres_server import Server, find_programs
+from tests.support.postgres_server import PostgresServer, find_programs
 from tests.support.pupil_changes import refile
 
 AGENCIES = ("district", "sport", "centre")
@@ -121,7 +121,7 @@ class SoakRun:
     agencies: dict[str, Agency]
     relays: dict[str, Relay]
     nodes: Nodes
-    server: Server | None
+    server: PostgresServer | None
     running: dict[str, RunningNode] = field(default_factory=dict)
     clerks: dict[str, Clerk] = field(default_factory=dict)
     lists: dict[str, list[str]] = field(default_factory=dict)
@@ -139,7 +139,7 @@ class SoakRun:
         return self.random.choice(names)
 
 
-def found(folder: Path, seed: int, nodes: Nodes, server: Server | None) -> SoakRun:
+def found(folder: Path, seed: int, nodes: Nodes, server: PostgresServer | None) -> SoakRun:
     """Return three agencies whose addresses lead through relays, each with a clerk and a class."""
     agencies = found_agencies(folder / "agencies", AGENCIES)
     relays = {}
@@ -365,7 +365,7 @@ def main() -> None:
     parser.add_argument("--seed", type=int, default=random.SystemRandom().randrange(10**6))
     asked = parser.parse_args()
     programs, nodes = find_programs(), Nodes()
-    server = Server(programs) if programs else None
+    server = PostgresServer(programs) if programs else None
     with tempfile.TemporaryDirectory(prefix="pledger-soak-") as folder:
         try:
             world = found(Path(folder), asked.seed, nodes, server)

@@ -32,7 +32,7 @@ def tmp_path(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
 
 @pytest.fixture
 def local(tmp_path: Path) -> Iterator[LocalAgency]:
-    """Yield a single agency whose log has only its opening."""
+    """Yield a single agency with a log that has just been opened."""
     agency = found_agencies(tmp_path)["district"]
     local = LocalAgency(agency, agency.node())
     yield local

@@ -24,7 +24,7 @@ ENTRIES = 20_000
 
 
 def audit(tree: Path, *words: str) -> tuple[int, str]:
-    """Exit code and JSON of ``pledger verify``."""
+    """Return exit code and JSON of ``pledger verify``."""
     command = [sys.executable, "-m", "cli.main", "verify", str(tree), "--ledger", big_tree.ledger_id().hex()]
     done = subprocess.run([*command, "--json", *words], cwd=REPOSITORY, capture_output=True, text=True)
     return done.returncode, done.stdout

@@ -14,7 +14,7 @@ from node.files import create_file, open_to_append, parse_toml, replace_file, wr
 
 @pytest.fixture
 def victim(tmp_path: Path) -> Path:
-    """A file of somebody else, to which links are planted."""
+    """Return a file of somebody else, to which links are planted."""
     path = tmp_path / "victim"
     path.write_bytes(b"theirs")
     return path

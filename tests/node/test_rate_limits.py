@@ -64,7 +64,9 @@ def test_pauses_grow_with_jitter_and_end() -> None:
     for _ in range(40):
         backoff.fail("a", 100.0)
         pauses.append(backoff.due_at("a") - 100.0)
-    assert all(0.5 * min(60, 2**n) <= pause <= 1.5 * min(60, 2**n) for n, pause in enumerate(pauses))
+    assert all(
+        0.5 * min(60, 2**number) <= pause <= 1.5 * min(60, 2**number) for number, pause in enumerate(pauses)
+    )
     assert len(set(pauses)) == 40 and backoff.due_at("b") == 0
     backoff.clear("a")
     assert backoff.due_at("a") == 0
@@ -120,8 +122,8 @@ def test_what_was_seen_is_bounded_and_never_taken_again(monkeypatch: pytest.Monk
     monkeypatch.setattr(signed_request, "SEEN_MAX", 10)
     door = authenticator()
     requests = [signed(now_s=900 + number) for number in range(30)]
-    assert [door.sender(one, 1000) for one in requests] == ["sport"] * 30
-    assert [door.sender(one, 1000) for one in requests] == [None] * 30
+    assert [door.sender(request, 1000) for request in requests] == ["sport"] * 30
+    assert [door.sender(request, 1000) for request in requests] == [None] * 30
     assert len(door._seen["sport"]) <= 10
 
 

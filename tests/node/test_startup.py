@@ -13,7 +13,7 @@ HERE = 10
 
 
 def root_at(size: int) -> bytes:
-    """The root over the first leaves of the history that is here."""
+    """Return the root over the first leaves of the history that is here."""
     assert 0 < size <= HERE, "asked beyond what is here"
     return bytes([size]) * 32
 
@@ -25,7 +25,7 @@ def held(size: int, root: bytes | None = None) -> HeldByPeer:
 def reason_to_wait(
     answers: dict[str, HeldByPeer], *, agencies: int, on_word: bool, **here: Any
 ) -> str | None:
-    """Both questions, as a node asks them: never again, or not yet?"""
+    """Return the reason to refuse for ever, or else the reason to wait, as a node asks both."""
     refusal = reason_to_refuse(answers, **here)
     return refusal or reason_to_wait_for_more(len(answers), agencies=agencies, on_word=on_word)
 
@@ -46,8 +46,14 @@ TABLE: list[tuple[str, int, dict[str, HeldByPeer], bool, str | None]] = [
     ("another history of all", 3, {"b": held(10, OTHER), "c": held(10)}, False, "b holds another history"),
     ("of four, one is too few", 4, {"b": held(10)}, False, "waiting for 1 more"),
     ("of four, two are enough", 4, {"b": held(10), "c": held(0)}, False, GOES_ON),
-    ("of 89, 29 are too few", 89, {str(n): held(9) for n in range(29)}, False, "waiting for 1 more"),
-    ("of 89, 30 are enough", 89, {str(n): held(9) for n in range(30)}, False, GOES_ON),
+    (
+        "of 89, 29 are too few",
+        89,
+        {str(number): held(9) for number in range(29)},
+        False,
+        "waiting for 1 more",
+    ),
+    ("of 89, 30 are enough", 89, {str(number): held(9) for number in range(30)}, False, GOES_ON),
     ("the operator's word", 3, {}, True, GOES_ON),
     ("the word against one who has more", 3, {"b": held(11)}, True, "only 10 are here"),
     ("the word against another history", 3, {"b": held(1, OTHER)}, True, "another history"),
@@ -80,8 +86,8 @@ def test_the_reason_is_the_same_whatever_order_the_answers_came_in() -> None:
     answers = {"b": held(11), "c": held(12)}
     turned = dict(reversed(answers.items()))
     reasons = {
-        reason_to_wait(one, agencies=3, size=HERE, root_at=root_at, on_word=False)
-        for one in (answers, turned)
+        reason_to_wait(ordered, agencies=3, size=HERE, root_at=root_at, on_word=False)
+        for ordered in (answers, turned)
     }
     assert len(reasons) == 1
 

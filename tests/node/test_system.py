@@ -34,11 +34,11 @@ def become_windows(patch: pytest.MonkeyPatch) -> None:
 
 
 def become_posix(patch: pytest.MonkeyPatch) -> None:
-    """It is."""
+    """Change nothing: the tests run on POSIX."""
 
 
 def scanning(times: int, call: Callable[..., None]) -> Callable[..., None]:
-    """A call that is refused so many times, because a scanner reads the file."""
+    """Return a call that is refused so many times, because a scanner reads the file."""
     refused = iter(range(times))
 
     def tried(*arguments: object, **more: object) -> None:
@@ -109,9 +109,9 @@ def test_what_is_to_be_typed_is_quoted_for_powershell(
 
 
 def typed(folder: Path, *words: str | Path, encoding: str = "cp1251", stdin: int = subprocess.DEVNULL) -> str:
-    """What ``pledger`` prints on a Russian Windows, its exit code last."""
+    """Return the output of ``pledger`` on a Russian Windows, followed by the exit code."""
     unwanted = ("LANG", "LC_", "PLEDGER_", "PYTHON")
-    kept = {name: one for name, one in os.environ.items() if not name.startswith(unwanted)}
+    kept = {name: value for name, value in os.environ.items() if not name.startswith(unwanted)}
     ours = {"PYTHONPATH": str(REPOSITORY), "PYTHONIOENCODING": encoding, "PLEDGER_PASSPHRASE": PASSPHRASE}
     done = subprocess.run(
         [sys.executable, "-m", "tests.support.windows", *map(str, words)],
@@ -156,4 +156,7 @@ def test_a_dossier_is_checked_on_windows_and_not_written_over_an_open_one(tmp_pa
     with path.open("rb") as held:
         said = typed(tmp_path, "export", "--from", "tree", "-o", path, *ledger, stdin=held.fileno())
     assert "закройте его там" in said and said.endswith("\n5")
-    assert path.read_bytes() == whole and {one.name for one in tmp_path.iterdir()} == {"tree", "dossier.zip"}
+    assert path.read_bytes() == whole and {path.name for path in tmp_path.iterdir()} == {
+        "tree",
+        "dossier.zip",
+    }

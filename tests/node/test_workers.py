@@ -19,7 +19,7 @@ def test_bundles_get_the_verdict_of_one_thread() -> None:
     bundles = [RAWS, [*RAWS[:-1], false], RAWS[3:], RAWS[:1]] * 4
     found = [judge() for judge in [workers.judge_soon(bundle) for bundle in bundles]]
     assert found == [stretch_of_leaves(bundle) for bundle in bundles]
-    assert [one is None for one in found[:4]] == [False, True, False, False]
+    assert [verdict is None for verdict in found[:4]] == [False, True, False, False]
 
 
 def test_where_no_process_forks_threads_judge_bundles(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -1,7 +1,7 @@
-"""Agencies on disk with keys from fixed seeds, their nodes as real processes, and clients that submit.
+"""Agencies on disk with keys from fixed seeds, their running nodes, and clients that submit.
 
-The keys, roster and openings are those of `tests.support.memory_ledger.World`, so a test knows every secret.
-Dates of records are of 2024: whatever the clock of the machine says, they are not in the future.
+Keys, roster and openings come from `tests.support.memory_ledger.World`, so a test knows every secret. Records
+are dated 2024, so that no record lies in the future.
 """
 
 from __future__ import annotations
@@ -61,7 +61,7 @@ YEAR = "2024/2025"
 
 @dataclass
 class Agency:
-    """One agency's directory, and every key in it."""
+    """An agency's directory with all keys."""
 
     world: World
     name: str
@@ -95,12 +95,12 @@ class Agency:
         path.write_text(path.read_text().replace(old, new))
 
     def set_peers(self, **places: object) -> None:
-        """Let ``node.toml`` name only these peers, each with an address or a folder."""
+        """Let ``node.toml`` name only the given peers, each with an address or a folder."""
         path, lines = self.directory / "node.toml", [f'{name} = ["{at}"]\n' for name, at in places.items()]
         path.write_text("".join([path.read_text().partition("[peers]")[0], "[peers]\n", *lines]))
 
     def node(self, *, on_word: bool = True, found: bool = True) -> Node:
-        """The node in this very process, without a network, its log opened at `HOUR`."""
+        """Open the node in this process, without a network. A new log is opened at `HOUR`."""
         config = self.config()
         prepare_databases(config)
         node = open_node(config, PASSPHRASE, on_word=on_word)
@@ -109,7 +109,7 @@ class Agency:
         return node
 
     def seal(self, submission: Submission) -> bytes:
-        """What goes over the wire."""
+        """Return the bytes of a submission, sealed to this agency's node."""
         return format_submission(submission, sealing_public_key(seed(f"{self.name} sealing")))
 
     def scope_opening(self, clerk: str, **changes: Any) -> bytes:
@@ -118,7 +118,7 @@ class Agency:
         return make_scope(Scope(**fields), seed(f"{self.name} scope {clerk}")[:16])
 
     def grant(self, clerk: str = "clerk", *, by: str = "registrar", **scope: Any) -> Submission:
-        """A grant by the registrar that holds for ever, with its opening."""
+        """Return a grant by the registrar that holds for ever, with the opening of the scope."""
         opening = self.scope_opening(clerk, **scope)
         grant = Grant(
             key=key(f"{self.name} {clerk}").public_key,
@@ -138,14 +138,14 @@ class Agency:
         return sign_public(bodies, signer=key(f"{self.name} {by}"), **fields)  # type: ignore[arg-type]
 
     def entry(self, records: Sequence[Record], *, by: str = "clerk", number: int = 0) -> Submission:
-        """A private entry of a clerk, with its bodies."""
+        """Return a clerk's private entry with the bodies."""
         bodies = PrivateBodies(padding_seed=seed(f"padding {number}"), records=tuple(records))
         fields = {"ledger_id": self.world.ledger_id, "agency": self.name, "created_day": DAY}
         entry = sign_private(bodies, signer=key(f"{self.name} {by}"), **fields)  # type: ignore[arg-type]
         return Submission(entry=entry, private=bodies)
 
     def enrol(self, pupil: str, *, by: str = "clerk", number: int = 0) -> Submission:
-        """Notice, enrolment and a first mark of a pupil nobody knew before, in one entry."""
+        """Return an entry with notice, enrolment and a first mark of a new pupil."""
         return self.entry(records_of(pupil, number), by=by)
 
 
@@ -169,7 +169,7 @@ def empty_database(schemas: tuple[Schema, ...]) -> bytes:
 
 
 def records_of(pupil: str, number: int = 0, school: str = "school-1") -> list[Record]:
-    """Notice, enrolment and a mark; other numbers are the same facts with other salts."""
+    """Return a notice, an enrolment and a mark. Another ``number`` changes only the salts."""
     of = {"subject": pupil, "school": school, "number": number, "period": YEAR}
     return [
         record("notice", **of, shown_on="2024-09-01"),
@@ -181,7 +181,7 @@ def records_of(pupil: str, number: int = 0, school: str = "school-1") -> list[Re
 def mark(
     pupil: str, subject_code: str = "math", *, school: str = "school-1", number: int = 0, **fields: Any
 ) -> Record:
-    """A term mark."""
+    """Return a term mark."""
     fields = {"school_year": YEAR, "subject_code": subject_code} | fields
     return record("subject_result", subject=pupil, school=school, number=number, period=YEAR, **fields)
 
@@ -194,9 +194,9 @@ def found_agencies(
     record_schema: dict[str, Any] | None = None,
     **config: float,
 ) -> dict[str, Agency]:
-    """Make the directories of a new ledger: one agency, or several that know each other's addresses.
+    """Make the directories of a new ledger, in which all agencies know all addresses.
 
-    ``hosts`` are their addresses; without, all are on this machine's loopback.
+    ``hosts`` gives the addresses. By default all nodes listen on the loopback.
     """
     world = World(names, opened=False, **({"record_schema": record_schema} if record_schema else {}))
     ports = free_ports(len(names))
@@ -205,7 +205,7 @@ def found_agencies(
         for name, port in zip(names, ports, strict=True)
     }
     for agency in made.values():
-        _write_directory(agency, [one for one in made.values() if one is not agency], config)
+        _write_directory(agency, [peer for peer in made.values() if peer is not agency], config)
     return made
 
 
@@ -226,7 +226,7 @@ def _write_directory(agency: Agency, others: list[Agency], config: dict[str, flo
         agency=agency.name,
         url=agency.url,
         listen=f"{agency.host}:{agency.port}",
-        peers={one.name: [one.url] for one in others},
+        peers={peer.name: [peer.url] for peer in others},
     )
     for name, value in ({"publish_interval_s": 0.05, "mirror_interval_s": 0.05} | config).items():
         text = text.replace(f"{name} = 1.0", f"{name} = {value}")
@@ -238,7 +238,7 @@ _ports = itertools.count(20_000 + os.getpid() * 977 % 9_000)
 
 
 def free_ports(count: int) -> list[int]:
-    """Ports that nobody uses now."""
+    """Return free ports."""
     found: list[int] = []
     while len(found) < count:
         port = next(_ports)
@@ -261,7 +261,7 @@ class RunningNode:
         return self.agency.url
 
     def events(self) -> list[dict[str, Any]]:
-        """What it has logged so far."""
+        """Return the events that the node has logged so far."""
         return [json.loads(line) for line in self.log.read_text().splitlines() if line.startswith("{")]
 
     def status(self) -> dict[str, Any]:
@@ -269,12 +269,12 @@ class RunningNode:
             return client.run(fetch_json("/v1/status"))
 
     def kill(self) -> None:
-        """kill -9."""
+        """End the process with SIGKILL."""
         self.process.kill()
         self.process.wait()
 
     def stop(self) -> int:
-        """SIGTERM; return the exit code."""
+        """End the process with SIGTERM, and return the exit code."""
         self.process.send_signal(signal.SIGTERM)
         return self.process.wait(DEADLINE_S)
 
@@ -283,7 +283,7 @@ class ServedNode:
     """A node in a thread of this process, on a real socket: ready in a tenth of the time of a process."""
 
     def __init__(self, agency: Agency, *, on_word: bool = False) -> None:
-        """Return when it is ready."""
+        """Start the node, and wait until the node is ready."""
         self.agency, self.url = agency, agency.url
         self._end: Callable[[], object] = lambda: None
         config, events = load_config(agency.directory), queue.SimpleQueue[object]()
@@ -309,7 +309,7 @@ class ServedNode:
             return client.run(fetch_json("/v1/status"))
 
     def stop(self) -> None:
-        """Let it end, and wait for it."""
+        """Stop the node, and wait for the thread."""
         if self._thread.is_alive():
             self._end()
         self._thread.join(DEADLINE_S)
@@ -326,15 +326,15 @@ class Nodes:
     """Words before the command: where a node is to run."""
 
     def serve(self, agency: Agency, *, on_word: bool = False) -> ServedNode:
-        """Let this process answer as an agency's node: for whatever needs neither its log nor its death.
+        """Run an agency's node in a thread. Use `start` to read the node's events or to kill the node.
 
-        ``on_word``: without waiting for the other agencies' nodes.
+        With ``on_word`` the node does not wait for peers.
         """
         self.served.append(ServedNode(agency, on_word=on_word))
         return self.served[-1]
 
     def start(self, agency: Agency, *words: str, wait: bool = True) -> RunningNode:
-        """Start an agency's node as a process; with ``wait``, return only when it says that it is ready."""
+        """Start an agency's node as a process. With ``wait``, return when the node is ready."""
         log, command = agency.directory / "node.log", (sys.executable, "-m", "cli.main", "node", "run")
         with log.open("ab") as stderr:
             process = subprocess.Popen(
@@ -369,7 +369,7 @@ class Nodes:
 
 @pytest.fixture
 def nodes() -> Iterator[Nodes]:
-    """Real node processes, all ended with the test."""
+    """Yield a starter of nodes. All nodes end with the test."""
     made = Nodes()
     try:
         yield made
@@ -378,7 +378,7 @@ def nodes() -> Iterator[Nodes]:
 
 
 def open_client(agency: Agency, by: str = "clerk") -> HttpClient:
-    """A connection of somebody who shows a key with each large body."""
+    """Return a connection of somebody who shows a key with each large body."""
     author = BodyAuthor(
         ledger_id=agency.world.ledger_id, agency=agency.name, signer=key(f"{agency.name} {by}")
     )
@@ -394,7 +394,7 @@ def wait_for(is_done: Callable[[], object], what: str = "", deadline_s: float = 
 
 
 def post(client: HttpClient, agency: Agency, submission: Submission) -> bytes | ProblemDocument:
-    """Submit; return the receipt, or the problem document."""
+    """Submit an entry, and return the receipt or the problem document."""
     try:
         return client.run(submit(agency.seal(submission)))
     except ProblemAnswer as answer:

@@ -1,4 +1,4 @@
-"""Nodes on virtual time whose owner forks its own log, and the eras that mend it."""
+"""Forks and repairs the log of the agency `OWNER`, among nodes on virtual time."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ Changes = repair.EraChanges
 
 
 class NodeSource:
-    """The static tree that a node serves, with its names as a dossier would list them."""
+    """The static tree that a node serves."""
 
     def __init__(self, peer: Peer) -> None:
         self._peer = peer
@@ -46,7 +46,7 @@ class NodeSource:
 
 
 def reread(peer: Peer, tmp_path: Path, level: Any = "certified") -> tuple[Report, ZipSource]:
-    """The verdict on the dossier that a node gives."""
+    """Return the verdict on the dossier that a node gives."""
     source, path = NodeSource(peer), tmp_path / f"{peer.agency.name}.zip"
     archive.write(path, archive.members_of(source, peer.node.ledger_id, source.branches))
     read = ZipSource(path)
@@ -54,30 +54,30 @@ def reread(peer: Peer, tmp_path: Path, level: Any = "certified") -> tuple[Report
 
 
 def stop_and_back_up(net: Net) -> None:
-    """Stop the owner's node, and copy its data folder."""
+    """Stop the owner's node, and copy the data folder."""
     net.stop(OWNER)
     shutil.copytree(net.agencies[OWNER].directory / "data", net.base / "backup")
 
 
 def stop_and_restore(net: Net) -> None:
-    """Stop the owner's node, and put the copy of its data folder back."""
+    """Stop the owner's node, and restore the copy of the data folder."""
     net.stop(OWNER)
     shutil.rmtree(net.agencies[OWNER].directory / "data")
     shutil.copytree(net.base / "backup", net.agencies[OWNER].directory / "data")
 
 
 def cut_off(net: Net, name: str) -> None:
-    others = [one for one in net.agencies if one != name]
-    net.blocked |= {(name, one) for one in others} | {(one, name) for one in others}
+    others = [peer for peer in net.agencies if peer != name]
+    net.blocked |= {(name, peer) for peer in others} | {(peer, name) for peer in others}
 
 
-def join(net: Net, one: str, two: str) -> None:
-    net.blocked -= {(one, two), (two, one)}
+def join(net: Net, first: str, second: str) -> None:
+    net.blocked -= {(first, second), (second, first)}
 
 
 def certified(net: Net, origin: Origin) -> bool:
-    """Whether every node shows the whole log certified."""
-    rows = [one.node.head_list.row((origin.agency, origin.era)) for one in net.peers.values()]
+    """Return whether every node shows the whole log certified."""
+    rows = [peer.node.head_list.row((origin.agency, origin.era)) for peer in net.peers.values()]
     return all(row is not None and 0 < row.size == row.certified_size for row in rows)
 
 
@@ -97,7 +97,7 @@ def start_certified(net: Net) -> None:
 
 
 def begin(net: Net) -> None:
-    """Start all nodes, and let the owner grant its clerk: on return every log is certified."""
+    """Start all nodes, grant the owner's clerk, and wait until every log is certified."""
     start_certified(net)
     take(net, [net.agencies[OWNER].grant()])
     net.wait(2)
@@ -105,10 +105,10 @@ def begin(net: Net) -> None:
 
 
 def fork_by_restoring(net: Net, lost: int = 2, new: int = 2) -> tuple[list[bytes], list[bytes]]:
-    """Restore the owner's backup by force; return the entries others hold, and those of the restored one."""
+    """Fork the owner's log by a restored backup, and return the entry ids of the old and the new branch."""
     kept, made = pupils(net, range(lost)), pupils(net, range(100, 100 + new))
     fork_with(net, [], kept, made)
-    return [[one.entry.header.entry_id for one in some] for some in (kept, made)]  # type: ignore[return-value]
+    return [[submission.entry.header.entry_id for submission in submissions] for submissions in (kept, made)]  # type: ignore[return-value]
 
 
 def fork_with(
@@ -117,7 +117,7 @@ def fork_with(
     kept: Sequence[Submission],
     made: Sequence[Submission],
 ) -> None:
-    """The owner's log parts behind ``shared``: others hold ``kept``, the restored backup made ``made``."""
+    """Fork the owner's log after ``shared``: the peers hold ``kept``, the restored node has ``made``."""
     start_certified(net)
     take(net, [net.agencies[OWNER].grant(), *shared])
     net.wait(2)
@@ -136,11 +136,13 @@ def fork_with(
 
 
 def mend(net: Net, **changes: Any) -> repair.PlannedEra:
-    """All are joined again, the fork is found, and the owner opens era 2; return what was planned."""
+    """Reconnect all nodes, wait for the evidence, open era 2, and return the plan."""
     net.blocked.clear()
     net.wait_for(lambda: is_forked_everywhere(net), 120)
-    net.wait_for(lambda: all(len(one.node.store.branches(str(FIRST))) > 1 for one in net.peers.values()), 120)
-    certified_somewhere = max(certified_size(net, one) for one in net.peers)
+    net.wait_for(
+        lambda: all(len(peer.node.store.branches(str(FIRST))) > 1 for peer in net.peers.values()), 120
+    )
+    certified_somewhere = max(certified_size(net, peer) for peer in net.peers)
     net.wait_for(lambda: certified_size(net, OWNER) == certified_somewhere, 120)
     planned_era = plan(net, **changes)
     open_second_era(net, planned_era)
@@ -148,18 +150,18 @@ def mend(net: Net, **changes: Any) -> repair.PlannedEra:
 
 
 def certified_size(net: Net, at: str) -> int:
-    """Up to where one knows any branch of the first era as certified."""
+    """Return the largest certified size of any branch of the first era, at a node."""
     store = net.peers[at].node.store
     return max(store.certified_size(str(FIRST), branch) for branch in store.branches(str(FIRST)))
 
 
 def pupils(net: Net, numbers: Iterable[int]) -> list[Submission]:
-    """An entry for each of some pupils."""
+    """Return an entry for each of some pupils."""
     return [net.agencies[OWNER].enrol(seed(f"pupil {number}"), number=number) for number in numbers]
 
 
 def take(net: Net, submissions: Iterable[Submission]) -> None:
-    """The owner's node takes them all."""
+    """Submit entries that the owner's node must accept."""
     net.wait_for(lambda: net.peers[OWNER].node.waiting is None, 60)
     for submission in submissions:
         assert net.peers[OWNER].submit(submission) == 200
@@ -168,24 +170,24 @@ def take(net: Net, submissions: Iterable[Submission]) -> None:
 def enrol(net: Net, numbers: Iterable[int]) -> list[bytes]:
     found = pupils(net, numbers)
     take(net, found)
-    return [one.entry.header.entry_id for one in found]
+    return [submission.entry.header.entry_id for submission in found]
 
 
 def plan(net: Net, name: str = "log.2", **changes: Any) -> repair.PlannedEra:
-    """What the owner's node would open."""
+    """Return the era that the owner's node would open."""
     node = net.peers[OWNER].node
     fields = {"log_key": key(f"{OWNER} {name}").public_key, "reason_code": "fork"} | changes
     return repair.plan(node.promises, node.origin, HOUR, Changes(**fields))
 
 
 def put_opening(net: Net, planned_era: repair.PlannedEra) -> None:
-    """Sign the opening elsewhere, and put it into the owner's directory."""
+    """Sign the opening with the root key, and save the opening in the owner's directory."""
     entry = repair.sign_draft(repair.format_draft(planned_era), SigningKey(seed(f"{OWNER} root")))
     save_era_opening(net.agencies[OWNER].directory, entry)
 
 
 def restart(net: Net, number: int = 9, name: str = "log.2") -> None:
-    """Start the owner's node again, with the new log key in its key file."""
+    """Restart the owner's node with a new log key."""
     net.stop(OWNER)
     net.secrets.setdefault(OWNER, []).append(name)
     net.start(OWNER, number)
@@ -199,9 +201,10 @@ def open_second_era(net: Net, planned_era: repair.PlannedEra) -> None:
 
 
 def late_branch(net: Net, meanwhile: Sequence[Submission] = ()) -> tuple[Submission, list[bytes]]:
-    """A branch that one agency alone saw surfaces after the repair; return its entry, and the log's.
+    """Let a branch that a single agency saw come to light after the repair.
 
-    ``meanwhile`` is taken by the new era before. The entry's bodies are lost with the disk.
+    Return the late entry, and the ids of the entries that the log got instead. The new era takes
+    ``meanwhile`` first. The bodies of the late entry are lost with the disk.
     """
     begin(net)
     stop_and_back_up(net)

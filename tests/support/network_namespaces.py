@@ -32,7 +32,7 @@ def _run(*words: str) -> None:
 
 
 @dataclass(frozen=True)
-class Network:
+class NamespaceNetwork:
     """The namespaces, by agency."""
 
     number: int
@@ -114,10 +114,10 @@ class Network:
         _run(*self.within(agency), "iptables", "-w", *words)
 
 
-def _claim(agencies: Sequence[str]) -> Network:
+def _claim(agencies: Sequence[str]) -> NamespaceNetwork:
     """Return a network with an unused number; creating its first namespace claims the number."""
     for turn in range(NUMBERS):
-        network = Network((os.getpid() + turn) % NUMBERS, agencies)
+        network = NamespaceNetwork((os.getpid() + turn) % NUMBERS, agencies)
         try:
             _run("ip", "netns", "add", network.namespace("switch"))
         except NoNamespaces as error:
@@ -129,7 +129,7 @@ def _claim(agencies: Sequence[str]) -> Network:
 
 
 @contextlib.contextmanager
-def network_of(*agencies: str) -> Iterator[Network]:
+def network_of(*agencies: str) -> Iterator[NamespaceNetwork]:
     """Yield a network for the agencies and remove it afterwards; skip the test if none can be made."""
     if os.geteuid() != 0:
         pytest.skip("namespaces and iptables are root's")

@@ -33,7 +33,7 @@ CERTIFICATE = {"type": "diploma", "document_no": "A-1"}
 
 @dataclass
 class Parent(Person):
-    """Whoever holds a slip of a pupil's, before and after it was opened."""
+    """The holder of a pupil's slip, before and after the slip is opened."""
 
     seed: bytes = b""
     own: SigningKey | None = None
@@ -46,7 +46,7 @@ class Parent(Person):
         return replace(super().asker(), now_ms=self.now_ms)
 
     def ask(self, name: str, **arguments: Any) -> Mapping[str, Any] | str:
-        """The answer, or the code of what refuses it."""
+        """Return the answer, or the code of the refusal."""
         found = self.run(ask_family(name, arguments, self.asker()))
         return found.code if isinstance(found, ProblemDocument) else found
 
@@ -74,7 +74,7 @@ class School(LocalAgency):
     slips: dict[str, Parent] = field(default_factory=dict)
 
     def print_slip(self, pupil: str, name: str = "", *, by_two: bool = False, **fields: str) -> Parent:
-        """Make a slip; once the family has opened one, two of the staff do."""
+        """Make a slip. After a family has opened a slip, further slips need ``by_two``."""
         drawn, values = seed(f"slip {pupil} {name}")[:16], {"holder": "guardian", "scope": "full"} | fields
         printed, number = slip_key(drawn), len(self.slips)
         key = printed.public_key
@@ -82,7 +82,7 @@ class School(LocalAgency):
             KEY_KIND, subject=pupil, number=number, printed=printed, key=key.hex(), made_by="agency", **values
         )
         if by_two:
-            staff = [Person(self.agency, self.node, one) for one in ("clerk", "colleague")]
+            staff = [Person(self.agency, self.node, member) for member in ("clerk", "colleague")]
             slip = {"subject": made.subject, "key": key, "proof": made.proof, "who": bytes(32)} | values
             asked = staff[0].run(ask_staff("slip", slip, staff[0].asker()))
             assert isinstance(asked, dict), asked
@@ -98,12 +98,12 @@ class School(LocalAgency):
         for parent in self.slips.values():
             parent.node = self.node
 
-    def reads(self, name: str, one: Record) -> bool:
-        """Whether a member of staff is shown a record."""
-        return isinstance(Person(self.agency, self.node, name).read(one.hash), Record)
+    def reads(self, name: str, fact: Record) -> bool:
+        """Return whether a member of staff is shown a record."""
+        return isinstance(Person(self.agency, self.node, name).read(fact.hash), Record)
 
     def shows_marks(self) -> bool:
-        """Whether the agency ``north`` is shown Anna's marks by what a parent shares."""
+        """Return whether a share shows Anna's marks to the agency ``north``."""
         portfolio = self.node.requests.release.portfolio(ANNA[0].subject)
         askers = [
             Recipient(agency="north", role=role, consent=consent.hash, day=DAY)
@@ -115,7 +115,7 @@ class School(LocalAgency):
 
 
 def new_school(folder: Path) -> School:
-    """An agency's node with a clerk and a deputy head of one school, and two pupils."""
+    """Return a school with a clerk, a deputy head and two pupils."""
     agency = found_agencies(folder)["district"]
     made = School(agency, agency.node())
     colleague = agency.grant("colleague", role="deputy_head")
@@ -133,51 +133,50 @@ def school(tmp_path: Path) -> Iterator[School]:
 
 @pytest.fixture
 def parent(school: School) -> Parent:
-    """Anna's, with the slip opened."""
+    """Return Anna's parent with an opened slip."""
     return opened(school.print_slip("anna"))
 
 
 def slip_fields(parent: Parent) -> dict[str, str]:
-    """The fields of an unopened slip's record."""
+    """Return the fields of an unopened slip's record."""
     key = slip_key(parent.seed).public_key.hex()
     return {"key": key, "holder": "guardian", "scope": "full", "made_by": "agency"}
 
 
 def opened(slip: Parent) -> Parent:
-    """A slip that its family has opened."""
+    """Open a slip, and return the holder."""
     assert slip.open() == {"opened": ""}
     return slip
 
 
 def two_parents(school: School) -> tuple[Parent, Parent]:
-    """Anna's mother with the first slip, and her father with a slip by two of the staff, both opened."""
+    """Return Anna's mother and father with opened slips. Two of the staff made the father's slip."""
     mother = opened(school.print_slip("anna", "mother"))
     father = opened(school.print_slip("anna", "father", by_two=True))
     return mother, father
 
 
-def end_slip(school: School, slip: Record) -> None:
+def end_slip(school: School, slip: Record, now_ms: int = NOW_MS) -> None:
     """Let the clerk end a slip."""
     arguments = {"subject": slip.subject, "record": slip.hash, "reason": "court"}
-    clerk = school.person()
-    assert isinstance(clerk.run(ask_staff("end_slip", arguments, clerk.asker())), dict)
+    assert isinstance(Staff(school.agency, school.node, now_ms=now_ms).ask("end_slip", **arguments), dict)
 
 
 def key_record(school: School, parent: Parent) -> Record:
-    """The record of a family's key, when the log has it."""
+    """Return the record of a family's key."""
     subject = school.node.requests.families.child_of(parent.signer.public_key)
     return portfolio_records(school.node.requests.release.portfolio(subject)).keys()[parent.signer.public_key]
 
 
 @dataclass
 class Staff(Person):
-    """A member of staff whose clock goes with the node's."""
+    """A member of staff with the same clock as the node."""
 
     def asker(self) -> Asker:
         return replace(super().asker(), now_ms=self.now_ms)
 
     def ask(self, name: str, **arguments: Any) -> Mapping[str, Any] | str:
-        """The answer, or what is wrong."""
+        """Return the answer, or the text of the refusal."""
         found = self.run(ask_staff(name, arguments, self.asker()))
         return str(found.detail) if isinstance(found, ProblemDocument) else found
 
@@ -188,7 +187,7 @@ class Staff(Person):
 
 
 @dataclass
-class Office:
+class OfficeStaff:
     """The people of a school."""
 
     school: School
@@ -197,20 +196,20 @@ class Office:
     elsewhere: Staff
 
     def later(self, days: int = 0, hours: int = 0) -> None:
-        """Let the node's loop run so much after the first request; everybody's clock goes with it."""
+        """Set all clocks to so long after `NOW_MS`, and let the node make the hourly entry."""
         now_ms = NOW_MS + days * MS_PER_DAY + hours * HOUR_MS
         self.school.node.enter_journal(now_ms)
-        for one in (self.clerk, self.deputy, self.elsewhere, *self.school.slips.values()):
-            one.now_ms = now_ms
+        for person in (self.clerk, self.deputy, self.elsewhere, *self.school.slips.values()):
+            person.now_ms = now_ms
 
     def both(self, asked: Mapping[str, Any] | str) -> Mapping[str, Any] | str:
-        """Let the deputy confirm what the clerk entered."""
+        """Let the deputy confirm the clerk's request."""
         assert isinstance(asked, dict) and set(asked) == {"waits", "until"}, asked
         return self.deputy.ask("confirm", request=asked["waits"])
 
 
 @pytest.fixture
-def office(school: School) -> Office:
+def office(school: School) -> OfficeStaff:
     agency: Agency = school.agency
     take(
         school.node,
@@ -219,7 +218,7 @@ def office(school: School) -> Office:
         agency.grant("elsewhere", unit="school-2"),
     )
     people = [Staff(agency, school.node, name) for name in ("clerk", "deputy", "elsewhere")]
-    return Office(school, *people)
+    return OfficeStaff(school, *people)
 
 
 def odd_record(kind: str, fields: Mapping[str, Any], **changes: Any) -> Record:
@@ -229,13 +228,13 @@ def odd_record(kind: str, fields: Mapping[str, Any], **changes: Any) -> Record:
 
 
 def slip_of(drawn: bytes) -> dict[str, bytes]:
-    """What staff ask for a further slip of Anna's."""
+    """Return the arguments of a request for a further slip for Anna."""
     printed, subject = slip_key(drawn), ANNA[0].subject
     proof = printed.sign(SLIP_DOMAIN + subject)
     return {"subject": subject, "key": printed.public_key, "proof": proof, "who": bytes(32)}
 
 
-def come_of_age(office: Office) -> Parent:
+def come_of_age(office: OfficeStaff) -> Parent:
     """Let two of the staff give Anna a slip of her own."""
     drawn = seed("of age")[:16]
     asked = office.clerk.ask("slip", **slip_of(drawn), holder="pupil", scope="full")

@@ -36,7 +36,7 @@ Result = TypeVar("Result")
 
 @dataclass
 class Person:
-    """A holder of a key, before one agency's node."""
+    """A holder of a key, who asks an agency's node."""
 
     agency: Agency
     node: Node
@@ -64,13 +64,13 @@ class Person:
         return sign_request(action, signer=self.signer, **fields)  # type: ignore[arg-type]
 
     def post(self, request: SignedRequest | bytes) -> Response:
-        """Send a request, or any bytes sealed as one."""
+        """Seal and send a request, or any bytes."""
         data = request if isinstance(request, bytes) else format_request(request)
         sealed = crypto.seal(self.asker().sealing_key, data)
         return routes.answer_request(self.node, sealed, self.now_ms)
 
     def run(self, procedure: Procedure[Result]) -> Result | ProblemDocument:
-        """Drive a procedure to its result, or to the problem document that ends it."""
+        """Run a procedure, and return the result or the problem document."""
         try:
             return drive(procedure, lambda sent: routes.answer_request(self.node, sent.body, self.now_ms))
         except ProblemAnswer as answer:
@@ -93,7 +93,7 @@ def take(node: Node, agency: Agency, *submissions: Submission, hour: int = HOUR)
 
 @dataclass
 class LocalAgency:
-    """An agency with its node, which runs in this process without a network."""
+    """An agency with a node that runs in this process without a network."""
 
     agency: Agency
     node: Node

@@ -1,6 +1,6 @@
-"""An event loop on virtual time: nothing waits, the clock jumps to whatever is due next.
+"""An event loop on virtual time: the clock jumps to the next callback that is due.
 
-It has no sockets, no threads and no signals, so what runs on it is a function of its input.
+The loop has no sockets, threads or signals, so every run is repeatable.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ class Stuck(Exception):
 
 
 class _VirtualSelector:
-    """What the loop takes for its selector: waiting for input moves the clock instead."""
+    """A selector that moves the clock instead of waiting for input."""
 
     def __init__(self) -> None:
         self.now_s = 0.0

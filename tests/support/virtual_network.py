@@ -1,7 +1,7 @@
-"""Whole nodes in one process on virtual time: the production service of each, and wires that may lie.
+"""Whole nodes in this process on virtual time, with connections that a test can cut or falsify.
 
-A smaller sister of the simulator, for tests of one thing at a time: nothing is lost or crashes unless the
-test says so, and what a peer answers can be changed on its way (`Net.lies`).
+Unlike in the simulator, nothing is lost and nothing crashes unless the test says so. `Net.lies` changes a
+peer's answers on their way.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ Lie = Callable[[Request, Response], Awaitable[Response] | Response]
 
 @dataclass
 class Peer:
-    """One running node, and the world as it meets it (`node.protocol.environment.Surroundings`)."""
+    """A running node with a simulated clock and network (`node.protocol.environment.Surroundings`)."""
 
     net: Net
     agency: Agency
@@ -78,7 +78,7 @@ class Peer:
         return self.net.run(self.service.answer(request)).status
 
     def held(self, agency: str) -> int:
-        """How many leaves of an agency's log this node holds."""
+        """Return how many leaves of an agency's log this node holds."""
         return self.node.store.size(f"test/{agency}/1")
 
     def head_list(self) -> HeadList:
@@ -110,7 +110,7 @@ class Net:
         agency = self.agencies[name]
         chance = Random(f"{name} {number}")
         named = [*NODE_SECRETS, *self.secrets.get(name, ())]
-        secrets = {one: seed(f"{name} {one}") for one in named}
+        secrets = {use: seed(f"{name} {use}") for use in named}
         config = agency.config()
         prepare_databases(config)
         node = Node(config, secrets, chance.randbytes, on_word=on_word, host="machine")
@@ -175,7 +175,7 @@ class Net:
         return self.loop.time() - start
 
     def check(self) -> None:
-        """No node has ended by itself."""
+        """Raise if a node has ended by itself."""
         for peer in self.peers.values():
             assert peer.task is not None
             if peer.task.done():
@@ -195,7 +195,7 @@ async def _nothing() -> None:
 
 @contextlib.contextmanager
 def net_of(base: Path, *agencies: str, **config: float) -> Iterator[Net]:
-    """A network of these agencies, none of them started."""
+    """Yield a network of the agencies. No node is started yet."""
     net = Net(base, agencies, **config)
     try:
         yield net

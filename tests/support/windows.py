@@ -1,9 +1,9 @@
 """Runs ``pledger`` as Windows would: ``python -m tests.support.windows verify dossier.zip``.
 
-What only POSIX has is taken away before any module of ours is loaded, and `node.system` believes itself on
-Windows. No file or folder that this process has open gets another name or is deleted, no name has a sign that
-NTFS forbids, and a virus scanner holds each new file for as long as two tries take. ``msvcrt.locking`` is as
-Microsoft documents it. Other libraries stay as they are here: they have a Windows side of their own.
+The functions that only POSIX has are removed before pledger is loaded, and `node.system` sees Windows. Open
+files and folders cannot be renamed or deleted, names cannot have signs that NTFS forbids, and a virus scanner
+holds each new file for two tries. ``msvcrt.locking`` works as Microsoft documents. Libraries stay unchanged,
+because they have their own support for Windows.
 """
 
 from __future__ import annotations
@@ -51,7 +51,7 @@ SCANNED = 2
 
 
 class Locks(ModuleType):
-    """``msvcrt`` as far as it locks: bytes from the file's place on, for one open file of one process."""
+    """The locks of ``msvcrt``: bytes from the file position on, for a single open file."""
 
     LK_UNLCK, LK_LOCK, LK_NBLCK, LK_RLCK, LK_NBRLCK = range(5)
 
@@ -60,7 +60,7 @@ class Locks(ModuleType):
         self.held = dict[int, tuple[int, int]]()
 
     def locking(self, descriptor: int, mode: int, count: int) -> None:
-        """Lock or unlock, or raise what the C library's EACCES becomes."""
+        """Lock or unlock, or raise the C library's EACCES."""
         region = (os.lseek(descriptor, 0, os.SEEK_CUR), count)
         if mode == self.LK_UNLCK:
             if self.held.pop(descriptor, None) != region:
@@ -76,16 +76,16 @@ class Locks(ModuleType):
 
 
 def open_files() -> set[Path]:
-    """What this process has open."""
+    """Return the files that this process has open."""
     found = set[Path]()
-    for one in os.listdir("/proc/self/fd"):
+    for descriptor in os.listdir("/proc/self/fd"):
         with contextlib.suppress(OSError):  # the listing's own is closed again
-            found.add(Path(os.readlink(f"/proc/self/fd/{one}")))
+            found.add(Path(os.readlink(f"/proc/self/fd/{descriptor}")))
     return found
 
 
-class Disk:
-    """NTFS and a virus scanner, told of each call before it is made."""
+class WindowsDisk:
+    """NTFS and a virus scanner, which see each call before the call is made."""
 
     def __init__(self) -> None:
         self.tries = Counter[str]()
@@ -101,7 +101,7 @@ class Disk:
             self.check_free(arguments[0])
 
     def check_name(self, path: str | bytes) -> None:
-        """Raise what Windows does of a name that it cannot have."""
+        """Raise the error of Windows for a forbidden name."""
         name = os.fsdecode(path)
         if name.startswith(("/proc/", "/dev/")):
             return
@@ -111,18 +111,18 @@ class Disk:
             raise FileNotFoundError(errno.ENOENT, "No such file or directory", name)
 
     def check_free(self, path: str | Path) -> None:
-        """Raise what Windows does while somebody has the file, or one in the folder, open."""
+        """Raise the error of Windows if the file, or a file in the folder, is open."""
         absolute = Path(os.path.abspath(path))
         if not absolute.exists():
             return
         self.tries[str(absolute)] += 1
         is_scanned = absolute.is_file() and self.tries[str(absolute)] <= SCANNED
-        if is_scanned or any(one.is_relative_to(absolute) for one in open_files()):
+        if is_scanned or any(path.is_relative_to(absolute) for path in open_files()):
             raise PermissionError(errno.EACCES, "The process cannot access the file", str(path))
 
 
 def become_windows() -> None:
-    """Take away what is not there, and load `node.system` as it is there."""
+    """Remove the functions that Windows lacks, and load `node.system` as on Windows."""
     windll = SimpleNamespace(kernel32=SimpleNamespace(GetUserDefaultUILanguage=lambda: RUSSIAN_OF_RUSSIA))
     ctypes.windll = windll  # type: ignore[attr-defined]
     multiprocessing.get_all_start_methods = lambda: ["spawn"]
@@ -135,7 +135,7 @@ def become_windows() -> None:
     sys.platform = real
     del sys.modules["msvcrt"]
     system.sys = SimpleNamespace(platform="win32")  # type: ignore[attr-defined]
-    sys.addaudithook(Disk())
+    sys.addaudithook(WindowsDisk())
 
 
 if __name__ == "__main__":

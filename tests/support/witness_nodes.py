@@ -1,4 +1,4 @@
-"""Nodes of one ledger in this very process that mirror, pin and cosign when a test says so."""
+"""Nodes of a ledger in this process that copy, pin and cosign only when a test says so."""
 
 from __future__ import annotations
 
@@ -29,8 +29,8 @@ Result = TypeVar("Result")
 
 
 @dataclass
-class Ledger:
-    """The nodes, and what each agency's directory and keys are."""
+class WitnessNodes:
+    """The agencies of a ledger with their open nodes."""
 
     agencies: dict[str, Agency]
     nodes: dict[str, Node]
@@ -38,7 +38,7 @@ class Ledger:
     at: float = 0.0
 
     def answer(self, name: str, request: Request) -> Response:
-        """What a node answers, as its service would."""
+        """Return a node's answer to a request."""
         node = self.nodes[name]
         if request.path == routes.ADD_CHECKPOINT_PATH:
             return routes.answer_add_checkpoint(node, request.body, NOW_S)
@@ -47,13 +47,13 @@ class Ledger:
     def append(self, name: str, *submissions: Any) -> None:
         """Sequence and publish entries."""
         agency, node = self.agencies[name], self.nodes[name]
-        for one in submissions:
-            [response] = routes.answer_submissions(node, [agency.seal(one)], HOUR)
+        for submission in submissions:
+            [response] = routes.answer_submissions(node, [agency.seal(submission)], HOUR)
             assert response.status == 200, response.body
         node.publish()
 
     def mirror(self, copier: str, name: str, source: str = "") -> None:
-        """One round of one mirror, as the service drives it."""
+        """Let ``copier`` pull the log of ``name`` once, as the service would."""
         node, mirror = self.nodes[copier], self.nodes[copier].mirrors[name]
 
         def ask(procedure: Any) -> Any:
@@ -75,7 +75,7 @@ class Ledger:
                 self.mirror(copier, name)
 
     def pin_all(self) -> None:
-        """Let every desk pin what it knows, and everybody hear of it."""
+        """Let every node pin the known cards, and copy the new entries everywhere."""
         self.mirror_all()
         for node in self.nodes.values():
             node.pinning.adopt_if_due(self.at, HOUR)
@@ -83,7 +83,7 @@ class Ledger:
         self.mirror_all()
 
     def take_roster(self, names: Iterable[str]) -> None:
-        """Give all nodes a next roster version with these agencies; who is not named ends with its log."""
+        """Give all nodes the next roster version with the named agencies. The remaining logs end there."""
         world = next(iter(self.agencies.values())).world
         ends = {}
         for name in world.roster.agencies.keys() - set(names):
@@ -103,7 +103,7 @@ class Ledger:
         return found
 
     def ask(self, owner: str, witness: str) -> Response:
-        """The owner asks one witness, corrected once for the size that this names; what is good is kept."""
+        """Ask a witness for a cosignature, again from the size that a 409 names, and store good lines."""
         collector, flight = self.collector(owner), self.flight(owner)
         old = collector.last_size(witness, flight)
         while True:
@@ -120,7 +120,7 @@ class Ledger:
             return response
 
     def certify(self, owner: str) -> int:
-        """Ask every witness; return the certified size of the owner's log at its own node."""
+        """Ask every witness, and return the certified size of the owner's log at the owner's node."""
         for witness in self.nodes[owner].mirrors:
             self.ask(owner, witness)
         return self.certified(owner)
@@ -130,7 +130,7 @@ class Ledger:
         return self.nodes[at or owner].store.certified_size(origin)
 
     def restart(self, name: str) -> Node:
-        """End a node and open it again from its disk."""
+        """Close a node, and open the node again from disk."""
         self.nodes[name].close()
         self.nodes[name] = self.agencies[name].node()
         self.collectors.pop(name, None)
@@ -138,10 +138,10 @@ class Ledger:
 
 
 @contextmanager
-def ledger(base: Path, names: tuple[str, ...] = NAMES, *, pinned: bool = True) -> Iterator[Ledger]:
-    """A founded ledger, its nodes open; ``pinned``: each knows and pins the others."""
+def ledger(base: Path, names: tuple[str, ...] = NAMES, *, pinned: bool = True) -> Iterator[WitnessNodes]:
+    """Yield a new ledger with open nodes. With ``pinned`` each node knows and pins all peers."""
     agencies = found_agencies(base, names)
-    made = Ledger(agencies, {name: agency.node() for name, agency in agencies.items()})
+    made = WitnessNodes(agencies, {name: agency.node() for name, agency in agencies.items()})
     try:
         if pinned:
             made.pin_all()
@@ -152,8 +152,8 @@ def ledger(base: Path, names: tuple[str, ...] = NAMES, *, pinned: bool = True) -
 
 
 @dataclass
-class Around:
-    """`Surroundings` on a `VirtualLoop`: the exchange is a function, the store's thread is this one."""
+class FakeSurroundings:
+    """`Surroundings` on a `VirtualLoop`, without threads: a function answers each request."""
 
     answer: Callable[[str, Request], Response]
     random: Random = field(default_factory=lambda: Random(5))
@@ -178,5 +178,5 @@ class Around:
 
 
 def names_on(note: bytes) -> list[str]:
-    """The names on a note's signature lines."""
+    """Return the names on a note's signature lines."""
     return [line.name for line in parse_note(note).lines]

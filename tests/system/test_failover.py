@@ -26,7 +26,7 @@ from node.protocol.messages import ProblemDocument, Unreachable
 from node.protocol.sources import HttpSource
 from node.protocol.submission import Submission
 from tests.support.agencies import Agency, Nodes, RunningNode, found_agencies, free_ports, post, wait_for
-from tests.support.postgres_server import Server
+from tests.support.postgres_server import PostgresServer
 
 pytestmark = pytest.mark.slow
 
@@ -76,7 +76,7 @@ def _status(node: RunningNode) -> dict[str, object]:
 
 
 @pytest.fixture
-def pair(tmp_path: Path, nodes: Nodes, postgres: Server) -> MachinePair:
+def pair(tmp_path: Path, nodes: Nodes, postgres: PostgresServer) -> MachinePair:
     """Start both machines; the first sequences and the second stands by."""
     first = found_agencies(tmp_path)["district"]
     postgres.keep(first.directory)
@@ -138,7 +138,7 @@ def test_a_paused_process_that_wakes_writes_nothing_and_stands_by(pair: MachineP
 
 
 def test_kills_of_node_and_server_lose_nothing_acknowledged_and_double_nothing(
-    pair: MachinePair, nodes: Nodes, postgres: Server
+    pair: MachinePair, nodes: Nodes, postgres: PostgresServer
 ) -> None:
     chance, longest = random.Random(KILLS), dict[str, float]()
     for kill in range(KILLS):

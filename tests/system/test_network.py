@@ -28,7 +28,7 @@ from tests.support.agencies import (
     post,
     wait_for,
 )
-from tests.support.network_namespaces import Network, network_of
+from tests.support.network_namespaces import NamespaceNetwork, network_of
 
 pytestmark = pytest.mark.slow
 
@@ -41,7 +41,7 @@ DEADLINE_S = 120
 class RunningNetwork:
     """The agencies, their running nodes, and the network between them."""
 
-    network: Network
+    network: NamespaceNetwork
     nodes: Nodes
     agencies: dict[str, Agency]
     running: dict[str, RunningNode] = field(default_factory=dict)

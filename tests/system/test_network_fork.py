@@ -21,7 +21,7 @@ from node.protocol.http_client import HttpClient
 from node.protocol.messages import ProblemAnswer
 from node.protocol.submission import Submission
 from tests.support.agencies import Agency, Nodes, found_agencies, post, wait_for
-from tests.support.network_namespaces import Network, network_of
+from tests.support.network_namespaces import NamespaceNetwork, network_of
 from tests.support.operator_commands import registrar, write_secret
 from tests.system.test_network import AGENCIES, DEADLINE_S, RunningNetwork, pledger
 
@@ -60,7 +60,7 @@ def ledger(tmp_path: Path) -> Iterator[RunningNetwork]:
             nodes.end()
 
 
-def on_spare(network: Network, disk: Path, agency: Agency) -> tuple[str, ...]:
+def on_spare(network: NamespaceNetwork, disk: Path, agency: Agency) -> tuple[str, ...]:
     """Return the words that run a command on the spare machine, with the cloned disk at the same path."""
     script = f'mount --bind {disk} {agency.directory} && exec "$@"'
     return (*network.within(SPARE), "unshare", "--mount", "sh", "-c", script, "sh")

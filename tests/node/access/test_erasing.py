@@ -33,7 +33,7 @@ ON = 7
 
 
 def certificate(pupil: str, number: str, *, salts: str = "") -> Record:
-    """A document whose number nobody else has, from a list whose name nobody else has."""
+    """Return a certificate with a unique number and a unique source."""
     plain = record("certificate", subject=pupil, type="diploma", document_no=number, date="2026-09-02")
     return make_record(
         subject=plain.subject,
@@ -47,14 +47,14 @@ def certificate(pupil: str, number: str, *, salts: str = "") -> Record:
 
 
 def numbers_in(data: Path, keys: Path) -> set[str]:
-    """Which of the two documents a thief finds in these databases, with all that these keys open."""
-    files = [one for folder in (data, keys) for one in folder.rglob("*") if one.is_file()]
-    parts = b"".join([*(one.read_bytes() for one in files), *opened_by(data, keys)])
+    """Return the document numbers that a thief finds in the databases with the given keys."""
+    files = [path for folder in (data, keys) for path in folder.rglob("*") if path.is_file()]
+    parts = b"".join([*(path.read_bytes() for path in files), *opened_by(data, keys)])
     return found_in(parts, {number: number for number in (ERASED, KEPT)})
 
 
 def opened_by(data: Path, keys: Path) -> Iterator[bytes]:
-    """Yield everything in the databases that opens, whatever table it stands in."""
+    """Yield the plain bytes of every row that any key opens."""
     wrapping = WrappingKeys(keys / "data.key", read_key_file(keys / "node.key", PASSPHRASE)["master"], bytes)
     wrapping.load()
     wraps = [key for number in range(wrapping.newest + 1) if (key := wrapping.key(number))]
@@ -63,7 +63,9 @@ def opened_by(data: Path, keys: Path) -> Iterator[bytes]:
         for row, sealed in database.execute("SELECT row_number, sealed FROM data_keys"):
             for opened in tried(wraps, sealed):
                 slots = range(KEYS_PER_ROW)
-                data_keys |= {row << SLOT_BITS | one: opened[8 + 32 * one : 40 + 32 * one] for one in slots}
+                data_keys |= {
+                    row << SLOT_BITS | slot: opened[8 + 32 * slot : 40 + 32 * slot] for slot in slots
+                }
     with contextlib.closing(sqlite3.connect(data / "log.db")) as database:
         for table in ("record", "scope", "summaries", "access_journal"):
             for number, sealed in database.execute(f"SELECT data_key, sealed FROM {table} WHERE data_key"):
@@ -76,7 +78,7 @@ def opened_by(data: Path, keys: Path) -> Iterator[bytes]:
 
 
 def tried(keys: list[bytes], sealed: bytes) -> Iterator[bytes]:
-    """Yield what one of the keys opens."""
+    """Yield the plain bytes for each key that opens ``sealed``."""
     for key in keys:
         with contextlib.suppress(Unproven, ValueError):
             yield crypto.unlock(key, sealed)
@@ -87,7 +89,7 @@ def folders(school: School) -> tuple[Path, Path]:
 
 
 def backup(school: School, target: Path) -> Path:
-    """Stop, copy the whole directory, start."""
+    """Stop the node, copy the whole directory, and start the node."""
     school.node.close()
     shutil.copytree(school.agency.directory, target)
     school.restart()
@@ -95,10 +97,10 @@ def backup(school: School, target: Path) -> Path:
 
 
 def put_back(school: School, copy: Path, *names: str) -> None:
-    """Stop, put files of ``data`` back from a copy, start with today's keys."""
+    """Stop the node, restore files of ``data`` from a copy, and start with today's keys."""
     school.node.close()
     data, _ = folders(school)
-    for name in names or [one.name for one in data.iterdir()]:
+    for name in names or [path.name for path in data.iterdir()]:
         (data / name).unlink()
         if (copy / "data" / name).exists():
             shutil.copy(copy / "data" / name, data / name)
@@ -107,7 +109,7 @@ def put_back(school: School, copy: Path, *names: str) -> None:
 
 @pytest.fixture
 def erased(school: School, parent: Parent, tmp_path: Path) -> School:
-    """Anna's document is recorded, copied (``copy``), and a week after that destroyed; Boris's is not."""
+    """Record two documents, copy the node to ``copy``, and destroy Anna's document a week later."""
     posted = [certificate("anna", ERASED), certificate("boris", KEPT)]
     school.take(school.agency.entry(posted, number=300))
     assert school.node.enter_journal(NOW_MS + HOUR_MS).kept_back == 0
@@ -186,8 +188,8 @@ def test_an_old_wrapping_key_is_refused_and_destroys_nothing(erased: School, tmp
     erased.node.enter_journal(NOW_MS + (ON + RENEWED_AFTER_DAYS) * MS_PER_DAY)
     erased.node.close()
     newest = path.read_bytes()
-    for other in (old.read_bytes(), b"", newest[:-1]):
-        path.write_bytes(other)
+    for content in (old.read_bytes(), b"", newest[:-1]):
+        path.write_bytes(content)
         with pytest.raises(StoreError, match=r"data\.key.*newest copy"):
             erased.agency.node()
     path.write_bytes(newest)
@@ -217,7 +219,6 @@ def test_half_a_line_in_the_journal_of_erasures_is_ignored(erased: School) -> No
 
 
 def journal_of(school: School) -> records.ErasureJournal:
-    """The journal of a node, opened beside it."""
     return records.ErasureJournal(school.agency.directory / ERASURES_FILE)
 
 
@@ -228,7 +229,7 @@ def test_an_agency_that_left_still_erases_as_it_promised(school: School, parent:
     assert isinstance(parent.ask("erase", kinds=["certificate"], period=""), dict)
     assert school.node.enter_journal(NOW_MS + HOUR_MS)
     newest = school.node.rosters[-1]
-    others = {name: one for name, one in newest.agencies.items() if name != school.agency.name}
+    others = {name: root for name, root in newest.agencies.items() if name != school.agency.name}
     school.node.rosters[-1] = replace(newest, agencies=others)
     assert school.node.waiting
     keys = (school.agency.directory / WRAPPING_KEYS_FILE).read_bytes()

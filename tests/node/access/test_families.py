@@ -57,10 +57,10 @@ def test_a_family_sees_all_that_is_held_and_who_looked(school: School, parent: P
     assert school.reads("clerk", ANNA[2]) and school.reads("clerk", BORIS[2])
     for hour in (0, 1):
         seen = parent.see()
-        assert {one["record"] for one in seen["records"]} == {one.hash for one in ANNA}
+        assert {seen["record"] for seen in seen["records"]} == {record.hash for record in ANNA}
         [look] = seen["looks"]
         assert (look["role"], look["unit"], look["outcome"]) == ("clerk", "school-1", "shown")
-        written = next(one for one in seen["records"] if one["kind"] == "subject_result")
+        written = next(seen for seen in seen["records"] if seen["kind"] == "subject_result")
         assert written["author"] == {"role": "clerk", "unit": "school-1"} and written["on"] == "2026-09-04"
         assert school.node.enter_journal(NOW_MS + (hour + 1) * HOUR_MS).kept_back == 0
 
@@ -106,7 +106,7 @@ def test_a_no_holds_at_once_and_ends_by_the_key_that_said_it(school: School, par
 
 def test_a_dispute_is_seen_beside_its_record(school: School, parent: Parent) -> None:
     assert isinstance(parent.ask("dispute", record=ANNA[2].hash, reason="wrong_fact"), dict)
-    seen = {one["record"]: one["disputed"] for one in parent.see()["records"]}
+    seen = {seen["record"]: seen["disputed"] for seen in parent.see()["records"]}
     assert seen[ANNA[2].hash] == 1 and seen[ANNA[0].hash] == 0
 
 
@@ -116,7 +116,7 @@ def test_what_is_erased_is_hidden_at_once_and_destroyed_after_a_week(school: Sch
     assert isinstance(asked, dict) and not school.reads("clerk", ANNA[2])
     assert parent.ask("erase", kinds=["enrolment"], period="") == "node.unreadable"
     assert school.node.enter_journal(NOW_MS + HOUR_MS).kept_back == 0
-    [hidden] = [one for one in parent.see()["records"] if one["kind"] == "subject_result"]
+    [hidden] = [seen for seen in parent.see()["records"] if seen["kind"] == "subject_result"]
     assert hidden["destroyed_on"] == "2026-09-11"
     again = school.agency.entry([mark("anna", "physics", number=5)], number=5)
     with pytest.raises(Exception, match="erased"):
@@ -126,7 +126,7 @@ def test_what_is_erased_is_hidden_at_once_and_destroyed_after_a_week(school: Sch
     school.node.enter_journal(NOW_MS + 7 * MS_PER_DAY)
     assert school.node.bodies.state(ANNA[2].hash) == "erased"
     parent.now_ms = NOW_MS + 7 * MS_PER_DAY
-    assert {one["kind"] for one in parent.see()["records"]} == {"notice", "enrolment", "request"}
+    assert {seen["kind"] for seen in parent.see()["records"]} == {"notice", "enrolment", "request"}
 
 
 def test_an_erasure_taken_back_in_time_erases_nothing(school: School, parent: Parent) -> None:
@@ -147,8 +147,8 @@ def test_whatever_is_not_a_keys_to_ask_has_one_answer(school: School, parent: Pa
         parent.sign(OfFamily(name="withdraw", arguments={"record": ANNA[1].hash})),
         parent.sign(OfFamily(name="restrict", arguments={"scope": "everybody"})),
     ]
-    assert {len(format_request(one)) for one in asked} == {1024}
-    assert len({parent.post(one).body for one in asked}) == 1
+    assert {len(format_request(request)) for request in asked} == {1024}
+    assert len({parent.post(request).body for request in asked}) == 1
     assert {len(parent.post(parent.sign(OfFamily(name="see", arguments={}))).body) for _ in range(3)} == {
         16384 + 48
     }
@@ -221,17 +221,17 @@ def test_a_key_stands_for_a_single_child_within_an_entry_or_a_commit(school: Sch
     both = [record(KEY_KIND, subject=name, number=70, **fields) for name in ("anna", "boris")]  # type: ignore[arg-type]
     with pytest.raises(Exception, match="another family"):
         school.take(school.agency.entry(both, number=70))
-    posted = [school.agency.entry([one], number=71 + at) for at, one in enumerate(both)]
+    posted = [school.agency.entry([made], number=71 + at) for at, made in enumerate(both)]
     answers = school.submit(*posted)
-    assert [one.status for one in answers] == [200, 403]
+    assert [answer.status for answer in answers] == [200, 403]
 
 
 def test_two_families_cannot_open_with_one_key_in_one_hour(school: School) -> None:
     anna, boris = school.print_slip("anna"), school.print_slip("boris")
     new = SigningKey(seed("one for both"))
-    for one, expected in ((anna, {"opened": ""}), (boris, "node.unreadable")):
-        proof = new.sign(OPEN_DOMAIN + one.signer.public_key)
-        assert one.ask("open", key=new.public_key, proof=proof) == expected
+    for slip, expected in ((anna, {"opened": ""}), (boris, "node.unreadable")):
+        proof = new.sign(OPEN_DOMAIN + slip.signer.public_key)
+        assert slip.ask("open", key=new.public_key, proof=proof) == expected
     assert school.node.enter_journal(NOW_MS + HOUR_MS).kept_back == 0
 
 
@@ -281,8 +281,8 @@ def test_erasing_brings_nothing_corrected_back(school: School, parent: Parent) -
     """If only the correction were destroyed, the corrected record would be live again."""
     old = record("certificate", number=80, period="2025/2026", **CERTIFICATE, date="2026-08-01")
     new = record("certificate", number=81, supersedes=old.hash, **CERTIFICATE, date="2026-09-02")
-    for number, one in enumerate((old, new), start=80):
-        school.enter(one, number=number)
+    for number, version in enumerate((old, new), start=80):
+        school.enter(version, number=number)
     assert isinstance(parent.ask("erase", kinds=["certificate"], period="2026/2027"), dict)
     for day in (1, 7):
         school.node.enter_journal(NOW_MS + day * MS_PER_DAY)
@@ -352,10 +352,10 @@ def test_clerks_write_no_act_even_with_the_slips_key(school: School) -> None:
 
 def test_strangers_write_nothing(school: School, parent: Parent) -> None:
     stranger = Parent(school.agency, school.node, own=SigningKey(seed("nobody")))
-    files = [one for one in school.agency.directory.glob("data/*") if one.name.endswith((".db", "-wal"))]
-    before = [one.read_bytes() for one in files]
+    files = [path for path in school.agency.directory.glob("data/*") if path.name.endswith((".db", "-wal"))]
+    before = [path.read_bytes() for path in files]
     assert stranger.ask("see") == stranger.ask("open", key=b"1" * 32, proof=b"1" * 64) == "node.unreadable"
-    assert before == [one.read_bytes() for one in files]
+    assert before == [path.read_bytes() for path in files]
 
 
 def test_two_guardians_stop_each_other_and_loosen_nothing(school: School) -> None:
@@ -370,15 +370,15 @@ def test_two_guardians_stop_each_other_and_loosen_nothing(school: School) -> Non
         assert father.ask("withdraw", record=no["record"]) == "node.unreadable"
         entered = school.node.enter_journal(NOW_MS + hour * HOUR_MS)
     assert entered.kept_back == 0
-    for one in (erased, given):
-        ended = father.ask("withdraw", record=one["record"])
+    for act in (erased, given):
+        ended = father.ask("withdraw", record=act["record"])
         assert isinstance(ended, dict)
-        for again in (one, ended):
+        for again in (act, ended):
             assert mother.ask("withdraw", record=again["record"]) == "node.unreadable"
     assert mother.ask("allow", **SHARED | {"until": "2027-09-30"}) == "node.unreadable"
     assert [school.node.enter_journal(NOW_MS + hour * HOUR_MS).kept_back for hour in (3, 4)] == [0, 0]
     father.now_ms = NOW_MS + 4 * HOUR_MS
-    assert not any(one["is_hidden"] for one in father.see()["records"])
+    assert not any(seen["is_hidden"] for seen in father.see()["records"])
 
 
 def test_an_erasure_survives_a_restart_and_what_a_clerk_does_meanwhile(
@@ -396,7 +396,9 @@ def test_an_erasure_survives_a_restart_and_what_a_clerk_does_meanwhile(
         school.restart()
         school.node.enter_journal(NOW_MS + day * MS_PER_DAY)
     for _ in range(2):
-        assert {school.node.bodies.state(one) for one in (ANNA[2].hash, right.hash, gone.hash)} == {"erased"}
+        assert {
+            school.node.bodies.state(record_hash) for record_hash in (ANNA[2].hash, right.hash, gone.hash)
+        } == {"erased"}
         school.take(school.agency.enrol("anna"), posted, hour=HOUR + 7 * 24)
         school.restart()
 
@@ -407,31 +409,32 @@ def test_odd_records_of_staff_are_refused_without_a_server_error(school: School,
     requests: tuple[dict[str, Any], ...] = ({}, {"raw": b"", "signature": b""}, request_value(asked))
     made = [record(KEY_KIND, number=99, **fields | {"key": odd}) for odd in ODD]
     for kind, values in ((KEY_KIND, fields | {"made_by": "family"}), ("request", {"type": "erase"})):
-        made += [odd_record(kind, values, request=one) for one in requests]
+        made += [odd_record(kind, values, request=request) for request in requests]
     for by in ("clerk", "desk"):
-        posted = [school.agency.entry([one], by=by, number=200 + at) for at, one in enumerate(made)]
+        posted = [school.agency.entry([made], by=by, number=200 + at) for at, made in enumerate(made)]
         answers = school.submit(*posted)
-        assert all(400 <= one.status < 500 for one in answers)
+        assert all(400 <= answer.status < 500 for answer in answers)
 
 
 def test_a_kind_that_left_the_list_stops_no_erasure(school: School, parent: Parent) -> None:
     assert isinstance(parent.ask("erase", kinds=["subject_result"], period=""), dict)
     record_schema = school.node.sequencer.record_schema
     fewer = replace(
-        record_schema, kinds={name: one for name, one in record_schema.kinds.items() if name != ANNA[2].kind}
+        record_schema,
+        kinds={name: kind for name, kind in record_schema.kinds.items() if name != ANNA[2].kind},
     )
     portfolio = replace(school.node.requests.release.portfolio(ANNA[2].subject), record_schema=fewer)
-    act = next(one for one in portfolio.live.values() if one.kind == "request")
-    assert [one.hash for one in portfolio_records(portfolio).to_erase(act)] == [ANNA[2].hash]
+    act = next(record for record in portfolio.live.values() if record.kind == "request")
+    assert [record.hash for record in portfolio_records(portfolio).to_erase(act)] == [ANNA[2].hash]
 
 
 def test_a_family_is_told_slips_by_the_numbers_printed_on_them(school: School, parent: Parent) -> None:
     father = school.print_slip("anna", "father", by_two=True, scope="see_only")
     assert isinstance(parent.ask("restrict", scope="showing"), dict)
     assert parent.open() == father.open() == {"opened": ""}
-    printed = [number_of(slip_key(one.seed).public_key) for one in (parent, father)]
-    for one, number in zip((parent, father), printed, strict=True):
-        seen = one.see()
+    printed = [number_of(slip_key(slip.seed).public_key) for slip in (parent, father)]
+    for slip, number in zip((parent, father), printed, strict=True):
+        seen = slip.see()
         assert seen["key"]["number"] == number and {key["number"] for key in seen["keys"]} == set(printed)
         assert {record["asked_by"] for record in seen["records"]} == {"", printed[0]}
 
@@ -443,10 +446,10 @@ def test_one_parents_no_does_not_stand_in_the_others_way(school: School) -> None
         ("restrict", {"scope": "showing"}),
         ("dispute", {"record": ANNA[2].hash, "reason": "wrong_fact"}),
     ):
-        acts = [one.ask(name, **arguments) for one in (mother, father)]
+        acts = [slip.ask(name, **arguments) for slip in (mother, father)]
         assert isinstance(acts[0], dict) and isinstance(acts[1], dict)
         assert isinstance(mother.ask("withdraw", record=acts[0]["record"]), dict)
-    assert [one["disputed"] for one in father.see()["records"] if one["record"] == ANNA[2].hash] == [1]
+    assert [seen["disputed"] for seen in father.see()["records"] if seen["record"] == ANNA[2].hash] == [1]
     assert school.node.enter_journal(NOW_MS + HOUR_MS) is not None
     assert school.node.enter_journal(NOW_MS + 2 * HOUR_MS).kept_back == 0
 
@@ -509,9 +512,9 @@ def test_a_later_era_keeps_what_families_said(tmp_path: Path) -> None:
         mother.node = eras.node
         mother.now_ms = NOW_MS + hour * HOUR_MS
         seen = mother.see()
-        live = {one["kind"] for one in seen["records"] if one["state"] == "live"}
+        live = {seen["kind"] for seen in seen["records"] if seen["state"] == "live"}
         assert live == {"notice", "enrolment", "subject_result", "restriction", "request"}
-        assert {one["destroyed_on"] for one in seen["records"]} == {"", "2026-09-11"}
+        assert {seen["destroyed_on"] for seen in seen["records"]} == {"", "2026-09-11"}
         assert Parent(eras.agency, eras.node, seed=mother.seed).ask("see") == "node.unreadable"
         assert eras.node.enter_journal(mother.now_ms + HOUR_MS).kept_back == 0
     eras.node.enter_journal(NOW_MS + 7 * MS_PER_DAY)
@@ -532,7 +535,7 @@ def test_no_clerk_looks_through_a_slip_unseen(school: School, parent: Parent) ->
     assert mother.open() == {"other_opened": "2026-09-04"}
     again = opened(school.print_slip("boris", "mother again", by_two=True))
     keys = {key["number"]: (key["is_open"], key["is_ended"]) for key in again.see()["keys"]}
-    numbers = [number_of(slip_key(one.seed).public_key) for one in (again, secret, mother)]
+    numbers = [number_of(slip_key(slip.seed).public_key) for slip in (again, secret, mother)]
     assert keys == {numbers[0]: (1, 0), numbers[1]: (1, 1), numbers[2]: (0, 0)}
 
 

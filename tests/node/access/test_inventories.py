@@ -32,46 +32,48 @@ from tests.support.staff_requests import HOUR_MS, MS_PER_DAY, NOW_MS, Person, ta
 
 
 def hexed(value: Any) -> Any:
-    """An answer as pages and commands save it."""
+    """Return an answer with bytes in hex, as pages and commands save answers."""
     match value:
         case bytes():
             return value.hex()
         case list():
-            return [hexed(one) for one in value]
+            return [hexed(item) for item in value]
         case dict():
-            return {name: hexed(one) for name, one in value.items()}
+            return {name: hexed(item) for name, item in value.items()}
     return value
 
 
-def save(one: Parent) -> bytes:
-    """What a family saves."""
-    answer = one.ask("see", proofs=1)
+def save(parent: Parent) -> bytes:
+    """Return the file that a family saves."""
+    answer = parent.ask("see", proofs=1)
     assert isinstance(answer, dict), answer
     return json.dumps(hexed(answer)).encode()
 
 
 def judge(school: School, *files: bytes | Saved) -> list[Conviction]:
-    """What the files prove, with the log that the node shows."""
+    """Return the convictions that the files prove, given the node's log."""
     school.node.publish()
-    parsed = {str(at): one if isinstance(one, Saved) else parse_saved(one) for at, one in enumerate(files)}
+    parsed = {
+        str(at): file if isinstance(file, Saved) else parse_saved(file) for at, file in enumerate(files)
+    }
     source = Tree(school.node.tree.read)
     return judge_saved(parsed, source, school.agency.world.ledger_id, lambda *_: None)
 
 
-def shown(school: School, one: Record) -> Saved:
-    """What a member of staff gives a family of a record."""
+def shown(school: School, fact: Record) -> Saved:
+    """Return the record proof that a member of staff gives a family."""
     entry = school.agency.enrol("anna")
     assert entry.private is not None
     receipt = school.node.sequencer.receipt(entry.entry.header.entry_id)
-    return parse_saved(make_record_proof(parse_proof(receipt), one, entry.private.hashes, for_family=True))
+    return parse_saved(make_record_proof(parse_proof(receipt), fact, entry.private.hashes, for_family=True))
 
 
 def hide(monkeypatch: pytest.MonkeyPatch, hidden: Record) -> Callable[[], None]:
-    """Let the node act as if it did not have a record; return what ends that."""
+    """Make the node hide a record, and return a function that ends the hiding."""
     held = BodyStore.bodies_of
 
     def without(self: BodyStore, tag: bytes) -> list[Any]:
-        return [one for one in held(self, tag) if one.shown != hidden.shown_part]
+        return [record for record in held(self, tag) if record.shown != hidden.shown_part]
 
     monkeypatch.setattr(BodyStore, "bodies_of", without)
     return lambda: monkeypatch.setattr(BodyStore, "bodies_of", held)
@@ -79,7 +81,7 @@ def hide(monkeypatch: pytest.MonkeyPatch, hidden: Record) -> Callable[[], None]:
 
 def test_a_family_saves_everything_with_proofs_and_a_signed_inventory(school: School, parent: Parent) -> None:
     saved = parse_saved(save(parent))
-    assert saved.records.keys() > {one.hash for one in ANNA} and saved.inventory is not None
+    assert saved.records.keys() > {record.hash for record in ANNA} and saved.inventory is not None
     assert saved.inventory.count == len(saved.records) == len(saved.proofs)
     assert {proof.owner_part for proof in saved.proofs.values()} == {None}
     assert judge(school, save(parent), save(parent)) == []
@@ -145,21 +147,21 @@ def test_no_honest_node_is_framed(school: School, parent: Parent) -> None:
         judge(school, save(parent), save(other))
     held = json.loads(save(parent))
     for change in (
-        lambda one: one["proofs"].pop(),
-        lambda one: one["inventory"].__setitem__(1, "00" * 64),
-        lambda one: one.__setitem__("inventory", json.loads(save(other))["inventory"]),
+        lambda file: file["proofs"].pop(),
+        lambda file: file["inventory"].__setitem__(1, "00" * 64),
+        lambda file: file.__setitem__("inventory", json.loads(save(other))["inventory"]),
     ):
         changed = json.loads(json.dumps(held))
         change(changed)
         with pytest.raises(Unproven, match="inventory"):
             judge(school, json.dumps(changed).encode())
     for change in (
-        lambda one: one["proofs"][0].__setitem__(2, one["proofs"][1][2]),
-        lambda one: one["proofs"].append(json.loads(save(other))["proofs"][0]),
-        lambda one: one.pop("proofs"),
-        lambda one: one["proofs"][0].__setitem__(2, 5),
-        lambda one: one["proofs"][0].__setitem__(0, None),
-        lambda one: one["inventory"].append("00"),
+        lambda file: file["proofs"][0].__setitem__(2, file["proofs"][1][2]),
+        lambda file: file["proofs"].append(json.loads(save(other))["proofs"][0]),
+        lambda file: file.pop("proofs"),
+        lambda file: file["proofs"][0].__setitem__(2, 5),
+        lambda file: file["proofs"][0].__setitem__(0, None),
+        lambda file: file["inventory"].append("00"),
     ):
         changed = json.loads(json.dumps(held))
         change(changed)
@@ -207,13 +209,13 @@ STEPS = (
 
 
 class HonestSchool:
-    """A node that does all by the book, whatever its families and clerks do."""
+    """An honest node, with families and clerks who take any steps."""
 
     def __init__(self, made: School) -> None:
         self.school, self.now_ms, self.number = made, NOW_MS, 200
         self.parents = two_parents(made)
         self.saved: list[bytes] = []
-        self.signed = [(made.agency.enrol("anna"), one) for one in ANNA]
+        self.signed = [(made.agency.enrol("anna"), record) for record in ANNA]
         self.acts: list[bytes] = []
 
     def step(self, word: str) -> None:
@@ -247,7 +249,7 @@ class HonestSchool:
             self.acts.append(answer["record"])
 
     def write(self, word: str) -> None:
-        """The clerk goes on with the newest mark, as far as the rules let him."""
+        """Let the clerk add, correct or withdraw the newest mark, if the rules allow that."""
         self.number += 1
         _, newest = self.signed[-1]
         if word == "mark":
@@ -272,10 +274,10 @@ class HonestSchool:
         return replace(person.asker(), now_ms=self.now_ms)
 
     def exhibits(self) -> Iterator[Saved]:
-        """Every record that anybody ever signed of the child, with its proof."""
-        for entry, one in self.signed:
+        """Yield a proof of every record that was ever signed for the child."""
+        for entry, signed in self.signed:
             receipt = parse_proof(self.school.node.sequencer.receipt(entry.entry.header.entry_id))
-            yield parse_saved(make_record_proof(receipt, one, entry.private.hashes, for_family=True))
+            yield parse_saved(make_record_proof(receipt, signed, entry.private.hashes, for_family=True))
 
 
 @pytest.mark.slow
@@ -302,13 +304,13 @@ def test_what_was_destroyed_by_right_convicts_nobody(school: School, steps: str)
 
 
 def check_honest(made: School, steps: Sequence[str]) -> set[bytes]:
-    """Hold all that its families saved against all that was ever recorded; return what is destroyed."""
+    """Check that no saved file and no proof convicts the node, and return the destroyed records."""
     honest = HonestSchool(made)
     for word in ["mother saves", *steps, "mother saves", "hour", "father saves"]:
         honest.step(word)
-    saved, exhibits = [parse_saved(one) for one in honest.saved], list(honest.exhibits())
+    saved, exhibits = [parse_saved(data) for data in honest.saved], list(honest.exhibits())
     assert judge(made, *saved, *exhibits) == []
-    return {name for one in exhibits for name in one.records} - saved[-1].records.keys()
+    return {name for exhibit in exhibits for name in exhibit.records} - saved[-1].records.keys()
 
 
 def test_a_node_signs_nothing_before_the_log_has_something_of_that_day(

@@ -23,7 +23,7 @@ from tests.support.school import (
     ANNA,
     BORIS,
     SHARED,
-    Office,
+    OfficeStaff,
     Parent,
     School,
     come_of_age,
@@ -38,7 +38,7 @@ NAME = "Skazkina Alyona"
 
 @dataclass
 class LinkReader(Person):
-    """Whoever has the link of a secret."""
+    """A person who has a link."""
 
     secret: bytes = b""
 
@@ -47,27 +47,27 @@ class LinkReader(Person):
         return link_key(self.secret)
 
     def open(self) -> Mapping[str, Any] | str:
-        """What the link shows, or the code of what refuses it."""
+        """Return the content of the link, or the code of the refusal."""
         asker = replace(self.asker(), now_ms=self.now_ms)
         found = self.run(ask_family("shown", {}, asker))
         return found.code if isinstance(found, ProblemDocument) else found
 
     def marks(self) -> list[str]:
-        """The marks that the link shows."""
+        """Return the marks that the link shows."""
         found = self.open()
         assert isinstance(found, dict), found
-        return [one["fields"]["value"] for one in found["records"]]
+        return [seen["fields"]["value"] for seen in found["records"]]
 
 
 def terms(secret: bytes, *records: Record, days: int = 30, slip: bytes = bytes(16)) -> dict[str, Any]:
-    """What the maker of a link says of it."""
-    link, hashes = link_key(secret).public_key, b"".join(one.hash for one in records or (ANNA[2],))
+    """Return the arguments of a request for a link."""
+    link, hashes = link_key(secret).public_key, b"".join(record.hash for record in records or (ANNA[2],))
     name = seal_name(link, NAME, name_secret(slip))
     return {"key": link, "sealed_name": name, "records": hashes, "until": DAY + days}
 
 
 def show(school: School, parent: Parent, *records: Record, paper: int = 0, **more: Any) -> LinkReader:
-    """A link that a parent made."""
+    """Return a link that a parent made."""
     secret = os.urandom(16)
     asked = terms(secret, *records, slip=parent.seed, **more)
     assert parent.ask("link", is_paper=paper, **asked) == {}
@@ -76,7 +76,7 @@ def show(school: School, parent: Parent, *records: Record, paper: int = 0, **mor
 
 @pytest.fixture
 def parent(school: School) -> Parent:
-    """Anna's, whose slip has the hash of her name."""
+    """Return Anna's parent, with a slip that has the hash of Anna's name."""
     who = name_hash(NAME, name_secret(seed("slip anna ")[:16]))
     return opened(school.print_slip("anna", who=who.hex()))
 
@@ -88,7 +88,7 @@ def test_who_has_a_link_sees_the_records_and_the_name_that_the_school_meant(
     link = show(school, parent)
     found = link.open()
     assert isinstance(found, dict) and (found["agency"], found["school"]) == ("district", "school-1")
-    assert [one["kind"] for one in found["records"]] == ["subject_result"] and found["missing"] == 0
+    assert [seen["kind"] for seen in found["records"]] == ["subject_result"] and found["missing"] == 0
     secret, name = codec.decode(crypto.open_sealed(crypto.sealing_seed_of(link.signer), found["sealed_name"]))
     assert name == NAME and name_hash(name, secret).hex() == found["who"]
     school.restart()
@@ -131,7 +131,7 @@ def test_what_ends_a_record_ends_it_in_every_link(school: School, parent: Parent
     school.enter(corrected, number=5)
     found = link.open()
     assert isinstance(found, dict) and found["missing"] == 1
-    assert [one["fields"]["subject_code"] for one in found["records"]] == ["physics"]
+    assert [seen["fields"]["subject_code"] for seen in found["records"]] == ["physics"]
     no = parent.ask("restrict", scope="showing")
     assert isinstance(no, dict) and link.open() == {"ended": 1, "stolen": 0}
     parent.ask("withdraw", record=no["record"])
@@ -150,7 +150,7 @@ def test_a_barred_parents_links_and_certificates_end_with_the_slip(school: Schoo
 
 
 def test_a_pupil_of_age_sees_every_certificate_that_still_works(
-    school: School, parent: Parent, office: Office
+    school: School, parent: Parent, office: OfficeStaff
 ) -> None:
     """The parents' certificates and shares end, and the school's certificate stays."""
     paper, of_school = show(school, parent, paper=1), LinkReader(school.agency, school.node, secret=bytes(16))
@@ -163,7 +163,7 @@ def test_a_pupil_of_age_sees_every_certificate_that_still_works(
 
 
 def test_the_office_gives_a_certificate_that_the_family_sees_and_can_end(
-    school: School, parent: Parent, office: Office
+    school: School, parent: Parent, office: OfficeStaff
 ) -> None:
     asked = terms(secret := os.urandom(16)) | {"subject": ANNA[0].subject, "who": bytes(32)}
     assert office.clerk.ask("certificate", **asked) == {}
@@ -222,7 +222,7 @@ def test_no_family_fills_the_node_with_links(school: School, parent: Parent) -> 
     show(school, parent)
 
 
-def test_no_clerk_of_another_school_gives_a_certificate(office: Office, school: School) -> None:
+def test_no_clerk_of_another_school_gives_a_certificate(office: OfficeStaff, school: School) -> None:
     asked = terms(os.urandom(16)) | {"subject": ANNA[0].subject, "who": bytes(32)}
     for who in (office.elsewhere, office.deputy):
         assert "entered by a clerk of the pupil's school" in str(who.ask("certificate", **asked))
@@ -231,7 +231,7 @@ def test_no_clerk_of_another_school_gives_a_certificate(office: Office, school: 
 
 
 def test_what_a_thief_of_a_staff_key_signed_is_shown_to_nobody(
-    office: Office, school: School, parent: Parent
+    office: OfficeStaff, school: School, parent: Parent
 ) -> None:
     """Links show neither the thief's marks nor the thief's certificates."""
     link, before = show(school, parent), school.node.sequencer.state.size
@@ -240,10 +240,11 @@ def test_what_a_thief_of_a_staff_key_signed_is_shown_to_nobody(
     forged = show(school, parent, ANNA[2], physics)
     asked = terms(secret := os.urandom(16)) | {"subject": ANNA[0].subject, "who": bytes(32)}
     assert office.clerk.ask("certificate", **asked) == {}
-    by_thief = show(school, opened(school.print_slip("anna", "thief", by_two=True)), paper=1)
+    slip = school.print_slip("anna", "thief", by_two=True)
     assert school.node.enter_journal(NOW_MS + HOUR_MS).kept_back == 0
+    by_thief = show(school, opened(slip), paper=1)
     school.take(school.agency.revoke("clerk", Place(1, before)))
     assert by_thief.open() == {"ended": 1, "stolen": 0}
     assert link.marks() == ["5"]
-    assert [one["fields"]["subject_code"] for one in forged.open()["records"]] == ["math"]  # type: ignore[index]
+    assert [seen["fields"]["subject_code"] for seen in forged.open()["records"]] == ["math"]  # type: ignore[index]
     assert LinkReader(school.agency, school.node, secret=secret).open() == {"ended": 1, "stolen": 0}

@@ -27,7 +27,7 @@ from tests.support.school import (
     ANNA,
     BORIS,
     SHARED,
-    Office,
+    OfficeStaff,
     Parent,
     School,
     Staff,
@@ -46,49 +46,49 @@ ERASE = {"action": "erase", "arguments": {"kinds": ["subject_result"], "period":
 
 
 def test_a_no_on_paper_holds_at_once_and_the_family_sees_who_entered_it(
-    school: School, office: Office, parent: Parent
+    school: School, office: OfficeStaff, parent: Parent
 ) -> None:
     assert isinstance(parent.ask("allow", **SHARED), dict) and school.shows_marks()
     no = office.clerk.form(NO)
     assert isinstance(no, dict) and not school.shows_marks()
     assert school.node.enter_journal(NOW_MS + HOUR_MS).kept_back == 0
-    seen = next(one for one in parent.see()["records"] if one["record"] == no["record"])
+    seen = next(seen for seen in parent.see()["records"] if seen["record"] == no["record"])
     assert (seen["asked_by"], seen["staff"]) == ("paper", [{"role": "clerk", "unit": "school-1"}])
     assert seen["fields"]["from"] == seen["on"] == "2026-09-04"
 
 
 @pytest.mark.parametrize("wanted", [YES, ERASE], ids=["allow", "erase"])
 def test_what_two_must_sign_is_not_in_force_before_both_have(
-    school: School, office: Office, parent: Parent, wanted: Mapping[str, Any]
+    school: School, office: OfficeStaff, parent: Parent, wanted: Mapping[str, Any]
 ) -> None:
     """The first request waits, also over a restart, and the act bears the day of the confirmation."""
-    before = {one["record"] for one in parent.see()["records"]}
+    before = {seen["record"] for seen in parent.see()["records"]}
     asked = office.clerk.form(wanted)
     school.restart()
     office.clerk.node = office.deputy.node = school.node
-    assert {one["record"] for one in parent.see()["records"]} == before
+    assert {seen["record"] for seen in parent.see()["records"]} == before
     office.later(2)
     done = office.both(asked)
     assert isinstance(done, dict), done
-    seen = next(one for one in parent.see()["records"] if one["record"] == done["record"])
-    assert [one["role"] for one in seen["staff"]] == ["clerk", "deputy_head"]
+    seen = next(seen for seen in parent.see()["records"] if seen["record"] == done["record"])
+    assert [member["role"] for member in seen["staff"]] == ["clerk", "deputy_head"]
     assert "2026-09-06" in seen["fields"].values()
 
 
 def test_a_colleague_finds_a_waiting_form_by_its_number_and_the_family_sees_the_look(
-    school: School, office: Office, parent: Parent
+    school: School, office: OfficeStaff, parent: Parent
 ) -> None:
     asked = office.clerk.form(YES)
     assert isinstance(asked, dict)
     number = asked["waits"].hex()[:8]
     found = office.deputy.ask("waiting", number=number)
     assert found == office.clerk.ask("waiting", number=number) and found["until"] == "2026-09-11"
-    assert [one["kinds"] for one in parent.see()["looks"]] == [["consent"]]
+    assert [look["kinds"] for look in parent.see()["looks"]] == [["consent"]]
     assert "pupil" in str(office.elsewhere.ask("waiting", number=number))
 
 
 def test_a_family_takes_back_by_its_slip_what_it_asked_for_on_paper(
-    office: Office, school: School, parent: Parent
+    office: OfficeStaff, school: School, parent: Parent
 ) -> None:
     """A deciding slip ends any consent on paper, and any restriction that a single clerk entered."""
     father = school.print_slip("anna", "father", by_two=True, scope="see_only")
@@ -98,14 +98,14 @@ def test_a_family_takes_back_by_its_slip_what_it_asked_for_on_paper(
     given = office.both(office.clerk.form(YES, "yes"))
     assert isinstance(own, dict) and isinstance(others, dict) and isinstance(given, dict)
     assert father.ask("withdraw", record=others["record"]) == "node.unreadable"
-    for one in (own, others, given):
-        assert isinstance(parent.ask("withdraw", record=one["record"]), dict)
+    for act in (own, others, given):
+        assert isinstance(parent.ask("withdraw", record=act["record"]), dict)
     again = SHARED | {"share": "ef" * 32}
     assert isinstance(parent.ask("allow", **again), dict) and school.shows_marks()
 
 
 def test_a_no_that_two_of_the_staff_entered_takes_two_again(
-    office: Office, school: School, parent: Parent
+    office: OfficeStaff, school: School, parent: Parent
 ) -> None:
     no = office.clerk.form(NO)
     assert isinstance(no, dict)
@@ -115,7 +115,7 @@ def test_a_no_that_two_of_the_staff_entered_takes_two_again(
     assert school.shows_marks()
 
 
-def test_a_no_of_a_slip_ends_by_paper_with_two(office: Office, school: School, parent: Parent) -> None:
+def test_a_no_of_a_slip_ends_by_paper_with_two(office: OfficeStaff, school: School, parent: Parent) -> None:
     """A family that lost its slip is not bound for ever, but a single clerk cannot unbind the family."""
     assert isinstance(parent.ask("allow", **SHARED), dict)
     no = parent.ask("restrict", scope="showing")
@@ -126,7 +126,7 @@ def test_a_no_of_a_slip_ends_by_paper_with_two(office: Office, school: School, p
 
 
 def test_a_further_slip_takes_two_and_the_others_see_it(
-    office: Office, school: School, parent: Parent
+    office: OfficeStaff, school: School, parent: Parent
 ) -> None:
     drawn = seed("further")[:16]
     asked = office.clerk.ask("slip", **slip_of(drawn), holder="guardian", scope="full")
@@ -140,7 +140,7 @@ def test_a_further_slip_takes_two_and_the_others_see_it(
     assert not school.node.requests.release.journal.waiting()
 
 
-def test_a_slip_that_staff_end_learns_only_that(office: Office, school: School, parent: Parent) -> None:
+def test_a_slip_that_staff_end_learns_only_that(office: OfficeStaff, school: School, parent: Parent) -> None:
     found = office.clerk.ask("family", subject=ANNA[0].subject)
     assert isinstance(found, dict)
     [slip] = found["slips"]
@@ -155,7 +155,7 @@ def test_a_slip_that_staff_end_learns_only_that(office: Office, school: School, 
 
 
 def test_who_is_of_age_decides_and_the_parents_slips_end(
-    office: Office, school: School, parent: Parent
+    office: OfficeStaff, school: School, parent: Parent
 ) -> None:
     """A single record gives the pupil a slip and ends the parents' slips, and no clerk can undo that."""
     father = school.print_slip("anna", "father", by_two=True, scope="see_only")
@@ -163,7 +163,7 @@ def test_who_is_of_age_decides_and_the_parents_slips_end(
     assert parent.ask("see") == father.ask("open") == {"ended": 1, "stolen": 0}
     assert anna.open() == {"opened": ""}
     assert isinstance(anna.ask("erase", kinds=["subject_result"], period=""), dict)
-    assert [one["fields"] for one in anna.see()["records"] if one["kind"] == "handover"] == [
+    assert [seen["fields"] for seen in anna.see()["records"] if seen["kind"] == "handover"] == [
         {"date": "2026-09-04"}
     ]
     with pytest.raises(Exception, match="the pupil is of age"):
@@ -172,12 +172,12 @@ def test_who_is_of_age_decides_and_the_parents_slips_end(
         office.later(hours=hour)
         assert parent.ask("see") == {"ended": 1, "stolen": 0}
     assert not school.node.requests.release.journal.waiting()
-    assert {one["number"]: one["is_ended"] for one in anna.see()["keys"]} == {
-        number_of(slip_key(one.seed).public_key): int(one is not anna) for one in (parent, father, anna)
+    assert {slip["number"]: slip["is_ended"] for slip in anna.see()["keys"]} == {
+        number_of(slip_key(slip.seed).public_key): int(slip is not anna) for slip in (parent, father, anna)
     }
 
 
-def test_whoever_has_a_slip_is_told_its_state_before_any_digits(office: Office, school: School) -> None:
+def test_whoever_has_a_slip_is_told_its_state_before_any_digits(office: OfficeStaff, school: School) -> None:
     """The printed key learns only the state, and a stranger's key gets the usual refusal."""
 
     def state(slip: Parent, day: str = "", until: str = "") -> str:
@@ -206,14 +206,14 @@ def test_whoever_has_a_slip_is_told_its_state_before_any_digits(office: Office, 
     assert state(mother, today) == "of_age" and state(father, today) == "ended"
 
 
-def test_no_parent_binds_a_pupil_of_age(office: Office, school: School, parent: Parent) -> None:
+def test_no_parent_binds_a_pupil_of_age(office: OfficeStaff, school: School, parent: Parent) -> None:
     """The adult pupil can withdraw the parents' restrictions and objections without the staff."""
     said = [parent.ask("restrict", scope=scope) for scope in ("showing", "recording")]
     said.append(parent.ask("dispute", record=ANNA[2].hash, reason="wrong_fact"))
     anna = come_of_age(office)
     assert anna.open() == {"opened": ""}
-    for one in said:
-        assert isinstance(one, dict) and isinstance(anna.ask("withdraw", record=one["record"]), dict)
+    for act in said:
+        assert isinstance(act, dict) and isinstance(anna.ask("withdraw", record=act["record"]), dict)
     assert isinstance(anna.ask("allow", **SHARED), dict) and school.shows_marks()
 
 
@@ -226,7 +226,7 @@ def test_each_parent_can_undo_an_objection_to_the_same_record(school: School, pa
 
 
 def test_an_adult_pupil_gets_another_slip_and_comes_of_age_once(
-    office: Office, school: School, parent: Parent
+    office: OfficeStaff, school: School, parent: Parent
 ) -> None:
     """The first slip is misprinted, and the second slip is lost three days later."""
     anna = come_of_age(office)
@@ -235,7 +235,7 @@ def test_an_adult_pupil_gets_another_slip_and_comes_of_age_once(
         office.later(days)
         asked = office.clerk.ask("slip", **slip_of(seed(name)[:16]), holder="pupil", scope="full")
         assert isinstance(office.both(asked), dict)
-    days_told = [one["fields"]["date"] for one in anna.see()["records"] if one["kind"] == "handover"]
+    days_told = [seen["fields"]["date"] for seen in anna.see()["records"] if seen["kind"] == "handover"]
     assert days_told == ["2026-09-04"]
 
 
@@ -243,31 +243,31 @@ def test_an_adult_pupil_gets_another_slip_and_comes_of_age_once(
 
 
 def test_no_clerk_looks_unseen_while_the_notice_is_withdrawn(
-    office: Office, school: School, parent: Parent
+    office: OfficeStaff, school: School, parent: Parent
 ) -> None:
     """The log takes no access record without a notice, but the family still sees the look."""
     gone = record("notice", number=84, supersedes=ANNA[0].hash, period="2024/2025", reason_code="court")
     school.enter(gone, number=84)
     assert isinstance(office.clerk.ask("family", subject=ANNA[0].subject), dict)
     office.later(hours=1)
-    assert [one["outcome"] for one in parent.see()["looks"]] == ["confirmed"]
+    assert [look["outcome"] for look in parent.see()["looks"]] == ["confirmed"]
 
 
-def test_no_clerk_consents_for_a_class(office: Office, school: School) -> None:
+def test_no_clerk_consents_for_a_class(office: OfficeStaff, school: School) -> None:
     """Each child needs a form, and a colleague must confirm each form."""
     asked = [
         office.clerk.form(YES, name, subject=pupil[0].subject)
         for name, pupil in (("one", ANNA), ("two", BORIS))
     ]
-    for one in asked:
-        assert isinstance(one, dict)
-        assert "ask a colleague" in str(office.clerk.ask("confirm", request=one["waits"]))
+    for request in asked:
+        assert isinstance(request, dict)
+        assert "ask a colleague" in str(office.clerk.ask("confirm", request=request["waits"]))
     for pupil in (ANNA, BORIS):
         portfolio = school.node.requests.release.portfolio(pupil[0].subject)
-        assert not any(one.kind == "consent" for one in portfolio.live.values())
+        assert not any(record.kind == "consent" for record in portfolio.live.values())
 
 
-def test_nobody_elsewhere_enters_or_confirms(office: Office) -> None:
+def test_nobody_elsewhere_enters_or_confirms(office: OfficeStaff) -> None:
     """Only a clerk of the pupil's own school enters a form."""
     asked = office.clerk.form(YES)
     assert isinstance(asked, dict)
@@ -278,7 +278,7 @@ def test_nobody_elsewhere_enters_or_confirms(office: Office) -> None:
     assert isinstance(office.both(asked), dict)
 
 
-def test_a_form_is_one_childs_and_good_once(office: Office, school: School) -> None:
+def test_a_form_is_one_childs_and_good_once(office: OfficeStaff, school: School) -> None:
     assert isinstance(office.clerk.form(NO), dict)
     for hour in (1, 2):
         again = office.clerk.form({"action": "restrict", "arguments": {"scope": "recording"}})
@@ -287,7 +287,7 @@ def test_a_form_is_one_childs_and_good_once(office: Office, school: School) -> N
         school.node.enter_journal(NOW_MS + hour * HOUR_MS)
 
 
-def test_two_requests_by_one_form_do_not_both_pass_the_second(office: Office) -> None:
+def test_two_requests_by_one_form_do_not_both_pass_the_second(office: OfficeStaff) -> None:
     asked = [office.clerk.form(YES), office.clerk.form(YES, subject=BORIS[0].subject), office.clerk.form(YES)]
     assert isinstance(office.both(asked[0]), dict)
     assert "form of its own" in str(office.both(asked[1])) and "recorded already" in str(
@@ -296,11 +296,11 @@ def test_two_requests_by_one_form_do_not_both_pass_the_second(office: Office) ->
 
 
 @pytest.mark.parametrize("signed_on", ["2026-08-01", "2026-09-06", "yesterday"])
-def test_no_old_form_is_entered(office: Office, signed_on: str) -> None:
+def test_no_old_form_is_entered(office: OfficeStaff, signed_on: str) -> None:
     assert "the form" in str(office.clerk.form(NO, signed_on=signed_on))
 
 
-def test_what_nobody_confirms_lapses_and_is_destroyed(office: Office, school: School) -> None:
+def test_what_nobody_confirms_lapses_and_is_destroyed(office: OfficeStaff, school: School) -> None:
     asked = office.clerk.form(YES)
     office.later(7)
     assert isinstance(asked, dict) and asked["until"] == "2026-09-11"
@@ -312,7 +312,7 @@ def test_what_nobody_confirms_lapses_and_is_destroyed(office: Office, school: Sc
 
 
 def test_no_clerk_fills_the_node_with_what_nobody_confirms(
-    office: Office, monkeypatch: pytest.MonkeyPatch
+    office: OfficeStaff, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """A restriction needs no confirmation, so the limit does not stop a restriction."""
     monkeypatch.setattr(paper, "WAITING_MAX", 3)
@@ -323,7 +323,7 @@ def test_no_clerk_fills_the_node_with_what_nobody_confirms(
     assert "waits" in office.clerk.form(ERASE, "one more")
 
 
-def test_a_confirmed_form_is_not_confirmed_twice(office: Office) -> None:
+def test_a_confirmed_form_is_not_confirmed_twice(office: OfficeStaff) -> None:
     asked = office.clerk.form(YES)
     assert isinstance(office.both(asked), dict)
     assert "nothing with this number waits" in str(office.both(asked))
@@ -332,13 +332,13 @@ def test_a_confirmed_form_is_not_confirmed_twice(office: Office) -> None:
     assert [office.clerk.post(request).status for _ in range(2)] == [200, 409]
 
 
-def test_a_revoked_clerks_forms_are_confirmed_by_nobody(office: Office, school: School) -> None:
+def test_a_revoked_clerks_forms_are_confirmed_by_nobody(office: OfficeStaff, school: School) -> None:
     asked = office.clerk.form(YES)
     school.take(school.agency.revoke())
     assert "revoked" in str(office.both(asked))
 
 
-def test_the_desk_writes_what_staff_signed_and_nothing_else(office: Office, school: School) -> None:
+def test_the_desk_writes_what_staff_signed_and_nothing_else(office: OfficeStaff, school: School) -> None:
     """The record must fit the signed form, and two different keys must have signed in time."""
     portfolio = school.node.requests.release.portfolio(ANNA[0].subject)
     held = portfolio_records(portfolio)
@@ -369,7 +369,7 @@ def test_the_desk_writes_what_staff_signed_and_nothing_else(office: Office, scho
     assert "signature" in request_fault(made, held)
 
 
-def test_one_request_makes_one_record(office: Office, school: School) -> None:
+def test_one_request_makes_one_record(office: OfficeStaff, school: School) -> None:
     """A slip has no paper form by which a second record could be recognised."""
     arguments: dict[str, Any] = {**slip_of(seed("slip")[:16]), "holder": "guardian", "scope": "full"}
     asked = office.clerk.sign(OfStaff(name="slip", arguments=arguments))
@@ -385,39 +385,41 @@ def test_one_request_makes_one_record(office: Office, school: School) -> None:
 
 
 def test_odd_paper_requests_of_staff_are_refused_without_a_server_error(
-    office: Office, school: School
+    office: OfficeStaff, school: School
 ) -> None:
     form = {"subject": ANNA[0].subject, "scan": seed("form"), "signed_on": "2026-09-03", "slip": ""}
     late = office.clerk.sign(OfStaff(name="paper", arguments=form | ERASE), created_ms=2**62)
     odd = office.clerk.sign(OfStaff(name="paper", arguments={"scan": b"", "slip": []}))
     values: list[dict[str, Any]] = [request_value(late), request_value(odd), request_value(late, odd)]
-    values += [request_value(late) | {"second": one} for one in ({}, [], "", request_value(late, late))]
-    made = [odd_record("request", {"type": "erase"}, request=one) for one in values]
+    values += [request_value(late) | {"second": second} for second in ({}, [], "", request_value(late, late))]
+    made = [odd_record("request", {"type": "erase"}, request=value) for value in values]
     for by in ("clerk", "desk"):
-        posted = [school.agency.entry([one], by=by, number=300 + at) for at, one in enumerate(made)]
+        posted = [school.agency.entry([made], by=by, number=300 + at) for at, made in enumerate(made)]
         answers = school.submit(*posted)
-        assert all(400 <= one.status < 500 for one in answers)
+        assert all(400 <= answer.status < 500 for answer in answers)
     desk = RecordAuthor(office="desk")
     fields = {"state": "open", "type": "erase", "received_on": "2026-09-04", "deadline": "2026-09-11"}
     whole = odd_record("request", fields, basis=Basis(act="152-fz"), request=values[0])
     portfolio = school.node.requests.release.portfolio(ANNA[0].subject)
-    assert [one.rule.name for one in judge(portfolio, whole, desk, day=HOUR // 24)] == ["record.request"]
+    assert [breach.rule.name for breach in judge(portfolio, whole, desk, day=HOUR // 24)] == [
+        "record.request"
+    ]
 
 
-def test_no_clerk_makes_a_child_of_age(office: Office, school: School) -> None:
+def test_no_clerk_makes_a_child_of_age(office: OfficeStaff, school: School) -> None:
     """A slip for an adult pupil would end the parents' slips."""
     with pytest.raises(Exception, match="second member of the staff"):
         school.print_slip("boris", "pupil", holder="pupil")
 
 
-def test_nothing_erased_on_paper_is_recorded_anew(office: Office, school: School) -> None:
+def test_nothing_erased_on_paper_is_recorded_anew(office: OfficeStaff, school: School) -> None:
     assert isinstance(office.both(office.clerk.form(ERASE)), dict)
     with pytest.raises(Exception, match="erased"):
         school.enter(mark("anna", "physics", number=5), number=5)
 
 
 def test_a_record_of_the_wrong_child_is_hidden_at_once_and_destroyed_by_two(
-    office: Office, school: School, parent: Parent
+    office: OfficeStaff, school: School, parent: Parent
 ) -> None:
     """Otherwise a single clerk could destroy a colleague's record by calling the record misfiled."""
     wrong = mark("anna", "physics", number=5)
@@ -435,7 +437,7 @@ def test_a_record_of_the_wrong_child_is_hidden_at_once_and_destroyed_by_two(
     assert school.node.bodies.state(wrong.hash) == "erased"
 
 
-def test_an_auditor_is_none_of_the_staff(office: Office, school: School) -> None:
+def test_an_auditor_is_none_of_the_staff(office: OfficeStaff, school: School) -> None:
     """An auditor's grant names the school too, but an auditor confirms nothing."""
     school.take(school.agency.grant("auditor", role="auditor"))
     auditor = Staff(school.agency, school.node, "auditor")
@@ -448,7 +450,7 @@ def test_an_auditor_is_none_of_the_staff(office: Office, school: School) -> None
     assert school.node.bodies.state(ANNA[2].hash) == "held"
 
 
-def test_nobody_gives_parents_a_slip_of_a_pupil_of_age(office: Office, school: School) -> None:
+def test_nobody_gives_parents_a_slip_of_a_pupil_of_age(office: OfficeStaff, school: School) -> None:
     """If the age was wrong, the staff must end the pupil's slip first."""
     anna = come_of_age(office)
     office.later(hours=1)
@@ -480,19 +482,19 @@ def test_no_two_slips_have_one_number(school: School) -> None:
 
 
 def test_an_erasure_that_waits_for_the_other_parent_ends_with_its_slip(
-    office: Office, school: School, parent: Parent
+    office: OfficeStaff, school: School, parent: Parent
 ) -> None:
     """Nothing was destroyed yet, even after the week in which the erasure could be withdrawn."""
     father = opened(school.print_slip("anna", "father", by_two=True))
     assert isinstance(father.ask("erase", kinds=["subject_result"], period=""), dict)
     office.later(10)
     assert school.node.requests.release.portfolio(ANNA[0].subject).erased
-    end_slip(school, key_record(school, father))
+    end_slip(school, key_record(school, father), office.clerk.now_ms)
     assert not school.node.requests.release.portfolio(ANNA[0].subject).erased
 
 
 def test_what_a_thief_entered_in_the_hour_of_the_revocation_is_void(
-    office: Office, school: School, parent: Parent
+    office: OfficeStaff, school: School, parent: Parent
 ) -> None:
     """The form enters the log after the place from which the key is suspected."""
     assert isinstance(office.both(office.clerk.form(YES)), dict) and school.shows_marks()
@@ -502,7 +504,7 @@ def test_what_a_thief_entered_in_the_hour_of_the_revocation_is_void(
     assert not school.shows_marks()
 
 
-def test_what_a_thief_called_misfiled_is_destroyed_by_nobody(office: Office, school: School) -> None:
+def test_what_a_thief_called_misfiled_is_destroyed_by_nobody(office: OfficeStaff, school: School) -> None:
     """The confirming colleague would be the only honest person of the two."""
     hidden = record(number=6, supersedes=ANNA[2].hash, period=ANNA[2].period, reason_code="misfiled")
     school.enter(hidden, number=6)
@@ -513,7 +515,7 @@ def test_what_a_thief_called_misfiled_is_destroyed_by_nobody(office: Office, sch
 
 @pytest.mark.parametrize("elsewhere", [False, True])
 def test_a_slip_ends_with_the_registrar_whose_grant_it_rests_on(
-    office: Office, school: School, *, elsewhere: bool
+    office: OfficeStaff, school: School, *, elsewhere: bool
 ) -> None:
     """A valid grant of the printer for another school does not save the slip."""
     agency, node = school.agency, school.node
@@ -535,7 +537,7 @@ def test_a_slip_ends_with_the_registrar_whose_grant_it_rests_on(
     assert false_parent.ask("see") == {"ended": 1, "stolen": 1}
 
 
-def test_a_form_at_another_school_neither_blocks_nor_tells(office: Office, school: School) -> None:
+def test_a_form_at_another_school_neither_blocks_nor_tells(office: OfficeStaff, school: School) -> None:
     """A court's paper about a child who was moved lies at both schools."""
     school.take(school.agency.entry(records_of("kim", school="school-2"), by="elsewhere"))
     assert isinstance(office.clerk.form(NO, "a court's"), dict)
@@ -543,7 +545,7 @@ def test_a_form_at_another_school_neither_blocks_nor_tells(office: Office, schoo
 
 
 def test_a_family_hears_of_no_other_school_where_its_clerk_works(
-    office: Office, school: School, parent: Parent
+    office: OfficeStaff, school: School, parent: Parent
 ) -> None:
     """Otherwise a parent would learn where to search for a child who was moved."""
     school.take(school.agency.grant("elsewhere"))
@@ -555,7 +557,9 @@ def test_a_family_hears_of_no_other_school_where_its_clerk_works(
     assert {shown["author"]["unit"] for shown in seen["records"]} == {"school-1"}
 
 
-def test_an_office_hears_neither_when_a_child_came_nor_when_it_left(office: Office, school: School) -> None:
+def test_an_office_hears_neither_when_a_child_came_nor_when_it_left(
+    office: OfficeStaff, school: School
+) -> None:
     school.take(school.agency.grant("examiner", unit="exams", is_office=True))
     day = {"date": "2026-09-03", "from_org": "school-1", "exit_type": "transferred"}
     school.enter(record("transfer", **day), number=90)
@@ -568,7 +572,7 @@ def test_an_office_hears_neither_when_a_child_came_nor_when_it_left(office: Offi
 
 
 def test_nobody_finds_a_mark_by_posting_all_without_a_trace(
-    office: Office, school: School, parent: Parent
+    office: OfficeStaff, school: School, parent: Parent
 ) -> None:
     """Staff without the right to marks learn nothing, and the family sees the guesses of a teacher."""
     coach = {"role": "coach", "kinds": ("sport_award",)}
@@ -586,7 +590,7 @@ def test_nobody_finds_a_mark_by_posting_all_without_a_trace(
 
 
 def test_a_share_ends_on_the_day_on_which_its_slip_is_ended(
-    office: Office, school: School, parent: Parent
+    office: OfficeStaff, school: School, parent: Parent
 ) -> None:
     father = school.print_slip("anna", "father", by_two=True)
     assert father.open() == {"opened": ""} and isinstance(father.ask("allow", **SHARED), dict)
@@ -595,7 +599,7 @@ def test_a_share_ends_on_the_day_on_which_its_slip_is_ended(
 
 
 def test_who_left_a_school_hears_no_more_what_its_families_dispute(
-    office: Office, school: School, parent: Parent
+    office: OfficeStaff, school: School, parent: Parent
 ) -> None:
     """The teacher works at another school now, with the same key."""
     agency, node, own = school.agency, school.node, mark("anna", "physics", number=5)

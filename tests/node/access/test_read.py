@@ -30,31 +30,24 @@ from node.store.sqlite import SqliteDatabase
 from tests.simulator.rereading import Tree
 from tests.support.agencies import REPOSITORY, Agency, Nodes, found_agencies, mark, post, wait_for
 from tests.support.canaries import forms
-from tests.support.memory_ledger import (
-    HOUR,
-    key,
-    portfolio_of,
-    record,
-    seed,
-)
+from tests.support.memory_ledger import HOUR, key, portfolio_of, record, seed
 from tests.support.school import ANNA, BORIS
 from tests.support.staff_requests import HOUR_MS, NOW_MS, LocalAgency, Person
 
 
 def now_ms() -> int:
-    """Milliseconds since 1970 by the clock that the node's process has too."""
     return time.time_ns() // 1_000_000
 
 
 class WatchedAgency(LocalAgency):
-    """An agency that lets a test look into its log and its access journal."""
+    """An agency with access to the leaves and the access journal."""
 
     def family_sees(self, pupil: str = "anna") -> list[Record]:
-        """The access records among all that the node holds about a pupil."""
+        """Return the access records among all that the node holds about a pupil."""
         bodies, keys = self.node.bodies, self.node.requests.release.data_keys
         held = bodies.bodies_of(keys.subject_tag(portfolio_of(pupil)))
-        found = (parse_record(one.owner, one.shown) for one in held)
-        return [one for one in found if one.kind == "access"]
+        found = (parse_record(body.owner, body.shown) for body in held)
+        return [record for record in found if record.kind == "access"]
 
     def leaves(self) -> list[Leaf]:
         store = self.node.store
@@ -64,7 +57,7 @@ class WatchedAgency(LocalAgency):
         ]
 
     def rows(self) -> int:
-        """Rows of the journal."""
+        """Count the rows of the access journal."""
         with sqlite3.connect(f"file:{self.agency.log_path}?mode=ro", uri=True) as connection:
             count: int = connection.execute("SELECT count(*) FROM access_journal").fetchone()[0]
         connection.close()
@@ -73,7 +66,7 @@ class WatchedAgency(LocalAgency):
 
 @pytest.fixture
 def local(local: LocalAgency) -> Iterator[WatchedAgency]:
-    """Yield an agency with four staff keys and two pupils, whose node has begun to count its hours."""
+    """Yield an agency with four staff keys and two pupils. The first hour has begun."""
     agency, watched = local.agency, WatchedAgency(local.agency, local.node)
     local.take(agency.grant("clerk"), agency.grant("stranger", unit="school-9"))
     local.take(agency.grant("coach", role="coach"), agency.grant("deputy", role="deputy_head"))
@@ -127,7 +120,7 @@ def test_a_refusal_about_a_child_is_seen_too_and_repetitions_count_once(local: W
         assert isinstance(local.person("coach").read(ANNA[2].hash), ProblemDocument)
     assert isinstance(local.person("coach").read(ANNA[0].hash), ProblemDocument)  # another kind
     local.node.enter_journal(NOW_MS + HOUR_MS)
-    found = sorted((one.fields["kinds"], one.fields["outcome"]) for one in local.family_sees())
+    found = sorted((record.fields["kinds"], record.fields["outcome"]) for record in local.family_sees())
     assert found == [(["notice"], "refused"), (["subject_result"], "refused")]
     assert local.family_sees("boris") == []
 
@@ -139,7 +132,7 @@ def test_repeated_refusals_leave_no_data_keys(local: WatchedAgency) -> None:
         local.person("coach").read(ANNA[2].hash)
     last = keys.new_keys(1)[0].number
     local.node.enter_journal(NOW_MS + HOUR_MS)
-    assert not [one for one in range(first + 1, last) if isinstance(keys.key(one), bytes)]
+    assert not [number for number in range(first + 1, last) if isinstance(keys.key(number), bytes)]
 
 
 def test_a_refusal_about_nobody_is_counted_and_names_nobody(local: WatchedAgency) -> None:
@@ -296,7 +289,7 @@ def test_an_hour_with_more_than_one_entry_holds_is_told_whole(local: WatchedAgen
 
 
 def _like(access: Record, number: int) -> Record:
-    """The access record of another request."""
+    """Return the access record of another request."""
     return make_record(
         subject=access.subject,
         kind="access",
@@ -387,7 +380,7 @@ def test_a_misfiled_body_is_gone_when_a_colleague_has_confirmed_it(local: Watche
     hidden, bodies = misfile(wrong), local.node.bodies
     local.enter(hidden, right, number=2)
     confirm(local.node, local.agency, hidden)
-    assert [bodies.state(one.hash) for one in (wrong, right)] == ["erased", "held"]
+    assert [bodies.state(record.hash) for record in (wrong, right)] == ["erased", "held"]
     answer = local.person().read(wrong.hash)
     assert isinstance(answer, ProblemDocument)
     local.take(local.agency.entry([wrong], number=1))  # posted again: stays gone
@@ -403,7 +396,7 @@ def test_what_a_misfiled_record_had_corrected_goes_with_it(local: WatchedAgency)
     hidden = misfile(second)
     local.enter(hidden, number=3)
     confirm(local.node, local.agency, hidden)
-    assert {local.node.bodies.state(one.hash) for one in (first, second)} == {"erased"}
+    assert {local.node.bodies.state(record.hash) for record in (first, second)} == {"erased"}
     live = local.node.requests.release.portfolio(portfolio_of("anna")).live
     assert first.hash not in live and second.hash not in live
 

@@ -13,8 +13,8 @@ from tests.support.staff_requests import HOUR_MS, MS_PER_DAY, NOW_MS
 
 
 def last_day_ms(parent: Parent) -> int:
-    """The day that the family is told for its child's mark."""
-    [told] = [one["until"] for one in parent.see()["records"] if one["record"] == ANNA[2].hash]
+    """Return the last day of Anna's mark, as the family is told that day."""
+    [told] = [seen["until"] for seen in parent.see()["records"] if seen["record"] == ANNA[2].hash]
     return (date.fromisoformat(told) - date(1970, 1, 1)).days * MS_PER_DAY
 
 
@@ -29,7 +29,7 @@ def test_a_record_is_destroyed_after_the_day_that_the_family_is_told(
     assert school.node.bodies.state(ANNA[2].hash) == "held"
     for hour in range(24, 24 + 30):
         school.node.enter_journal(last + hour * HOUR_MS)
-    states = [school.node.bodies.state(one.hash) for one in ANNA]
+    states = [school.node.bodies.state(record.hash) for record in ANNA]
     assert states == ["held", "held", "erased"]
     again = school.agency.entry([mark("anna", number=5)], number=5)
     with pytest.raises(Exception, match="no longer kept"):

@@ -26,7 +26,7 @@ from tests.support.agencies import Agency, mark
 from tests.support.memory_ledger import key
 from tests.support.school import Parent, School, opened
 from tests.support.staff_requests import HOUR_MS, MS_PER_DAY, NOW_MS, Person, take
-from tests.support.witness_nodes import Ledger, ledger
+from tests.support.witness_nodes import WitnessNodes, ledger
 
 NUMBER, OTHER = "1234567890123452", "0000000000000000"
 TERMS = {"purpose": "admission", "recipient": "sport", "text": "ab" * 32, "lang": "ru", "until": "2026-12-31"}
@@ -46,7 +46,7 @@ class Visitor(Person):
         return key(f"{self.home.name} {self.name}")
 
     def ask(self, number: str = NUMBER, **changes: Any) -> Mapping[str, Any] | str:
-        """The answer to a number, or the code of what refuses it."""
+        """Return the answer to a share's number, or the code of the refusal."""
         assert self.home is not None
         share = share_of(number, self.agency.world.ledger_id, self.agency.name)
         fields = {
@@ -60,21 +60,21 @@ class Visitor(Person):
 
 @dataclass
 class SharingLedger:
-    """A school's node and those of two more agencies, which it mirrors."""
+    """A school, a parent, and two more agencies that can be shown records."""
 
-    ledger: Ledger
+    ledger: WitnessNodes
     school: School
     parent: Parent
 
     def visitor(self, home: str = "sport", name: str = "clerk", role: str = "clerk") -> Visitor:
-        """Somebody whom another agency has granted a role."""
+        """Return a member of another agency's staff, with a new grant."""
         agency = self.ledger.agencies[home]
         self.ledger.append(home, agency.grant(name, role=role))
         self.ledger.mirror("district", home)
         return Visitor(self.school.agency, self.school.node, name, home=agency, role=role)
 
     def allow(self, number: str = NUMBER, **changes: Any) -> bytes:
-        """Share marks; return the consent."""
+        """Share Anna's marks, and return the hash of the consent."""
         share = share_of(number, self.school.agency.world.ledger_id, "district")
         terms = TERMS | {"kinds": ["subject_result"], "share": share_mark(share)} | changes
         given = self.parent.ask("allow", **terms)
@@ -101,9 +101,9 @@ def test_the_recipient_sees_what_the_family_named_and_the_family_sees_that(regio
         assert isinstance(answer, dict)
         assert answer["records"] == [{"kind": "subject_result", "period": MARK.period, "fields": MARK.fields}]
         seen = codec.encode(answer)
-        assert not any(one in seen for one in (MARK.hash, MARK.subject, MARK.shown_part[-16:]))
-        looks = [one for one in region.parent.see()["looks"] if one["agency"] == "sport"]
-        assert {(one["role"], one["purpose"], one["outcome"], one["act"]) for one in looks} == {
+        assert not any(secret in seen for secret in (MARK.hash, MARK.subject, MARK.shown_part[-16:]))
+        looks = [look for look in region.parent.see()["looks"] if look["agency"] == "sport"]
+        assert {(look["role"], look["purpose"], look["outcome"], look["act"]) for look in looks} == {
             ("clerk", "admission", "shown", consent.hex())
         }
         assert region.school.node.enter_journal(NOW_MS + (hour + 1) * HOUR_MS).kept_back == 0
@@ -232,7 +232,7 @@ def test_who_destroys_the_notes_of_two_numbers_at_once_keeps_none(region: Sharin
         assert isinstance(region.parent.ask("withdraw", record=consent), dict)
     for number in numbers:
         assert clerk.ask(number, word="destroyed") == {"ended": "2026-09-04"}
-    assert [one["keeping"] for one in region.parent.see()["shares"]] == [[], []]
+    assert [share["keeping"] for share in region.parent.see()["shares"]] == [[], []]
 
 
 @pytest.mark.slow
@@ -253,7 +253,7 @@ def test_an_exam_that_no_family_can_erase_can_be_shared(region: SharingLedger) -
     assert isinstance(region.parent.ask("erase", kinds=["subject_result"], period=""), dict)
     region.allow()
     answer = region.visitor().ask()
-    assert isinstance(answer, dict) and [one["fields"]["value"] for one in answer["records"]] == ["87"]
+    assert isinstance(answer, dict) and [seen["fields"]["value"] for seen in answer["records"]] == ["87"]
 
 
 @pytest.mark.slow
@@ -268,7 +268,7 @@ def test_a_disputed_mark_that_is_recorded_again_is_still_disputed(region: Sharin
     other = mark("anna", number=6, supersedes=again.hash, value="3")
     school.enter(other, number=6)
     answer = clerk.ask()
-    assert isinstance(answer, dict) and [one["fields"]["value"] for one in answer["records"]] == ["3"]
+    assert isinstance(answer, dict) and [seen["fields"]["value"] for seen in answer["records"]] == ["3"]
 
 
 @pytest.mark.slow
@@ -316,6 +316,6 @@ def test_whoever_reads_a_consent_cannot_ask_by_it(region: SharingLedger) -> None
     """A clerk of the school may read the consent, and may have a friend at the other agency."""
     consent = region.school.node.requests.release.journal.pending
     clerk, name = region.visitor(), region.allow()
-    [given] = [one for one in consent() if one.hash == name]
+    [given] = [record for record in consent() if record.hash == name]
     assert clerk.ask(share=bytes.fromhex(given.fields["share"])) == "node.unreadable"
     assert "records" in clerk.ask()

@@ -12,7 +12,7 @@ from tests.support.staff_requests import HOUR_MS, NOW_MS
 
 
 def place_of(parent: Parent, record: bytes) -> str:
-    """The place of an award in the public list."""
+    """Return the place of an award in the public list."""
     answer = parent.ask("award", record=record, lang="ru")
     assert isinstance(answer, dict), answer
     award = json.loads(answer["file"])

@@ -75,7 +75,7 @@ def test_each_school_is_told_what_was_destroyed_of_its_own_entries(local: LocalA
     assert own.private is not None
     gone = own.private.records[2].hash
     local.node.bodies.erase([gone])
-    asked = [one.entry.header.entry_id for one in (own, other)] + [seed("no entry")]
+    asked = [submission.entry.header.entry_id for submission in (own, other)] + [seed("no entry")]
     for name, known in (("clerk", {gone}), ("coach", {gone}), ("elsewhere", set[bytes]())):
         person = local.person(name)
         assert person.run(ask_news(asked, [], person.asker())) == (known, {}, set(), set())
@@ -96,7 +96,7 @@ def test_a_check_gives_each_record_a_verdict_with_its_rule(local: LocalAgency) -
     verdicts = local.person().check(*asked)
     assert isinstance(verdicts, list)
     existing = ANNA[2].hash
-    assert [(one.word, one.rule, one.existing) for one in verdicts] == [
+    assert [(verdict.word, verdict.rule, verdict.existing) for verdict in verdicts] == [
         ("new", None, None),
         ("recorded", "record.identity", existing),
         ("conflict", "record.identity", existing),
@@ -132,10 +132,10 @@ def test_a_check_says_that_the_very_fact_was_taken_back(local: LocalAgency, reas
     for again in (mark("anna", number=1), mark("anna", number=2, value="2")):
         asked = local.person().check(again, mark("anna", "physics"))
         assert isinstance(asked, list)
-        assert [(one.word, one.text) for one in asked] == [("withdrawn", reason), ("new", None)]
+        assert [(verdict.word, verdict.text) for verdict in asked] == [("withdrawn", reason), ("new", None)]
         assert (asked[0].signer is None) == (reason == "misfiled")
     local.take(local.agency.entry([again], number=1))  # told otherwise, it is taken
-    assert [one.word for one in local.person().check(again)] == ["recorded"]  # type: ignore[union-attr]
+    assert [verdict.word for verdict in local.person().check(again)] == ["recorded"]  # type: ignore[union-attr]
 
 
 def test_a_check_judges_a_whole_list_as_one_entry(local: LocalAgency) -> None:
@@ -143,8 +143,8 @@ def test_a_check_judges_a_whole_list_as_one_entry(local: LocalAgency) -> None:
     notice, enrolment, math = records_of("boris")
     verdicts = local.person().check(math, enrolment, notice, mark("boris", number=5, value="2"))
     assert isinstance(verdicts, list)
-    assert sorted(one.word for one in verdicts) == ["conflict", "new", "new", "new"]
-    [conflict] = [one for one in verdicts if one.word == "conflict"]
+    assert sorted(verdict.word for verdict in verdicts) == ["conflict", "new", "new", "new"]
+    [conflict] = [verdict for verdict in verdicts if verdict.word == "conflict"]
     assert conflict.existing is None, "a record of the question stands nowhere: no command can correct it"
 
 
@@ -152,7 +152,7 @@ def test_a_check_writes_nothing(local: LocalAgency) -> None:
     before, size = rows_but_nonces(local), local.node.sequencer.state.size
     for _ in range(3):
         verdicts = local.person().check(*records_of("boris"))
-        assert isinstance(verdicts, list) and {one.word for one in verdicts} == {"new"}
+        assert isinstance(verdicts, list) and {verdict.word for verdict in verdicts} == {"new"}
     assert rows_but_nonces(local) == before
     assert local.node.sequencer.state.size == size
     local.take(local.agency.enrol("boris"))
@@ -161,7 +161,7 @@ def test_a_check_writes_nothing(local: LocalAgency) -> None:
 def test_a_check_of_another_school_is_refused_by_scope(local: LocalAgency) -> None:
     verdicts = local.person("stranger").check(mark("anna", "physics"))
     assert isinstance(verdicts, list)
-    assert [(one.word, one.rule) for one in verdicts] == [("refused", "record.scope")]
+    assert [(verdict.word, verdict.rule) for verdict in verdicts] == [("refused", "record.scope")]
 
 
 @pytest.mark.slow
@@ -169,7 +169,7 @@ def test_a_check_of_the_full_4096_records_and_more_is_answered(local: LocalAgenc
     asked = [mark("anna", f"s{number // 60}-{number % 60}", number=number) for number in range(4100)]
     verdicts = local.person().check(*asked)
     assert isinstance(verdicts, list)
-    assert [one.word for one in verdicts] == ["new"] * 4100
+    assert [verdict.word for verdict in verdicts] == ["new"] * 4100
 
 
 @pytest.mark.parametrize("changes", [{}, {"value": "2"}, {"subject_code": "physics"}])
@@ -206,7 +206,7 @@ def test_families_see_who_learned_that_a_fact_stands(local: LocalAgency) -> None
 
 
 def _forbidden(local: LocalAgency) -> dict[str, Response]:
-    """Every reading that must be refused, by why."""
+    """Return the answers to all readings that must be refused, by reason."""
     taken_back = record(
         "subject_result", subject="anna", number=8, period="2024/2025",
         supersedes=ANNA[2].hash, reason_code="entered_in_error",
@@ -229,13 +229,13 @@ def test_unknown_and_forbidden_look_the_same_byte_for_byte(local: LocalAgency) -
     answers = _forbidden(local)
     first = answers["unknown"]
     assert (first.status, first.content_type, parse_problem(first).code) == (403, PROBLEM, "node.unreadable")
-    assert all(one == first for one in answers.values()), answers
+    assert all(answer == first for answer in answers.values()), answers
 
 
 def test_a_record_of_padding_or_a_leaf_hash_is_unknown(local: LocalAgency) -> None:
-    for one in (local.agency.enrol("anna").private.hashes[-1], local.node.sequencer.state.head):  # type: ignore
-        if one not in {each.hash for each in ANNA}:
-            answer = local.person().read(one)
+    for unknown in (local.agency.enrol("anna").private.hashes[-1], local.node.sequencer.state.head):  # type: ignore
+        if unknown not in {record.hash for record in ANNA}:
+            answer = local.person().read(unknown)
             assert isinstance(answer, ProblemDocument) and answer.code == "node.unreadable"
 
 
@@ -376,7 +376,7 @@ def test_garbage_is_a_client_error_and_writes_nothing(local: LocalAgency) -> Non
     answers += [routes.answer_request(local.node, body, NOW_MS) for body in (b"", data, bytes(100))]
     elsewhere = crypto.seal(crypto.sealing_public_key(seed("another")), data)
     answers.append(routes.answer_request(local.node, elsewhere, NOW_MS))
-    assert {one.status for one in answers} <= {400, 422}
+    assert {answer.status for answer in answers} <= {400, 422}
     assert dump(local.agency.log_path) == before
     assert person.read(ANNA[2].hash) == ANNA[2]
 

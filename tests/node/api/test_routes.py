@@ -44,7 +44,7 @@ AGENCIES = ("district", "sport", "centre")
 def ask(
     agency: Agency, path: str, method: str = "GET", body: bytes | None = None, **headers: str
 ) -> http.client.HTTPResponse:
-    """One plain request, with the whole answer read into ``data``."""
+    """Send a request, and return the response with the whole body in ``data``."""
     connection = http.client.HTTPConnection("127.0.0.1", agency.port, timeout=30)
     try:
         connection.request(method, path, body, headers=headers)
@@ -64,7 +64,7 @@ def _problem(answer: http.client.HTTPResponse) -> dict[str, Any]:
 
 @pytest.fixture(scope="module")
 def served(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ServedNode]:
-    """A node that is only asked, the same for many tests."""
+    """Yield a node that is only asked, the same for many tests."""
     nodes = Nodes()
     try:
         yield _with_an_entry(tmp_path_factory.mktemp("served"), nodes.serve)
@@ -74,12 +74,12 @@ def served(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ServedNode]:
 
 @pytest.fixture
 def running(tmp_path: Path, nodes: Nodes) -> RunningNode:
-    """A node of a test's own."""
+    """Return a node of a test's own."""
     return _with_an_entry(tmp_path, nodes.start)
 
 
 def _with_an_entry(folder: Path, start: Callable[[Agency], Any]) -> Any:
-    """A ledger of one, with a grant and an entry, published."""
+    """Start a single agency's node, and wait until a grant and an entry are published."""
     agency = found_agencies(folder)["district"]
     node = start(agency)
     with HttpClient(agency.url) as client:
@@ -112,7 +112,7 @@ def test_every_route_answers_over_a_real_socket(served: ServedNode) -> None:
         assert found == (200, kind, cache), path
         head = ask(served.agency, path, "HEAD")
         assert (head.status, head.data) == (200, b"")
-        lengths = {one.headers["Content-Length"] for one in (answer, head)}
+        lengths = {response.headers["Content-Length"] for response in (answer, head)}
         assert lengths == {str(len(answer.data))}, path
     assert security_headers("/family").items() <= dict(ask(served.agency, "/family").headers).items()
     head_list = decode_head_list(ask(served.agency, "/v1/heads").data)
@@ -199,9 +199,9 @@ def test_a_range_gives_the_rest_of_a_file(served: ServedNode) -> None:
         answer = ask(served.agency, path, Range=f"bytes={offset}-")
         assert (answer.status, answer.data) == (206, whole[offset:])
         assert answer.headers["Content-Range"] == f"bytes {offset}-{len(whole) - 1}/{len(whole)}"
-    for other in ("bytes=0-", "bytes=5-9", "bytes=-5", "bytes=1-,3-", "lines=1-", "bytes=x-", "bytes=²-"):
-        answer = ask(served.agency, path, Range=other.encode().decode("latin-1"))
-        assert (answer.status, answer.data) == (200, whole), other
+    for header in ("bytes=0-", "bytes=5-9", "bytes=-5", "bytes=1-,3-", "lines=1-", "bytes=x-", "bytes=²-"):
+        answer = ask(served.agency, path, Range=header.encode().decode("latin-1"))
+        assert (answer.status, answer.data) == (200, whole), header
     for offset in (len(whole), len(whole) + 1, 999_999_999_999):
         answer = ask(served.agency, path, Range=f"bytes={offset}-")
         assert answer.status == 416 and _problem(answer)["code"] == "node.range"
@@ -286,7 +286,7 @@ def test_a_node_without_addresses_of_the_others_serves_and_says_what_it_waits_fo
 
 @contextlib.contextmanager
 def serving(answer: Callable[[BaseHTTPRequestHandler], None]) -> Iterator[tuple[int, list[str]]]:
-    """A peer of our own making; yields its port and the paths asked of it so far."""
+    """Run a false peer, and yield the port and the list of requested paths."""
     asked: list[str] = []
 
     class Handler(BaseHTTPRequestHandler):
@@ -427,8 +427,8 @@ def test_a_flood_is_told_when_to_come_back(running: RunningNode) -> None:
 @pytest.mark.slow
 def test_slow_connections_from_one_address_keep_no_other_from_a_node(running: RunningNode) -> None:
     with contextlib.ExitStack() as held:
-        for one in flood(running.agency.port, "127.0.0.2", OF_NETWORK_MAX + 20, b""):
-            held.enter_context(one)
+        for connection in flood(running.agency.port, "127.0.0.2", OF_NETWORK_MAX + 20, b""):
+            held.enter_context(connection)
         with HttpClient(running.url) as client:
             assert isinstance(post(client, running.agency, running.agency.grant()), bytes)
         assert running.status()["agency"] == running.agency.name
@@ -441,7 +441,7 @@ def test_a_misspelt_agency_among_the_peers_is_told(tmp_path: Path, nodes: Nodes)
     toml = agency.directory / "node.toml"
     toml.write_text(toml.read_text() + 'sprot = ["http://127.0.0.1:1"]\n')
     node = nodes.start(agency)
-    [event] = [one for one in node.events() if one["event"] == "peers.unknown"]
+    [event] = [event for event in node.events() if event["event"] == "peers.unknown"]
     assert (event["agency"], event["near"]) == ("sprot", "sport")
 
 

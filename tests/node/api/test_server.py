@@ -54,7 +54,7 @@ def _find_author(header: str) -> Announced:
 
 @pytest.fixture
 def port(monkeypatch: pytest.MonkeyPatch) -> Iterator[int]:
-    """A server with bounds of fractions of a second, in a thread."""
+    """Yield a server with bounds of fractions of a second, in a thread."""
     monkeypatch.setattr(server, "HEADER_TIMEOUT_S", 0.3)
     monkeypatch.setattr(server, "REST_TIMEOUT_S", 0.3)
     monkeypatch.setattr(server, "SWEEP_S", 0.05)
@@ -72,7 +72,7 @@ def port(monkeypatch: pytest.MonkeyPatch) -> Iterator[int]:
 
 
 def ask(port: int, head: str, body: bytes = b"") -> bytes:
-    """Send bytes as they are; return all that comes until the other side ends."""
+    """Send raw bytes, and return all bytes that arrive until the server closes."""
     with socket.create_connection(("127.0.0.1", port), timeout=20) as connection:
         try:
             connection.sendall(head.replace("\n", "\r\n").encode() + body)
@@ -111,7 +111,7 @@ def test_a_body_that_grows_too_large_is_refused(port: int, monkeypatch: pytest.M
 
 
 def _post(port: int, body: bytes, author: BodyAuthor | None, announced: bytes | None = None) -> Response:
-    """Post a body; the header announces it, or another one."""
+    """Post a body with a header that announces the body, or ``announced`` instead."""
     request = Request(method="POST", path="/", body=announced or body)
     headers = author.sign(request).headers if author else {}
     with HttpClient(f"http://127.0.0.1:{port}") as client:
@@ -137,9 +137,11 @@ def test_bodies_that_never_end_fill_no_memory_and_stop_no_key(
     monkeypatch.setattr(server, "NETWORK_BYTES_MAX", 300_000)
     unfinished = b"POST / HTTP/1.1\r\nHost: x\r\nContent-Length: 100001\r\n\r\n" + bytes(100_000)
     with contextlib.ExitStack() as held:
-        slow = [held.enter_context(one) for one in flood(port, "127.0.0.1", 6, unfinished)]
-        refused = [one for one in slow if select.select([one], [], [], 1)[0]]
-        assert len(refused) == 3 and all(one.recv(100).startswith(b"HTTP/1.1 503") for one in refused)
+        slow = [held.enter_context(connection) for connection in flood(port, "127.0.0.1", 6, unfinished)]
+        refused = [connection for connection in slow if select.select([connection], [], [], 1)[0]]
+        assert len(refused) == 3 and all(
+            connection.recv(100).startswith(b"HTTP/1.1 503") for connection in refused
+        )
         assert _post(port, bytes(STRANGER_BYTES_MAX + 1), CLERK).status == 200
     end = time.monotonic() + 15
     while _post(port, bytes(100_000), None).status != 200:  # the room is free again once they have gone
@@ -152,7 +154,7 @@ def test_malformed_http_writes_nothing_into_the_log(port: int, caplog: pytest.Lo
         assert not ask(port, noise).startswith(b"HTTP/1.1 200")
     flood(port, "127.0.0.1", 1, b"POST / HTTP/1.1\r\nHost: x\r\nContent-Length: 9\r\n\r\nhalf")[0].close()
     ask(port, "GET / HTTP/1.1\nHost: x\nConnection: close\n\n")
-    assert [one for one in caplog.records if one.name != "asyncio"] == []
+    assert [record for record in caplog.records if record.name != "asyncio"] == []
 
 
 @pytest.mark.parametrize("sent", ["", "GET / HTTP/1.1\n", "GET / HTTP/1.1\nHost: x\nX-Slow: "])
@@ -181,7 +183,7 @@ def test_a_body_that_never_ends_is_refused(port: int) -> None:
 def flood(
     port: int, address: str, count: int, sent: bytes = b"GET / HTTP/1.1\r\nX-Slow: "
 ) -> list[socket.socket]:
-    """Connections from one address that each send half a request."""
+    """Return connections from a single address that have each sent half a request."""
     made = []
     for _ in range(count):
         one = socket.create_connection(("127.0.0.1", port), timeout=20, source_address=(address, 0))
@@ -203,8 +205,8 @@ def test_silent_connections_make_room_for_whoever_comes(port: int, monkeypatch: 
     monkeypatch.setattr(server, "HEADER_TIMEOUT_S", 3600.0)
     request = "GET /here HTTP/1.1\nHost: x\nConnection: close\n\n"
     with contextlib.ExitStack() as held:
-        slow = [held.enter_context(one) for one in flood(port, "127.0.0.1", 12)]
-        assert all(_is_ended(one) for one in slow[:4])
+        slow = [held.enter_context(connection) for connection in flood(port, "127.0.0.1", 12)]
+        assert all(_is_ended(connection) for connection in slow[:4])
         assert ask(port, request).endswith(b"/here")
         assert _is_ended(slow[4]) and not select.select(slow[5:], [], [], 0)[0]
 
@@ -215,12 +217,12 @@ def test_connections_at_work_do_not_end_for_others(port: int, monkeypatch: pytes
     monkeypatch.setattr(server, "STRANGER_TIMEOUT_S", 3600.0)
     begun = b"POST / HTTP/1.1\r\nHost: x\r\nContent-Length: 5\r\nExpect: 100-continue\r\n\r\n"
     with contextlib.ExitStack() as held:
-        busy = [held.enter_context(one) for one in flood(port, "127.0.0.2", 2, begun)]
-        assert all(one.recv(100).startswith(b"HTTP/1.1 100") for one in busy)
+        busy = [held.enter_context(connection) for connection in flood(port, "127.0.0.2", 2, begun)]
+        assert all(connection.recv(100).startswith(b"HTTP/1.1 100") for connection in busy)
         assert _is_ended(held.enter_context(flood(port, "127.0.0.2", 1, b"")[0]))
-        for one in busy:
-            one.sendall(b"there")
-            assert one.recv(100).startswith(b"HTTP/1.1 200")
+        for connection in busy:
+            connection.sendall(b"there")
+            assert connection.recv(100).startswith(b"HTTP/1.1 200")
 
 
 def test_whoever_fills_the_node_makes_room_for_others(port: int, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -230,8 +232,8 @@ def test_whoever_fills_the_node_makes_room_for_others(port: int, monkeypatch: py
     begun = b"POST / HTTP/1.1\r\nHost: x\r\nContent-Length: 5\r\nExpect: 100-continue\r\n\r\n"
     with contextlib.ExitStack() as held:
         for address in ("127.0.0.2", "127.0.0.3"):
-            for one in flood(port, address, 3, begun):
-                assert held.enter_context(one).recv(100).startswith(b"HTTP/1.1 100")
+            for connection in flood(port, address, 3, begun):
+                assert held.enter_context(connection).recv(100).startswith(b"HTTP/1.1 100")
         assert ask(port, "GET /here HTTP/1.1\nHost: x\nConnection: close\n\n").endswith(b"/here")
 
 
@@ -263,12 +265,12 @@ def test_answers_that_nobody_takes_fill_no_memory(port: int, monkeypatch: pytest
             [one] = flood(port, address, 1, large)
             waiting.append(held.enter_context(one))
             assert one.recv(1) == b"H"
-        is_whole = [_read_to_end(one) > len(LARGE) for one in waiting]
+        is_whole = [_read_to_end(connection) > len(LARGE) for connection in waiting]
     assert is_whole[0] and is_whole[-1] and is_whole.count(True) <= 4
 
 
 def _read_to_end(connection: socket.socket) -> int:
-    """How many bytes come before the other side ends."""
+    """Count the bytes that arrive until the server closes."""
     try:
         return sum(map(len, iter(lambda: connection.recv(1 << 20), b"")))
     except ConnectionResetError:
@@ -326,13 +328,13 @@ def test_slow_bodies_of_strangers_keep_no_family_out() -> None:
     async def read() -> bytes:
         room = server.Bodies()
         senders = [server.BodySender(name=f"2001:db8:0:{network}::") for network in range(8)]
-        slow = [asyncio.create_task(room.read(held_back(), one)) for one in senders * 16]
+        slow = [asyncio.create_task(room.read(held_back(), sender)) for sender in senders * 16]
         await asyncio.sleep(0)
         try:
             return await room.read(request(), server.BodySender(name="192.0.2.1"))
         finally:
-            for one in slow:
-                one.cancel()
+            for connection in slow:
+                connection.cancel()
             await asyncio.gather(*slow, return_exceptions=True)
 
     assert len(asyncio.run(read())) == 1024

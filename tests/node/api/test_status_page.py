@@ -15,7 +15,7 @@ from tests.support.virtual_network import Net, Peer, net_of
 
 
 class PageParser(HTMLParser):
-    """What stands on a page, and whether each tag that opens is closed."""
+    """Collects the text and the tags of a page, and checks that each tag is closed."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -35,7 +35,7 @@ class PageParser(HTMLParser):
 
 
 def look(peer: Peer) -> tuple[str, str]:
-    """The page as text, and as it is."""
+    """Return the text and the HTML of the page."""
     answer = peer.net.run(peer.service.answer(Request(method="GET", path="/")))
     page, reader = answer.body.decode(), PageParser()
     reader.feed(page)

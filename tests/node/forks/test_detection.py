@@ -77,12 +77,12 @@ def test_a_restored_backup_that_goes_on_is_caught_and_mended(net: Net, tmp_path:
 
     node = net.peers[OWNER].node
     assert node.refusal is None and node.waiting is None
-    assert all(node.sequencer.find(one).era == 1 for one in kept)
-    assert all(node.sequencer.find(one).era == 2 for one in made)
+    assert all(node.sequencer.find(entry_id).era == 1 for entry_id in kept)
+    assert all(node.sequencer.find(entry_id).era == 2 for entry_id in made)
     later = enrol(net, [200])
     net.wait(10)  # until that, and the pins of the new card, are published
     others = [Origin("test", name) for name in THREE if name != OWNER]
-    net.wait_for(lambda: all(certified(net, one) for one in (SECOND, *others)), 240)
+    net.wait_for(lambda: all(certified(net, origin) for origin in (SECOND, *others)), 240)
     assert node.sequencer.find(later[0]).era == 2
     for peer in net.peers.values():
         report, _ = reread(peer, tmp_path)
@@ -90,8 +90,7 @@ def test_a_restored_backup_that_goes_on_is_caught_and_mended(net: Net, tmp_path:
 
 
 def views(net: Net, sides: Sequence[Sequence[str]] = (("centre",), ("sport",))) -> None:
-    """The owner shows each side another history, one agency after the other, and is gone; who is on none saw
-    neither."""
+    """Let the owner show each side a different history, and then stop the owner's node."""
     begin(net)
     stop_and_back_up(net)
     for name in net.agencies:
@@ -110,7 +109,7 @@ def views(net: Net, sides: Sequence[Sequence[str]] = (("centre",), ("sport",))) 
 
 
 def heads_at(net: Net, name: str) -> set[Head]:
-    return {one.head for one in net.peers[name].node.stored.of_era(FIRST)}
+    return {branch.head for branch in net.peers[name].node.stored.of_era(FIRST)}
 
 
 def test_two_honest_nodes_that_were_shown_two_views_convict_without_the_owner(tmp_path: Path) -> None:
@@ -174,7 +173,7 @@ def test_false_evidence_stops_nobody(net: Net, name: str) -> None:
 
 
 def _forged(net: Net, signer: SigningKey, *, is_signed: bool = True) -> bytes:
-    """Two notes of one size; without ``is_signed`` the second bears the signature of the first."""
+    """Return evidence of two notes. Without ``is_signed`` the second has the first note's signature."""
     notes = [
         sign_checkpoint(Checkpoint(origin=str(FIRST), size=9, root=seed(root)), signer) for root in ("a", "b")
     ]
@@ -184,7 +183,7 @@ def _forged(net: Net, signer: SigningKey, *, is_signed: bool = True) -> bytes:
 
 
 def _showing(piece: bytes) -> Lie:
-    """What a peer answers that shows one piece of evidence of the owner's log, and then no news."""
+    """Return a lie that shows a piece of evidence against the owner, and then no news."""
     digests = set()
 
     def lie(request: Request, honest: Response) -> Response:
@@ -194,7 +193,7 @@ def _showing(piece: bytes) -> Lie:
             return Response(status=304)
         if request.path.startswith("/v1/heads") and honest.status == 200:
             head_list = decode_head_list(honest.body)
-            rows = tuple(replace(one, forks=one.forks + (one.agency == OWNER)) for one in head_list.rows)
+            rows = tuple(replace(row, forks=row.forks + (row.agency == OWNER)) for row in head_list.rows)
             whole = replace(head_list, is_whole=True, rows=rows, digest=digest_of(head_list.roster, rows))
             digests.add(whole.digest)
             return replace(honest, body=encode_head_list(whole)) if head_list.is_whole else honest
@@ -215,10 +214,10 @@ def test_a_flood_of_evidence_is_kept_within_its_bound(net: Net) -> None:
         )
         pieces.append(prove_notes(one, two, LOG_KEY.public_key))
     forks = net.peers["centre"].node.forks, net.peers["sport"].node.forks
-    for piece, other in zip(pieces, reversed(pieces), strict=True):
+    for piece, mirrored in zip(pieces, reversed(pieces), strict=True):
         forks[0].take_evidence(piece)
-        forks[1].take_evidence(other)
-    held = [one.evidence.pieces(str(FIRST)) for one in forks]
+        forks[1].take_evidence(mirrored)
+    held = [store.evidence.pieces(str(FIRST)) for store in forks]
     assert len(held[0]) == 64 and held[0] == held[1]
     assert net.peers["sport"].node.waiting is None
 
@@ -255,7 +254,7 @@ def test_a_kill_while_an_era_opens_costs_nothing(
         net.wait_for(lambda: net.peers[OWNER].node.origin == SECOND, 30)
         node = net.peers[OWNER].node
         assert node.waiting is None and node.store.size(str(SECOND)) == 1
-        assert [node.sequencer.find(one).era for one in made] == [1, 1]
+        assert [node.sequencer.find(entry_id).era for entry_id in made] == [1, 1]
         assert enrol(net, [5])
         report, _ = reread(net.peers[OWNER], tmp_path, level="leaf")
         assert report.verdict == "verified", report.problems
@@ -437,12 +436,12 @@ def test_two_openings_of_one_era_convict_the_root_key(net: Net) -> None:
         (net.agencies[OWNER].directory / "era.entry").unlink()
     join(net, "centre", "sport")
     nodes = [net.peers[name].node for name in ("centre", "sport")]
-    net.wait_for(lambda: all(one.forks.is_forked(SECOND) for one in nodes), 300)
-    net.wait_for(lambda: all(len(one.store.branches(str(SECOND))) == 2 for one in nodes), 300)
-    pieces = [one.forks.evidence.pieces(str(SECOND)) for one in nodes]
+    net.wait_for(lambda: all(node.forks.is_forked(SECOND) for node in nodes), 300)
+    net.wait_for(lambda: all(len(node.store.branches(str(SECOND))) == 2 for node in nodes), 300)
+    pieces = [node.forks.evidence.pieces(str(SECOND)) for node in nodes]
     assert any(parse_evidence(piece).kind == "opening" for piece in pieces[0])
     assert all(len(piece) < 4096 for piece in pieces[0] + pieces[1])
-    assert all(one.waiting is None for one in nodes)
+    assert all(node.waiting is None for node in nodes)
 
 
 def test_the_head_list_changes_when_one_unproven_note_replaces_another(net: Net) -> None:
@@ -467,7 +466,9 @@ def test_a_card_on_any_branch_counts(net: Net) -> None:
     net.start_all()
     net.wait(2)
     cards = net.peers[OWNER].node.certification.cards()
-    [(before, first)] = [(name, one.card) for name, one in cards.items() if one.card.origin == str(FIRST)]
+    [(before, first)] = [
+        (name, placed.card) for name, placed in cards.items() if placed.card.origin == str(FIRST)
+    ]
     card = replace(first, number=2, before=before)
     for name in net.agencies:
         net.stop(name)
@@ -480,6 +481,6 @@ def test_a_card_on_any_branch_counts(net: Net) -> None:
 
 
 def _numbers(net: Net, name: str) -> set[int]:
-    """The numbers of the owner's cards that count at a node."""
+    """Return the numbers of the owner's cards that count at a node."""
     cards = net.peers[name].node.certification.cards().values()
-    return {one.card.number for one in cards if one.card.origin == str(FIRST)}
+    return {placed.card.number for placed in cards if placed.card.origin == str(FIRST)}

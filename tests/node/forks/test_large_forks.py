@@ -35,7 +35,7 @@ DEPTH = 10_000
 
 
 class CountingSource:
-    """A source that counts what is read of it."""
+    """A source that lists the paths that were read."""
 
     def __init__(self, log: Log) -> None:
         self._source = MemorySource(log.files())
@@ -51,7 +51,7 @@ class CountingSource:
 
 @pytest.fixture
 def sport(tmp_path: Path) -> Iterator[tuple[Agency, Node]]:
-    """A node that copies the district's log, and the world in which that is written."""
+    """Yield a node that copies the district's log, and the world in which that is written."""
     agency = found_agencies(tmp_path, ("centre", "district", "sport"))["sport"]
     node = agency.node()
     yield agency, node
@@ -59,7 +59,7 @@ def sport(tmp_path: Path) -> Iterator[tuple[Agency, Node]]:
 
 
 def opened(agency: Agency) -> Log:
-    """The district's log with its clerk's grant."""
+    """Return the district's log with a grant for the clerk."""
     log = agency.world.logs["district"]
     log.take(log.leaf(log.opening()))
     log.take(log.leaf(log.entry([log.grant()], by="registrar")))
@@ -88,7 +88,7 @@ def look(node: Node, source: Source) -> bool:
 
 
 def planned(node: Node, **changes: Any) -> repair.PlannedEra:
-    """What the owner would open, by what this node holds."""
+    """Return the era that the owner would open, planned from this node's stores."""
     changes = {"log_key": key("district log.2").public_key, "reason_code": "fork"} | changes
     return repair.plan(node.promises, OWNER, HOUR + DEPTH // 100, repair.EraChanges(**changes))
 
@@ -105,15 +105,15 @@ def test_a_fork_at_depth_10_000_costs_a_few_tiles_and_one_bundle(sport: tuple[Ag
     assert node.store.size(str(OWNER)) == len(log.leaves)
     theirs = CountingSource(other)
     assert look(node, theirs)
-    assert len([one for one in theirs.asked if "/tile/" in one]) < 10
+    assert len([path for path in theirs.asked if "/tile/" in path]) < 10
     [piece] = node.forks.evidence.pieces(str(OWNER))
     assert len(piece) < 4096 and node.forks.contested_from(OWNER) == DEPTH + 2
     planned_era = planned(node)
-    assert [one.header.entry_id for one in planned_era.plan.lists.moved] == shorter
+    assert [leaf.header.entry_id for leaf in planned_era.plan.lists.moved] == shorter
 
 
 class SwitchingSource:
-    """A peer that shows a false history of one entry, and the true log after its first leaf was read."""
+    """A peer that shows a false first leaf, and afterwards the true log."""
 
     def __init__(self, log: Log) -> None:
         claim = Checkpoint(origin=str(OWNER), size=1, root=b"f" * 32)
@@ -168,7 +168,7 @@ def test_evidence_of_eras_that_nobody_holds_is_not_kept(sport: tuple[Agency, Nod
     agency, node = sport
     log = opened(agency)
     take_all(node, MemorySource(log.files()))
-    files = {f"log/district/1/evidence/{n}": _two_openings(log, 2 + n) for n in range(64)}
+    files = {f"log/district/1/evidence/{number}": _two_openings(log, 2 + number) for number in range(64)}
 
     async def on_store(function: Callable[..., Any], *arguments: Any) -> Any:
         return function(*arguments)
@@ -182,7 +182,7 @@ def test_evidence_of_eras_that_nobody_holds_is_not_kept(sport: tuple[Agency, Nod
 
 
 def _two_openings(log: Log, era: int) -> bytes:
-    """Evidence of an era that does not exist."""
+    """Return evidence of an era that does not exist."""
     leaves = []
     for side in "ab":
         log_key = key(f"{side} {era}").public_key
@@ -213,7 +213,9 @@ def test_a_pull_holds_few_bytes_that_nobody_has_judged(sport: tuple[Agency, Node
     agency, node = sport
     take_all(node, MemorySource(opened(agency).files()))
     claim = Checkpoint(origin=str(OWNER), size=256 * 17, root=bytes(32))
-    files = {f"log/district/1/tile/entries/{n:03}": (b"\xff\xff" + bytes(65535)) * 256 for n in range(17)}
+    files = {
+        f"log/district/1/tile/entries/{number:03}": (b"\xff\xff" + bytes(65535)) * 256 for number in range(17)
+    }
     files["log/district/1/checkpoint"] = sign_checkpoint(claim, key("district log"))
     mirror = node.copy_of(OWNER)
     assert mirror is not None

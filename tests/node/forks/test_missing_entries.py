@@ -37,14 +37,14 @@ from tests.support.virtual_network import Net, net_of
 
 
 def desk_entry(net: Net) -> Entry:
-    """The owner's desk makes the entry of its hour."""
+    """Let the owner's node make the hourly entry, and return the entry."""
     owner = net.peers[OWNER]
     assert owner.node.enter_journal(owner.now_ms() + HOUR_MS) is not None
     return parse_leaf(owner.node.store.leaf(str(FIRST), owner.held(OWNER) - 1)).entry
 
 
 def entered_too_late(net: Net) -> bytes:
-    """The id of what the desk entered between plan and opening of the era that is open now."""
+    """Open era 2, and return the id of an hourly entry that was made between plan and opening."""
     net.start_all()
     net.wait(2)
     take(net, [net.agencies[OWNER].grant(), net.agencies[OWNER].enrol("anna")])

@@ -55,7 +55,7 @@ LOG_KEY = key(f"{OWNER} log")
 
 
 def draft(planned_era: repair.PlannedEra, change: Callable[[Governance], Governance]) -> bytes:
-    """What goes to the root key, each record of it changed."""
+    """Return the draft for the root key, with ``change`` applied to each record."""
     value = codec.decode(repair.format_draft(planned_era), bytes_max=2**20)
     assert isinstance(value, list)
     value[4] = [format_governance(change(parse_governance(body))) for body in value[4]]
@@ -63,39 +63,39 @@ def draft(planned_era: repair.PlannedEra, change: Callable[[Governance], Governa
 
 
 def dropping(planned_era: repair.PlannedEra) -> Entry:
-    """The last entry of the closed branch is in neither list."""
+    """Return an opening that leaves the last entry of the closed branch out of both lists."""
     moved = [leaf_hash(leaf.header.entry_id) for leaf in planned_era.plan.lists.moved[:-1]]
 
-    def change(one: Governance) -> Governance:
-        is_it = isinstance(one, Reconcile)
-        return replace(one, moved=(len(moved), root_of(moved))) if is_it else one  # type: ignore[call-arg]
+    def change(body: Governance) -> Governance:
+        is_reconcile = isinstance(body, Reconcile)
+        return replace(body, moved=(len(moved), root_of(moved))) if is_reconcile else one  # type: ignore[call-arg]
 
     return repair.sign_draft(draft(planned_era, change), ROOT)
 
 
 def by_a_stolen_log_key(planned_era: repair.PlannedEra) -> Entry:
-    """Whoever has the log key has not the root key."""
+    """Sign the opening with the log key instead of the root key."""
     return repair.sign_draft(repair.format_draft(planned_era), LOG_KEY)
 
 
 def closing_what_nobody_has(planned_era: repair.PlannedEra) -> Entry:
-    """A branch that nobody can check the lists of."""
+    """Return an opening that closes a branch that nobody can check."""
     nobody = Head(1, 9, seed("nobody"))
 
-    def change(one: Governance) -> Governance:
-        if not isinstance(one, Reconcile):
-            return one
-        return replace(one, closes=tuple(sorted((*one.closes, nobody), key=lambda head: head.root)))
+    def change(body: Governance) -> Governance:
+        if not isinstance(body, Reconcile):
+            return body
+        return replace(body, closes=tuple(sorted((*body.closes, nobody), key=lambda head: head.root)))
 
     return repair.sign_draft(draft(planned_era, change), ROOT)
 
 
 def reviving_a_revoked_key(planned_era: repair.PlannedEra) -> Entry:
-    """A key that was revoked comes back as a registrar's."""
+    """Return an opening that makes a revoked key a registrar key."""
     thief = key(f"{OWNER} second").public_key
 
-    def change(one: Governance) -> Governance:
-        return replace(one, registrar_keys=(thief,)) if isinstance(one, Card) else one
+    def change(body: Governance) -> Governance:
+        return replace(body, registrar_keys=(thief,)) if isinstance(body, Card) else body
 
     return repair.sign_draft(draft(planned_era, change), ROOT)
 
@@ -109,13 +109,13 @@ OPENINGS: dict[str, tuple[Callable[[repair.PlannedEra], Entry], str]] = {
 
 
 def revoked_second(net: Net) -> list[Submission]:
-    """A grant of a second clerk's key, and its end."""
+    """Return a grant and a revocation of a second clerk's key."""
     agency = net.agencies[OWNER]
     return [agency.grant("second"), agency.revoke("second")]
 
 
 def has_heard_witnesses(net: Net) -> bool:
-    """Whether the owner knows what each of the others cosigned last: a plan must keep that."""
+    """Return whether the owner knows the last cosignature of each witness, which a plan must keep."""
     last = net.peers[OWNER].node.promises.last_cosigned(OWNER)
     cosigned = {name: net.peers[name].node.witness.latest(str(FIRST)).size for name in ("centre", "sport")}
     return all(
@@ -138,7 +138,7 @@ def test_a_dishonest_opening_is_not_opened_and_an_honest_one_after_it_is(net: Ne
         restart(net, 20 + number)
         net.wait_for(lambda: rule in str(net.peers[OWNER].node.opening_fault), 30)  # noqa: B023
         assert net.peers[OWNER].submit(net.agencies[OWNER].enrol("late", number=7)) == 503, name
-        assert all(one.node.store.size(str(SECOND)) == 0 for one in net.peers.values())
+        assert all(peer.node.store.size(str(SECOND)) == 0 for peer in net.peers.values())
     put_opening(net, honest)
     restart(net, 30)
     net.wait_for(lambda: certified(net, SECOND), 240)
@@ -154,7 +154,7 @@ def test_an_era_planned_before_the_log_went_on_is_planned_again(net: Net) -> Non
     put_opening(net, early)
     restart(net, 20)
     net.wait_for(lambda: "plan, sign and open again" in str(net.peers[OWNER].node.opening_fault), 30)
-    assert all(one.node.store.size(str(SECOND)) == 0 for one in net.peers.values())
+    assert all(peer.node.store.size(str(SECOND)) == 0 for peer in net.peers.values())
     put_opening(net, plan(net, reason_code="key_lost"))
     restart(net, 21)
     net.wait_for(lambda: certified(net, SECOND), 240)
@@ -184,7 +184,7 @@ def test_an_owner_that_lost_them_hears_what_the_witnesses_cosigned(net: Net) -> 
 
 
 def force(net: Net, entry: Entry, moved: list[Entry]) -> None:
-    """Open an era on the owner's node past its own check of the lists, as a dishonest operator can."""
+    """Open an era without the node's check of the lists, as a dishonest operator can."""
     node = net.peers[OWNER].node
     with pytest.MonkeyPatch.context() as patch:
         given = repair.Lists(moved=(), rejected=())
@@ -209,12 +209,12 @@ def test_an_era_that_drops_an_entry_fails_in_every_peers_dossier(net: Net, tmp_p
     save_era_opening(net.agencies[OWNER].directory, dropping(planned_era))
     restart(net, 20)
     force(net, dropping(planned_era), [leaf.entry for leaf in planned_era.plan.lists.moved[:-1]])
-    net.wait_for(lambda: all(one.node.store.size(str(SECOND)) for one in net.peers.values()), 240)
+    net.wait_for(lambda: all(peer.node.store.size(str(SECOND)) for peer in net.peers.values()), 240)
     net.wait(30)
     for name in ("centre", "sport"):
         report, _ = reread(net.peers[name], tmp_path, level="leaf")
         assert report.verdict == "failed"
-        assert "reconcile.lists" in {one.violation.rule.name for one in report.problems}
+        assert "reconcile.lists" in {problem.violation.rule.name for problem in report.problems}
 
 
 @pytest.mark.slow
@@ -257,7 +257,7 @@ def test_a_fork_at_index_0_is_caught(net: Net) -> None:
     net.wait_for(lambda: is_forked_everywhere(net), 300)
     for peer in net.peers.values():
         pieces = map(parse_evidence, peer.node.forks.evidence.pieces(str(FIRST)))
-        assert any(one.index == 0 or one.kind == "size" for one in pieces)
+        assert any(piece.index == 0 or piece.kind == "size" for piece in pieces)
         assert peer.node.forks.contested_from(FIRST) in (0, None)
     assert "forked" in str(net.peers[OWNER].node.waiting)
     assert all(net.peers[name].node.waiting is None for name in ("centre", "sport"))
@@ -312,5 +312,5 @@ def test_a_fork_of_many_branches_is_kept_within_its_bound_and_mended(net: Net) -
     put_opening(net, planned_era)
     restart(net)
     net.wait_for(lambda: certified(net, SECOND), 300)
-    seen = [one.entry.header.entry_id for one in planned_era.plan.lists.moved]
+    seen = [leaf.entry.header.entry_id for leaf in planned_era.plan.lists.moved]
     assert len(seen) == len(set(seen)) and seen

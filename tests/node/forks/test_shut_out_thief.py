@@ -32,7 +32,7 @@ THREE = ("centre", "district", "sport")
 
 @pytest.fixture
 def net(net: Net) -> Net:
-    """Version 2 of the roster gave the owner another root key, with which he has opened era 2."""
+    """Return agencies where the owner has opened era 2 with a new root key from roster version 2."""
     begin(net)
     _renew_root(net)
     net.wait_for(lambda: certified(net, SECOND), 240)
@@ -60,7 +60,7 @@ def _renew_root(net: Net) -> None:
 
 
 def _show_thiefs_era(net: Net, node: Node, number: int) -> None:
-    """By the old root key, on the old roster and the log as it was before: what a peer's word leads to."""
+    """Show a node an era that the old root key has opened on the old roster and the old log."""
     origin, stored = Origin("test", OWNER, number), net.peers["centre"].node.stored
     first = stored.branch(FIRST, "")
     assert first is not None

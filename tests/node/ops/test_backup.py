@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 
 from ledger.errors import Conflict, Malformed, StoreError, Unproven, WrongPassphrase
+from ledger.verify.ledger import quiet
 from node import system
 from node.agency_node import Node, open_node
 from node.config import load_config, with_stores
@@ -25,20 +26,16 @@ from tests.node.access.test_erasing import ERASED, KEPT, ON, certificate
 from tests.support.agencies import PASSPHRASE, Agency, found_agencies, mark
 from tests.support.memory_ledger import HOUR
 from tests.support.operator_commands import ask
-from tests.support.postgres_server import Server
+from tests.support.postgres_server import PostgresServer
 from tests.support.school import Parent, School
 from tests.support.staff_requests import HOUR_MS, MS_PER_DAY, NOW_MS, take
 
 MADE = 1_800_000_000
 
 
-def quiet(*_: object) -> None:
-    """No progress shown."""
-
-
 @pytest.fixture
 def running(tmp_path: Path) -> Iterator[tuple[Agency, Node]]:
-    """A node at work, with one pupil, and a folder for backups."""
+    """Yield an agency and a running node with a pupil, and make a folder for backups."""
     agency = found_agencies(tmp_path)["district"]
     node = agency.node()
     take(node, agency, agency.grant(), agency.enrol("anna"))
@@ -48,7 +45,7 @@ def running(tmp_path: Path) -> Iterator[tuple[Agency, Node]]:
 
 
 def back_up_now(agency: Agency, name: str = "one") -> tuple[Path, Path]:
-    """A backup and the folder of keys for it."""
+    """Make a backup, and return the file and the folder of keys."""
     base = agency.directory.parent
     file, keys = base / "disk" / f"{name}.backup", base / "apart"
     back_up(agency.config(), PASSPHRASE, file, keys, MADE)
@@ -122,8 +119,8 @@ def test_a_backup_of_many_pieces_is_no_backup_without_its_last(
     pieces = [whole[at : at + size] for at in range(first, len(whole), size)]
     assert len(pieces) > 20
     restore(file, keys, PASSPHRASE, tmp_path / "whole")
-    for some in (pieces[:-1], [pieces[0], pieces[2], pieces[1], *pieces[3:]]):
-        file.write_bytes(whole[:first] + b"".join(some))
+    for changed in (pieces[:-1], [pieces[0], pieces[2], pieces[1], *pieces[3:]]):
+        file.write_bytes(whole[:first] + b"".join(changed))
         with pytest.raises(Unproven, match="cut short"):
             restore(file, keys, PASSPHRASE, tmp_path / "new")
 
@@ -143,7 +140,7 @@ def test_what_is_there_is_not_overwritten(running: tuple[Agency, Node], tmp_path
     """Nodes, backups and foreign keys are kept, and a backup never lies beside its keys."""
     agency, _ = running
     file, keys = back_up_now(agency)
-    before = {one: one.read_bytes() for one in tmp_path.rglob("*.*") if one.is_file()}
+    before = {path: path.read_bytes() for path in tmp_path.rglob("*.*") if path.is_file()}
     with pytest.raises(Conflict, match="not empty"):
         restore(file, keys, PASSPHRASE, agency.directory)
     with pytest.raises(Conflict, match="not overwritten"):
@@ -155,7 +152,7 @@ def test_what_is_there_is_not_overwritten(running: tuple[Agency, Node], tmp_path
     other.node().close()
     with pytest.raises(Conflict, match="another node's"):
         back_up(other.config(), PASSPHRASE, file.with_name("two.backup"), keys, MADE)
-    assert {one: one.read_bytes() for one in before} == before
+    assert {path: path.read_bytes() for path in before} == before
     assert list(file.parent.iterdir()) == [file]
 
 
@@ -168,24 +165,22 @@ def test_a_database_outside_of_the_folder_is_not_touched_by_a_check(
     place = tmp_path / "large disk"
     (agency.directory / "data").rename(place)
     agency.change_config('data = "data"', f'data = "{place}"')
-    before = {one: one.read_bytes() for one in place.glob("*.db")}
+    before = {path: path.read_bytes() for path in place.glob("*.db")}
     file, keys = back_up_now(agency)
     assert check_backup(file, keys, PASSPHRASE, quiet).size == 3
     with pytest.raises(Conflict, match=r"log\.db is there already"):
         restore(file, keys, PASSPHRASE, tmp_path / "new")
-    assert {one: one.read_bytes() for one in place.glob("*.db")} == before
+    assert {path: path.read_bytes() for path in place.glob("*.db")} == before
     shutil.rmtree(place)
     restore(file, keys, PASSPHRASE, tmp_path / "newer")
-    assert sorted(one.name for one in place.iterdir()) == ["keys.db", "log.db"]
+    assert sorted(path.name for path in place.iterdir()) == ["keys.db", "log.db"]
 
 
 def test_an_erasure_reaches_every_backup_within_its_days(school: School, parent: Parent) -> None:
     """A restored backup destroys the record again, and 30 days later no older backup opens."""
     base = school.agency.directory.parent
     (base / "disk").mkdir()
-    school.take(
-        school.agency.entry([certificate("anna", ERASED), certificate("boris", KEPT)], number=300),
-    )
+    school.take(school.agency.entry([certificate("anna", ERASED), certificate("boris", KEPT)], number=300))
     old, keys = back_up_now(school.agency, "old")
     known = check_backup(old, keys, PASSPHRASE, quiet).records
     assert isinstance(parent.ask("erase", kinds=["certificate"], period=""), dict)
@@ -217,13 +212,13 @@ def test_a_backup_that_reads_while_the_wrapping_key_changes_shuts_nothing(
     new = [certificate("boris", f"{KEPT}-{at}") for at in range(300)]
     for _ in range(2):
         school.take(school.agency.entry(new, number=301), hour=HOUR + 24 * 30)
-        assert {school.node.bodies.state(one.hash) for one in new} == {"held"}
+        assert {school.node.bodies.state(record.hash) for record in new} == {"held"}
         school.restart()
 
 
 @pytest.mark.slow
 def test_a_node_on_a_server_is_backed_up_while_it_runs_and_restored_to_files(
-    tmp_path: Path, postgres: Server
+    tmp_path: Path, postgres: PostgresServer
 ) -> None:
     agency = found_agencies(tmp_path)["district"]
     settings = agency.directory / "node.toml"
@@ -248,7 +243,7 @@ def test_the_commands_say_what_comes_next(running: tuple[Agency, Node], tmp_path
     assert (found["size"], found["report"]["verdict"]) == (3, "verified")
     ask("restore", made["backup"], "--keys", keys, "--dir", tmp_path / "new")
     doctor = ask("node", "doctor", "--dir", tmp_path / "new", code=3)
-    assert "restored" in {one["state"] for one in doctor["findings"]}
+    assert "restored" in {finding["state"] for finding in doctor["findings"]}
     ask("restore", made["backup"], "--keys", keys, code=2)
 
 
@@ -257,9 +252,9 @@ def test_a_backup_on_the_disk_that_it_replaces_is_told(
 ) -> None:
     """The command also warns of a disk that should be mounted and is not."""
     words = ("backup", "--dir", running[0].directory, "--keys", tmp_path / "apart", "--to")
-    assert [one.partition(" lies ")[2][:24] for one in ask(*words, tmp_path / "disk")["warnings"]] == [
-        "on the disk that it is t"
-    ] * 2
+    assert [
+        warning.partition(" lies ")[2][:24] for warning in ask(*words, tmp_path / "disk")["warnings"]
+    ] == ["on the disk that it is t"] * 2
     (tmp_path / "fstab").write_text(f"# disks\n/dev/sdb1 {tmp_path / 'disk'} ext4 defaults 0 2\n")
     monkeypatch.setattr(system, "MOUNTS", tmp_path / "fstab")
     assert [tmp_path / "disk"] == [system.unmounted_above(tmp_path / "disk" / "district")]
@@ -267,7 +262,7 @@ def test_a_backup_on_the_disk_that_it_replaces_is_told(
 
 
 @pytest.mark.slow
-def test_a_check_leaves_the_running_node_alone(tmp_path: Path, postgres: Server) -> None:
+def test_a_check_leaves_the_running_node_alone(tmp_path: Path, postgres: PostgresServer) -> None:
     """The check finds the databases however ``node.toml`` spells the keys."""
     agency = found_agencies(tmp_path)["district"]
     postgres.keep(agency.directory)
@@ -282,7 +277,7 @@ def test_a_check_leaves_the_running_node_alone(tmp_path: Path, postgres: Server)
 
 
 def test_a_large_table_on_a_server_is_backed_up(
-    tmp_path: Path, postgres: Server, monkeypatch: pytest.MonkeyPatch
+    tmp_path: Path, postgres: PostgresServer, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The server must not wait in a transaction while the copy is read back."""
     agency = found_agencies(tmp_path)["district"]

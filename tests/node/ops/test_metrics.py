@@ -24,10 +24,14 @@ METRIC = re.compile(r"\b(?:pledger|process)_\w+")
 
 
 def told(peer: Peer) -> dict[tuple[str, ...], float]:
-    """What a node says: the name of each sample with the values of its labels, and its value."""
+    """Return the value of each metric, by name and label values."""
     answer = peer.net.run(peer.service.answer_metrics(Request(method="GET", path=METRICS_PATH)))
     families = text_string_to_metric_families(answer.body.decode())
-    return {(one.name, *one.labels.values()): one.value for family in families for one in family.samples}
+    return {
+        (sample.name, *sample.labels.values()): sample.value
+        for family in families
+        for sample in family.samples
+    }
 
 
 def test_metrics_are_served_at_their_own_address_only(tmp_path: Path, nodes: Nodes) -> None:
@@ -112,7 +116,7 @@ def test_each_alert_has_its_line_in_the_runbook_and_its_metrics(tmp_path: Path) 
 
 
 def promtool(*words: str | Path, given: bytes = b"") -> str:
-    """Return what Prometheus's own tool objects to."""
+    """Run ``promtool``, and return the complaints."""
     if shutil.which("promtool") is None:
         pytest.skip("no promtool on PATH (Debian: apt install prometheus)")
     done = subprocess.run(["promtool", *words], input=given, capture_output=True, check=False)
@@ -150,8 +154,10 @@ def test_alerts_fire_for_a_stalled_log_and_not_for_a_busy_log(
     """A busy log is always a moment ahead of its quorum and its copies."""
     text = f"rule_files: ['{ALERTS}']\ntests:\n"
     for alert, values in series:
-        at = max(int(one.rpartition("x")[2]) for one in values.values()) - 10
-        rows = "".join(f"      - {{series: '{name}', values: '{one}'}}\n" for name, one in values.items())
+        at = max(int(samples.rpartition("x")[2]) for samples in values.values()) - 10
+        rows = "".join(
+            f"      - {{series: '{name}', values: '{samples}'}}\n" for name, samples in values.items()
+        )
         text += f"  - interval: 1m\n    input_series:\n{rows}"
         text += f"    alert_rule_test:\n      - {{eval_time: {at}m, alertname: {alert}, exp_alerts: []}}\n"
     (tmp_path / "test.yaml").write_text(text)

@@ -23,14 +23,14 @@ from node.store.connect import open_database
 from tests.support.agencies import Agency, found_agencies, free_ports, records_of, wait_for
 from tests.support.memory_ledger import HOUR
 from tests.support.operator_commands import ask, say
-from tests.support.postgres_server import Server
+from tests.support.postgres_server import PostgresServer
 
 pytestmark = pytest.mark.slow
 
 
 @pytest.fixture
 def agency(tmp_path: Path) -> Agency:
-    """An agency with a pupil, in files."""
+    """Return an agency with a pupil, in files."""
     made = found_agencies(tmp_path)["district"]
     append(made, made.grant(), made.enrol("anna"))
     return made
@@ -39,35 +39,37 @@ def agency(tmp_path: Path) -> Agency:
 def append(agency: Agency, *submissions: Submission) -> None:
     node = agency.node()
     try:
-        for one in submissions:
-            [answer] = node.sequencer.commit([agency.seal(one)], HOUR)
+        for submission in submissions:
+            [answer] = node.sequencer.commit([agency.seal(submission)], HOUR)
             assert isinstance(answer, bytes), answer
     finally:
         node.close()
 
 
 def held(agency: Agency) -> list[tuple[str, int]]:
-    """The pupils whose records open, of those that the tests enrol, and the size of the log."""
+    """Return the number of records that open for each pupil, and the size of the log."""
     node = agency.node()
     try:
         assert node.refusal is None
         subjects = {name: records_of(name)[0].subject for name in ("anna", "boris", "vera")}
-        tags = {name: node.requests.release.data_keys.subject_tag(one) for name, one in subjects.items()}
+        tags = {
+            name: node.requests.release.data_keys.subject_tag(subject) for name, subject in subjects.items()
+        }
         found = [(name, len(node.bodies.bodies_of(tag))) for name, tag in tags.items()]
         return [*found, ("log", node.sequencer.state.size)]
     finally:
         node.close()
 
 
-def test_a_node_moves_to_a_server_and_back_with_all_it_had(agency: Agency, postgres: Server) -> None:
+def test_a_node_moves_to_a_server_and_back_with_all_it_had(agency: Agency, postgres: PostgresServer) -> None:
     stores = postgres.new_database(), postgres.new_database()
     words = ("store", "copy", "--dir", agency.directory)
     said = say(*words, "--log-store", stores[0], "--key-store", stores[1])
     assert "compared them" in said and "log.db" in said
     assert load_config(agency.directory).log_database == stores[0]
-    assert [one["state"] for one in ask("node", "doctor", "--dir", agency.directory, code=3)["findings"]] == [
-        "start"
-    ]
+    assert [
+        finding["state"] for finding in ask("node", "doctor", "--dir", agency.directory, code=3)["findings"]
+    ] == ["start"]
     append(agency, agency.enrol("boris"))
     assert held(agency) == [("anna", 3), ("boris", 3), ("vera", 0), ("log", 4)]
     for name in ("log.db", "keys.db"):
@@ -77,7 +79,7 @@ def test_a_node_moves_to_a_server_and_back_with_all_it_had(agency: Agency, postg
     assert held(agency) == [("anna", 3), ("boris", 3), ("vera", 3), ("log", 5)]
 
 
-def test_what_is_left_behind_never_goes_on(agency: Agency, postgres: Server) -> None:
+def test_what_is_left_behind_never_goes_on(agency: Agency, postgres: PostgresServer) -> None:
     """With the old configuration the node would sign a second history."""
     text = (agency.directory / "node.toml").read_bytes()
     copy_stores(agency.config(), postgres.new_database(), postgres.new_database(), lambda *_: None)
@@ -87,7 +89,7 @@ def test_what_is_left_behind_never_goes_on(agency: Agency, postgres: Server) -> 
     node.close()
 
 
-def test_nothing_is_copied_over_another_nodes_data(agency: Agency, postgres: Server) -> None:
+def test_nothing_is_copied_over_another_nodes_data(agency: Agency, postgres: PostgresServer) -> None:
     log, keys, other = (postgres.new_database() for _ in range(3))
     with open_database(log, SCHEMAS) as taken, taken.transaction():
         taken.write("INSERT INTO misfiled (identity) VALUES (?)", (b"another node's",))
@@ -101,7 +103,7 @@ def test_nothing_is_copied_over_another_nodes_data(agency: Agency, postgres: Ser
     assert held(agency) == before
 
 
-def test_a_node_that_runs_or_ran_elsewhere_is_not_copied(agency: Agency, postgres: Server) -> None:
+def test_a_node_that_runs_or_ran_elsewhere_is_not_copied(agency: Agency, postgres: PostgresServer) -> None:
     """A running node would go on writing after the copy."""
     stores = postgres.new_database(), postgres.new_database()
     with bind("127.0.0.1", agency.port), pytest.raises(StoreError, match="may be running already"):
@@ -112,7 +114,7 @@ def test_a_node_that_runs_or_ran_elsewhere_is_not_copied(agency: Agency, postgre
 
 
 def test_a_copy_may_take_longer_than_a_transaction_may_stand_still(
-    agency: Agency, postgres: Server, monkeypatch: pytest.MonkeyPatch
+    agency: Agency, postgres: PostgresServer, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The new key database waits until the whole log is copied."""
     monkeypatch.setitem(postgres_module._SETTINGS, "idle_in_transaction_session_timeout", "1s")
@@ -121,7 +123,7 @@ def test_a_copy_may_take_longer_than_a_transaction_may_stand_still(
 
 
 def test_after_an_error_the_node_goes_on_where_it_was(
-    agency: Agency, postgres: Server, monkeypatch: pytest.MonkeyPatch
+    agency: Agency, postgres: PostgresServer, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     before = held(agency)
 
@@ -136,7 +138,9 @@ def test_after_an_error_the_node_goes_on_where_it_was(
     assert held(agency) == before
 
 
-def test_another_way_to_the_same_database_is_no_other_database(agency: Agency, postgres: Server) -> None:
+def test_another_way_to_the_same_database_is_no_other_database(
+    agency: Agency, postgres: PostgresServer
+) -> None:
     """A further option in the address must not end the era."""
     copy_stores(agency.config(), postgres.new_database(), postgres.new_database(), lambda *_: None)
     agency.change_config("/postgres?host=", "/postgres?sslmode=prefer&host=")
@@ -145,7 +149,7 @@ def test_another_way_to_the_same_database_is_no_other_database(agency: Agency, p
 
 @pytest.mark.parametrize("mode", ["session", "transaction"])
 def test_a_pool_that_keeps_no_session_is_named_before_anything_is_copied(
-    agency: Agency, postgres: Server, mode: str
+    agency: Agency, postgres: PostgresServer, mode: str
 ) -> None:
     """The node would wait for ever behind such a pool."""
     program = shutil.which("pgbouncer")
@@ -194,7 +198,7 @@ def test_a_pool_that_keeps_no_session_is_named_before_anything_is_copied(
 
 
 def is_open(port: int) -> bool:
-    """Whether something listens there."""
+    """Return whether something listens there."""
     with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", port)):
         return True
     return False

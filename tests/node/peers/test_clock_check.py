@@ -80,7 +80,7 @@ DAY_S = 86_400
 
 @pytest.fixture
 def lone(tmp_path: Path) -> Iterator[Net]:
-    """An agency alone, its clerk granted."""
+    """Yield a single agency with a grant for the clerk."""
     with net_of(tmp_path, "district", publish_interval_s=60, mirror_interval_s=60) as net:
         district = net.start("district")
         net.wait_for(lambda: district.held("district"), 60)
@@ -89,7 +89,7 @@ def lone(tmp_path: Path) -> Iterator[Net]:
 
 
 def _send(peer: Peer, submission: Submission, clock_off_s: float = 0) -> Response:
-    """Post an entry from a computer whose clock stands so far off."""
+    """Post an entry from a computer with a clock that is off by ``clock_off_s``."""
     sent_s = FIRST_HOUR * 3600 + 100 + peer.elapsed_s() + clock_off_s
     headers = {"Date": formatdate(sent_s, usegmt=True)}
     body = peer.agency.seal(submission)
@@ -99,7 +99,7 @@ def _send(peer: Peer, submission: Submission, clock_off_s: float = 0) -> Respons
 
 
 def _hour(peer: Peer) -> int:
-    """The hour of the log's last leaf, less the true one."""
+    """Return the hour of the log's last leaf minus the true hour."""
     return peer.node.sequencer.state.hour - int(FIRST_HOUR + peer.elapsed_s() // 3600)
 
 
@@ -108,7 +108,7 @@ def _jump(net: Net) -> Peer:
 
 
 def _start_again(net: Net) -> Peer:
-    """The machine was off for a night."""
+    """Keep the machine off for a night, and start the node."""
     net.stop("district")
     net.wait(14 * 3600)
     return net.start("district", 1)

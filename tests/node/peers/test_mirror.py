@@ -40,7 +40,7 @@ Answer = Callable[[Request], Response]
 
 @dataclass
 class FilePeer:
-    """What a mirror asks: the honest files, or a liar's change of each answer."""
+    """A peer that serves files, and may change each answer by ``lie``."""
 
     files: dict[str, bytes]
     lie: Callable[[Request, Response], Response] = lambda request, response: response
@@ -62,13 +62,13 @@ def _part(data: bytes, offset: int) -> Response:
 
 @dataclass
 class MirrorCopy:
-    """A mirror of the district's log in a store of its own."""
+    """A mirror of the district's log, with a separate store."""
 
     database: SqliteDatabase
     mirror: Mirror
 
     def ask(self, answer: Answer, bundles: int = PULL_BUNDLES_MAX) -> int | None:
-        """One round, as the service drives it; return how many leaves are new, None if there is no log."""
+        """Pull and store once. Return the number of new leaves, or None if the peer lacks the log."""
         procedure = pull(self.mirror.state, self.mirror.held_bytes(), bundles)
         pulled = drive(procedure, answer)
         return None if pulled is None else self.mirror.take(pulled, crypto.verify_many)
@@ -94,7 +94,7 @@ def empty_copy(database: SqliteDatabase) -> MirrorCopy:
 
 @cache
 def grown(entries: int, *, name: str = "", hour: int = HOUR) -> Log:
-    """The district's log with some private entries; another name gives another history of the same keys."""
+    """Return the district's log with private entries. Another ``name`` gives another history."""
     log = World(AGENCIES).logs["district"]
     for number in range(entries):
         entry = log.private([record("notice", subject=f"{name} {number}")], number=number)
@@ -139,7 +139,7 @@ def test_a_checkpoint_of_another_key_costs_one_file(copy: MirrorCopy) -> None:
     liar = _with(grown(7), checkpoint=_signed(grown(7), by="sport log"))
     with pytest.raises(Unproven):
         copy.ask(liar)
-    assert [one.path.rpartition("/")[2] for one in liar.asked] == ["checkpoint"]
+    assert [request.path.rpartition("/")[2] for request in liar.asked] == ["checkpoint"]
 
 
 @pytest.mark.slow
@@ -151,7 +151,7 @@ def test_growth_reads_only_the_new_bytes(copy: MirrorCopy) -> None:
         before = sum(2 + len(raw) for raw in log.leaves[:held])
         after = sum(2 + len(raw) for raw in log.leaves)
         assert copy.ask(peer) == len(log.leaves) - held
-        given = [one for one in peer.asked if "/tile/entries/" in one.path]
+        given = [request for request in peer.asked if "/tile/entries/" in request.path]
         assert given[0].offset == sum(2 + len(raw) for raw in log.leaves[held // 256 * 256 : held])
         checkpoint = len(log.checkpoint())
         assert peer.bytes_given == checkpoint + after - before
@@ -180,7 +180,11 @@ def test_a_part_with_any_hash_tile_changed_is_not_taken(copy: MirrorCopy) -> Non
     log = grown(600)
     before, files, honest = copy.content(), log.files(), peer_of(log)
     pulled = drive(pull(copy.mirror.state, 0, 1), honest)
-    tiles = [one.path[1:] for one in honest.asked if "/tile/" in one.path and "entries" not in one.path]
+    tiles = [
+        request.path[1:]
+        for request in honest.asked
+        if "/tile/" in request.path and "entries" not in request.path
+    ]
     needed = [(path, files[path].find(hash_)) for path in tiles for hash_ in pulled.consistency]
     assert any(at >= 0 for _, at in needed)
     for path, at in needed:
@@ -273,7 +277,7 @@ def _missing_bundle() -> FilePeer:
 
 
 def _bundle_of_a_longer_log() -> FilePeer:
-    """One entry more in the bundle than the signed size says."""
+    """Return a peer with a bundle that has more entries than the signed size."""
     short, long = grown(7), grown(8)
     name = f"{ORIGIN.path}/tile/entries/000.p/{len(short.leaves)}"
     longer = long.files()[f"{ORIGIN.path}/tile/entries/000.p/{len(long.leaves)}"]
@@ -281,7 +285,7 @@ def _bundle_of_a_longer_log() -> FilePeer:
 
 
 def _other_leaves(change: Callable[[list[bytes]], list[bytes]]) -> FilePeer:
-    """The honest files with another bundle."""
+    """Return the honest files with another bundle."""
     log = grown(7)
     bundle = encode_bundle(change(log.leaves))
     return FilePeer(log.files() | {f"{ORIGIN.path}/tile/entries/000.p/{len(log.leaves)}": bundle})

@@ -32,7 +32,7 @@ AGENCY = "district"
 
 @pytest.fixture(scope="module")
 def world() -> World:
-    """One agency with a few entries: small enough to change every byte of its dossier."""
+    """Return a ledger that is small enough to change every byte of the dossier."""
     made = World((AGENCY,))
     log = made.logs[AGENCY]
     for number in range(3):
@@ -49,7 +49,7 @@ def archive(world: World, tmp_path_factory: pytest.TempPathFactory) -> bytes:
 
 @pytest.fixture(autouse=True)
 def _roster_parsed_once(monkeypatch: pytest.MonkeyPatch) -> None:
-    """The list of kinds is parsed once for each of its bytes, and not for each flipped byte elsewhere."""
+    """Parse equal rosters only once, because tests verify thousands of changed dossiers."""
     monkeypatch.setattr("ledger.verify.rosters.parse_roster", cache(parse_roster))
 
 
@@ -57,7 +57,7 @@ FOR_OTHERS = re.compile("/vkey$|/tile/[0-9]")
 
 
 def judged(data: bytes, ledger_id: bytes, path: Path) -> Report:
-    """What ``pledger verify`` reports of a file; only errors of the ledger's tree may come out."""
+    """Return the report of ``pledger verify`` on a file with the given bytes."""
     path.write_bytes(data)
     return _judge_source(str(path), ledger_id, "leaf", quiet, judge_later)
 
@@ -90,7 +90,7 @@ def _saved(data: bytes, folder: Path) -> Path:
 
 
 def is_unharmed(data: bytes, world: World, archive: bytes, path: Path) -> bool:
-    """Whether a changed dossier is not verified, or holds the same files."""
+    """Return whether a changed dossier is not verified, or holds the same files."""
     if verdict(data, world.ledger_id, path) != "verified":
         return True
     source = ZipSource(path)
@@ -98,7 +98,7 @@ def is_unharmed(data: bytes, world: World, archive: bytes, path: Path) -> bool:
 
 
 def _judged(archive: bytes) -> dict[str, bytes]:
-    """The files on which the verdict rests: hash tiles and vkeys are for other tools."""
+    """Return the files on which the verdict rests. The verifier ignores hash tiles and vkeys."""
     return {name: data for name, data in _members(archive).items() if not FOR_OTHERS.search(name)}
 
 
@@ -158,7 +158,7 @@ def _members(archive: bytes) -> dict[str, bytes]:
 
 
 def packed(files: dict[str, bytes], method: int = zipfile.ZIP_STORED, **options: int) -> bytes:
-    """The files as Python's own zipfile packs them."""
+    """Return the files as Python's own zipfile packs them."""
     buffer = io.BytesIO()
     with zipfile.ZipFile(buffer, "w", method, **options) as made:  # type: ignore[arg-type]
         for name, data in files.items():
@@ -198,7 +198,7 @@ def _bomb(name: str, size: int) -> Callable[[dict[str, bytes]], bytes]:
 
 
 def _lying_size(files: dict[str, bytes]) -> bytes:
-    """A member that claims to be small and unpacks to 64 MB."""
+    """Return a member that claims to be small and unpacks to 64 MB."""
     data = _bomb("log/district/1/checkpoint", 64 << 20)(files)
     place = data.index(b"log/district/1/checkpoint", data.index(b"PK\x01\x02")) - 46
     changed = bytearray(data)
@@ -217,7 +217,7 @@ def _twice(files: dict[str, bytes]) -> bytes:
 
 
 def _second_name(files: dict[str, bytes]) -> bytes:
-    """A member that other tools, and later Pythons, unpack as the first roster."""
+    """Add a member that some tools, and later Pythons, unpack as the first roster."""
     other = struct.pack("<BL", 1, zlib.crc32(b"x")) + b"roster/1.json"
     info = zipfile.ZipInfo("x")
     info.extra = struct.pack("<HHHH", 0x5455, 0, 0x7075, len(other)) + other
@@ -373,7 +373,7 @@ def test_a_dossier_appears_whole_or_not_at_all(world: World, archive: bytes, tmp
             path.write_bytes(before)
         with pytest.raises(Undecided):
             write(path, broken())
-        assert [one.name for one in tmp_path.iterdir()] == ([] if before is None else ["dossier.zip"])
+        assert [path.name for path in tmp_path.iterdir()] == ([] if before is None else ["dossier.zip"])
     write(path, members_of(MemorySource(world.tree()), world.ledger_id))
     assert path.read_bytes() == archive
     assert stat.S_ISREG(path.stat().st_mode)

@@ -41,7 +41,7 @@ def test_the_head_list_of_a_country_fits_8_kb() -> None:
         replace(row(f"{longest[: 12 + number % 24]}{number:02}", 1_000_000 + number), certified_size=999_000)
         for number in range(89)
     ]
-    rows = sorted((replace(one, cosigned_size=1_000_000) for one in rows), key=lambda one: one.log)
+    rows = sorted((replace(row, cosigned_size=1_000_000) for row in rows), key=lambda head: head.log)
     assert len(encode_head_list(whole(*rows))) < 8_000
 
 
@@ -50,7 +50,7 @@ def test_agencies_with_a_thousand_eras_leave_room_for_all_others() -> None:
     hostile = [row(f"hostile{number}", era=era) for number in range(5) for era in range(1, CARDS_MAX + 1)]
     honest = [row("honest", era=era) for era in (1, 2, 3)]
     history = HeadListHistory(ID)
-    assert history.show(ROSTER, sorted([*hostile, *honest], key=lambda one: one.log))
+    assert history.show(ROSTER, sorted([*hostile, *honest], key=lambda head: head.log))
     shown = decode_head_list(history.answer(None, 7) or b"").rows
     assert {*honest, row("hostile0", era=CARDS_MAX)} <= set(shown)
 
@@ -106,7 +106,7 @@ def test_changes_lead_to_the_new_digest() -> None:
         assert answer is not None
         changed = decode_head_list(answer)
         assert changed.is_whole == (age >= DIGESTS_REMEMBERED)
-        assert changed.is_whole or [one.agency for one in changed.rows] == ["a"]
+        assert changed.is_whole or [row.agency for row in changed.rows] == ["a"]
         assert merge(before, changed).rows == states[-1].rows
 
 
@@ -136,6 +136,8 @@ def test_changes_that_lead_elsewhere_are_refused() -> None:
 
 def test_a_new_node_among_the_most_agencies_can_be_read() -> None:
     history = HeadListHistory(bytes(32))
-    history.show((1, bytes(32)), [HeadRow(agency=f"a-{n:03}", era=1, size=0, root=b"") for n in range(1000)])
+    history.show(
+        (1, bytes(32)), [HeadRow(agency=f"a-{number:03}", era=1, size=0, root=b"") for number in range(1000)]
+    )
     answer = history.answer(None, 0)
     assert answer is not None and len(decode_head_list(answer).rows) == 1000

@@ -28,7 +28,7 @@ AGENCY = "sport"
 
 @cache
 def grown(entries: int) -> World:
-    """A log of so many private entries; a longer one begins with the same."""
+    """Return a ledger with so many private entries. Longer logs begin with the same entries."""
     made = World((AGENCY,))
     fill(made.logs[AGENCY], entries)
     return made
@@ -36,7 +36,7 @@ def grown(entries: int) -> World:
 
 @pytest.fixture(params=["folder", "memory", "s3"])
 def place(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[str]:
-    """Where a tree is kept: a folder, fsspec's own store, and an object store behind a socket."""
+    """Yield each kind of place for a tree: a folder, fsspec's memory, and an object store."""
     if request.param == "folder":
         yield str(tmp_path / "tree")
     elif request.param == "memory":
@@ -67,7 +67,7 @@ def put(world: World, place: str) -> int:
 
 
 def judged(world: World, place: str) -> Report:
-    """What an auditor finds there."""
+    """Return an auditor's report on a published tree."""
     with open_source(place) as source:
         return verify(source, world.ledger_id)
 
@@ -116,12 +116,12 @@ def test_half_a_file_of_an_interrupted_copy_is_written_again(tmp_path: Path) -> 
     """``file://``, ``sftp://`` and similar stores write in place."""
     place = f"file://{tmp_path}/tree"
     put(grown(800), place)
-    before = {one for one in tmp_path.rglob("*") if one.is_file()}
-    checkpoints = {one: one.read_bytes() for one in before if one.name == "checkpoint"}
+    before = {path for path in tmp_path.rglob("*") if path.is_file()}
+    checkpoints = {path: path.read_bytes() for path in before if path.name == "checkpoint"}
     put(grown(1100), place)
-    for one, data in checkpoints.items():  # as a kill leaves it: some tiles are there, one of them in part
-        one.write_bytes(data)
-    newest = next(one for one in tmp_path.rglob("entries/*/*") if one not in before and one.is_file())
+    for path, data in checkpoints.items():  # as a kill leaves it: some tiles are there, one of them in part
+        path.write_bytes(data)
+    newest = next(path for path in tmp_path.rglob("entries/*/*") if path not in before and path.is_file())
     newest.write_bytes(newest.read_bytes()[:100])
     put(grown(1100), place)
     assert judged(grown(1100), place).verdict == "verified"
@@ -137,7 +137,7 @@ def test_a_forked_log_that_another_node_publishes_is_no_mixture(tmp_path: Path) 
 
 
 class FailingSource:
-    """A source whose network goes after some files."""
+    """A source that loses the connection after some files."""
 
     def __init__(self, source: Source, left: int) -> None:
         self._source, self._left = source, left

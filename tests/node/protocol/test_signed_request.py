@@ -40,7 +40,7 @@ def made(action: Action | None = None, **changes: Any) -> SignedRequest:
 
 
 def spoiled(place: int, value: object) -> bytes:
-    """A request with one of its eight parts exchanged, signed by the honest key."""
+    """Return a request with a part replaced, signed by the honest key."""
     parts = codec.decode(made().raw)
     parts[place] = value
     raw = codec.encode(parts)
@@ -65,13 +65,13 @@ def test_a_check_says_what_the_records_say_and_nothing_that_could_be_kept_of_the
     check_request(again, **HEAD)  # type: ignore[arg-type]
     assert isinstance(again.action, Check)
     asked = again.action.records
-    assert [one.content() for one in asked] == [one.content() for one in pupils]
-    assert [one.basis for one in asked] == [one.basis for one in pupils]
-    assert len({one.hash for one in asked}) == len(pupils)
+    assert [record.content() for record in asked] == [record.content() for record in pupils]
+    assert [record.basis for record in asked] == [record.basis for record in pupils]
+    assert len({record.hash for record in asked}) == len(pupils)
     assert len(codec.decode(again.raw)[7]["contents"]) == len(records_of("anna")) + 1
-    for one in pupils:
-        assert one.hash not in again.raw
-        assert one.shown_part[-16:] not in again.raw
+    for fact in pupils:
+        assert fact.hash not in again.raw
+        assert fact.shown_part[-16:] not in again.raw
     assert b"by hand" not in again.raw
 
 

@@ -38,15 +38,7 @@ from tests.support.agencies import (
     wait_for,
 )
 from tests.support.attacks import covers
-from tests.support.memory_ledger import (
-    DAY,
-    HOUR,
-    World,
-    key,
-    portfolio_of,
-    record,
-    seed,
-)
+from tests.support.memory_ledger import DAY, HOUR, World, key, portfolio_of, record, seed
 from tests.support.procedures import send
 from tests.support.staff_requests import LocalAgency, Person, dump
 from tests.support.work import steps_of
@@ -60,14 +52,14 @@ def local(local: LocalAgency) -> LocalAgency:
 
 
 def submission_of(agency: Agency, entry: Entry, plain: Any, *, sealing: str = "sealing") -> bytes:
-    """The bytes of a submission with anything at all as its sealed part."""
+    """Return the bytes of a submission with any value as the sealed part."""
     sealed = crypto.seal(sealing_public_key(seed(f"{agency.name} {sealing}")), codec.encode(plain))
     return codec.encode([1, entry.header.raw, entry.signature, list(entry.bodies), sealed])
 
 
 def plain_of(submission: Submission, **changes: Any) -> dict[str, Any]:
     private = submission.private
-    records = [[one.owner_part, one.shown_part] for one in private.records] if private else []
+    records = [[record.owner_part, record.shown_part] for record in private.records] if private else []
     plain = {"padding_seed": private.padding_seed if private else None, "records": records}
     return plain | {"scopes": list(submission.scopes)} | changes
 
@@ -269,7 +261,7 @@ def test_an_attack_in_a_batch_does_not_touch_its_neighbours(local: LocalAgency) 
         *(make(agency) for name, (_, _, make) in ATTACKS.items() if name.startswith("a_grant")),
         agency.seal(agency.enrol("vera")),
     ]
-    statuses = [one.status for one in local.post(*batch)]
+    statuses = [answer.status for answer in local.post(*batch)]
     assert (statuses[0], statuses[-1], set(statuses[1:-1])) == (200, 200, {422})
 
 
@@ -283,8 +275,8 @@ def test_posting_twice_gives_the_same_entry_and_adds_nothing(local: LocalAgency)
     [third] = local.post(local.agency.seal(submission), hour=HOUR + 7)
     fetched = local.get(f"/v1/entries/{entry_id.hex()}")
     places = {
-        check_receipt(one.body, entry_id, local.agency.verifier)[0].index
-        for one in (first, second, third, fetched)
+        check_receipt(answer.body, entry_id, local.agency.verifier)[0].index
+        for answer in (first, second, third, fetched)
     }
     assert places == {4}
     assert local.content() == before
@@ -308,10 +300,14 @@ def test_posting_again_restores_only_what_is_missing(local: LocalAgency) -> None
     bodies = local.node.bodies
     bodies.erase([erased])
     _lose_body(local, lost)
-    assert [bodies.state(one) for one in (lost, erased, held)] == ["missing", "erased", "held"]
+    assert [bodies.state(record_hash) for record_hash in (lost, erased, held)] == [
+        "missing",
+        "erased",
+        "held",
+    ]
     rows = set(dump(local.agency.log_path))
     local.take(submission)
-    assert [bodies.state(one) for one in (lost, erased, held)] == ["held", "erased", "held"]
+    assert [bodies.state(record_hash) for record_hash in (lost, erased, held)] == ["held", "erased", "held"]
     added = set(dump(local.agency.log_path)) - rows
     assert len([row for row in added if 'INTO "record"' in row]) == 1
     assert local.node.sequencer.state.size == 5
@@ -352,9 +348,13 @@ def test_a_list_imported_by_a_colleague_is_refused_record_by_record(local: Local
     [response] = local.post(local.agency.seal(again))
     problem = parse_problem(response)
     assert (problem.status, problem.code) == (409, "record.identity")
-    own = {one.hash: one.kind for one in again.private.records}  # type: ignore[union-attr]
-    existing = {one.kind: one.hash for one in first}
-    found = {(own[one.record], one.existing, one.is_equal) for one in problem.obstacles if one.record}
+    own = {record.hash: record.kind for record in again.private.records}  # type: ignore[union-attr]
+    existing = {record.kind: record.hash for record in first}
+    found = {
+        (own[obstacle.record], obstacle.existing, obstacle.is_equal)
+        for obstacle in problem.obstacles
+        if obstacle.record
+    }
     assert found == {(kind, existing[kind], True) for kind in own.values()}
     [look] = local.node.requests.release.journal.pending()
     assert (look.fields["outcome"], look.fields["kinds"]) == ("confirmed", sorted(existing))
@@ -401,7 +401,7 @@ def test_of_two_clerks_at_once_over_http_one_wins(tmp_path: Path, nodes: Nodes) 
     for thread in threads:
         thread.join(60)
     for pair in zip(*answers.values(), strict=True):
-        [lost] = [one for one in pair if isinstance(one, ProblemDocument)]
+        [lost] = [answer for answer in pair if isinstance(answer, ProblemDocument)]
         assert lost.status == 409
     wait_for(lambda: node.status()["size"] == 3 + 20, "publication")
 
@@ -502,8 +502,8 @@ def test_several_submissions_in_one_request_are_answered_one_by_one(tmp_path: Pa
     bodies = [agency.seal(agency.grant()), enrolment, enrolment[:-1], enrolment]
     with open_client(agency) as client:
         answers = client.run(submit_all(bodies))
-        assert [one.status for one in answers] == [200, 200, 400, 200]
-        places = [parse_proof(one.body).index for one in answers if one.is_success]
+        assert [answer.status for answer in answers] == [200, 200, 400, 200]
+        places = [parse_proof(answer.body).index for answer in answers if answer.is_success]
         assert places == [1, 2, 2]
         wait_for(lambda: node.status()["size"] == 3, "publishing")
         spoiled = [b"", format_batch([]), format_batch([enrolment] * 257), codec.encode([1, [7]])]
@@ -516,7 +516,7 @@ def test_several_submissions_in_one_request_are_answered_one_by_one(tmp_path: Pa
 def test_a_submission_of_the_full_4096_records_is_taken(local: LocalAgency) -> None:
     pupils = [f"pupil {number}" for number in range(64)]
     marks = [mark(pupil, f"s{number}", number=number) for pupil in pupils for number in range(61)]
-    submission = local.agency.entry([one for pupil in pupils for one in records_of(pupil)] + marks)
+    submission = local.agency.entry([record for pupil in pupils for record in records_of(pupil)] + marks)
     assert submission.entry.header.records_count == 4096
     assert local.take(submission)
     before = local.content()
@@ -552,7 +552,7 @@ def test_what_the_instance_record_has_not_seen_does_not_leave_the_node(
 
 
 def _lose_body(local: LocalAgency, record_hash: bytes) -> None:
-    """Delete a body behind the node's back, as a restored or damaged database would lack it."""
+    """Delete a body behind the node's back, as in a restored or damaged database."""
     connection = sqlite3.connect(local.agency.log_path)
     with connection:
         found = connection.execute(
@@ -567,7 +567,7 @@ def test_a_strangers_letter_refuses_nobody_elses_list(local: LocalAgency) -> Non
     agency = local.agency
     hostile = agency.entry([mark("nobody", "\u0435\u0301")], by="stranger", number=7)
     good = agency.entry([mark("anna", "physics")], number=8)
-    assert [one.status for one in local.post(agency.seal(good), agency.seal(hostile))] == [200, 403]
+    assert [answer.status for answer in local.post(agency.seal(good), agency.seal(hostile))] == [200, 403]
 
 
 def test_who_left_gets_a_new_portfolio_and_not_the_old_one(local: LocalAgency) -> None:
@@ -591,7 +591,7 @@ def test_nobody_writes_in_another_schools_portfolio(local: LocalAgency) -> None:
     terms = {"result_type": "exam_oge", "scale": "pt100", "value": "80", "term": "year"}
     exam = mark("boris", "russian", number=1, office="exams", **terms)
     award = {"event_code": "olymp", "level": "school", "status": "winner", "date": "2024-11-12"}
-    for number, (author, one, is_taken) in enumerate(
+    for number, (author, written, is_taken) in enumerate(
         (
             ("former", mark("boris", "physics"), False),
             ("former", mark("boris", "physics", office="school-2"), False),
@@ -603,8 +603,8 @@ def test_nobody_writes_in_another_schools_portfolio(local: LocalAgency) -> None:
             ("clerk", mark("boris", "physics", number=3), True),
         )
     ):
-        [answer] = local.post(agency.seal(agency.entry([one], by=author, number=30 + number)))
-        assert (answer.status == 200) == is_taken, (author, one.fields, answer.body)
+        [answer] = local.post(agency.seal(agency.entry([written], by=author, number=30 + number)))
+        assert (answer.status == 200) == is_taken, (author, written.fields, answer.body)
         assert is_taken or b"record.scope" in answer.body
 
 
@@ -615,11 +615,11 @@ def test_a_check_of_many_withdrawn_records_takes_linear_time(local: LocalAgency)
         local.take(agency.enrol(pupil))
         marks = [mark(pupil, f"s{number}", number=number) for number in range(count)]
         local.take(agency.entry(marks, number=count))
-        local.take(agency.entry([_taken_back(local, one) for one in marks], number=count + 1))
+        local.take(agency.entry([_taken_back(local, record) for record in marks], number=count + 1))
         asked = [mark(pupil, f"s{number}", number=-number - 1) for number in range(count)]
         person = Person(agency, local.node)
         steps.append(steps_of(lambda person=person, asked=asked: person.check(*asked)))
-        assert {one.word for one in person.check(*asked[:5])} == {"withdrawn"}
+        assert {verdict.word for verdict in person.check(*asked[:5])} == {"withdrawn"}
     assert steps[1] < 2.6 * steps[0]
 
 

@@ -25,7 +25,7 @@ from node.store.connect import open_database
 from node.store.database import Database
 from tests.support.agencies import PASSPHRASE, found_agencies
 from tests.support.memory_ledger import HOUR
-from tests.support.postgres_server import Server
+from tests.support.postgres_server import PostgresServer
 
 RECORD = InstanceRecord(database="1f", host="node-1", path="/srv/ä/log.db", size=7, root=b"r" * 32)
 
@@ -129,7 +129,7 @@ def judge(
     size: int = RECORD.size,
     root: bytes = RECORD.root,
 ) -> str:
-    """What is said of a database that agrees with `RECORD` unless told otherwise."""
+    """Return the refusal for a database that agrees with `RECORD` but for the arguments, or ""."""
     refusal = check_instance(
         record,
         database=database,
@@ -163,7 +163,7 @@ def test_a_database_in_another_place_is_told_from_one_that_stays() -> None:
     assert place_before(replace(RECORD, host="", path="postgresql://db/log"), "", "postgresql://db2/log")
 
 
-def test_who_was_overtaken_writes_nothing_more(tmp_path: Path, postgres: Server) -> None:
+def test_who_was_overtaken_writes_nothing_more(tmp_path: Path, postgres: PostgresServer) -> None:
     """The first process must not write the shared instance record either."""
     agency = found_agencies(tmp_path)["district"]
     postgres.keep(agency.directory)

@@ -27,7 +27,7 @@ from node.witness.pinning import GATHER_MAX_S
 from node.witness.witness import parse_add_checkpoint
 from tests.support.memory_ledger import HOUR, key
 from tests.support.virtual_loop import VirtualLoop
-from tests.support.witness_nodes import NOW_S, Around, Ledger, ledger
+from tests.support.witness_nodes import NOW_S, FakeSurroundings, WitnessNodes, ledger
 
 FOUR = ("district", "sport", "centre", "north")
 ORIGIN = "test/district/1"
@@ -36,29 +36,29 @@ Then = Callable[[Cosigning], None]
 
 
 @pytest.fixture
-def four(tmp_path: Path) -> Iterator[Ledger]:
+def four(tmp_path: Path) -> Iterator[WitnessNodes]:
     with ledger(tmp_path, FOUR) as made:
         yield made
 
 
 def run(
-    made: Ledger,
+    made: WitnessNodes,
     answers: dict[str, Answer] | None = None,
     *,
     until_s: float,
     steps: int = 0,
     then: Then | None = None,
-) -> Around:
-    """The district's loop for so long; the others answer honestly, or as ``answers`` says."""
+) -> FakeSurroundings:
+    """Run the district's gathering for ``until_s``. Witnesses that ``answers`` lacks are honest."""
     urls = {agency.url: name for name, agency in made.agencies.items()}
 
     def answer(url: str, request: Request) -> Response:
         if url not in urls:  # the address on a card of these tests
             raise Unreachable(f"nobody is at {url}")
         name = urls[url]
-        return (answers or {}).get(name, lambda one: made.answer(name, one))(request)
+        return (answers or {}).get(name, lambda asked: made.answer(name, asked))(request)
 
-    around = Around(answer)
+    around = FakeSurroundings(answer)
 
     async def main() -> None:
         node = made.nodes["district"]
@@ -82,7 +82,7 @@ def run(
     return around
 
 
-def _enrolments(made: Ledger) -> Iterator[object]:
+def _enrolments(made: WitnessNodes) -> Iterator[object]:
     for number in range(10_000):
         entry = made.agencies["district"].enrol(f"pupil {number}", number=number)
         entry_id = entry.entry.header.entry_id
@@ -90,8 +90,8 @@ def _enrolments(made: Ledger) -> Iterator[object]:
             yield entry
 
 
-def asked(around: Around, made: Ledger, name: str) -> list[float]:
-    """When a witness was asked."""
+def asked(around: FakeSurroundings, made: WitnessNodes, name: str) -> list[float]:
+    """Return the times at which a witness was asked."""
     return [at for at, url, _ in around.asked if url == made.agencies[name].url]
 
 
@@ -101,7 +101,7 @@ def refuse(status: int, body: bytes = b"", **headers: str) -> Answer:
 
 
 def busy(status: int, **headers: str) -> Answer:
-    """What a node answers, not a proxy before it."""
+    """Return a node's own refusal, with a problem document."""
     named = {name.replace("_", "-"): value for name, value in headers.items()}
     problem = ProblemDocument(status=status, code="node.busy", detail="later", headers=named)
     return lambda request: format_problem(problem)
@@ -111,7 +111,7 @@ def dead(request: Request) -> Response:
     raise Unreachable("no answer")
 
 
-def test_one_round_certifies(four: Ledger) -> None:
+def test_one_round_certifies(four: WitnessNodes) -> None:
     around = run(four, until_s=100)
     assert [len(asked(around, four, name)) for name in FOUR[1:]] == [1, 1, 1]
     assert four.certified("district") == 2
@@ -131,7 +131,7 @@ def test_nobody_is_asked_before_a_quorum_is_pinned(tmp_path: Path) -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("steps", [1, 5])
-def test_the_same_text_goes_to_all(four: Ledger, steps: int) -> None:
+def test_the_same_text_goes_to_all(four: WitnessNodes, steps: int) -> None:
     """However busy the log is, no size is shown to a single witness alone."""
     four.append("district", four.agencies["district"].grant())
     four.mirror_all()
@@ -153,7 +153,7 @@ LATER: dict[str, Answer] = {
 
 
 @pytest.mark.parametrize("name", LATER)
-def test_a_witness_that_does_not_cosign_is_asked_less_and_less(four: Ledger, name: str) -> None:
+def test_a_witness_that_does_not_cosign_is_asked_less_and_less(four: WitnessNodes, name: str) -> None:
     """The witness gets about twenty requests in ten minutes, and the other witnesses certify."""
     around = run(four, {"sport": LATER[name]}, until_s=600)
     times = asked(around, four, "sport")
@@ -165,7 +165,7 @@ def test_a_witness_that_does_not_cosign_is_asked_less_and_less(four: Ledger, nam
     assert "test/sport/witness" not in names and len(names) == 3
 
 
-def test_a_witness_that_asks_for_time_gets_it(four: Ledger) -> None:
+def test_a_witness_that_asks_for_time_gets_it(four: WitnessNodes) -> None:
     """Retry-After is obeyed, up to a bound."""
     around = run(four, {"sport": busy(429, Retry_After="200")}, until_s=450)
     times = asked(around, four, "sport")
@@ -174,7 +174,7 @@ def test_a_witness_that_asks_for_time_gets_it(four: Ledger) -> None:
     assert len(asked(around, four, "sport")) == 3
 
 
-def other_lines(four: Ledger) -> dict[str, Answer]:
+def other_lines(four: WitnessNodes) -> dict[str, Answer]:
     published = four.nodes["district"].tree.published(four.nodes["district"].origin)
     assert published is not None
     text = parse_note(published[0]).text
@@ -191,7 +191,7 @@ def other_lines(four: Ledger) -> dict[str, Answer]:
 
 
 @pytest.mark.parametrize("name", ["another's line", "a thief's line", "a line on another text"])
-def test_only_the_witness_own_good_line_counts_as_its_answer(four: Ledger, name: str) -> None:
+def test_only_the_witness_own_good_line_counts_as_its_answer(four: WitnessNodes, name: str) -> None:
     around = run(four, {"sport": other_lines(four)[name], "centre": dead, "north": dead}, until_s=100)
     assert len(asked(around, four, "sport")) > 5
     kept = four.nodes["district"].store.cosignatures(ORIGIN, 2)
@@ -199,7 +199,7 @@ def test_only_the_witness_own_good_line_counts_as_its_answer(four: Ledger, name:
 
 
 @pytest.mark.parametrize(("kind", "end"), [("text/x.tlog.size", b"\n"), ("application/octet-stream", b"")])
-def test_a_409_is_understood_with_and_without_its_type(four: Ledger, kind: str, end: bytes) -> None:
+def test_a_409_is_understood_with_and_without_its_type(four: WitnessNodes, kind: str, end: bytes) -> None:
     """The next request starts from the size that the witness names."""
     four.certify("district")
     with four.nodes["district"]._database.transaction():
@@ -222,33 +222,33 @@ def test_a_409_is_understood_with_and_without_its_type(four: Ledger, kind: str, 
     assert olds == [0, 2] and four.certified("district") == 3
 
 
-def test_a_witness_that_names_another_size_each_time_is_left_for_later(four: Ledger) -> None:
+def test_a_witness_that_names_another_size_each_time_is_left_for_later(four: WitnessNodes) -> None:
     sizes = iter(range(10**6))
     around = run(
-        four, {"sport": lambda one: Response(status=409, body=b"%d" % (next(sizes) % 2 + 1))}, until_s=60
+        four, {"sport": lambda _: Response(status=409, body=b"%d" % (next(sizes) % 2 + 1))}, until_s=60
     )
     assert len(asked(around, four, "sport")) < 40
 
 
-def test_a_witness_ahead_of_the_log_is_not_asked_again_for_this_checkpoint(four: Ledger) -> None:
+def test_a_witness_ahead_of_the_log_is_not_asked_again_for_this_checkpoint(four: WitnessNodes) -> None:
     """The witness cosigned a newer checkpoint, or lies."""
     around = run(four, {"sport": refuse(409, b"99\n")}, until_s=600)
     assert len(asked(around, four, "sport")) == 1
 
 
 @pytest.mark.slow
-def test_without_a_quorum_the_newest_takes_over_after_a_while(four: Ledger) -> None:
+def test_without_a_quorum_the_newest_takes_over_after_a_while(four: WitnessNodes) -> None:
     """Two of three witnesses are dead, and the checkpoint in flight must not grow old."""
     four.append("district", four.agencies["district"].grant())
     four.mirror_all()
     around = run(four, {"sport": dead, "centre": dead}, until_s=3 * IN_FLIGHT_MAX_S, steps=9)
-    given = [parse_add_checkpoint(one.body).checkpoint.size for _, _, one in around.asked]
+    given = [parse_add_checkpoint(request.body).checkpoint.size for _, _, request in around.asked]
     sizes = list(dict.fromkeys(given))
     assert sizes == sorted(sizes) and 3 <= len(sizes) <= 6
     assert four.certified("district") == 0
 
 
-def test_publishing_waits_for_no_witness(four: Ledger) -> None:
+def test_publishing_waits_for_no_witness(four: WitnessNodes) -> None:
     agency = four.agencies["district"]
     four.append("district", agency.grant())
     run(four, dict.fromkeys(FOUR[1:], dead), until_s=40, steps=3)
@@ -256,17 +256,17 @@ def test_publishing_waits_for_no_witness(four: Ledger) -> None:
     assert published is not None and published[1].size == four.nodes["district"].sequencer.state.size
 
 
-def test_after_a_restart_the_gathering_goes_on(four: Ledger) -> None:
+def test_after_a_restart_the_gathering_goes_on(four: WitnessNodes) -> None:
     run(four, {"centre": dead, "north": dead}, until_s=2)
     assert four.certified("district") == 0
     four.restart("district")
     around = run(four, {"sport": dead}, until_s=2)
     assert four.certified("district") == 2
-    assert [parse_add_checkpoint(one.body).old for _, _, one in around.asked] == [0, 0]
+    assert [parse_add_checkpoint(request.body).old for _, _, request in around.asked] == [0, 0]
     assert {url for _, url, _ in around.asked} == {four.agencies[name].url for name in ("centre", "north")}
 
 
-def test_a_submission_carries_the_cosignatures_so_far(four: Ledger) -> None:
+def test_a_submission_carries_the_cosignatures_so_far(four: WitnessNodes) -> None:
     """A witness with a new key needs to see the cosignatures of other witnesses."""
     four.ask("district", "sport")
     body = four.collector("district").body(four.flight("district"), 0)
@@ -274,7 +274,7 @@ def test_a_submission_carries_the_cosignatures_so_far(four: Ledger) -> None:
     assert names == [ORIGIN, "test/district/witness", "test/sport/witness"]
 
 
-def test_an_agency_that_a_skipped_roster_version_dropped_is_asked(four: Ledger) -> None:
+def test_an_agency_that_a_skipped_roster_version_dropped_is_asked(four: WitnessNodes) -> None:
     """The log goes from version 1 to 3, so the quorum of version 1 must still cosign."""
     four.take_roster(["district", "sport", "centre"])
     four.take_roster(["district", "sport", "centre", "east"])
@@ -305,7 +305,7 @@ def test_answers_are_read_as_they_are_meant() -> None:
     assert routes.ADD_CHECKPOINT_PATH == "/witness/add-checkpoint"
 
 
-def test_a_witness_that_was_silent_is_asked_at_once_when_it_speaks(four: Ledger) -> None:
+def test_a_witness_that_was_silent_is_asked_at_once_when_it_speaks(four: WitnessNodes) -> None:
     """A request from a silent witness ends the pause for that witness only."""
     dark, answers = [True], {"centre": busy(503)}
     answers["sport"] = lambda request: dead(request) if dark[0] else four.answer("sport", request)
@@ -322,15 +322,15 @@ def test_a_witness_that_was_silent_is_asked_at_once_when_it_speaks(four: Ledger)
     assert "test/sport/witness" in [line.split()[1] for line in lines]
 
 
-def test_questions_to_witnesses_name_the_node_that_asks(four: Ledger) -> None:
+def test_questions_to_witnesses_name_the_node_that_asks(four: WitnessNodes) -> None:
     """The recipient needs the header to know whose rate limit applies."""
     around, node = run(four, until_s=5), four.nodes["sport"]
-    [request] = [one for _, url, one in around.asked if url == four.agencies["sport"].url]
+    [request] = [request for _, url, request in around.asked if url == four.agencies["sport"].url]
     authenticator = Authenticator(node.ledger_id, "sport", node.node_key)
     assert authenticator.sender(request, NOW_S) == "district"
 
 
-def test_a_node_that_may_not_go_on_asks_once_it_may(four: Ledger) -> None:
+def test_a_node_that_may_not_go_on_asks_once_it_may(four: WitnessNodes) -> None:
     """The gathering begins without a new publication."""
     node = four.nodes["district"]
     node.clock_fault = "its clock stands wrong"

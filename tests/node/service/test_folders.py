@@ -35,13 +35,13 @@ def folder_of(net: Net, name: str) -> Path:
 
 
 def read_folders(net: Net) -> None:
-    """Let every agency know the others by their folders alone."""
+    """Let every agency know the peers by their folders only."""
     for name, agency in net.agencies.items():
         agency.set_peers(**{peer: folder_of(net, peer) for peer in net.agencies if peer != name})
 
 
 def put(net: Net, *names: str) -> None:
-    """Publish what these nodes show, each into its folder."""
+    """Publish the tree of each named node into the node's folder."""
     for name in names:
         source = NodeSource(net.peers[name])
         publish(source, net.peers[name].node.ledger_id, source.branches, str(folder_of(net, name)), quiet)
@@ -49,10 +49,10 @@ def put(net: Net, *names: str) -> None:
 
 @pytest.fixture
 def apart(tmp_path: Path) -> Iterator[Net]:
-    """Three running nodes, of which none reaches another."""
+    """Yield three running nodes that cannot reach any peer."""
     with net_of(tmp_path, *NAMES) as net:
         read_folders(net)
-        net.blocked = {(one, other) for one in NAMES for other in NAMES}
+        net.blocked = {(sender, receiver) for sender in NAMES for receiver in NAMES}
         for name in NAMES:
             net.start(name, on_word=True)
         net.wait(3)

@@ -55,13 +55,13 @@ YEARS_S = 10 * 365 * 86_400
 
 
 def opened(net: Net, seconds: float = 60) -> None:
-    """Wait until every node holds every log's opening and the pins that follow it."""
+    """Wait until every node holds the opening and the first pins of every log."""
     net.wait_for(lambda: _are_equal(net, least=2), seconds)
 
 
 def _are_equal(net: Net, least: int) -> bool:
     sizes = [[peer.held(name) for name in net.agencies] for peer in net.peers.values()]
-    return all(one == sizes[0] for one in sizes) and min(sizes[0]) >= least
+    return all(held == sizes[0] for held in sizes) and min(sizes[0]) >= least
 
 
 @pytest.fixture
@@ -81,7 +81,7 @@ def test_three_nodes_hold_an_append_within_two_seconds(three: Net) -> None:
         assert district.submit(district.agency.grant(f"clerk {number}")) == 200
         size = district.held("district")
         assert three.wait_for(
-            lambda size=size: all(p.held("district") >= size for p in three.peers.values()), 2
+            lambda size=size: all(peer.held("district") >= size for peer in three.peers.values()), 2
         )
 
 
@@ -143,7 +143,7 @@ def test_at_rest_little_is_said(three: Net) -> None:
 
 
 def _head_list(change: Callable[[list[HeadRow]], list[HeadRow]], *, digest: bytes | None = None) -> Lie:
-    """What a peer answers if it changes its rows, with a digest that fits them unless another is given."""
+    """Return a lie that changes the rows of the head list. The digest fits unless ``digest`` is given."""
 
     def lie(request: Request, honest: Response) -> Response:
         if not request.path.startswith("/v1/heads"):
@@ -170,7 +170,7 @@ async def _stall(request: Request, honest: Response) -> Response:
 
 
 async def _tar_pit(request: Request, honest: Response) -> Response:
-    """All is ahead, and nothing of it ever comes."""
+    """Claim that all logs are ahead, and never send a leaf."""
     if request.path.startswith("/v1/heads"):
         return _beyond(request, honest)
     return await _stall(request, honest)
@@ -183,7 +183,7 @@ def _ahead(rows: list[HeadRow]) -> list[HeadRow]:
 
 
 def _of_bundles(change: Callable[[bytes], bytes]) -> Lie:
-    """All is ahead, and every bundle of leaves is another than its checkpoint says."""
+    """Return a lie that claims that all logs are ahead, and changes every bundle."""
 
     def lie(request: Request, honest: Response) -> Response:
         is_bundle = "/tile/entries/" in request.path and honest.status == 200
@@ -228,8 +228,8 @@ def test_a_peer_that_lies_costs_itself_only(tmp_path: Path, name: str) -> None:
     with net_of(tmp_path, *FOUR) as net:
         net.lies["youth"] = LIES[name]
         net.start_all()
-        honest = [net.peers[one] for one in THREE]
-        net.wait_for(lambda: all(peer.held(one) >= 1 for peer in honest for one in THREE), 120)
+        honest = [net.peers[owner] for owner in THREE]
+        net.wait_for(lambda: all(peer.held(owner) >= 1 for peer in honest for owner in THREE), 120)
         net.wait(60)
         for number in range(3):
             district = net.peers["district"]
@@ -238,7 +238,7 @@ def test_a_peer_that_lies_costs_itself_only(tmp_path: Path, name: str) -> None:
             net.wait_for(lambda size=size: all(peer.held("district") >= size for peer in honest), 20)
         before = len(district.asked)
         net.wait(300)
-        asked = sum(one == "youth" for one, _ in district.asked[before:])
+        asked = sum(peer_name == "youth" for peer_name, _ in district.asked[before:])
         assert asked < 700, asked
         assert all(peer.node.waiting is None for peer in honest)
         assert all(peer.node.refusal is None for peer in honest)
@@ -458,12 +458,9 @@ def test_a_clock_years_ahead_dates_no_entry(three: Net, is_set_at_stop: bool) ->
 
 
 def second_roster(
-    world: World,
-    names: tuple[str, ...],
-    ends: dict[str, Ends] | None = None,
-    signers: tuple[str, ...] = (),
+    world: World, names: tuple[str, ...], ends: dict[str, Ends] | None = None, signers: tuple[str, ...] = ()
 ) -> tuple[bytes, bytes]:
-    """Version 2 with these agencies, signed by those of them that were in version 1, or by ``signers``."""
+    """Return roster version 2, signed by ``signers`` or else by the agencies that stay."""
     first = world.roster
     roots = {name: key(f"{name} root").public_key for name in names}
     raw = format_roster(
@@ -476,7 +473,7 @@ def second_roster(
         recovery_key=key("recovery").public_key if len(names) < RECOVERY_BELOW else None,
     )
     return raw, world.sign_roster(
-        parse_roster(raw), signers or [one for one in first.agencies if one in names]
+        parse_roster(raw), signers or [agency for agency in first.agencies if agency in names]
     )
 
 
@@ -486,8 +483,8 @@ def test_a_roster_version_travels_and_a_newcomer_is_taken_in(net: Net) -> None:
     pair = second_roster(first.world, FOUR)
     _join(net, first, "youth", pair)
     net.start_all()
-    net.wait_for(lambda: all(p.node.rosters[-1].version == 2 for p in net.peers.values()), 60)
-    net.wait_for(lambda: all(p.held("youth") >= 1 for p in net.peers.values()), 120)
+    net.wait_for(lambda: all(peer.node.rosters[-1].version == 2 for peer in net.peers.values()), 60)
+    net.wait_for(lambda: all(peer.held("youth") >= 1 for peer in net.peers.values()), 120)
     for name in THREE:
         assert (net.agencies[name].directory / "roster" / "2.json").read_bytes() == pair[0]
     net.stop("sport")
@@ -522,7 +519,7 @@ def test_an_agency_that_a_roster_drops_stops_and_is_served_on(tmp_path: Path) ->
         ends = {"youth": Ends(head=Head(1, 0, bytes(32)), next_era=2)}
         raw, note = second_roster(first.world, THREE, ends)
         net.peers["centre"].node.take_roster((raw, note))
-        net.wait_for(lambda: all(p.node.rosters[-1].version == 2 for p in net.peers.values()), 120)
+        net.wait_for(lambda: all(peer.node.rosters[-1].version == 2 for peer in net.peers.values()), 120)
         youth, size = net.peers["youth"], net.peers["youth"].held("youth")
         assert "does not name this agency any more" in str(youth.node.waiting)
         assert youth.submit(youth.agency.grant()) == 503
@@ -558,7 +555,9 @@ def test_what_an_agency_wrote_before_it_left_reaches_everybody(tmp_path: Path) -
     with net_of(tmp_path, *FOUR) as net:
         net.start_all()
         opened(net)
-        net.blocked |= {(one, two) for one in FOUR for two in FOUR if "sport" in (one, two)}
+        net.blocked |= {
+            (sender, receiver) for sender in FOUR for receiver in FOUR if "sport" in (sender, receiver)
+        }
         centre, sport, youth = (net.peers[name] for name in ("centre", "sport", "youth"))
         assert youth.submit(youth.agency.grant()) == 200
         net.wait_for(lambda: centre.held("youth") == youth.held("youth"), 30)
@@ -586,7 +585,8 @@ def test_a_founder_that_never_came_is_dropped_and_the_others_certify(net: Net) -
     centre.node.take_roster(pair)
     logs = ("test/centre/1", "test/district/1")
     net.wait_for(
-        lambda: all(p.node.store.certified_size(log) > 0 for p in net.peers.values() for log in logs), 200
+        lambda: all(peer.node.store.certified_size(log) > 0 for peer in net.peers.values() for log in logs),
+        200,
     )
 
 
@@ -617,7 +617,7 @@ def test_agencies_that_a_roster_drops_still_cosign_what_replaces_them(tmp_path: 
 
 
 def _join(net: Net, other: Agency, name: str, pair: tuple[bytes, bytes]) -> None:
-    """Make the newcomer's directory, and write its address into one configuration."""
+    """Make the newcomer's directory, and give a single agency the newcomer's address."""
     world = other.world
     before, world.roster = world.roster, parse_roster(pair[0])
     world.rosters |= {world.roster.hash: world.roster}
@@ -729,14 +729,16 @@ def test_an_error_page_does_not_say_that_nothing_of_this_log_is_held(tmp_path: P
 
 
 def states_of(node: Node, state: str) -> list[str]:
-    """What the doctor makes of a node's status, as far as it is of this state."""
+    """Return the doctor's findings of the given state in a node's status."""
     status = json.loads(answer(node, Request(method="GET", path="/v1/status"), HOUR).body)
-    return [one.detail for one in of_status(status) if one.state == state]
+    return [finding.detail for finding in of_status(status) if finding.state == state]
 
 
 @pytest.mark.slow
 def test_forks_of_logs_that_nobody_knows_cost_no_work(three: Net, monkeypatch: pytest.MonkeyPatch) -> None:
-    rows = tuple(HeadRow(agency=f"x{n:04}", era=1, size=1, root=bytes(32), forks=1) for n in range(2000))
+    rows = tuple(
+        HeadRow(agency=f"x{number:04}", era=1, size=1, root=bytes(32), forks=1) for number in range(2000)
+    )
     told, sent = list[int](), list[Origin]()
     monkeypatch.setattr(pull_schedule.Pulls, "send", lambda _, __, origin: sent.append(origin))
 

@@ -19,21 +19,21 @@ MOVED = "this node was moved or copied"
 
 @pytest.fixture
 def three(tmp_path: Path) -> Iterator[Net]:
-    """Three agencies at work."""
+    """Yield three running agencies with certified logs."""
     with net_of(tmp_path, "district", "sport", "centre") as net:
         begin(net)
         yield net
 
 
 def move(agency: Agency, to: str) -> Path:
-    """Rename an agency's folder; return the old one."""
+    """Rename an agency's folder, and return the old path."""
     old = agency.directory
     agency.directory = old.rename(old.with_name(to))
     return old
 
 
 def goes_on(net: Net, peer: Peer, office: str) -> bool:
-    """Whether a node takes an entry, and the others certify it."""
+    """Submit an entry, wait until the log is certified, and return whether the entry was taken."""
     net.wait_for(lambda: peer.node.waiting is None, 60)
     is_taken = peer.submit(peer.agency.grant(office)) == 200
     net.wait(2)

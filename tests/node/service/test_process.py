@@ -53,9 +53,9 @@ def test_the_operators_own_peers_and_networks_are_asked(tmp_path: Path) -> None:
     config = load_config(found_agencies(tmp_path, ("district", "sport"))["district"].directory)
     [url] = config.peers["sport"]
     open_config = replace(config, peers={}, networks=(ip_network("127.0.0.0/8"),))
-    for one in (config, open_config):
+    for settings in (config, open_config):
         with pytest.raises(Unreachable, match="refused"):
-            _ask(one, url)
+            _ask(settings, url)
 
 
 @pytest.mark.parametrize("begun", [b"HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n", b""])

@@ -20,14 +20,14 @@ from node.service.process import SILENT_MAX_S, Standby
 from node.store.connect import open_database
 from tests.support.agencies import PASSPHRASE, Agency, found_agencies
 from tests.support.memory_ledger import HOUR
-from tests.support.postgres_server import Server
+from tests.support.postgres_server import PostgresServer
 
 SHOWN = Request(method="GET", path="/log/district/1/checkpoint")
 
 
 @pytest.fixture
-def agency(tmp_path: Path, postgres: Server) -> Agency:
-    """An agency whose databases are on a server."""
+def agency(tmp_path: Path, postgres: PostgresServer) -> Agency:
+    """Return an agency with databases on a server."""
     made = found_agencies(tmp_path)["district"]
     postgres.keep(made.directory)
     return made
@@ -35,7 +35,7 @@ def agency(tmp_path: Path, postgres: Server) -> Agency:
 
 @pytest.fixture
 def node(agency: Agency) -> Iterator[Node]:
-    """Its node, on another machine."""
+    """Yield the agency's node, which runs as if on another machine."""
     secrets = read_key_file(agency.directory / NODE_KEY_FILE, PASSPHRASE)
     opened = Node(agency.config(), secrets, os.urandom, on_word=True, host="elsewhere")
     opened.found(HOUR)

@@ -22,7 +22,7 @@ SUBJECT = b"p" * 32
 
 @pytest.fixture
 def database(tmp_path: Path) -> Iterator[SqliteDatabase]:
-    """An empty ``keys.db``."""
+    """Yield an empty ``keys.db``."""
     with SqliteDatabase(tmp_path / "keys.db", [datakeys.SCHEMA], busy_timeout_ms=0) as opened:
         yield opened
 
@@ -225,10 +225,10 @@ def test_an_erased_key_is_served_from_no_memory(database: SqliteDatabase) -> Non
     """The row is read, and so cached, before and between the erasures."""
     store = open_store(database)
     first, second, third = store.new_keys(3)
-    assert [store.key(one.number) for one in (first, second, third)] == [first.key, second.key, third.key]
+    assert [store.key(key.number) for key in (first, second, third)] == [first.key, second.key, third.key]
     store.erase([first.number])
-    assert [store.key(one.number) for one in (first, second)] == [Gone.ERASED, second.key]
+    assert [store.key(key.number) for key in (first, second)] == [Gone.ERASED, second.key]
     store.erase([second.number])
-    assert [store.key(one.number) for one in (first, second, third)] == [Gone.ERASED, Gone.ERASED, third.key]
+    assert [store.key(key.number) for key in (first, second, third)] == [Gone.ERASED, Gone.ERASED, third.key]
     again = open_store(database)
-    assert [again.key(one.number) for one in (first, second, third)] == [Gone.ERASED, Gone.ERASED, third.key]
+    assert [again.key(key.number) for key in (first, second, third)] == [Gone.ERASED, Gone.ERASED, third.key]

@@ -31,7 +31,7 @@ DISK_BYTES = 4 * 1024 * 1024
 
 @pytest.fixture
 def small_disk(tmp_path: Path) -> Iterator[Path]:
-    """A file system of 4 MB, mounted by the test itself."""
+    """Yield a file system of 4 MB, mounted by the test itself."""
     path = tmp_path / "disk"
     path.mkdir()
     mounted = subprocess.run(
@@ -52,7 +52,7 @@ def _put_data_on(disk: Path, agency: Agency) -> None:
 
 
 def _fill(disk: Path) -> Path:
-    """Take all that is left of a disk with one file."""
+    """Fill a disk with a single file, and return the file."""
     filler = disk / "filler"
     with filler.open("wb", buffering=0) as stream, contextlib.suppress(OSError):
         for chunk in (65_536, 1):
@@ -63,7 +63,7 @@ def _fill(disk: Path) -> Path:
 
 
 def _taken(client: HttpClient, agency: Agency, pupil: str) -> int:
-    """Enrol a pupil, which must work; return the index in the receipt after checking it."""
+    """Enrol a pupil, check the receipt, and return the receipt's index."""
     submission = agency.enrol(pupil)
     receipt = post(client, agency, submission)
     assert isinstance(receipt, bytes), receipt
@@ -80,7 +80,7 @@ def _refused(client: HttpClient, agency: Agency, pupil: str) -> ProblemDocument:
 def _check_trouble_and_recovery(
     node: RunningNode, spoil: Callable[[], object], mend: Callable[[], object], *words: str
 ) -> None:
-    """While it is spoilt nothing is acknowledged and nothing moves; mended, it goes on where it was."""
+    """Check that a node with a spoilt disk acknowledges nothing, and goes on after the repair."""
     agency = node.agency
     with HttpClient(agency.url) as client:
         assert isinstance(post(client, agency, agency.grant()), bytes)
@@ -166,7 +166,7 @@ def test_a_node_does_not_start_on_a_full_disk_and_does_when_it_is_freed(
 
 
 def _history(agency: Agency) -> None:
-    """A log of four entries, whose older copies lie in the folder ``older``."""
+    """Write a log of four entries, and keep an older copy in the folder ``older``."""
     node = agency.node()
     older = agency.directory / "older"
     for step in (agency.grant(), agency.enrol("anna")):
@@ -204,7 +204,7 @@ def _move_to_another_path(agency: Agency) -> None:
 
 
 def _put_another_log_in_place(agency: Agency) -> None:
-    """The same number of entries, of another history under the same keys."""
+    """Replace the log by another history with the same size and keys."""
     _delete_log(agency)
     agency.log_path.with_suffix(".instance").rename(agency.directory / "kept")
     agency.log_path.with_name("keys.db").unlink()
@@ -361,7 +361,7 @@ def test_of_two_processes_on_one_database_the_older_commits_nothing(tmp_path: Pa
 
 
 def _second_process(agency: Agency, nodes: Nodes) -> RunningNode:
-    """A node on the same database at another port."""
+    """Return a node on the same database at another port."""
     [port] = free_ports(1)
     toml = agency.directory / "node.toml"
     text = toml.read_text()

@@ -32,7 +32,7 @@ def database(tmp_path: Path) -> Iterator[SqliteDatabase]:
 
 
 def stored(database: SqliteDatabase, log: Log, eras: int) -> StoredLogs:
-    """The log and so many later eras, each on the one before, as another agency's node holds them."""
+    """Store the log with so many later eras, as the node of another agency would."""
     store = LogStore(database)
     with database.transaction():
         for era in (log, *line_of(log, eras)):
@@ -119,7 +119,7 @@ def test_no_agency_has_others_take_eras_without_end(database: SqliteDatabase) ->
 
 
 def _depth() -> int:
-    """How many calls are under way."""
+    """Return the depth of the call stack."""
     frame, depth = sys._getframe(), 0
     while frame.f_back is not None:
         frame, depth = frame.f_back, depth + 1

@@ -25,7 +25,7 @@ OTHER = "demo/sport/1"
 
 
 class OpenStore:
-    """The suite's view of one database."""
+    """A log store with a database that a test can reopen and attack."""
 
     def __init__(self, place: Path | str) -> None:
         self._place, self.is_file = place, isinstance(place, Path)
@@ -49,14 +49,14 @@ class OpenStore:
 
 @pytest.fixture
 def store(place: Path | str) -> Iterator[OpenStore]:
-    """An empty store of each kind."""
+    """Yield an empty store of each kind."""
     made = OpenStore(place)
     yield made
     made.database.close()
 
 
 def make_leaf(index: int, side: str = "", *, governance: bool = False) -> StoredLeaf:
-    """A leaf of one entry; the store reads no more of it than the entry's id."""
+    """Return a leaf. The store reads only the id of the leaf's entry."""
     header = [1, bytes(32), "school", bytes(32), index, 0, 4, hashlib.sha256(side.encode()).digest()]
     raw = codec.encode([1, bytes(32), index, codec.encode(header), bytes(64), []])
     return StoredLeaf(

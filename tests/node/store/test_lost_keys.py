@@ -21,7 +21,7 @@ from tests.support.staff_requests import HOUR_MS, NOW_MS, LocalAgency, Person, t
 
 
 class AgencyWithOldKeys(LocalAgency):
-    """A node in this process, and a copy of its ``keys.db`` as it was before anybody was enrolled."""
+    """An agency with a copy of ``keys.db`` from before the first enrolment."""
 
     @property
     def keys(self) -> Path:
@@ -32,13 +32,13 @@ class AgencyWithOldKeys(LocalAgency):
         return self.agency.directory / "older"
 
     def put_back(self) -> None:
-        """Stop, put the older copy in place, start."""
+        """Stop the node, restore the older ``keys.db``, and start the node."""
         self.node.close()
         shutil.copy(self.copy, self.keys)
         self.node = self.agency.node()
 
     def listed(self) -> set[bytes]:
-        """The entries for whose bodies the node asks."""
+        """Return the ids of the entries that the node asks the authors to post again."""
         answer = self.get("/v1/lacking")
         return set(parse_names(answer.body, 100))
 
@@ -91,7 +91,7 @@ def test_an_erased_record_is_not_asked_for_and_does_not_come_back(local: AgencyW
     bodies = local.node.bodies
     take(local.node, agency, vera)
     gone = [records_in(boris)[2], records_in(vera)[2]]
-    bodies.erase([one.hash for one in gone])
+    bodies.erase([record.hash for record in gone])
     local.put_back()
     bodies = local.node.bodies
     assert local.listed() == {id_of(vera)}
@@ -99,9 +99,9 @@ def test_an_erased_record_is_not_asked_for_and_does_not_come_back(local: AgencyW
     kept = replace(vera.private, records=records_in(vera)[:2])
     take(local.node, agency, replace(vera, private=kept))
     assert local.listed() == set()
-    assert [bodies.state(one.hash) for one in records_in(vera)] == ["held", "held", "erased"]
+    assert [bodies.state(record.hash) for record in records_in(vera)] == ["held", "held", "erased"]
     take(local.node, agency, vera, boris)
-    assert [bodies.state(one.hash) for one in gone] == ["erased", "erased"]
+    assert [bodies.state(record.hash) for record in gone] == ["erased", "erased"]
 
 
 def test_what_comes_back_after_its_last_day_is_destroyed_at_once(local: AgencyWithOldKeys) -> None:
@@ -115,7 +115,11 @@ def test_what_comes_back_after_its_last_day_is_destroyed_at_once(local: AgencyWi
     local.take(boris, hour=later // HOUR_MS)
     assert local.node.bodies.state(records_in(boris)[2].hash) == "held"
     local.node.enter_journal(later + HOUR_MS)
-    assert [local.node.bodies.state(one.hash) for one in records_in(boris)] == ["held", "held", "erased"]
+    assert [local.node.bodies.state(record.hash) for record in records_in(boris)] == [
+        "held",
+        "held",
+        "erased",
+    ]
 
 
 def records_in(submission: Submission) -> list[Record]:

@@ -22,12 +22,11 @@ ANNA = "anna"
 
 
 def one_entry(net: Net, one: Record, number: int, by: str = "clerk") -> Submission:
-    """An entry with one record of Anna."""
     return net.agencies[OWNER].entry([one], by=by, number=number)
 
 
 def portfolio(net: Net, pupil: str = ANNA) -> Portfolio:
-    """What the owner's node says that a pupil has."""
+    """Return a pupil's portfolio at the owner's node."""
     release = net.peers[OWNER].node.requests.release
     return release.admission().portfolio(mark(pupil).subject, release.sequencer.record_schema)
 
@@ -46,16 +45,16 @@ def test_after_a_move_each_record_is_judged_where_it_stands_now(net: Net) -> Non
         mark(ANNA, "chemistry", number=5),
         mark(ANNA, "history", number=6),
     ]
-    lost = [one_entry(net, one, number) for number, one in enumerate(kept, 1)]
-    moved = [one_entry(net, one, number) for number, one in enumerate(made, 3)]
+    lost = [one_entry(net, record, number) for number, record in enumerate(kept, 1)]
+    moved = [one_entry(net, record, number) for number, record in enumerate(made, 3)]
     fork_with(net, [net.agencies[OWNER].enrol(ANNA)], lost, moved)
-    assert [one.entry.header.entry_id for one in moved] == [
+    assert [submission.entry.header.entry_id for submission in moved] == [
         leaf.header.entry_id for leaf in mend(net).plan.lists.moved
     ]
     take(net, lost)  # the restored node has lost their bodies: their authors post them again
     live = set(portfolio(net).live)
-    assert {one.hash for one in (*kept, *made[2:])} <= live
-    assert not {one.hash for one in (*made[:2], wrong)} & live
+    assert {record.hash for record in (*kept, *made[2:])} <= live
+    assert not {record.hash for record in (*made[:2], wrong)} & live
 
     submit = net.peers[OWNER].submit
     assert submit(one_entry(net, mark(ANNA, "chemistry", number=10), 10)) == 409
@@ -77,7 +76,7 @@ def test_what_was_set_aside_is_no_record_and_a_withdrawal_in_it_acts(net: Net) -
     """The opening revokes the author, so the author's records must be written again."""
     wrong = mark(ANNA, number=0)
     made = [withdrawal(wrong, subject=ANNA, period=YEAR), mark(ANNA, "physics", number=1)]
-    moved = [one_entry(net, one, number) for number, one in enumerate(made, 1)]
+    moved = [one_entry(net, record, number) for number, record in enumerate(made, 1)]
     fork_with(net, [net.agencies[OWNER].enrol(ANNA)], pupils(net, [1]), moved)
     planned_era = mend(net, revokes=(Revoke(key=key(f"{OWNER} clerk").public_key, suspect_from=None),))
     assert len(planned_era.plan.lists.rejected) == 2 and not planned_era.plan.lists.moved
@@ -101,7 +100,8 @@ def test_a_late_entry_is_appended_and_its_conflicts_are_nobodys_fault(tmp_path: 
         assert again.private is not None and hidden.private is not None
         live = set(portfolio(net, "hidden").live)
         marks = [
-            next(one for one in of.private.records if one.kind == "subject_result") for of in (again, hidden)
+            next(record for record in submission.private.records if record.kind == "subject_result")
+            for submission in (again, hidden)
         ]
         assert marks[0].hash in live and marks[1].hash not in live
 

@@ -20,20 +20,20 @@ from node.sequencer import lease
 from node.sequencer.lease import Lease
 from node.store.connect import is_begun, open_database, open_read_only
 from node.store.database import Database, Schema
-from tests.support.postgres_server import Server
+from tests.support.postgres_server import PostgresServer
 
 NOTES = Schema(part="notes", steps=(("CREATE TABLE note (id INTEGER PRIMARY KEY, text BLOB NOT NULL)",),))
 
 
 @pytest.fixture
-def address(postgres: Server) -> str:
-    """Where nothing is yet."""
+def address(postgres: PostgresServer) -> str:
+    """Return the address of an empty database."""
     return postgres.new_database()
 
 
 @pytest.fixture
 def database(address: str) -> Iterator[Database]:
-    """An open database with one table of notes."""
+    """Yield an open database with a table of notes."""
     with open_database(address, [NOTES]) as opened:
         yield opened
 
@@ -48,7 +48,7 @@ def numbers(database: Database) -> list[int]:
 
 
 @pytest.mark.slow
-def test_a_killed_server_keeps_what_was_committed_and_the_connection_ends(postgres: Server) -> None:
+def test_a_killed_server_keeps_what_was_committed_and_the_connection_ends(postgres: PostgresServer) -> None:
     address = postgres.new_database()
     with open_database(address, [NOTES]) as database:
         add(database, 1)
@@ -106,14 +106,14 @@ def test_who_stands_still_inside_a_transaction_keeps_nobody_out(
             assert numbers(seen) == [2]
 
 
-def test_a_server_that_is_not_there_is_named_with_what_to_do(postgres: Server) -> None:
+def test_a_server_that_is_not_there_is_named_with_what_to_do(postgres: PostgresServer) -> None:
     with pytest.raises(StoreError, match=r"127\.0\.0\.1:1/none: .*connection"):
         open_database("postgresql://pledger@127.0.0.1:1/none", [NOTES])
     with pytest.raises(StoreError, match=r"\"none\" does not exist; .*`createdb`"):
         open_database(f"postgresql://pledger@/none?host={postgres.folder}", [NOTES])
 
 
-def test_a_database_of_another_program_is_refused(postgres: Server, address: str) -> None:
+def test_a_database_of_another_program_is_refused(postgres: PostgresServer, address: str) -> None:
     postgres.query(f"CREATE TABLE {address.rpartition('%3D')[2]}.bookmarks (url TEXT)")
     with pytest.raises(StoreError, match="another program"):
         open_database(address, [NOTES])
@@ -145,8 +145,8 @@ def test_nothing_is_asked_that_a_cluster_lacks(address: str, monkeypatch: pytest
 
     monkeypatch.setattr(psycopg.RawCursor, "execute", listen)
     with open_database(address, [*SCHEMAS, *KEY_SCHEMAS]):
-        assert any("CREATE TRIGGER" in one for one in said)
-    assert not [one for one in said if re.search("COLLATE|TG_ARGV|SERIAL|advisory|NOTIFY", one)]
+        assert any("CREATE TRIGGER" in sql for sql in said)
+    assert not [sql for sql in said if re.search("COLLATE|TG_ARGV|SERIAL|advisory|NOTIFY", sql)]
 
 
 @pytest.mark.parametrize("made", [1, 3, 4, 9, 30])
@@ -187,7 +187,7 @@ def test_a_transaction_that_ends_without_an_error_is_committed(place: Path | str
         assert numbers(database) == [1] * is_committed
 
 
-def test_a_database_without_a_language_keeps_texts(postgres: Server) -> None:
+def test_a_database_without_a_language_keeps_texts(postgres: PostgresServer) -> None:
     """`createdb` makes such a database on a server without locales."""
     postgres.query("CREATE DATABASE plain OWNER pledger TEMPLATE template0 ENCODING SQL_ASCII LOCALE 'C'")
     with open_database(f"postgresql://pledger@/plain?host={postgres.folder}", [lease.SCHEMA]) as database:

@@ -33,15 +33,7 @@ from node.store.datakeys import KeyStore
 from node.store.logs import StoredLeaf
 from node.store.records import BodyStore
 from tests.support.agencies import NODE_SECRETS, YEAR, found_agencies, mark
-from tests.support.memory_ledger import (
-    DAY,
-    HOUR,
-    family,
-    key,
-    portfolio_of,
-    record,
-    seed,
-)
+from tests.support.memory_ledger import DAY, HOUR, family, key, portfolio_of, record, seed
 from tests.support.staff_requests import LocalAgency
 
 PUPILS = ("anna", "boris", "vera")
@@ -105,15 +97,15 @@ class SummarySchool(LocalAgency):
         return self.agency.entry([self.record(*fact) for fact in facts], by=by, number=self.number)
 
     def record(self, word: str, pupil: str, which: int = 0) -> Record:
-        """A new record; what it ends or rests on was signed before, whatever became of it."""
+        """Return a new record. The record may refer to any earlier record, accepted or not."""
         self.number += 1
         made = _record(word, pupil, self.number, self.made[pupil][::-1], which)
         self.made[pupil].append(made)
         return made
 
     def refusals(self, *entries: Submission) -> list[list[str]]:
-        """What each entry was refused for, [] if it was taken."""
-        return [_refusals(one) for one in self.submit(*entries)]
+        """Post the entries, and return the broken rules of each entry."""
+        return [_refusals(answer) for answer in self.submit(*entries)]
 
     @property
     def admission(self) -> Admission:
@@ -128,11 +120,11 @@ class SummarySchool(LocalAgency):
         return self.node.requests.release.data_keys
 
     def fold(self, subject: bytes) -> Portfolio:
-        """What a pupil has by all bodies that open."""
+        """Return a pupil's portfolio, computed from all bodies that open."""
         return self.admission.portfolio(subject, self.node.sequencer.record_schema)
 
     def verdicts(self, entries: Sequence[tuple[str, Submission]]) -> list[list[str]]:
-        """What `refusals` must say, by folding every body."""
+        """Return the expected result of `refusals`, computed from all bodies."""
         known: dict[bytes, Portfolio] = {}
         found = []
         for clerk, entry in entries:
@@ -141,17 +133,17 @@ class SummarySchool(LocalAgency):
             if entry.entry.header.author == key(f"{self.agency.name} desk").public_key:
                 author = RecordAuthor(office="desk")
             assert entry.private is not None
-            for one in order_in_entry(entry.private.records):
-                before = changed.get(one.subject) or self.fold(one.subject)
-                broken = judge(before, one, author, day=DAY)
-                changed[one.subject] = before if broken else add(before, one)
+            for signed in order_in_entry(entry.private.records):
+                before = changed.get(signed.subject) or self.fold(signed.subject)
+                broken = judge(before, signed, author, day=DAY)
+                changed[signed.subject] = before if broken else add(before, signed)
                 breaches += [breach.rule.name for breach in broken]
             known = known if breaches else changed
             found.append(sorted(breaches))
         return found
 
     def check_rows(self) -> None:
-        """What is stored of a pupil is what the bodies say, or nothing."""
+        """Check that each stored summary agrees with the bodies."""
         for pupil in PUPILS:
             subject = portfolio_of(pupil)
             tag = self.keys.subject_tag(subject)
@@ -164,7 +156,7 @@ class SummarySchool(LocalAgency):
 def _record(word: str, pupil: str, number: int, older: list[Record], which: int) -> Record:
     fields: dict[str, Any] = {"subject": pupil, "number": number, "period": YEAR}
     old = older[which % len(older)] if older else None
-    of_kind = {one.kind: one for one in reversed(older) if "reason_code" not in one.fields}
+    of_kind = {record.kind: record for record in reversed(older) if "reason_code" not in record.fields}
     if word in ("school-1", "school-2"):
         return record("enrolment", **fields, date=f"2024-09-0{1 + which % 2}", org_id=word)
     if word == "declined":
@@ -175,13 +167,7 @@ def _record(word: str, pupil: str, number: int, older: list[Record], which: int)
         terms = {"result_type": "exam_oge", "scale": "pt100", "value": "80", "term": "year"}
         return mark(pupil, "russian", number=number, office="exams", **terms)
     if word == "transfer":
-        return record(
-            "transfer",
-            **fields,
-            from_org="school-1",
-            exit_type="transferred",
-            date="2024-09-04",
-        )
+        return record("transfer", **fields, from_org="school-1", exit_type="transferred", date="2024-09-04")
     if word == "consent withdrawn":
         target = of_kind["consent"].hash.hex() if "consent" in of_kind else "ab" * 32
         return record(
@@ -219,12 +205,16 @@ def _record(word: str, pupil: str, number: int, older: list[Record], which: int)
 
 
 def _refusals(response: Response) -> list[str]:
-    return [] if response.status == 200 else sorted(one.code for one in parse_problem(response).obstacles)
+    return (
+        []
+        if response.status == 200
+        else sorted(obstacle.code for obstacle in parse_problem(response).obstacles)
+    )
 
 
 @contextlib.contextmanager
 def undone() -> Iterator[None]:
-    """Every commit fails at its last step."""
+    """Let every commit fail at the last step while the block runs."""
 
     def fail(self: Sequencer, batch: object) -> None:
         raise StoreError("log.db: the disk is full")
@@ -242,14 +232,14 @@ def school(tmp_path: Path) -> Iterator[SummarySchool]:
 
 
 def take_step(school: SummarySchool, word: str, what: Any) -> None:
-    """Do one thing with the node; whatever it judges must be judged as the bodies say."""
+    """Take a step, and check verdicts and summaries against the bodies."""
     if word == "restart":
         school.restart()
     elif word == "era":
         school.begin_era()
     elif word == "erase":
-        signed = [one for pupil in PUPILS for one in school.made[pupil]]
-        school.bodies.erase([one.hash for one in signed[what : what + 1]])
+        signed = [record for pupil in PUPILS for record in school.made[pupil]]
+        school.bodies.erase([record.hash for record in signed[what : what + 1]])
     else:
         entries = [(clerk, school.entry(facts, clerk)) for clerk, facts in what]
         expected = school.verdicts(entries)
@@ -306,7 +296,7 @@ def test_a_body_that_comes_back_is_not_hidden_by_a_summary_made_without_it(schoo
 
 
 def _forget(school: SummarySchool, entry: Submission) -> None:
-    """As if the entry's leaf had come back from the others: no row of its private side."""
+    """Delete an entry's private rows, as if the leaf had been fetched back from peers."""
     database = school.node._database
     found = school.bodies.find(entry.private.records[0].hash)  # type: ignore[union-attr]
     assert found is not None
@@ -320,7 +310,7 @@ def _forget(school: SummarySchool, entry: Submission) -> None:
 
 
 def give_key(school: SummarySchool, pupil: str) -> None:
-    """Let a family have a key of its own."""
+    """Give a family an opened slip."""
     slip, opened = family(pupil)
     entries = [
         school.agency.entry([slip], by="clerk", number=501),
@@ -370,7 +360,7 @@ def test_the_first_record_of_a_batch_changes_what_the_next_may(school: SummarySc
         ("board", school.entry([("physics", "vera", 0)], by="board")),
     ]
     expected = school.verdicts(batch)
-    assert [bool(one) for one in expected] == [False, True, True, False, True, False, False, True]
+    assert [bool(refusals) for refusals in expected] == [False, True, True, False, True, False, False, True]
     assert school.refusals(*(entry for _, entry in batch)) == expected
     school.check_rows()
 

@@ -19,7 +19,7 @@ PARTS = st.lists(PIECES, max_size=12).map(b"".join)
 
 @given(records=st.lists(st.tuples(PARTS, PARTS), max_size=4), filling=st.integers(0, 32))
 def test_any_bytes_come_back(records: list[tuple[bytes, bytes]], filling: int) -> None:
-    stored = [lengthen(one + bytes(filling)) for one in shorten_each(records)]
+    stored = [lengthen(short + bytes(filling)) for short in shorten_each(records)]
     assert stored == [owner + shown + bytes(filling) for owner, shown in records]
 
 

@@ -68,7 +68,7 @@ class NodeStores:
         self.keys_database.close()
 
     def entry(self, index: int, subjects: list[bytes], *, identity: str = "math") -> StoredEntry:
-        """An entry of one record for each of ``subjects``, places left between them as padding leaves."""
+        """Return an entry with a record for each subject, and with gaps for padding."""
         records = [self.body(subject, identity) for subject in subjects]
         ordered = sorted(records, key=lambda record: record.record_hash)
         placed = [record._replace(position=2 * number) for number, record in enumerate(ordered)]
@@ -103,11 +103,11 @@ class NodeStores:
             return self.bodies.put([entry])
 
     def listed(self, tag: bytes) -> list[bytes]:
-        """The records whose bodies are found by a subject's tag."""
-        return [hash_of_parts(one.owner, one.shown) for one in self.bodies.bodies_of(tag)]
+        """Return the hashes of the records that a subject's tag finds."""
+        return [hash_of_parts(body.owner, body.shown) for body in self.bodies.bodies_of(tag)]
 
     def sequence(self, entry: StoredEntry) -> None:
-        """Put an entry with its leaf in one transaction, as the sequencer does."""
+        """Store an entry and a leaf in the same transaction, as the sequencer does."""
         leaf = b"leaf of " + entry.entry_id
         with self.database.transaction():
             self.log.append(
@@ -124,12 +124,12 @@ class NodeStores:
             self.bodies.put([entry])
 
     def sealed(self, record: StoredBody) -> bytes:
-        """The record's sealed body as it lies in the database."""
+        """Return the record's sealed body from the database."""
         (row,) = self.database.rows("SELECT sealed FROM record WHERE record_hash = ?", (record.record_hash,))
         return bytes(row[0])
 
     def key_of(self, record: StoredBody) -> tuple[bytes, bytes]:
-        """The record's data key and the sealed row that it lies in."""
+        """Return the record's data key, and the sealed row with that key."""
         ((number,),) = self.database.rows(
             "SELECT data_key FROM record WHERE record_hash = ?", (record.record_hash,)
         )
@@ -141,12 +141,12 @@ class NodeStores:
         return key, bytes(row)
 
     def raw(self) -> bytes:
-        """Every byte of every file of the node: both databases, their WALs and shared memory."""
+        """Return the bytes of all files: databases, write-ahead logs and shared memory."""
         return b"".join(path.read_bytes() for path in sorted(self.folder.iterdir()) if path.is_file())
 
 
 def _open(place: Path | str, schemas: list[Schema]) -> Database:
-    """Wait for no other program."""
+    """Open a database without waiting for locks."""
     if isinstance(place, Path):
         return SqliteDatabase(place, schemas, busy_timeout_ms=0)
     return open_database(place, schemas)
@@ -158,7 +158,7 @@ on_both = pytest.mark.parametrize("node", ["sqlite", "postgres"], indirect=True)
 
 @pytest.fixture
 def node(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[NodeStores]:
-    """An empty node."""
+    """Yield an empty node."""
     is_server = getattr(request, "param", "sqlite") == "postgres"
     server = request.getfixturevalue("postgres") if is_server else None
     made = NodeStores(tmp_path, places=(server.new_database(), server.new_database()) if server else ())
@@ -563,8 +563,7 @@ def test_a_changed_body_is_an_error_and_never_other_facts(node: NodeStores) -> N
     for changed in (bytes(sealed), node.sealed(other), b""):
         with node.database.transaction():
             node.database.write(
-                "UPDATE record SET sealed = ? WHERE record_hash = ?",
-                (changed, record.record_hash),
+                "UPDATE record SET sealed = ? WHERE record_hash = ?", (changed, record.record_hash)
             )
         with pytest.raises(StoreError, match=r"log\.db: a body does not open"):
             node.bodies.get(record.record_hash)

@@ -25,7 +25,7 @@ REPOSITORY = Path(__file__).resolve().parents[3]
 
 @pytest.fixture
 def database(tmp_path: Path) -> Iterator[SqliteDatabase]:
-    """An open database with one table of notes."""
+    """Yield an open database with a table of notes."""
     with SqliteDatabase(tmp_path / "a.db", [NOTES], busy_timeout_ms=0) as opened:
         yield opened
 
@@ -85,7 +85,7 @@ def test_reads_in_a_transaction_see_its_writes(database: SqliteDatabase) -> None
 def test_many_rows_are_written_as_one_by_one(database: SqliteDatabase, count: int) -> None:
     wanted = [b"%d" % number for number in range(count)]
     with database.transaction():
-        database.write_many("INSERT INTO note (text) VALUES (?)", ((one,) for one in wanted))
+        database.write_many("INSERT INTO note (text) VALUES (?)", ((text,) for text in wanted))
     assert texts(database) == wanted
     rows = [(number, b"again") for number in range(1, count + 2)]
     with database.transaction():

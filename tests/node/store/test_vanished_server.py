@@ -16,8 +16,8 @@ from node.sequencer import lease
 from node.store.connect import open_database
 from node.store.postgres import SILENT_MAX_S
 from tests.support.agencies import wait_for
-from tests.support.network_namespaces import Network, network_of
-from tests.support.postgres_server import Server
+from tests.support.network_namespaces import NamespaceNetwork, network_of
+from tests.support.postgres_server import PostgresServer
 
 PORT = 5432
 CARRY = """
@@ -37,8 +37,8 @@ while True:
 
 
 @pytest.fixture
-def network(postgres: Server) -> Iterator[Network]:
-    """A network of one machine, which the server seems to be."""
+def network(postgres: PostgresServer) -> Iterator[NamespaceNetwork]:
+    """Yield a network with a single machine that forwards to the server."""
     with network_of("server") as made:
         words = [*made.within("server"), sys.executable, "-c", CARRY, str(PORT)]
         with subprocess.Popen([*words, str(postgres.folder / f".s.PGSQL.{PORT}")]) as carrier:
@@ -53,7 +53,9 @@ def _answers(host: str) -> bool:
     return False
 
 
-def test_a_vanished_server_is_noticed_within_seconds(postgres: Server, network: Network) -> None:
+def test_a_vanished_server_is_noticed_within_seconds(
+    postgres: PostgresServer, network: NamespaceNetwork
+) -> None:
     """The kernel alone would wait for a quarter of an hour."""
     found = list[StoreError]()
     address = postgres.new_database().replace("@/", f"@{network.host('server')}/")

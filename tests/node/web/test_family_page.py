@@ -23,14 +23,14 @@ FORBIDDEN = (
 
 @pytest.fixture(params=SCRIPTS)
 def path(request: pytest.FixtureRequest) -> str:
-    """Each page in turn."""
+    """Return the path of each page in turn."""
     return str(request.param)
 
 
 def script(path: str) -> str:
-    """A page's script, without its comments."""
+    """Return a page's script without comments."""
     own = (WEB / name for name in SCRIPTS[path])
-    return re.sub(r"(?m)^ *//.*", "", "".join(one.read_text() for one in own))
+    return re.sub(r"(?m)^ *//.*", "", "".join(path.read_text() for path in own))
 
 
 def test_the_page_is_short(path: str) -> None:
@@ -70,5 +70,5 @@ def test_each_sentence_stands_between_its_signs() -> None:
 
 def test_the_parts_of_the_page_are_packaged() -> None:
     packaged = tomllib.loads((ROOT / "pyproject.toml").read_text())["tool"]["setuptools"]["package-data"]
-    suffixes = {f"*{Path(one).suffix}" for one in WEB.iterdir() if one.is_file()} - {"*.py"}
+    suffixes = {f"*{Path(path).suffix}" for path in WEB.iterdir() if path.is_file()} - {"*.py"}
     assert set(packaged["node.web"]) == suffixes

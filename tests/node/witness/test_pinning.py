@@ -19,24 +19,24 @@ from node.protocol.submission import Submission
 from node.store.rosters import with_rosters
 from node.witness.pinning import BURST, EACH_S, GATHER_MAX_S, GATHER_S, REFILL_S, wanted_adopt
 from tests.support.memory_ledger import DAY, HOUR, World, key
-from tests.support.witness_nodes import Ledger, ledger
+from tests.support.witness_nodes import WitnessNodes, ledger
 
 
 @pytest.fixture
-def founded(tmp_path: Path) -> Iterator[Ledger]:
-    """Three nodes that have not met."""
+def founded(tmp_path: Path) -> Iterator[WitnessNodes]:
+    """Yield three nodes that have not met."""
     with ledger(tmp_path, pinned=False) as made:
         yield made
 
 
-def adopt(made: Ledger, at: float, name: str = "district") -> dict[str, int | None] | None:
-    """What the desk pins now: card numbers by agency."""
+def adopt(made: WitnessNodes, at: float, name: str = "district") -> dict[str, int | None] | None:
+    """Write the adopt that is due, and return the pinned card numbers by agency."""
     found = made.nodes[name].pinning.adopt_if_due(at, HOUR)
     return None if found is None else {agency: pin and pin[0] for agency, pin in found.cards.items()}
 
 
-def new_card(made: Ledger, name: str) -> None:
-    """Another address for an agency, in its log and published."""
+def new_card(made: WitnessNodes, name: str) -> None:
+    """Publish a card with another address for an agency."""
     before = made.nodes[name].sequencer.state.authority.card
     assert before is not None
     number = before.card.number + 1
@@ -52,7 +52,7 @@ def new_card(made: Ledger, name: str) -> None:
     made.append(name, Submission(entry=entry))
 
 
-def test_founders_are_pinned_at_once_when_all_are_known(founded: Ledger) -> None:
+def test_founders_are_pinned_at_once_when_all_are_known(founded: WitnessNodes) -> None:
     assert adopt(founded, 0) is None
     founded.mirror_all()
     assert adopt(founded, 0.1) == {"sport": 1, "centre": 1}
@@ -84,7 +84,7 @@ def test_who_comes_late_is_waited_for_until_it_is_quiet(tmp_path: Path) -> None:
         assert adopt(made, second + 0.1) == written | {"south": 1}
 
 
-def test_no_adopt_is_written_that_could_certify_nothing(founded: Ledger) -> None:
+def test_no_adopt_is_written_that_could_certify_nothing(founded: WitnessNodes) -> None:
     """Of three agencies all must be pinned before anything can be certified."""
     founded.mirror("district", "sport")
     assert adopt(founded, 10) is None and adopt(founded, 10_000) is None
@@ -93,7 +93,7 @@ def test_no_adopt_is_written_that_could_certify_nothing(founded: Ledger) -> None
     assert adopt(founded, 10_000.1) == {"sport": 1, "centre": 1}
 
 
-def test_a_rotated_card_is_pinned(founded: Ledger) -> None:
+def test_a_rotated_card_is_pinned(founded: WitnessNodes) -> None:
     founded.pin_all()
     new_card(founded, "sport")
     founded.mirror_all()
@@ -103,7 +103,7 @@ def test_a_rotated_card_is_pinned(founded: Ledger) -> None:
     assert pin is not None and card is not None and pin.adopt.cards["sport"] == (2, card.hash)
 
 
-def test_a_card_that_goes_back_is_not_pinned(founded: Ledger) -> None:
+def test_a_card_that_goes_back_is_not_pinned(founded: WitnessNodes) -> None:
     """A peer shows an older log, or the node has lost its copy."""
     founded.pin_all()
     new_card(founded, "sport")
@@ -118,7 +118,7 @@ def test_a_card_that_goes_back_is_not_pinned(founded: Ledger) -> None:
     assert wanted_adopt(own, {"centre": others["centre"]}, rosters) is None
 
 
-def test_a_card_not_by_the_root_key_of_the_roster_is_not_pinned(founded: Ledger) -> None:
+def test_a_card_not_by_the_root_key_of_the_roster_is_not_pinned(founded: WitnessNodes) -> None:
     founded.mirror_all()
     own = founded.nodes["district"].sequencer.state
     sport = founded.nodes["district"].mirrors["sport"].state
@@ -130,7 +130,7 @@ def test_a_card_not_by_the_root_key_of_the_roster_is_not_pinned(founded: Ledger)
 
 
 @pytest.mark.slow
-def test_a_hostile_agency_with_a_card_a_second_makes_few_adopts(founded: Ledger) -> None:
+def test_a_hostile_agency_with_a_card_a_second_makes_few_adopts(founded: WitnessNodes) -> None:
     """Each adopt would stay in every log for ever."""
     founded.pin_all()
     written = []
@@ -144,7 +144,7 @@ def test_a_hostile_agency_with_a_card_a_second_makes_few_adopts(founded: Ledger)
     assert adopt(founded, 120.0) == {"sport": 61, "centre": 1}
 
 
-def test_a_refused_adopt_costs_its_turn_and_changes_nothing(founded: Ledger) -> None:
+def test_a_refused_adopt_costs_its_turn_and_changes_nothing(founded: WitnessNodes) -> None:
     """A wrong desk key is not tried again at every tick."""
     founded.mirror_all()
     node = founded.nodes["district"]
@@ -158,7 +158,7 @@ def test_a_refused_adopt_costs_its_turn_and_changes_nothing(founded: Ledger) -> 
     assert 1 <= refused <= BURST and node.sequencer.state.size == 1
 
 
-def test_a_node_that_waits_writes_no_adopt(founded: Ledger) -> None:
+def test_a_node_that_waits_writes_no_adopt(founded: WitnessNodes) -> None:
     founded.mirror_all()
     founded.nodes["district"].close()
     founded.nodes["district"] = founded.agencies["district"].node(on_word=False, found=False)
@@ -177,7 +177,7 @@ def roster_after(world: World, agencies: dict[str, bytes], **more: object) -> by
     )
 
 
-def test_the_newest_version_in_hand_is_adopted_with_its_agencies(founded: Ledger) -> None:
+def test_the_newest_version_in_hand_is_adopted_with_its_agencies(founded: WitnessNodes) -> None:
     """A new agency has no pin until its card arrives."""
     founded.pin_all()
     node, world = founded.nodes["district"], founded.agencies["district"].world
@@ -207,7 +207,7 @@ def test_the_more_founders_there_are_the_longer_one_is_waited_for(tmp_path: Path
         assert adopt(made, pause_s) is not None
 
 
-def test_whoever_leaves_before_it_was_pinned_is_pinned_first(founded: Ledger) -> None:
+def test_whoever_leaves_before_it_was_pinned_is_pinned_first(founded: WitnessNodes) -> None:
     """Without a pin the leaving agency's cosignature would never count for the transition."""
     founded.mirror_all()
     node, world = founded.nodes["district"], founded.agencies["district"].world
@@ -223,7 +223,7 @@ def test_whoever_leaves_before_it_was_pinned_is_pinned_first(founded: Ledger) ->
     assert then is not None and (then.version, set(then.cards)) == (2, {"north", "sport"})
 
 
-def test_whoever_leaves_with_a_new_key_is_pinned_with_it_first(founded: Ledger) -> None:
+def test_whoever_leaves_with_a_new_key_is_pinned_with_it_first(founded: WitnessNodes) -> None:
     """The former key is gone, and the entries before the next version may need the cosignature."""
     founded.pin_all()
     new_card(founded, "centre")
@@ -234,7 +234,7 @@ def test_whoever_leaves_with_a_new_key_is_pinned_with_it_first(founded: Ledger) 
     assert adopt(founded, GATHER_MAX_S + 1) == {"sport": 1, "north": None}
 
 
-def test_the_log_of_whoever_leaves_is_waited_for_to_its_end(founded: Ledger) -> None:
+def test_the_log_of_whoever_leaves_is_waited_for_to_its_end(founded: WitnessNodes) -> None:
     """A new card may stand at the end of that log, but the wait is bounded."""
     founded.pin_all()
     new_card(founded, "centre")
@@ -244,8 +244,8 @@ def test_the_log_of_whoever_leaves_is_waited_for_to_its_end(founded: Ledger) -> 
     assert adopt(founded, GATHER_MAX_S - 1) == {"sport": 1, "centre": 2}
 
 
-def replace_centre(made: Ledger, size: int = 1) -> None:
-    """The district has a roster version in which the north stands instead of the centre."""
+def replace_centre(made: WitnessNodes, size: int = 1) -> None:
+    """Give the district a roster version in which the north replaces the centre."""
     node, world = made.nodes["district"], made.agencies["district"].world
     agencies = {name: root for name, root in world.roster.agencies.items() if name != "centre"}
     ends = {"centre": Ends(head=Head(1, size, bytes(32)), next_era=2)}
@@ -254,7 +254,7 @@ def replace_centre(made: Ledger, size: int = 1) -> None:
     node.sequencer.state = with_rosters(node.sequencer.state, node.rosters)
 
 
-def test_who_leaves_is_pinned_though_others_are_still_unknown(founded: Ledger) -> None:
+def test_who_leaves_is_pinned_though_others_are_still_unknown(founded: WitnessNodes) -> None:
     """The remaining agencies are pinned later, under the next version."""
     founded.mirror("district", "centre")
     replace_centre(founded)
@@ -264,7 +264,7 @@ def test_who_leaves_is_pinned_though_others_are_still_unknown(founded: Ledger) -
     assert adopt(founded, 3 * GATHER_S) == {"sport": None, "north": None}
 
 
-def test_whoever_leaves_and_is_not_known_yet_is_waited_for(founded: Ledger) -> None:
+def test_whoever_leaves_and_is_not_known_yet_is_waited_for(founded: WitnessNodes) -> None:
     """The card arrives a moment after the version that replaces the agency."""
     founded.mirror("district", "sport")
     replace_centre(founded)
@@ -275,7 +275,7 @@ def test_whoever_leaves_and_is_not_known_yet_is_waited_for(founded: Ledger) -> N
     assert adopt(founded, 5 * GATHER_MAX_S) == {"sport": 1, "north": None}
 
 
-def test_a_version_that_ends_this_agency_is_not_adopted_by_its_desk(founded: Ledger) -> None:
+def test_a_version_that_ends_this_agency_is_not_adopted_by_its_desk(founded: WitnessNodes) -> None:
     """Only people may decide on leaving or on another root key."""
     founded.pin_all()
     node, world = founded.nodes["district"], founded.agencies["district"].world
@@ -291,6 +291,6 @@ def test_a_version_that_ends_this_agency_is_not_adopted_by_its_desk(founded: Led
         assert wanted_adopt(node.sequencer.state, others, [*node.rosters, second]) is None
 
 
-def test_a_log_without_an_opening_pins_nothing(founded: Ledger) -> None:
+def test_a_log_without_an_opening_pins_nothing(founded: WitnessNodes) -> None:
     state = open_log(founded.nodes["district"].ledger_id, Origin("test", "district"), {})
     assert wanted_adopt(state, {}, founded.nodes["district"].rosters) is None

@@ -28,43 +28,43 @@ from tests.node.store.test_logs import make_leaf
 from tests.node.witness.test_witness import rotate
 from tests.simulator.rereading import Tree
 from tests.support.memory_ledger import HOUR, key
-from tests.support.witness_nodes import NOW_S, Ledger, ledger, names_on
+from tests.support.witness_nodes import NOW_S, WitnessNodes, ledger, names_on
 
 FOUR = ("district", "sport", "centre", "north")
 ORIGIN = "test/district/1"
 
 
 @pytest.fixture
-def three(tmp_path: Path) -> Iterator[Ledger]:
+def three(tmp_path: Path) -> Iterator[WitnessNodes]:
     with ledger(tmp_path) as made:
         yield made
 
 
 @pytest.fixture
-def four(tmp_path: Path) -> Iterator[Ledger]:
-    """q = 3 of 4: the owner and two witnesses."""
+def four(tmp_path: Path) -> Iterator[WitnessNodes]:
+    """Yield four nodes. The quorum is the owner and two witnesses."""
     with ledger(tmp_path, FOUR) as made:
         assert quorum_of(4) == 3
         yield made
 
 
-def file(made: Ledger, at: str, name: str) -> bytes | None:
+def file(made: WitnessNodes, at: str, name: str) -> bytes | None:
     return made.nodes[at].tree.read(f"log/district/1/{name}")
 
 
 def line(note: bytes, name: str, secret: str = "", at: int = NOW_S) -> bytes:
-    """A cosignature line that a liar can make."""
+    """Return a cosignature line that a liar can make."""
     text = parse_note(note).text
     return f"{cosign(text, f'test/{name}/witness', key(secret or f'{name} witness'), at)}\n".encode()
 
 
-def newest(made: Ledger) -> bytes:
+def newest(made: WitnessNodes) -> bytes:
     note = made.nodes["district"].store.newest_checkpoint(ORIGIN)
     assert note is not None
     return note
 
 
-def test_a_checkpoint_of_another_log_is_not_taken_as_one_of_this(three: Ledger) -> None:
+def test_a_checkpoint_of_another_log_is_not_taken_as_one_of_this(three: WitnessNodes) -> None:
     """Otherwise a true checkpoint of a log would be held against another log."""
     sport = three.nodes["sport"]
     with pytest.raises(Unproven, match="of another log"):
@@ -72,7 +72,7 @@ def test_a_checkpoint_of_another_log_is_not_taken_as_one_of_this(three: Ledger) 
     sport.take_certified(three.agencies["district"].origin, [newest(three)])
 
 
-def test_a_quorum_certifies_and_everybody_shows_it(three: Ledger) -> None:
+def test_a_quorum_certifies_and_everybody_shows_it(three: WitnessNodes) -> None:
     """The copies show the cosignatures too, and the offline verifier agrees."""
     assert file(three, "district", "checkpoint.certified") is None
     for owner in three.nodes:
@@ -89,20 +89,20 @@ def test_a_quorum_certifies_and_everybody_shows_it(three: Ledger) -> None:
     assert sorted(names_on(shown)) == sorted(names_on(certified)) and len(names_on(certified)) == 4
 
 
-def test_below_the_quorum_nothing_is_certified(four: Ledger) -> None:
+def test_below_the_quorum_nothing_is_certified(four: WitnessNodes) -> None:
     assert four.ask("district", "sport").status == 200
     assert four.certified("district") == 0
     assert four.ask("district", "centre").status == 200
     assert four.certified("district") == 2
 
 
-def test_a_late_cosignature_joins_the_certified_checkpoint(four: Ledger) -> None:
+def test_a_late_cosignature_joins_the_certified_checkpoint(four: WitnessNodes) -> None:
     four.certify("district")
     certified = file(four, "district", "checkpoint.certified")
     assert certified is not None and len(names_on(certified)) == 5
 
 
-def test_a_witness_that_signs_twice_counts_once(four: Ledger) -> None:
+def test_a_witness_that_signs_twice_counts_once(four: WitnessNodes) -> None:
     """Two time stamps of a key, or the key under another name, count as a single cosignature."""
     note = newest(four)
     flood = note + b"".join(
@@ -120,7 +120,9 @@ def test_a_witness_that_signs_twice_counts_once(four: Ledger) -> None:
     assert four.certified("district") == 2
 
 
-def test_witnesses_above_the_quorum_that_sign_two_histories_split_nobody_who_holds_one(four: Ledger) -> None:
+def test_witnesses_above_the_quorum_that_sign_two_histories_split_nobody_who_holds_one(
+    four: WitnessNodes,
+) -> None:
     forged = sign_checkpoint(Checkpoint(origin=ORIGIN, size=2, root=b"\1" * 32), key("district log"))
     quorum = forged + b"".join(line(forged, name) for name in FOUR)
     for node in four.nodes.values():
@@ -129,7 +131,7 @@ def test_witnesses_above_the_quorum_that_sign_two_histories_split_nobody_who_hol
         assert node.store.certified_size(ORIGIN) == 0 and node.store.cosignatures(ORIGIN, 2) == []
 
 
-def test_a_flood_of_lines_leaves_nothing(three: Ledger) -> None:
+def test_a_flood_of_lines_leaves_nothing(three: WitnessNodes) -> None:
     """Unknown names, bad lines of known keys and good lines on another text are all dropped."""
     note = newest(three)
     other = sign_checkpoint(Checkpoint(origin=ORIGIN, size=1, root=b"\1" * 32), key("district log"))
@@ -144,7 +146,9 @@ def test_a_flood_of_lines_leaves_nothing(three: Ledger) -> None:
         three.nodes["centre"].certification.take(note + b"x" * NOTE_BYTES_MAX)
 
 
-def test_a_flood_of_lines_costs_two_checks_a_key(three: Ledger, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_flood_of_lines_costs_two_checks_a_key(
+    three: WitnessNodes, monkeypatch: pytest.MonkeyPatch
+) -> None:
     note = newest(three)
     other = sign_checkpoint(Checkpoint(origin=ORIGIN, size=1, root=b"\1" * 32), key("district log"))
     tried: list[str] = []
@@ -158,7 +162,7 @@ def test_a_flood_of_lines_costs_two_checks_a_key(three: Ledger, monkeypatch: pyt
     assert sorted(tried) == ["test/centre/witness"] * 2 + ["test/sport/witness"] * 2
 
 
-def test_unasked_no_other_history_and_no_older_checkpoint_is_cosigned(three: Ledger) -> None:
+def test_unasked_no_other_history_and_no_older_checkpoint_is_cosigned(three: WitnessNodes) -> None:
     """Earlier cosignatures bind the witness also where no proof is asked for."""
     node, older = three.nodes["sport"], newest(three)
     three.append("district", three.agencies["district"].grant())
@@ -177,7 +181,7 @@ def test_unasked_no_other_history_and_no_older_checkpoint_is_cosigned(three: Led
     assert node.witness.latest(ORIGIN).size == latest.size
 
 
-def test_a_mirror_passes_on_no_line_that_it_did_not_judge(three: Ledger) -> None:
+def test_a_mirror_passes_on_no_line_that_it_did_not_judge(three: WitnessNodes) -> None:
     three.append("district", three.agencies["district"].grant())
     note = newest(three)
     honest = three.nodes["district"].tree.published(Origin("test", "district"))
@@ -190,7 +194,7 @@ def test_a_mirror_passes_on_no_line_that_it_did_not_judge(three: Ledger) -> None
     assert three.nodes["centre"].store.newest_checkpoint(ORIGIN) == note
 
 
-def test_a_retired_key_counts_no_more_however_old_its_stamp(four: Ledger) -> None:
+def test_a_retired_key_counts_no_more_however_old_its_stamp(four: WitnessNodes) -> None:
     """Above the adopt that pins the new key, a back-dated line of the old key is not even kept."""
     rotate(four, "sport", others=("district", "centre", "north"))
     note = newest(four)
@@ -199,7 +203,7 @@ def test_a_retired_key_counts_no_more_however_old_its_stamp(four: Ledger) -> Non
     size = parse_checkpoint(parse_note(note).text).size
     assert four.certified("district") == 0
     kept = four.nodes["district"].store.cosignatures(ORIGIN, size)
-    assert [one.split()[1] for one in kept] == ["test/centre/witness", "test/district/witness"]
+    assert [kept_line.split()[1] for kept_line in kept] == ["test/centre/witness", "test/district/witness"]
     whole = parse_note(note + b"".join(lines))
     state = four.nodes["centre"].states()[ORIGIN]
     assert not is_certified(whole, state.authority, four.nodes["centre"].certification.cards())
@@ -247,7 +251,7 @@ def test_what_came_before_its_transition_counts_once_that_is_here(
                 node._database.write(f"DELETE FROM {table}")
 
         def with_transition(note: Note, *rest: Any) -> bool:
-            """As if the newest lacked the old quorum, which only the transition has."""
+            """Pretend that only the transition has the old quorum."""
             return is_certified(note, *rest) and (note.text == parse_note(transition).text or 2 in rest[2])
 
         monkeypatch.setattr("node.witness.quorum.is_certified", with_transition)
@@ -258,8 +262,8 @@ def test_what_came_before_its_transition_counts_once_that_is_here(
         assert file(made, "sport", "certified/2") == transition
 
 
-def adopt_second_roster(made: Ledger) -> None:
-    """Every node starts again with version 2 in hand, and its desk adopts it."""
+def adopt_second_roster(made: WitnessNodes) -> None:
+    """Restart every node with roster version 2, and let every node adopt that version."""
     world = next(iter(made.agencies.values())).world
     raw = format_roster(
         ledger="test",
@@ -279,20 +283,20 @@ def adopt_second_roster(made: Ledger) -> None:
         assert node.sequencer.state.authority.roster == parse_roster(raw)
 
 
-def test_cosignatures_on_leaves_not_held_wait(three: Ledger) -> None:
+def test_cosignatures_on_leaves_not_held_wait(three: WitnessNodes) -> None:
     three.append("district", three.agencies["district"].grant())
     note = newest(three)
     assert not three.nodes["centre"].certification.take(note + line(note, "sport"))
     assert three.nodes["centre"].store.cosignatures(ORIGIN, 3) == []
 
 
-def test_a_note_that_its_log_did_not_sign_is_refused(three: Ledger) -> None:
+def test_a_note_that_its_log_did_not_sign_is_refused(three: WitnessNodes) -> None:
     forged = sign_checkpoint(parse_checkpoint(parse_note(newest(three)).text), key("thief"))
     with pytest.raises(Unproven):
         three.nodes["centre"].certification.take(forged + line(forged, "sport"))
 
 
-def test_a_relay_that_changes_a_root_does_not_make_its_log_a_forked_one(three: Ledger) -> None:
+def test_a_relay_that_changes_a_root_does_not_make_its_log_a_forked_one(three: WitnessNodes) -> None:
     """Without the log's signature another root is only the relay's claim."""
     checkpoint = parse_checkpoint(parse_note(newest(three)).text)
     changed = format_checkpoint(replace(checkpoint, root=bytes(32))).encode()
@@ -301,7 +305,7 @@ def test_a_relay_that_changes_a_root_does_not_make_its_log_a_forked_one(three: L
         three.nodes["centre"].certification.take(changed + b"\n" + lines)
 
 
-def test_nodes_that_never_meet_certify_by_files(three: Ledger) -> None:
+def test_nodes_that_never_meet_certify_by_files(three: WitnessNodes) -> None:
     """A node cosigns a copy unasked, and the copy carries the cosignature back."""
     for owner in three.nodes:
         three.flight(owner)
@@ -319,7 +323,7 @@ def test_nodes_that_never_meet_certify_by_files(three: Ledger) -> None:
     assert three.certified("district") == 2
 
 
-def test_receipts_become_certified(three: Ledger) -> None:
+def test_receipts_become_certified(three: WitnessNodes) -> None:
     """A receipt uses the certified checkpoint as soon as that checkpoint covers the entry."""
     agency = three.agencies["district"]
     grant = agency.grant()
@@ -340,7 +344,7 @@ def test_receipts_become_certified(three: Ledger) -> None:
     assert receipt() == certified
 
 
-def test_a_certified_checkpoint_beyond_the_published_one_is_not_shown(three: Ledger) -> None:
+def test_a_certified_checkpoint_beyond_the_published_one_is_not_shown(three: WitnessNodes) -> None:
     three.certify("district")
     node = three.nodes["district"]
     opening = Checkpoint(origin=ORIGIN, size=1, root=bytes(32))
@@ -348,7 +352,7 @@ def test_a_certified_checkpoint_beyond_the_published_one_is_not_shown(three: Led
     assert file(three, "district", "checkpoint.certified") is None
 
 
-def test_the_card_entries_are_those_that_the_log_pins(three: Ledger) -> None:
+def test_the_card_entries_are_those_that_the_log_pins(three: WitnessNodes) -> None:
     node = three.nodes["district"]
     response = routes.answer(node, Request(method="GET", path="/v1/cards"), HOUR)
     assert (response.status, response.content_type) == (200, "application/msgpack")
@@ -357,7 +361,7 @@ def test_the_card_entries_are_those_that_the_log_pins(three: Ledger) -> None:
     three.certify("district")
     certified = file(three, "district", "checkpoint.certified")
     assert certified is not None
-    by_agency = {name: one.card for name, one in cards.items()}
+    by_agency = {name: placed.card for name, placed in cards.items()}
     assert is_certified_by_cards(parse_note(certified), node.rosters[0], by_agency)
     assert not is_certified_by_cards(parse_note(newest(three)), node.rosters[0], by_agency)
 

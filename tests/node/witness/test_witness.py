@@ -43,7 +43,7 @@ from node.witness.pinning import GATHER_MAX_S
 from node.witness.witness import OtherSize, UnknownLog, Witness
 from tests.support.agencies import NODE_SECRETS, PASSPHRASE, REPOSITORY
 from tests.support.memory_ledger import HOUR, key, seed
-from tests.support.witness_nodes import NOW_S, Ledger, ledger, names_on
+from tests.support.witness_nodes import NOW_S, WitnessNodes, ledger, names_on
 
 OFFICIAL_LOG = (
     "sigsum.org/v1/tree/4d6d8825a6bb689d459628312889dfbb0bcd41b5211d9e1ce768b0ff0309e562+5202289b"
@@ -67,7 +67,7 @@ ROOTS = {
     ),
 }
 LEAF_HASHES = [bytes([0x2A, index]) + bytes(30) for index in range(5)]
-PROOF_3 = [base64.b64encode(one).decode() for one in LEAF_HASHES[1:3]]
+PROOF_3 = [base64.b64encode(leaf_hash).decode() for leaf_hash in LEAF_HASHES[1:3]]
 PROOF_5 = [
     base64.b64encode(LEAF_HASHES[2]).decode(),
     base64.b64encode(LEAF_HASHES[3]).decode(),
@@ -82,12 +82,12 @@ def official(size: int) -> str:
 
 
 def body(old: int | str, proof: list[str], note: str) -> bytes:
-    return "".join([f"old {old}\n", *(f"{one}\n" for one in proof), "\n", note]).encode()
+    return "".join([f"old {old}\n", *(f"{step}\n" for step in proof), "\n", note]).encode()
 
 
 @dataclass
 class AnyLogs:
-    """Logs of which only the keys are known: the leaves are whatever the notes say."""
+    """Logs with known keys, where any checkpoint counts as fitting the leaves."""
 
     keys: dict[str, NoteVerifier]
     held: bool = True
@@ -133,7 +133,7 @@ def server(tmp_path: Path) -> Iterator[WitnessServer]:
 
 
 def check_line(response: Response, size: int, now_s: int = NOW_S) -> None:
-    """The answer is one good cosignature by the official key, dated by our clock."""
+    """Check that the answer is a good cosignature by the official key, with our time."""
     assert (response.status, response.body.count(b"\n")) == (200, 1)
     line = parse_line(response.body.decode().removesuffix("\n"))
     text = parse_note(official(size).encode()).text
@@ -187,10 +187,7 @@ REFUSED: dict[str, tuple[bytes, int]] = {
     "a huge body": (body(1, PROOF_3, official(3)) + b"\n" * 300_000, 400),
     "10,000 lines": (body(1, PROOF_3, official(3) + "— a AAAAAAAA\n" * 10_000), 400),
     "only strangers' signatures": (body(1, PROOF_3, official(3).replace("— sigsum", "— zigsum")), 403),
-    "a signature of another size": (
-        body(1, PROOF_3, official(3).replace(ROOTS[3][1], ROOTS[5][1])),
-        403,
-    ),
+    "a signature of another size": (body(1, PROOF_3, official(3).replace(ROOTS[3][1], ROOTS[5][1])), 403),
     "63 hashes": (body(1, [PROOF_3[0]] * 63, official(3)), 422),
     "a wrong proof": (body(1, PROOF_3[::-1], official(3)), 422),
     "a proof for the same size": (body(1, PROOF_3, official(1)), 422),
@@ -216,7 +213,7 @@ def test_from_nothing_no_proof_is_taken(server: WitnessServer) -> None:
 
 
 def of_own_log(server: WitnessServer, size: int, root: bytes) -> str:
-    """A checkpoint of a log whose key a test has."""
+    """Return a checkpoint of a log with a key that the test has."""
     server.logs.keys["own"] = verifier_of("own", key("own log").public_key)
     return sign_checkpoint(Checkpoint(origin="own", size=size, root=root), key("own log")).decode()
 
@@ -302,24 +299,24 @@ def test_each_byte_of_a_submission_matters(server: WitnessServer) -> None:
 
 
 @pytest.fixture
-def three(tmp_path: Path) -> Iterator[Ledger]:
-    """Three nodes that know and pin each other."""
+def three(tmp_path: Path) -> Iterator[WitnessNodes]:
+    """Yield three nodes that have all pinned their peers."""
     with ledger(tmp_path) as made:
         yield made
 
 
-def ask(made: Ledger, name: str, old: int, note: bytes, proof: tuple[bytes, ...] = ()) -> Response:
+def ask(made: WitnessNodes, name: str, old: int, note: bytes, proof: tuple[bytes, ...] = ()) -> Response:
     data = format_add_checkpoint(old, proof, note)
     return made.answer(name, Request(method="POST", path=routes.ADD_CHECKPOINT_PATH, body=data))
 
 
-def newest(made: Ledger, name: str) -> bytes:
+def newest(made: WitnessNodes, name: str) -> bytes:
     note = made.nodes[name].store.newest_checkpoint(str(made.agencies[name].origin))
     assert note is not None
     return note
 
 
-def test_leaves_that_nobody_holds_are_not_cosigned(three: Ledger) -> None:
+def test_leaves_that_nobody_holds_are_not_cosigned(three: WitnessNodes) -> None:
     """The answer is 503 until the leaves are stored, and then the same request succeeds."""
     three.append("district", three.agencies["district"].grant())
     note = newest(three, "district")
@@ -336,13 +333,13 @@ def test_a_log_whose_opening_is_not_here_yet_is_fetched_first(tmp_path: Path) ->
         assert ask(made, "sport", 0, newest(made, "district")).status == 503
 
 
-def test_another_ledgers_log_is_unknown(three: Ledger) -> None:
+def test_another_ledgers_log_is_unknown(three: WitnessNodes) -> None:
     checkpoint = Checkpoint(origin="other/district/1", size=1, root=bytes(32))
     note = sign_checkpoint(checkpoint, key("district log"))
     assert ask(three, "sport", 0, note).status == 404
 
 
-def test_a_checkpoint_over_other_leaves_than_those_held_is_refused(three: Ledger) -> None:
+def test_a_checkpoint_over_other_leaves_than_those_held_is_refused(three: WitnessNodes) -> None:
     three.append("district", three.agencies["district"].grant())
     three.mirror_all()
     size = three.nodes["district"].sequencer.state.size
@@ -356,14 +353,14 @@ def test_a_checkpoint_over_other_leaves_than_those_held_is_refused(three: Ledger
 
 
 @pytest.mark.parametrize(("hours", "status"), [(-1, 200), (-2, 503)])
-def test_a_log_ahead_of_the_clock_is_not_cosigned(three: Ledger, hours: int, status: int) -> None:
+def test_a_log_ahead_of_the_clock_is_not_cosigned(three: WitnessNodes, hours: int, status: int) -> None:
     """An hour is tolerated."""
     data = format_add_checkpoint(0, (), newest(three, "district"))
     response = routes.answer_add_checkpoint(three.nodes["sport"], data, (HOUR + hours) * 3600 + 3599)
     assert response.status == status
 
 
-def test_a_node_that_may_not_sequence_does_not_cosign(three: Ledger) -> None:
+def test_a_node_that_may_not_sequence_does_not_cosign(three: WitnessNodes) -> None:
     """A restored copy knows less than it has promised."""
     three.nodes["sport"].close()
     three.nodes["sport"] = three.agencies["sport"].node(on_word=False, found=False)
@@ -372,22 +369,23 @@ def test_a_node_that_may_not_sequence_does_not_cosign(three: Ledger) -> None:
     assert response.status == 503 and b"does not cosign" in response.body
 
 
-def test_asked_again_it_answers_what_it_cosigned(three: Ledger) -> None:
+def test_asked_again_it_answers_what_it_cosigned(three: WitnessNodes) -> None:
     note = newest(three, "district")
     first, second = ask(three, "sport", 0, note), ask(three, "sport", 2, note)
     assert (first.status, first.body) == (second.status, second.body)
 
 
-def test_what_a_witness_showed_survives_its_restart(three: Ledger) -> None:
+def test_what_a_witness_showed_survives_its_restart(three: WitnessNodes) -> None:
     assert ask(three, "sport", 0, newest(three, "district")).status == 200
     three.restart("sport")
     assert ask(three, "sport", 0, newest(three, "district")).status == 409
 
 
-def rotate(made: Ledger, name: str, *, others: tuple[str, ...], is_lost: bool = False) -> None:
-    """A card with a new witness key in the log, and the node running with that key, which cosigned nothing.
+def rotate(made: WitnessNodes, name: str, *, others: tuple[str, ...], is_lost: bool = False) -> None:
+    """Give an agency a new witness key, in the log and in the running node.
 
-    ``others`` are the desks that pin it; ``is_lost``: what the old key cosigned is gone.
+    ``others`` are the agencies that pin the new card. With ``is_lost`` the node forgets the old key's
+    cosignatures.
     """
     agency, before = made.agencies[name], made.nodes[name].sequencer.state.authority.card
     assert before is not None
@@ -407,9 +405,9 @@ def rotate(made: Ledger, name: str, *, others: tuple[str, ...], is_lost: bool = 
     card: Card = replace(before.card, number=number, before=before.hash, witness_key=new)
     made.append(name, Submission(entry=agency.public([format_governance(card)], by="root")))
     made.mirror_all()
-    for one in others:
-        assert made.nodes[one].pinning.adopt_if_due(made.at, HOUR) is not None
-        made.nodes[one].publish()
+    for pinner in others:
+        assert made.nodes[pinner].pinning.adopt_if_due(made.at, HOUR) is not None
+        made.nodes[pinner].publish()
     made.mirror_all()
 
 
