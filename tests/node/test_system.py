@@ -55,15 +55,15 @@ def test_a_file_is_held_by_one_alone(
 ) -> None:
     become(monkeypatch)
     path = tmp_path / "lock"
-    with open_to_append(path) as one, open_to_append(path) as other:
-        with system.held(one) as is_mine:
-            one.write(b"more")
+    with open_to_append(path) as mine, open_to_append(path) as other:
+        with system.held(mine) as is_mine:
+            mine.write(b"more")
             with system.held(other) as is_theirs:
                 assert (is_mine, is_theirs) == (True, False)
         if become is become_windows:  # elsewhere it is free when the file is closed
             with system.held(other) as is_theirs:
                 assert is_theirs
-    with open_to_append(path) as one, system.held(one) as is_mine:
+    with open_to_append(path) as mine, system.held(mine) as is_mine:
         assert is_mine
 
 

@@ -407,8 +407,8 @@ def test_over_http_check_read_and_refusals_are_the_same(tmp_path: Path, nodes: N
     with HttpClient(agency.url) as client:
         for submission in (agency.grant(), agency.enrol("anna")):
             assert isinstance(post(client, agency, submission), bytes)
-        [one] = client.run(ask_check([mark("anna", number=1)], asker))
-        assert (one.word, one.existing) == ("recorded", ANNA[2].hash)
+        [verdict] = client.run(ask_check([mark("anna", number=1)], asker))
+        assert (verdict.word, verdict.existing) == ("recorded", ANNA[2].hash)
         assert client.run(ask_read(ANNA[2].hash, asker)) == ANNA[2]
         assert client.run(send("GET", REQUESTS_PATH, b"")).status == 405
         for size, status in ((1, 422), (SUBMISSION_BYTES_MAX + 1, 413)):

@@ -349,16 +349,19 @@ ILL: dict[str, Callable[[BaseHTTPRequestHandler], None]] = {
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("name", ILL)
-def test_a_peer_that_means_ill_costs_itself_only(tmp_path: Path, nodes: Nodes, name: str) -> None:
-    """The node goes on recording, and its status and events stay small."""
-    agency = found_agencies(tmp_path, AGENCIES)["district"]
-    with serving(ILL[name]) as (port, asked):
-        agency.set_peers(sport=f"http://127.0.0.1:{port}")
+def test_a_peer_that_means_ill_costs_itself_only(tmp_path: Path, nodes: Nodes) -> None:
+    """With a peer for each attack the node goes on recording, and its status and events stay small."""
+    names = [f"ill-{number}" for number in range(len(ILL))]
+    agency = found_agencies(tmp_path, ("district", *names))["district"]
+    with contextlib.ExitStack() as servers:
+        ports, asked = zip(*(servers.enter_context(serving(answer)) for answer in ILL.values()), strict=True)
+        agency.set_peers(
+            **{name: f"http://127.0.0.1:{port}" for name, port in zip(names, ports, strict=True)}
+        )
         node = nodes.start(agency, "--alone")
-        rounds = len(asked)
-        wait_for(lambda: len(asked) >= rounds + 6, "three rounds of asking and mirroring")
-        assert not any("elsewhere" in path for path in asked)
+        rounds = max(map(len, asked))
+        wait_for(lambda: min(map(len, asked)) >= rounds + 6, "three rounds of asking and mirroring")
+        assert not any("elsewhere" in path for paths in asked for path in paths)
         with HttpClient(agency.url) as client:
             assert isinstance(post(client, agency, agency.grant()), bytes)
         wait_for(lambda: node.status()["size"] == 2, "publication")

@@ -186,9 +186,9 @@ def flood(
     """Return connections from a single address that have each sent half a request."""
     made = []
     for _ in range(count):
-        one = socket.create_connection(("127.0.0.1", port), timeout=20, source_address=(address, 0))
-        one.sendall(sent)
-        made.append(one)
+        connection = socket.create_connection(("127.0.0.1", port), timeout=20, source_address=(address, 0))
+        connection.sendall(sent)
+        made.append(connection)
     return made
 
 
@@ -262,9 +262,9 @@ def test_answers_that_nobody_takes_fill_no_memory(port: int, monkeypatch: pytest
     with contextlib.ExitStack() as held:
         waiting = []
         for address in ("127.0.0.3", *["127.0.0.2"] * 5):
-            [one] = flood(port, address, 1, large)
-            waiting.append(held.enter_context(one))
-            assert one.recv(1) == b"H"
+            [connection] = flood(port, address, 1, large)
+            waiting.append(held.enter_context(connection))
+            assert connection.recv(1) == b"H"
         is_whole = [_read_to_end(connection) > len(LARGE) for connection in waiting]
     assert is_whole[0] and is_whole[-1] and is_whole.count(True) <= 4
 

@@ -68,7 +68,7 @@ def dropping(planned_era: repair.PlannedEra) -> Entry:
 
     def change(body: Governance) -> Governance:
         is_reconcile = isinstance(body, Reconcile)
-        return replace(body, moved=(len(moved), root_of(moved))) if is_reconcile else one  # type: ignore[call-arg]
+        return replace(body, moved=(len(moved), root_of(moved))) if is_reconcile else body  # type: ignore[call-arg]
 
     return repair.sign_draft(draft(planned_era, change), ROOT)
 

@@ -623,13 +623,13 @@ def test_a_check_of_many_withdrawn_records_takes_linear_time(local: LocalAgency)
     assert steps[1] < 2.6 * steps[0]
 
 
-def _taken_back(local: LocalAgency, one: Record) -> Record:
+def _taken_back(local: LocalAgency, old: Record) -> Record:
     return make_record(
-        subject=one.subject,
-        kind=one.kind,
+        subject=old.subject,
+        kind=old.kind,
         period=YEAR,
         fields={"reason_code": "entered_in_error"},
-        basis=Basis(act=local.node.sequencer.record_schema.kinds[one.kind].act),
-        salts=(seed(f"a{one.hash.hex()}")[:16], seed(f"b{one.hash.hex()}")[:16]),
-        supersedes=one.hash,
+        basis=Basis(act=local.node.sequencer.record_schema.kinds[old.kind].act),
+        salts=(seed(f"a{old.hash.hex()}")[:16], seed(f"b{old.hash.hex()}")[:16]),
+        supersedes=old.hash,
     )

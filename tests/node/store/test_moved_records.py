@@ -21,8 +21,8 @@ THREE = ("centre", "district", "sport")
 ANNA = "anna"
 
 
-def one_entry(net: Net, one: Record, number: int, by: str = "clerk") -> Submission:
-    return net.agencies[OWNER].entry([one], by=by, number=number)
+def one_entry(net: Net, fact: Record, number: int, by: str = "clerk") -> Submission:
+    return net.agencies[OWNER].entry([fact], by=by, number=number)
 
 
 def portfolio(net: Net, pupil: str = ANNA) -> Portfolio:

@@ -311,20 +311,20 @@ def test_a_process_that_was_overtaken_erases_what_its_successor_stored(
 def test_hashes_with_equal_beginnings_are_told_apart(node: NodeStores) -> None:
     """An author can grind out eight equal bytes."""
     entry = node.entry(0, [pseudonym(1), pseudonym(2)])
-    one, two = (
+    first, second = (
         record._replace(record_hash=b"same 8b!" + bytes([number]) * 24)
         for number, record in enumerate(entry.records)
     )
-    node.put(replace(entry, records=[one, two]))
+    node.put(replace(entry, records=[first, second]))
     twin = replace(node.entry(1, [pseudonym(3)]), entry_id=entry.entry_id[:8] + b"t" * 24)
     node.put(twin)
-    assert node.bodies.get(one.record_hash) == body_of(one)
-    assert node.bodies.get(two.record_hash) == body_of(two)
+    assert node.bodies.get(first.record_hash) == body_of(first)
+    assert node.bodies.get(second.record_hash) == body_of(second)
     assert node.bodies.state(b"same 8b!" + b"x" * 24) == "missing"
     assert len(node.bodies.records_of(entry.entry_id)) == 2
     assert len(node.bodies.records_of(twin.entry_id)) == 1
-    node.bodies.erase([one.record_hash])
-    assert node.bodies.get(two.record_hash) == body_of(two)
+    node.bodies.erase([first.record_hash])
+    assert node.bodies.get(second.record_hash) == body_of(second)
 
 
 @on_both

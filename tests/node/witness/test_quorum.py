@@ -153,8 +153,8 @@ def test_a_flood_of_lines_costs_two_checks_a_key(
     other = sign_checkpoint(Checkpoint(origin=ORIGIN, size=1, root=b"\1" * 32), key("district log"))
     tried: list[str] = []
 
-    def is_good(text: str, one: SignatureLine, verifier: NoteVerifier) -> bool:
-        tried.append(one.name)
+    def is_good(text: str, signed: SignatureLine, verifier: NoteVerifier) -> bool:
+        tried.append(signed.name)
         return False
 
     monkeypatch.setattr("node.witness.quorum.is_good", is_good)
