@@ -146,7 +146,7 @@ class Node(Outlook, OwnLog):
         host: str,
         on_word: bool,
     ) -> None:
-        """Read both databases, and publish the logs."""
+        """Build all parts of the node from the two open databases, and publish the stored logs."""
         self.store = LogStore(self._database)
         data_keys = self._open_bodies(config, secrets["master"], random)
         self._instance = lease.Instance(
@@ -197,7 +197,7 @@ class Node(Outlook, OwnLog):
         self._show_all()
 
     def _open_bodies(self, config: Config, master: bytes, random: Callable[[int], bytes]) -> KeyStore:
-        """Open the stores of bodies and data keys, and return the data keys.
+        """Open the stores of encrypted record contents and of their keys; return the store of keys.
 
         If an older copy of a database was restored, the data that was erased since is destroyed again.
         """
@@ -224,7 +224,7 @@ class Node(Outlook, OwnLog):
         self.put_opening = load_era_opening(config.directory, self.origin)
 
     def _show_all(self) -> None:
-        """Publish the stored part of every log."""
+        """Publish the newest stored checkpoint of every log, and the list of all sizes and roots."""
         self.head_list = HeadListHistory(self.ledger_id)
         self._seen_changes = (-1, -1, -1)
         self.publish()
@@ -233,7 +233,7 @@ class Node(Outlook, OwnLog):
         self.show_head_list()
 
     def _card_of(self, state: ChainState) -> Card | None:
-        """Return the card whose keys the node uses.
+        """Return the card (the agency's list of public keys and addresses) whose keys the node uses.
 
         If the agency directory has the opening of a later era, this is the opening's card, otherwise the
         log's newest card.
@@ -249,6 +249,7 @@ class Node(Outlook, OwnLog):
         return verifier_of(str(self.origin), placed.card.log_key if placed else signing.log.public_key)
 
     def _open_sequencer(self, data_keys: KeyStore, state: ChainState, signing: SequencerKeys) -> Sequencer:
+        """Open the access journal, and return the sequencer that appends to the node's own log."""
         self._journal = AccessJournal(self._database, data_keys)
         return Sequencer(
             self._database,
@@ -263,7 +264,7 @@ class Node(Outlook, OwnLog):
         )
 
     def _look_for_lost_contents(self) -> None:
-        """Find the entries whose bodies or scope openings are missing. The node then asks their authors.
+        """Note the entries whose private content is missing, so that their authors are asked to resend it.
 
         Data is missing after an older ``keys.db`` was restored, or after the log was fetched back from other
         agencies.
@@ -295,7 +296,7 @@ class Node(Outlook, OwnLog):
         """The copy of the newest era of each agency except this agency."""
 
     def _newest(self, agency: str) -> Mirror | None:
-        """Return the copy of an agency's newest era; None for this agency and for unknown agencies."""
+        """Return the copy of another agency's current log; None for this agency and for unknown agencies."""
         is_other = agency != self.config.agency and self.copies.of_agency(agency)
         return self.copies.newest(agency) if is_other else None
 
@@ -362,7 +363,7 @@ class Node(Outlook, OwnLog):
         return self._own_copy
 
     def begin_copy(self, origin: Origin, opening: bytes) -> Mirror:
-        """Return the copy of a later era that begins with the leaf ``opening``; see `Copies.begin`."""
+        """Return the copy of a repaired log, given its first leaf ``opening``; see `Copies.begin`."""
         copy = self.copies.of(origin)
         return copy or self.copies.begin_within_bounds(origin, opening, self.rosters)
 
@@ -394,7 +395,7 @@ class Node(Outlook, OwnLog):
         return new
 
     def take_certified(self, origin: Origin, notes: Sequence[bytes]) -> list[int] | None:
-        """Store the cosignatures on checkpoints of a stored log.
+        """Store the cosignatures on checkpoints of a stored log; return what its certification still lacks.
 
         Return the same as `Certification.lacking_of`: the roster versions whose transition is missing, or
         None.
@@ -411,11 +412,11 @@ class Node(Outlook, OwnLog):
 
     @property
     def late_entries(self) -> dict[str, str]:
-        """The late entries that the own log lacks, as hex ids, each with the rule that refused the entry."""
+        """Entries of a fork that surfaced after the repair and that the log lacks: id to refusing rule."""
         return {entry_id.hex(): rule for entry_id, rule in self._debts.left.items()}
 
     def append_late_entries(self, hour: int) -> int:
-        """Append late entries to the own log, as many as fit into a commit; return their number.
+        """Append entries of a fork that appeared after the repair, one commit's worth; return their number.
 
         See `Debts`.
         """
@@ -425,7 +426,9 @@ class Node(Outlook, OwnLog):
         return self._debts.pay(self.sequencer, hour) if self._may_write else 0
 
     def open_put(self) -> bool:
-        """Open the era whose opening is in the agency directory; return whether an era was opened.
+        """Repair the log if the operator has put the signed first entry of a new era in the agency directory.
+
+        Return whether an era was opened.
 
         If the opening is refused, raise the error. The earlier era may have ended here by then, but nothing
         else has changed.
@@ -440,7 +443,7 @@ class Node(Outlook, OwnLog):
         return True
 
     def open_era(self, entry: Entry) -> None:
-        """Write an opening and all moved entries in a single transaction, and continue in the new era.
+        """Repair the log: write the new era's first entry and the entries that it takes over, atomically.
 
         After a crash the opening is still in the agency directory, and the next start opens exactly the same
         era. Raise `Refused` if the opening breaks a rule for leaves, or if the opening's lists do not fit the
@@ -453,7 +456,7 @@ class Node(Outlook, OwnLog):
         self.begin_era(start, leaves, signing_keys(self.keyring, card, crypto.SigningKey(bytes(32))))
 
     def begin_era(self, start: ChainState, leaves: Sequence[bytes], signing: SequencerKeys) -> None:
-        """Open a later era of the own log, and continue there with the new keys. See `Sequencer.begin_era`.
+        """Close the own log's present era, write the first leaves of the next, and switch to the new keys.
 
         The end of the earlier era and the start of the new era are safe on disk before the first leaf is
         written.
@@ -493,7 +496,7 @@ class Node(Outlook, OwnLog):
         return roster
 
     def _use_card(self) -> None:
-        """Use the keys of the present card.
+        """Switch the witness and the node's signers to the keys that the agency's newest card names.
 
         This is necessary at the start, and after a new card has entered the log.
         """
@@ -504,6 +507,7 @@ class Node(Outlook, OwnLog):
         self.node_signer = self.keyring.signer_under(card, "node")
 
     def _open_witness(self, key: crypto.SigningKey) -> Witness:
+        """Build the witness, which cosigns the stored logs with ``key``."""
         logs = HeldLogs(
             self.store,
             self.certification,
@@ -527,6 +531,7 @@ class Node(Outlook, OwnLog):
         )
 
     def _open_pinning(self, hourly_entries: crypto.SigningKey) -> Pinning:
+        """Build the part that records the other agencies' newest keys in the own log."""
         return Pinning(
             ledger_id=self.ledger_id,
             signer=hourly_entries,
@@ -593,7 +598,7 @@ class Node(Outlook, OwnLog):
         self._keys_database.close()
 
     def enter_journal(self, now_ms: int) -> HourlyEntryResult | None:
-        """Write the hourly entry if it is due. Before that, destroy all records that are due.
+        """Destroy the records that are due, then write the access journal into the log if an hour has passed.
 
         ``now_ms`` must be the confirmed time, so that a wrong clock destroys nothing too early. Raise
         `StoreError` while another program reads a database, because erased bytes then stay in the files.
@@ -641,7 +646,7 @@ class Node(Outlook, OwnLog):
         return self.tree.publish(self.origin)
 
     def adopt_if_due(self, at: float, hour: int) -> Adopt | None:
-        """Write an adopt if that is due, and return the adopt, or None; see `Pinning.adopt_if_due`."""
+        """Record the newest roster and other agencies' keys in the log if due; return the record or None."""
         return self.pinning.adopt_if_due(at, hour) if self._may_write else None
 
     @property
@@ -650,7 +655,7 @@ class Node(Outlook, OwnLog):
         return self.waiting is None and self.is_clock_confirmed
 
     def logs(self) -> list[Origin]:
-        """Return the origins of all stored logs, the own log first."""
+        """Return the names (agency and era) of all stored logs, the own log first."""
         return [self.origin, *(mirror.origin for mirror in self.copies.all())]
 
     def states(self) -> dict[str, ChainState]:
@@ -664,7 +669,7 @@ class Node(Outlook, OwnLog):
             self.certification.keep(note, lines)
 
     def card_entries(self) -> bytes:
-        """Return a file of card entries (`ledger.governance.quorum`), with which readers verify receipts.
+        """Return a file of the entries with agencies' public keys (cards), which readers need for receipts.
 
         The file has the cards that the own log pins, the agency's newest card, and the first card of each
         recent era.
@@ -683,7 +688,7 @@ class Node(Outlook, OwnLog):
         return format_card_entries(leaf.entry for leaf in leaves if leaf is not None)
 
     def set_fault(self, origin: Origin, text: str | None) -> None:
-        """Note why the copy of a log does not continue; None if it continues."""
+        """Note for the status why copying a log has failed; None clears the note."""
         if text is None:
             self.faults.pop(str(origin), None)
         else:
@@ -700,7 +705,7 @@ class Node(Outlook, OwnLog):
                 self.witness.cosign_held(note, now_s)
 
     def found(self, hour: int) -> bool:
-        """Write the opening if the log is empty and nothing forbids this; return whether the log is new.
+        """Write the first entry if the log is empty and nothing forbids this; return whether it was written.
 
         If no clock confirms the time of this node's clock, the opening gets at most the first hour of the day
         on which the root key signed.
@@ -731,7 +736,7 @@ class Node(Outlook, OwnLog):
             self.bodies.finish_erasures()
 
     def _record_commit(self, size: int, root: bytes) -> None:
-        """Write the state of the log into the instance record, and use the keys of a new card.
+        """Save the log's size and root in the file that detects restored databases; switch to new keys.
 
         If this database must not write in its era, the instance record stays unchanged.
         """

@@ -218,6 +218,7 @@ def _unknown(value: dict[str, Any]) -> list[str]:
 
 
 def _is_name(value: Any) -> bool:
+    """Return whether ``value`` is a valid name of a ledger or an agency."""
     return isinstance(value, str) and NAME.fullmatch(value) is not None
 
 
@@ -234,27 +235,33 @@ def _address(listen: str) -> tuple[str, int]:
 
 
 def _is_listen(value: Any) -> bool:
+    """Return whether ``value`` has the form ``host:port``."""
     match = _LISTEN.fullmatch(value) if isinstance(value, str) else None
     return match is not None and int(match["port"]) < 65536
 
 
 def _is_metrics(value: Any) -> bool:
+    """Return whether ``value`` is empty or has the form ``host:port``."""
     return value == "" or _is_listen(value)
 
 
 def _is_path(value: Any) -> bool:
+    """Return whether ``value`` is a text that can be a file's path."""
     return isinstance(value, str) and bool(value) and "\0" not in value
 
 
 def _is_store(value: Any) -> bool:
+    """Return whether ``value`` is empty or a PostgreSQL address without a password."""
     return isinstance(value, str) and _STORE.fullmatch(value) is not None
 
 
 def _is_interval(value: Any) -> bool:
+    """Return whether ``value`` is a number of seconds within the limits for intervals."""
     return type(value) in (int, float) and INTERVAL_MIN_S <= value <= INTERVAL_MAX_S
 
 
 def _is_peers(value: Any) -> bool:
+    """Return whether ``value`` maps names of agencies to lists of addresses or folders."""
     return isinstance(value, dict) and all(
         _is_name(name) and isinstance(urls, list) and urls and all(map(_is_place, urls))
         for name, urls in value.items()
@@ -267,6 +274,7 @@ def _is_place(value: Any) -> bool:
 
 
 def _are_networks(value: Any) -> bool:
+    """Return whether ``value`` is a list of IP networks."""
     try:
         return isinstance(value, list) and all(
             isinstance(network, str) and ip_network(network) for network in value
@@ -276,6 +284,7 @@ def _are_networks(value: Any) -> bool:
 
 
 def _are_keys(value: Any) -> bool:
+    """Return whether ``value`` is a list of public keys in hex."""
     return isinstance(value, list) and all(
         isinstance(key, str) and re.fullmatch("[0-9a-f]{64}", key) for key in value
     )

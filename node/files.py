@@ -93,7 +93,7 @@ def create_files(files: Mapping[Path, bytes], *, mode: int = PRIVATE_MODE) -> No
 
 
 def take_name(path: Path, *, mode: int = PRIVATE_MODE) -> None:
-    """Create an empty file; raise `Conflict` if ``path`` exists, even as a link that leads nowhere."""
+    """Reserve a file name by creating an empty file; raise `Conflict` if ``path`` exists, even as a link."""
     try:
         with os.fdopen(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, mode), "wb") as file:
             system.give_to_owner(file.fileno(), path.parent)

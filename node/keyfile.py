@@ -288,7 +288,7 @@ def read_passphrase(
 
 
 def _key_of(passphrase: str, head: dict[str, Any]) -> bytes:
-    """Return the key for a passphrase; raise `Malformed` for an empty or very long passphrase.
+    """Derive the encryption key from a passphrase; raise `Malformed` if it is empty or very long.
 
     The passphrase is converted to NFC first, because keyboards compose letters such as й and é in different
     ways.
@@ -326,14 +326,14 @@ def _load(path: Path) -> _KeyFileContent:
 
 
 def _format(content: _KeyFileContent) -> bytes:
-    """Return the bytes of a key file. There is only a single valid form."""
+    """Encode a key file's content as JSON with a checksum, in its only valid form."""
     value = {**content.head, "locked": base64.b64encode(content.locked).decode()}
     value["check"] = hashlib.sha256(_json(value)).hexdigest()
     return _json(value)
 
 
 def _parse(data: bytes) -> _KeyFileContent:
-    """Return the content of a file. Raises any error that `_load` catches; `_load` compares the bytes."""
+    """Parse a key file's JSON without decrypting it; `_load` catches the errors and compares the bytes."""
     value = json.loads(data)
     if not isinstance(value, dict) or "locked" not in value:
         raise Malformed("no map with locked keys")

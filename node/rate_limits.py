@@ -71,13 +71,13 @@ class Limits:
         self._logs = TokenBuckets(LOG_REQUESTS)
 
     def batch_pause_s(self, network: Hashable, submissions: int, now: float) -> float:
-        """Charge a batch from a network without a known key; return 0.0, or the seconds to wait."""
+        """Count an unsigned batch against its network's rate limit; return 0.0, or the seconds to wait."""
         return self._batched.spend(network, submissions, now)
 
     def pause_s(
         self, asker: Hashable, log: Hashable | None, body_bytes: int, now: float, *, is_known: bool = True
     ) -> float:
-        """Charge a request; return 0.0, or the seconds to wait before sending it again.
+        """Count a request against the rate limits; return 0.0, or the seconds to wait before a retry.
 
         ``asker`` is an agency's node, a staff key, or a network without a known key (then ``is_known`` is
         False).

@@ -69,7 +69,7 @@ def answers_needed(agencies: int) -> int:
 def reason_to_refuse(
     answers: Mapping[str, HeldByPeer], *, size: int, root_at: Callable[[int], bytes]
 ) -> str | None:
-    """Return why the node must never write in this era again, or None.
+    """Return why the peers' copies show this database to be restored or forked, or None if they agree.
 
     ``answers`` maps agencies to the part of the log that they hold. ``root_at(n)`` returns the root of the
     first n leaves in this database (n <= size). An empty log is no exception. If a folder was lost together
@@ -145,6 +145,7 @@ class OwnLog:
         raise NotImplementedError
 
     def _root_at(self, origin: Origin, size: int) -> bytes:
+        """Return the Merkle root of the first ``size`` stored leaves of a log."""
         return root_at(self.store.reader(str(origin)), size)
 
     @property
@@ -162,6 +163,7 @@ class OwnLog:
         return reason
 
     def _reason_to_wait(self) -> str | None:
+        """Return why the node may not write now (repair, restore, roster, clock, silent peers), or None."""
         if self.put_opening is not None:
             era = parse_origin(card_of(self.put_opening).origin).era
             return Sentence(
@@ -198,7 +200,7 @@ class OwnLog:
 
     @property
     def may_be_old(self) -> bool:
-        """Whether a family may have taken something back of which this database does not know.
+        """Whether this database may be out of date, and so may miss that a family took a request back.
 
         This is possible if the database was restored or moved, or if too few agencies have answered.
         """
@@ -206,6 +208,7 @@ class OwnLog:
         return self.refusal not in (None, forked) or self.is_waiting_for_answers or bool(self.moved_from)
 
     def _reason_by_roster(self) -> str | None:
+        """Return the reason not to write if the newest roster has dropped this agency, else None."""
         if self.config.agency in self.rosters[-1].agencies:
             return None
         return Sentence(
@@ -213,6 +216,7 @@ class OwnLog:
         )
 
     def _reason_by_answers(self) -> str | None:
+        """Return the reason not to write if the database was moved or too few peers answered, else None."""
         return self.move_fault or reason_to_wait(
             len(self._answers), agencies=self._agencies_at_start, on_word=self._on_word
         )
@@ -229,7 +233,7 @@ class OwnLog:
         return [name for name in self.others if name not in self._answers]
 
     def _reason_to_refuse(self) -> str | None:
-        """Return why this database must not continue in its era, as far as the node itself knows; or None."""
+        """Return why local data shows this database to be restored or forked, or None if it may write."""
         return (
             lease.stored_refusal(self._database, self.origin.era)
             or self._instance.refusal(
@@ -241,7 +245,7 @@ class OwnLog:
         )
 
     def learnt(self, origin: Origin) -> None:
-        """Stop this node if a log's new forks or eras require it. Only forks and eras of the own log can."""
+        """Set ``refusal``, which stops all writing, if the own log has forked or was repaired elsewhere."""
         if origin.agency != self.config.agency or self.refusal is not None:
             return
         if origin.era > self.origin.era:
@@ -254,11 +258,11 @@ class OwnLog:
             self.refusal = self.forks.reason_to_stop(self.origin)
 
     def meet(self, note: bytes) -> bool:
-        """Look at a checkpoint of any log; return whether the checkpoint contradicts the stored leaves."""
+        """Return whether a checkpoint of any log contradicts the stored leaves; if so, store it."""
         return self.forks.hear(note)
 
     def hear(self, agency: str, note: bytes | None) -> None:
-        """Note what another agency holds of this log.
+        """Check another agency's checkpoint of the own log, and count the agency as having answered.
 
         ``note`` is a checkpoint, or None if the agency holds nothing. Raise `Unproven` if this log's key did
         not sign the checkpoint. Then the agency has not answered yet.
@@ -267,7 +271,7 @@ class OwnLog:
             self._answers[agency] = self.meet_own(agency, note)
 
     def meet_opening(self, agency: str, raw: bytes) -> None:
-        """Check the first leaf of this log from an agency whose checkpoints of the log have an unknown key.
+        """Set ``refusal`` if a peer's first leaf shows that this log exists already under other keys.
 
         If this agency's root key has signed the leaf, then the log exists already, and this node has lost the
         keys of the log. The node must not open the log again: two openings would be evidence against the root
@@ -294,10 +298,10 @@ class OwnLog:
         self.moved_from = None
 
     def meet_own(self, who: str, note: bytes | None) -> HeldByPeer:
-        """Compare a checkpoint of this log with the database; return size and root of the checkpoint.
+        """Compare a peer's checkpoint of the own log with the database; set ``refusal`` on a conflict.
 
-        ``who`` names the source. If the checkpoint belongs to another history, the database must not continue
-        in this era. Raise the same errors as `hear`.
+        Store its cosignatures, and return its size and root. ``who`` names the source. Raise `Unproven` if
+        this log's key did not sign the checkpoint.
         """
         answer = HeldByPeer(size=0, root=EMPTY_ROOT)
         if note is not None:
@@ -318,11 +322,11 @@ class OwnLog:
 
     @property
     def opening_fault(self) -> str | None:
-        """Why the opening in the agency directory has not opened an era yet; None if there is no opening."""
+        """Why the signed repair in the agency directory is not applied yet; None if there is none."""
         return None if self.put_opening is None else self.era_fault or Sentence("it is about to be opened")
 
     def look_for_opening(self) -> bool:
-        """Read the opening of a later era, if the agency directory has one.
+        """Load the signed repair of the log from the agency directory, if any; return whether to try it.
 
         Return False if that opening was refused before and nothing has changed since.
         """

@@ -204,7 +204,7 @@ def as_typed(words: Sequence[str]) -> str:
 
 
 def is_of_another_user(end: End, other: End) -> bool:
-    """Return whether a program of another user has the end ``end`` of a connection within this computer.
+    """Return whether the socket ``end`` of a local TCP connection belongs to another user's program.
 
     Programs of root count as the user's own: root can read everything anyway, and virus scanners pass on the
     requests of browsers. The check works only on Linux. Windows needs no check, because it shows nobody the

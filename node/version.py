@@ -22,6 +22,7 @@ _SOURCE = Path(__file__).resolve().parents[1]
 
 
 def __getattr__(name: str) -> str:
+    """Compute ``VERSION`` or ``BUILD`` when it is read."""
     if name == "VERSION":
         return metadata.version(PACKAGE)
     if name == "BUILD":
@@ -30,6 +31,7 @@ def __getattr__(name: str) -> str:
 
 
 def _build_version() -> str:
+    """Return the version for a new build: the sdist's, or the time of the last commit or of the build."""
     made = _SOURCE / "PKG-INFO"
     if made.is_file():
         return str(message_from_string(made.read_text("utf-8"))["Version"])

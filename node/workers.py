@@ -61,7 +61,9 @@ def _judges() -> Executor:
 
 @contextmanager
 def judging_ahead() -> Iterator[JudgeAhead]:
-    """Yield a `JudgeAhead` that uses all cores. Its processes start with the first bundle and end here.
+    """Yield a function that checks bundles of leaves in the background, on all cores.
+
+    Its processes start with the first bundle and end with the block.
 
     Enter the context before any thread is started, because the processes are forks of this process.
     """
@@ -73,7 +75,7 @@ def judging_ahead() -> Iterator[JudgeAhead]:
 
 
 def judging_by(executor: Executor) -> JudgeAhead:
-    """Return a `JudgeAhead` that passes each bundle to an executor: of processes here, or of a cluster.
+    """Return a function that checks bundles of leaves in the background on ``executor``.
 
     If a process was killed or the cluster is gone, the result is None, and the full check decides.
     """
@@ -105,7 +107,7 @@ RETRIES = 10
 
 @contextmanager
 def judging_on(address: str) -> Iterator[JudgeAhead]:
-    """Yield a `JudgeAhead` that uses the cluster with the scheduler at ``address`` (``tcp://host:8786``).
+    """Yield a function that checks bundles of leaves on the Dask cluster at ``address``.
 
     Raises `Undecided` if Dask is not installed, if no scheduler or worker answers, or if a worker
     lacks this version of the program.

@@ -73,7 +73,7 @@ class AccessJournal:
     """The rows that wait for the next hourly entry, in the log's database."""
 
     def __init__(self, database: Database, data_keys: KeyStore) -> None:
-        """``database`` must have been opened with `SCHEMA`."""
+        """Use the journal's tables in ``database``, which must have been opened with `SCHEMA`."""
         self._database = database
         self._keys = data_keys
         self._pending: list[Record] | None = None
@@ -116,7 +116,7 @@ class AccessJournal:
         return [JournalRow(number=number, record=parts and parse_record(*parts)) for number, parts in opened]
 
     def pending(self) -> list[Record]:
-        """Return the records of readers and families since the last hourly entry. They are valid already."""
+        """Return the access records and families' records that are valid, but not in the log yet."""
         if self._pending is None or self._pending_at != self._database.undone:
             self._pending = [row.record for row in self.waiting() if row.record is not None]
             self._pending_at = self._database.undone
@@ -138,7 +138,7 @@ class AccessJournal:
         return [row[0] for row in rows]
 
     def erasures(self) -> list[bytes]:
-        """Return the requests to erase that were not carried out yet."""
+        """Return the hashes of families' requests to erase that were not carried out yet."""
         return [row[0] for row in self._database.rows("SELECT act FROM erasure_asked ORDER BY act")]
 
     def forget_erasure(self, act: bytes) -> None:
@@ -165,9 +165,9 @@ class AccessJournal:
         return [(parse_envelope(*parts), last_day) for parts, last_day in opened if parts is not None]
 
     def end_wait(self, request: bytes) -> None:
-        """Note that a request waits no more, inside the caller's transaction.
+        """Mark a request that waited for a colleague as expired, so that `clear_unconfirmed` deletes it.
 
-        `clear_unconfirmed` destroys it.
+        Call this inside a transaction.
         """
         self._database.write("UPDATE unconfirmed SET last_day = -1 WHERE request = ?", (request,))
 
@@ -182,7 +182,7 @@ class AccessJournal:
                 )
 
     def visits(self, subject: bytes, slip: str) -> list[int]:
-        """Return the hours in which a slip was used, oldest first. ``slip`` is the number of the slip."""
+        """Return the hours in which a family used its access slip, oldest first. ``slip`` is its number."""
         row = self._database.row(
             "SELECT data_key, sealed FROM visits WHERE slip = ?", (self._slip(subject, slip),)
         )
@@ -193,7 +193,9 @@ class AccessJournal:
         return [hour for at in starts if (hour := int.from_bytes(hours[at : at + _HOUR_BYTES]))]
 
     def note_visit(self, subject: bytes, slip: str, hour: int) -> list[int]:
-        """Store the hour of a visit; return the hours of the last visits. On return they are safe on disk.
+        """Store the hour in which a family used its access slip; return the hours of the last visits.
+
+        On return the hours are safe on disk.
 
         At most `VISITS_MAX` hours are kept. The last visit before today stays, however often the slip is used
         today.
@@ -228,11 +230,11 @@ class AccessJournal:
                 self._database.write_many("DELETE FROM visits WHERE slip = ?", tags)
 
     def _slip(self, subject: bytes, number: str) -> bytes:
-        """Return the blind tag of a slip."""
+        """Return the keyed hash under which the visits with an access slip are stored."""
         return self._keys.identity_tag(subject, codec.encode(["slip", number]))
 
     def settle(self, numbers: Sequence[int]) -> None:
-        """Note that these rows are in the log now, inside the transaction that adds them."""
+        """Mark journal rows as written to the log, inside the transaction that writes them there."""
         self._pending = None
         for marks, batch in batches(numbers):
             self._database.write(
@@ -240,7 +242,7 @@ class AccessJournal:
             )
 
     def clear(self) -> None:
-        """Destroy the rows that are in the log, with their keys. After an error, call again."""
+        """Delete the journal rows that are in the log now, with their keys. After an error, call again."""
         rows = self._database.rows("SELECT number, data_key FROM access_journal WHERE is_settled = 1")
         if rows:
             self._keys.erase(row[1] for row in rows)
@@ -263,7 +265,7 @@ class AccessJournal:
         )
 
     def seal(self, parts: Sequence[bytes]) -> tuple[int, bytes]:
-        """Encrypt two texts with a new data key; return the number of the key, and the encrypted texts."""
+        """Encrypt two byte strings with a new data key; return the key's number and the ciphertext."""
         data_key = self._keys.new_keys(1)[0]
         plain = codec.encode(list(parts))
         filled = len(plain).to_bytes(4, "big") + plain
@@ -272,7 +274,7 @@ class AccessJournal:
         return data_key.number, sealed
 
     def open(self, number: int, sealed: bytes) -> tuple[bytes, bytes] | None:
-        """Return the two texts of a row, or None if the data key is missing.
+        """Decrypt the two byte strings of a journal row; return None if the data key is missing.
 
         Raise `StoreError` if the row cannot be decrypted for another reason.
         """

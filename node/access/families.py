@@ -104,7 +104,7 @@ class Families:
         return self._act(asked, portfolio, held, hour)
 
     def own_record(self, key: bytes, name: bytes) -> Record | None:
-        """Return a record if the key may ask for an award about it, otherwise None."""
+        """Return the record with the hash ``name`` if this family key may have it signed for a wallet."""
         child, record = self.child_of(key), self.release.held(name)
         if child is None or record is None or record.subject != child:
             return None
@@ -112,7 +112,7 @@ class Families:
         return record if family_key is not None and may_ask("award", family_key) else None
 
     def waiting_slip(self, asked: SignedRequest, hour: int) -> dict[str, Any] | None:
-        """Return the state of a slip that a colleague must still confirm; None for any other request."""
+        """Answer a question about a new access slip that a second clerk must still confirm; else None."""
         if asked.name != "slip_state":
             return None
         for request, last_day in self.release.journal.unconfirmed(hour // _HOURS_A_DAY):
@@ -142,7 +142,7 @@ class Families:
         return count
 
     def _opened_before(self, asked: SignedRequest, held: PortfolioRecords) -> dict[str, Any] | None:
-        """Return the day on which a slip was opened, if the request tries to open it again.
+        """Answer a second attempt to activate an access slip with the day of the first; else return None.
 
         The key that the family chose then may have ended since.
         """
@@ -191,7 +191,7 @@ class Families:
         return {"opened": ""} if act.kind == KEY_KIND else {"record": record.hash}
 
     def _waiting_of(self, subject: bytes, slip: str, held: PortfolioRecords) -> int:
-        """Return how many records of this slip wait for the hourly entry."""
+        """Return how many records that a family requested with this slip are not in the log yet."""
         pending = self.release.journal.pending()
         acts = (record for record in pending if record.subject == subject and record.request is not None)
         return sum(held.number_of_slip(envelope_of(act).key) == slip for act in acts)
@@ -201,7 +201,7 @@ class Families:
     def _seen(
         self, asked: SignedRequest, portfolio: Portfolio, key: Record, untold: Set[str], hour: int
     ) -> dict[str, Any]:
-        """Return everything that the holder of ``key`` may see.
+        """Build the data for the family's page: the child's records, keys, shares, and who has read them.
 
         ``untold`` has the hashes of the consents whose recipient the holder may not know.
         """
@@ -255,7 +255,7 @@ class Families:
         }
 
     def _sharing(self) -> dict[str, Any]:
-        """Return the choices for a share: the agencies, and for each purpose the kinds that may be shown."""
+        """Return the agencies that a family can share records with, and the kinds for each purpose."""
         roster, kinds = (
             self.release.sequencer.state.authority.roster,
             self.release.sequencer.record_schema.kinds,
@@ -293,9 +293,9 @@ class Families:
         }
 
     def _written_by(self, record: Record) -> tuple[dict[str, str], datetime.date]:
-        """Return the office of a record's author, and the day of the entry.
+        """Return the role and school of a record's author, and the day on which the record was logged.
 
-        If the record still waits for the hourly entry, the author is the node and the day is today.
+        If the record is not in the log yet, the author is the node and the day is today.
         """
         place, state = self.release.bodies.find(record.hash), self.release.sequencer.state
         leaf = self.release.sequencer.leaf_of(place.entry_id) if place else None
@@ -304,7 +304,7 @@ class Families:
         return self._office_of(leaf.header.author, record, leaf.day), day_of(leaf.day)
 
     def _office_of(self, key: bytes, record: Record, day: int) -> dict[str, str]:
-        """Return the office in which a key wrote a record on a day."""
+        """Return the role and the school or office under which a staff key wrote a record on a day."""
         state = self.release.sequencer.state
         author = judge_author(state.authority, key, day=day, index=state.size)
         scope = next(self._scopes(author, record), None)
@@ -312,14 +312,14 @@ class Families:
         return {"role": scope.role if scope else role, "unit": scope.unit if scope else ""}
 
     def _staff_of(self, record: Record) -> list[dict[str, str]]:
-        """Return the offices of the staff who entered and confirmed a form that the family signed."""
+        """Return role and school of the staff who entered and confirmed a family's paper form."""
         if record.request is None or envelope_of(record).name != PAPER:
             return []
         signed = filter(None, (envelope_of(record), second_of(record)))
         return [self._office_of(request.key, record, day_number(request.day)) for request in signed]
 
     def _scopes(self, author: Author | Violation, record: Record) -> Iterator[Scope]:
-        """Yield the scopes by which the author could write the record; nothing if the key was revoked."""
+        """Yield the author's rights (role, school, kinds) that cover the record; none for a revoked key."""
         if isinstance(author, Author):
             scopes = self.release.admission().scopes_of(author)
             yield from (scope for scope in scopes if record.kind in scope.kinds and is_own(scope, record))
@@ -333,7 +333,7 @@ def record_of(
     hour: int,
     random: Random,
 ) -> Record:
-    """Return the record that a request creates, with the signed ``request`` if there is one."""
+    """Build the record that ``act`` describes; attach the signed ``request`` that asked for it, if given."""
     kind, old = portfolio.record_schema.kinds[act.kind], portfolio.live.get(act.supersedes or b"")
     today = day_of(hour // _HOURS_A_DAY)
     return make_record(
@@ -349,13 +349,13 @@ def record_of(
 
 
 def keys_ever(portfolio: Portfolio) -> list[Record]:
-    """Return the newest key of each slip, including ended slips, because each key could see everything."""
+    """Return the newest key of each access slip that the family ever had, including ended slips."""
     ended = (key for key, _ in portfolio_records(portfolio).ended_keys())
     return [*(record for record in portfolio.live.values() if record.kind == KEY_KIND), *ended]
 
 
 def _slip_state(key: bytes, held: PortfolioRecords, today: datetime.date) -> dict[str, Any]:
-    """Return the state of the slip that belongs to a key.
+    """Return whether the printed access slip with this key is ready, opened, expired, ended or stolen.
 
     Anybody who has found the paper may know the state.
     """
@@ -378,7 +378,7 @@ def _slip_state(key: bytes, held: PortfolioRecords, today: datetime.date) -> dic
 def _state(
     state: str, *, on: datetime.date | None = None, until: datetime.date | None = None, hour: int = 0
 ) -> dict[str, Any]:
-    """Return the state of a slip in the form of the answer."""
+    """Build the answer about an access slip from the name of its state and its dates."""
     days = {"on": on.isoformat() if on else "", "until": until.isoformat() if until else ""}
     return {"state": state, "hour": hour, **days}
 
@@ -414,7 +414,7 @@ def key_value(record: Record, held: PortfolioRecords) -> dict[str, Any]:
 
 
 def _untold(held: PortfolioRecords, key: Record) -> set[str]:
-    """Return the hashes (hex) of the consents that another slip gave, and whose recipient is secret."""
+    """Return the hashes (hex) of consents whose recipient the holder of this family key may not know."""
     consents = (record for record in held.known.values() if record.kind == "consent")
     return {consent.hash.hex() for consent in consents if not is_told(consent, key, held)}
 
@@ -449,6 +449,6 @@ def _purposes_outside(kind: Kind) -> set[str]:
 
 
 def is_about_live(act: RequestedRecord, held: PortfolioRecords) -> bool:
-    """Return whether the record that a request is about is live. If there is no such record, return True."""
+    """Return False if a request targets a record that was corrected or withdrawn, or is unknown."""
     target = act.fields.get("target")
     return target is None or bytes.fromhex(target) in held.live

@@ -47,7 +47,7 @@ class HourlyEntries:
 
     @property
     def signer(self) -> Signer:
-        """The node key of the agency's current card."""
+        """The node's key for the entries that it writes itself, as the agency's current card names it."""
         card = self.release.sequencer.state.authority.card
         assert card is not None, "the desk writes in an opened log"
         return self.keyring.signer("desk", card.card.desk_keys[0])
@@ -82,14 +82,14 @@ class HourlyEntries:
             self.release.journal.set_entry_made(now_ms)
 
     def _enter(self, now_ms: int) -> HourlyEntryResult:
-        """Write an entry with the acceptable rows, as many as an entry can hold."""
+        """Move the acceptable rows of the access journal into a new log entry, as many as fit."""
         journal, sequencer = self.release.journal, self.release.sequencer
         waiting = journal.waiting()
         hour = max(now_ms // HOUR_MS, sequencer.state.hour)
         rows = self._acceptable(waiting, hour // 24)[:RECORDS_MAX]
 
         def settle() -> None:
-            """Remove the rows from the journal, and store the time of the entry."""
+            """Mark the rows as logged, and store the time of the entry."""
             journal.settle([row.number for row, _ in rows])
             journal.set_entry_made(now_ms)
 
@@ -98,7 +98,7 @@ class HourlyEntries:
         return HourlyEntryResult(rows=len(rows), kept_back=len(waiting) - len(rows))
 
     def _acceptable(self, rows: list[JournalRow], day: int) -> list[tuple[JournalRow, Record]]:
-        """Return the rows that the rules accept now, with their records.
+        """Return the rows of the access journal that the rules accept now, each with its record.
 
         Of several records with the same identity only the first is returned, because they would contradict
         each other in an entry. An example is a family's wish that was taken back and repeated. The next
@@ -122,7 +122,7 @@ class HourlyEntries:
         return [(row, record) for row, record in opened if record.hash in good]
 
     def _identity(self, record: Record) -> tuple[bytes, bytes]:
-        """Return the identity of a record, which no two live records of a pupil have in common."""
+        """Return a key for the fact that a record states: pupil, kind and identifying fields."""
         return record.subject, record_identity(self.release.sequencer.record_schema, record) or record.hash
 
     def _signed(self, records: list[Record], day: int, random: Callable[[int], bytes]) -> Submission:

@@ -33,7 +33,7 @@ class Inventories:
     """Signs inventories, and remembers the inventories that were signed since the node started."""
 
     def __init__(self, release: Release, desk: Callable[[], Signer]) -> None:
-        """``desk`` returns the node key of the agency's current card."""
+        """Note the log's state at the start. ``desk`` returns the key that signs the inventories."""
         self._release = release
         self._desk = desk
         self._first = self._at = self._head()
@@ -43,7 +43,7 @@ class Inventories:
     def of(
         self, asked: SignedRequest, subject: bytes, day: int, is_shown: Callable[[Record], bool]
     ) -> dict[str, Any]:
-        """Return the child's records in the log, each with its proof, and their signed inventory.
+        """Return a child's logged records, each with its proof, and a signed list of their hashes.
 
         The inventory is an empty list if the node must not sign now. ``is_shown`` says whether the asker may
         see a record. Hidden records are returned as a hash only, because the inventory covers them too.
@@ -64,7 +64,7 @@ class Inventories:
         return tree.size, tree.root()
 
     def _signed(self, asked: SignedRequest, subject: bytes, hashes: list[bytes]) -> list[bytes]:
-        """Return the signed inventory of the record ``hashes``; an empty list if the node must not sign."""
+        """Sign the list of a child's record ``hashes``; return [] if the node must not sign now."""
         head = self._head()
         if head != self._at:
             self._at, self._said = head, {}
@@ -83,7 +83,7 @@ class Inventories:
         return [inventory.raw, inventory.signature] if is_said else []
 
     def proof_of(self, record: Record) -> bytes | None:
-        """Return what shows a record to an outsider; None if this log does not have the record."""
+        """Return the proof for outsiders that a record is in this log; None if the log lacks the record."""
         place = self._release.bodies.find(record.hash)
         receipt = None if place is None else self._release.sequencer.receipt(place.entry_id)
         if place is None or receipt is None:

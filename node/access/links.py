@@ -83,7 +83,7 @@ class Links:
     release: Release
 
     def add(self, asked: Envelope, subject: bytes, slip: str, day: int) -> list[Record] | None:
-        """Store the link that a request asks for, and return its records; None if the link is not allowed.
+        """Store a secret link that shows some records to anybody; return the records, or None if refused.
 
         On return the link is safe on disk. A client that got no answer can send the same link again.
         """
@@ -119,7 +119,7 @@ class Links:
         return records
 
     def of(self, subject: bytes, slip: str, day: int) -> list[dict[str, Any]]:
-        """Return the valid links of a slip, or of the school for a pupil (``slip`` is then "")."""
+        """List the valid links that a family made with a slip, or that the school made (``slip`` is "")."""
         rows = self.release.database.rows(
             "SELECT key, until, openings, data_key, sealed FROM link WHERE owner = ? AND until >= ? "
             "ORDER BY until, key",
@@ -138,7 +138,7 @@ class Links:
         ]
 
     def end(self, key: bytes, subject: bytes, slip: str) -> bool:
-        """End a link of this slip, or a link of the school; return False if there is no such link."""
+        """Revoke a link that this family's slip or the school made; return False if there is no such link."""
         owners = self._owner(subject, slip), self._owner(subject, "")
         with self.release.database.transaction():
             ended = "UPDATE link SET until = -1 WHERE key = ? AND owner IN (?, ?)", (key, *owners)
@@ -159,7 +159,7 @@ class Links:
         return self.release.database.row("SELECT 1 FROM link WHERE key = ?", (key,)) is not None
 
     def answer(self, key: bytes, day: int) -> dict[str, Any]:
-        """Return the records that a link shows, and count the opening."""
+        """Return the records that a link shows, or that the link has ended; count the visit."""
         database = self.release.database
         query = "SELECT until, data_key, sealed FROM link WHERE key = ? AND until >= ?"
         row = database.row(query, (key, day))
@@ -197,7 +197,7 @@ class Links:
         return [record for record in records if record.hash not in stolen]
 
     def _holds(self, link: Link, held: PortfolioRecords) -> bool:
-        """Return whether the slip that made a link is in force, or the clerk's key was not stolen."""
+        """Return whether a link's maker still has the right: a valid slip, or a clerk's key not stolen."""
         if not link.slip:
             authority = self.release.sequencer.state.authority
             return not gives_no_right(authority, link.maker, link.place, lambda _: False)
@@ -205,7 +205,7 @@ class Links:
         return is_in_force and held.slip_of(link.maker) is not None
 
     def _open(self, data_key: int, sealed: bytes) -> Link | None:
-        """Return the content of a row; None if its data key is missing in an older ``keys.db``."""
+        """Decrypt a stored link; return None if its data key is missing in an older ``keys.db``."""
         parts = self.release.journal.open(data_key, sealed)
         if parts is None:
             return None
@@ -213,5 +213,5 @@ class Links:
         return Link(subject=parts[0], slip=slip, maker=maker, place=Place(era, index), terms=terms)
 
     def _owner(self, subject: bytes, slip: str) -> bytes:
-        """Return the blind tag for the links of a slip, or of the school for a pupil."""
+        """Return the keyed hash under which the links of a slip, or of a school for a pupil, are stored."""
         return self.release.data_keys.identity_tag(subject, codec.encode(["links", slip]))

@@ -53,7 +53,7 @@ class PaperRequests:
         return self._enter(asked, None, author, hour)
 
     def _enter(self, first: Envelope, second: Envelope | None, author: Author, hour: int) -> dict[str, Any]:
-        """Write the record that a request creates. If a colleague must still confirm, store only the request.
+        """Write the record that staff request for a family, or queue the request for a second signature.
 
         On return the data is safe on disk. ``second`` is the colleague's request.
         """
@@ -118,7 +118,7 @@ class PaperRequests:
         return self._enter(first, asked, author, hour)
 
     def _waiting(self, asked: SignedRequest, author: Author, number: str, hour: int) -> dict[str, Any]:
-        """Return the waiting request, or the withdrawal of a misfiled record, with this number.
+        """Look up by number a request, or a wrong pupil's withdrawn record, that awaits confirmation.
 
         If a colleague made the request, the family learns who saw it.
         """
@@ -145,7 +145,7 @@ class PaperRequests:
         )
 
     def _misfiled(self, number: str, author: Author) -> tuple[Record, Record]:
-        """Return the withdrawal with this number at the author's school, and the withdrawn record."""
+        """Find by number the withdrawal of a record about the wrong pupil; return it and the record."""
         withdrawal = self.release.admission().found_by(MISFILED_ALIAS + number)
         if withdrawal is None:
             raise _refused(_NOTHING_WAITS)
@@ -172,7 +172,7 @@ class PaperRequests:
         return {"record": withdrawal.hash}
 
     def _family(self, asked: SignedRequest, author: Author, subject: bytes, hour: int) -> dict[str, Any]:
-        """Return the family's requests that are in force, and its slips. The family learns who asked.
+        """Return a family's valid requests and access slips to a clerk, and record who asked.
 
         The recipients of shares are left out if a parent gave the consent with a slip.
         """
@@ -199,7 +199,7 @@ class PaperRequests:
         }
 
     def _certify(self, asked: SignedRequest, author: Author, subject: bytes, hour: int) -> dict[str, Any]:
-        """Make the link of a certificate. The family learns who asked, and can end the link."""
+        """Store the link by which anybody can check a printed certificate, and record who asked."""
         self._portfolio(subject, author, is_clerk=True)
         records = Links(release=self.release).add(asked, subject, "", hour // _HOURS_A_DAY)
         if records is None:
@@ -236,4 +236,5 @@ _NOTHING_WAITS = Sentence("nothing with this number waits: it was confirmed, or 
 
 
 def _refused(text: str) -> Refused:
+    """Return the error that refuses a request with this reason."""
     return Refused((violation("record.request", text),))

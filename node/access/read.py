@@ -96,7 +96,9 @@ class Release:
     def note_confirmed(
         self, asked: SignedRequest | RefusedEntry, author: Author, records: Iterable[Record], hour: int
     ) -> None:
-        """Tell the families that an asker has learned of these records. On return this is safe on disk.
+        """Record in the access journal that an asker learned that these records exist, for the families.
+
+        On return the rows are safe on disk.
 
         The journal gets a row for each child, with the kinds of the records. If the same happens again within
         the hour, the repetition is counted in that row.
@@ -114,7 +116,7 @@ class Release:
         self._write([(row, self._repeated(asked, row, hour)) for row in rows if row])
 
     def admission(self) -> Admission:
-        """Return a new `Admission` for a single request."""
+        """Return a new `Admission`, which checks records and looks up portfolios, for a single request."""
         sequencer = self.sequencer
         waiting, stolen_among = self.journal.pending, sequencer.stolen_among
         return Admission(self.bodies, self.data_keys, sequencer.moved, waiting, stolen_among)
@@ -134,12 +136,12 @@ class Release:
         return self.bodies.opens_all(self.data_keys.subject_tag(subject))
 
     def note_act(self, record: Record) -> None:
-        """Write a family's wish into the journal. On return it is safe on disk."""
+        """Write a record that a family asked for into the journal. On return it is safe on disk."""
         with self.database.transaction():
             self.journal.add_act(record)
 
     def found_by(self, alias: str) -> Record | None:
-        """Return the first record with this alias (`aliases_of`), in the log or in the journal, or None."""
+        """Find a record in the log or the journal by a lookup name, such as a family's key; else None."""
         waiting = (record for record in self.journal.pending() if alias in aliases_of(record))
         return self.admission().found_by(alias) or next(waiting, None)
 
@@ -197,7 +199,7 @@ class Release:
         ]
 
     def held(self, record_hash: bytes) -> Record | None:
-        """Return the record with this hash, or None if its body is not stored."""
+        """Decrypt and return the record with this hash, or None if its content is not stored."""
         body = self.bodies.get(record_hash)
         return None if body is None else parse_record(body.owner, body.shown)
 
@@ -215,6 +217,7 @@ class Release:
         return True
 
     def _write(self, rows: Sequence[tuple[Record, bytes | None]]) -> None:
+        """Store access records in the journal in a single transaction, each with its tag for repetitions."""
         with self.database.transaction():
             for access, repeated in rows:
                 self.journal.add(access, repeated)
@@ -225,7 +228,7 @@ class Release:
             self.journal.count_unknown(hour)
 
     def _repeated(self, asked: SignedRequest | RefusedEntry, access: Record, hour: int) -> bytes:
-        """Return a blind tag that an access record has in common with its repetitions."""
+        """Return a keyed hash that is equal for equal accesses in an hour, so that they share a row."""
         fields = [access.fields[name] for name in ("kinds", "outcome", "basis_ref")]
         identity = codec.encode([ACCESS, asked.key, *fields, hour])
         return self.data_keys.identity_tag(access.subject, identity)
@@ -240,7 +243,7 @@ class Release:
         outcome: str,
         **more: str,
     ) -> Record | None:
-        """Return the access record for a child's records.
+        """Build the record that tells a family who read which kinds of records, when and why.
 
         Return None if the record schema lacks a kind. ``more`` has additional fields. If ``basis_ref`` is not
         among them, it is the legal act of the first record.
@@ -271,7 +274,7 @@ class Release:
 
 
 def _may_hear(record_schema: RecordSchema, record: Record, scopes: Iterable[Scope]) -> bool:
-    """Return whether a grant allows to read a record of its own school or office, for any purpose."""
+    """Return whether any of these rights allows reading a record of the reader's own school or office."""
     kind = record_schema.kinds.get(record.kind)
     return kind is not None and any(
         is_own(scope, record) and may_read(scope, kind, record, purpose)

@@ -73,7 +73,7 @@ class Retention:
 
 
 def _by_months(record_schema: RecordSchema) -> dict[int, list[str]]:
-    """Return the kinds for each number of months.
+    """Group the kinds of records by the number of months for which they are kept.
 
     If a kind joins a group, the name of the group changes, and all records are checked again.
     """
@@ -85,7 +85,7 @@ def _by_months(record_schema: RecordSchema) -> dict[int, list[str]]:
 
 
 def _variants(kind: Kind) -> Iterator[Kind]:
-    """Yield the kind, and its variant if there is one."""
+    """Yield a kind of record, and its variant with other rules if it has one."""
     yield kind
     if kind.variant is not None:
         yield kind.variant.kind

@@ -44,7 +44,7 @@ class Shares:
     """Returns the log of an agency as this node knows it; None for an unknown log."""
 
     def scopes_of(self, query: Query, key: bytes, day: int) -> list[Scope]:
-        """Return the scopes in the query that the asker's own agency has granted to ``key``.
+        """Return the rights (role, school, kinds) in a query that the asker's agency has granted to ``key``.
 
         Raises `Refused` for a key without a valid grant on ``day``.
         """
@@ -120,7 +120,7 @@ def shares_of(portfolio: Portfolio, day: int) -> Iterator[Mapping[str, Any]]:
 def _shown(
     portfolio: Portfolio, consent: Record, readers: Sequence[Reader], day: int
 ) -> tuple[Reader, list[Record]]:
-    """Return the first of ``readers`` for whom the consent has records, with these records.
+    """Return the first of ``readers`` to whom the consent shows any records, with these records.
 
     If there are no records for any of them, return the first reader and an empty list.
     """
@@ -135,7 +135,7 @@ def _shown(
 
 
 def _askers(portfolio: Portfolio, consent: Record, outcome: str) -> dict[str, list[str]]:
-    """Return the keys that had the given outcome under a consent, each with role and school."""
+    """Return key, role and school of the staff whose access under a consent had this outcome."""
     looks = [record.fields for record in portfolio.live.values() if record.kind == ACCESS]
     return {
         look["requester"]: [look["role"], look.get("unit", "")]

@@ -70,7 +70,7 @@ class Awards:
         return f"did:web:{quote(urlsplit(self.url).netloc, safe='')}"
 
     def sign(self, record: Record, language: str, hour: int) -> dict[str, Any] | None:
-        """Return the file of an award; None if the log lacks the record, or if not everybody may see it."""
+        """Sign a record as an Open Badges credential; None if it is not logged or may not be shown to all."""
         sequencer, proof = self.release.sequencer, self.inventories.proof_of(record)
         is_shown = record.hash in shown_to_anybody(self.release.portfolio(record.subject))
         if proof is None or not is_shown or sequencer.signed_by_thief([record]):
@@ -121,7 +121,7 @@ class Awards:
         return credential.issuer_document(self.issuer, [key for key in keys if key not in self.stolen_keys])
 
     def status_list(self, number: int, hour: int) -> Document:
-        """Return the status list with this number, signed at the beginning of ``hour`` (since 1970)."""
+        """Build and sign the revocation list with this number, dated at ``hour`` (since 1970)."""
         query = "SELECT place FROM award WHERE place >= ? AND place < ? AND record IS NOT NULL"
         rows = self.release.database.rows(query, (number * LIST_SIZE, (number + 1) * LIST_SIZE))
         now = datetime.fromtimestamp(hour * 3600, UTC)
@@ -131,7 +131,7 @@ class Awards:
         return credential.signed(document, self.issuer, self.signer(), valid[0])
 
     def end_due(self, hour: int) -> None:
-        """Revoke the awards whose records are not live any more.
+        """Revoke the signed awards whose records were corrected, withdrawn or erased.
 
         Each call checks a twenty-fourth of the awards, so that all awards are checked within a day.
         """
@@ -143,7 +143,7 @@ class Awards:
                 database.write_many("UPDATE award SET record = NULL WHERE record = ?", ended)
 
     def _is_in_force(self, name: bytes) -> bool:
-        """Return whether a record is live.
+        """Return whether a record is neither corrected, withdrawn, erased, nor signed with a stolen key.
 
         A record also counts as live if its key is missing in an older ``keys.db``.
         """
@@ -154,7 +154,7 @@ class Awards:
         return is_live and not self.release.sequencer.signed_by_thief([record])
 
     def _place(self, record: bytes) -> int:
-        """Return the place of a record's award, which never changes.
+        """Return the index of a record's award in the revocation lists; draw and store it on first use.
 
         When half of a list is used, a new list begins.
         """
@@ -177,13 +177,13 @@ class Awards:
 
 @cache
 def _titles() -> dict[str, dict[str, str | list[str]]]:
-    """Return the titles of kinds, fields and values, by sort and word."""
+    """Load the translated titles of kinds, fields and values from ``words.json``."""
     titles: dict[str, dict[str, str | list[str]]] = json.loads(text_of("words.json"))["titles"]
     return titles
 
 
 def _texts(record: Record, language: str) -> tuple[str, str]:
-    """Return a short text and a long text about a record. The long text also names the fields."""
+    """Return the name and the description of the award for a record, in a language."""
 
     def title(sort: str, word: object) -> str:
         """Return a word in the language of the award."""

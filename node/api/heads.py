@@ -38,7 +38,7 @@ class Outlook:
         raise NotImplementedError
 
     def copy_of(self, origin: Origin) -> Mirror | None:
-        """Return the copy of a log that pulls extend; None if there is none."""
+        """Return the local copy of a log that fetched leaves are added to; None if there is none."""
         raise NotImplementedError
 
     def lacks(self, origin: Origin) -> bool:
@@ -52,7 +52,7 @@ class Outlook:
         return self.copies.of(origin) is None and self.copies.is_within_reach(origin)
 
     def show_head_list(self) -> bool:
-        """Update the published heads; return whether they have changed."""
+        """Update the published list of each log's size and root; return whether it has changed."""
         newest = self.rosters[-1]
         changes = (self._database.changes, self.tree.changes, newest.version)
         if changes == self._seen_changes:
@@ -63,7 +63,7 @@ class Outlook:
         )
 
     def _rows(self) -> Iterator[HeadRow]:
-        """Yield the head of each log. Each database is asked only once for all logs."""
+        """Yield size, root, certified size and fork state of each stored log, with few queries."""
         certified, cosigned, marks = self.store.certified_sizes(), self.witness.sizes(), self.forks.marks()
         for origin in self.logs():
             name, shown = str(origin), self.tree.published(origin)
@@ -79,7 +79,7 @@ class Outlook:
             )
 
     def news(self, rows: Sequence[HeadRow]) -> list[HeadRow]:
-        """Return the heads of another node that are ahead of this node, or belong to a different history."""
+        """Return the rows (size and root of a log) of another node that show something this node lacks."""
         return [row for row in rows if row.size and self._is_news(Origin(self.config.ledger, *row.log), row)]
 
     def is_ahead(self, row: HeadRow) -> bool:

@@ -104,12 +104,12 @@ class RequestRouter:
 
     @property
     def families(self) -> Families:
-        """Answers the requests of families."""
+        """The part that answers the requests of families."""
         return Families(release=self.release, inventories=self.inventories)
 
     @property
     def links(self) -> Links:
-        """Answers people who have a link to some records."""
+        """The part that answers people who have a link to some records."""
         return Links(release=self.release)
 
     def answer(self, body: bytes, now_ms: int) -> Response:
@@ -136,7 +136,7 @@ class RequestRouter:
         return format_problem(UNREADABLE) if value is None else self._sealed(asked, value)
 
     def note_refusal(self, body: bytes, outcome: Outcome, hour: int) -> Outcome:
-        """Return the outcome of a posted entry, after telling the families what the refusal shows the author.
+        """Record an access if an entry's refusal reveals existing records to its author; return the outcome.
 
         A refusal may show that a mark is recorded already. If the families were not told, an author could
         post all possible marks in turn, and learn the recorded mark without a trace.
@@ -217,7 +217,7 @@ class RequestRouter:
         return inserted == 1
 
     def _act(self, asked: SignedRequest, author: Author, hour: int) -> dict[str, Any] | None:
-        """Return the answer to a request of staff, or None."""
+        """Carry out a staff request, such as a check or a read; return the answer, or None if refused."""
         match asked.action:
             case Check():
                 return {"verdicts": self._check(asked, asked.action.records, author, hour)}
@@ -255,7 +255,7 @@ class RequestRouter:
         return None
 
     def _keys(self, author: Author, day: int) -> list[list[Any]]:
-        """Return a row for each valid grant for a school or office of the author; see `StaffKey`."""
+        """List the staff keys with a valid right at the author's schools or offices; see `StaffKey`."""
         state, bodies = self.release.sequencer.state, self.release.bodies
         units = {scope.unit for scope in opened_scopes(bodies, author)}
         rows = []
@@ -278,6 +278,7 @@ class RequestRouter:
 
         @cache
         def is_of_school(key: bytes) -> bool:
+            """Return whether a key is the author's, or ever had a right at a school of the author."""
             openings = filter(None, (bodies.scope(placed.grant.scope) for placed in grants.get(key, ())))
             return key == author.key or any(parse_scope(opening).unit in units for opening in openings)
 
@@ -287,7 +288,9 @@ class RequestRouter:
     def _check(
         self, asked: SignedRequest, records: Sequence[Record], author: Author, hour: int
     ) -> list[list[Any]]:
-        """Return ``[number, word, rule, text, existing, since]`` for each record that is not new.
+        """Judge unsigned records in a dry run; return a row for each that is known, conflicting or refused.
+
+        A row is ``[number, word, rule, text, existing, since]``.
 
         This is the verdict that the node would give if the records were posted now. If the asker learns of
         facts that somebody else has recorded, the families are told first.
@@ -333,7 +336,7 @@ class RequestRouter:
         return {record_hash: leaves[place.entry_id] for record_hash, place in places.items()}
 
     def _sealed(self, asked: SignedRequest, value: dict[str, Any]) -> Response:
-        """Return the response with the sealed answer.
+        """Encrypt the answer to the asker's key, and return it as an HTTP response.
 
         Answers to families and other agencies are filled with zeros, so that the length does not tell the
         content.
@@ -347,7 +350,7 @@ class RequestRouter:
 
 
 def _verdict(breaches: Sequence[Violation]) -> list[Any]:
-    """Return ``[word, rule, text, existing]`` for a record with violations."""
+    """Sum up a record's violations as ``[refused/recorded/conflict, rule, text, existing record]``."""
     refusals = [breach for breach in breaches if breach.is_equal is None]
     first = refusals[0] if refusals else breaches[0]
     word: Word = "refused" if refusals else "recorded" if first.is_equal else "conflict"
@@ -355,7 +358,7 @@ def _verdict(breaches: Sequence[Violation]) -> list[Any]:
 
 
 def _reason(ended: Record | None) -> str:
-    """Return why a fact is not live any more.
+    """Return why an earlier record ended: the reason code of its withdrawal, or "corrected".
 
     ``ended`` is None if the fact was recorded for the wrong pupil.
     """
@@ -365,7 +368,7 @@ def _reason(ended: Record | None) -> str:
 
 
 def _stale(now_ms: int) -> ProblemDocument:
-    """Return the answer to a request whose time is not now."""
+    """Return the refusal of a request whose time stamp is too far from this node's clock."""
     text = Sentence(
         "the time in this request is not now by this node's clock: set this computer's clock right"
     )

@@ -67,13 +67,17 @@ STATUS_PAGE_HEADERS = {**security_headers("/family"), "Content-Security-Policy":
 
 
 def status_page(node: Node, log_line: Callable[[Node, Origin], dict[str, Any]]) -> bytes:
-    """Return the page. ``log_line`` returns the status of a log, as in `routes.status_of`."""
+    """Return the node's public HTML status page, from the cache if no log has changed.
+
+    ``log_line`` returns the status of a log, as in `routes.status_of`.
+    """
     if node.page[0] != node.head_list.digest:
         node.page = node.head_list.digest, _format(node, [log_line(node, origin) for origin in node.logs()])
     return node.page[1]
 
 
 def _format(node: Node, logs: list[dict[str, Any]]) -> bytes:
+    """Render the HTML status page from the status of each log."""
     export = f"pledger export --from {shlex.quote(node.config.url)} -o dossier.zip"
     origins = [parse_origin(log["origin"]) for log in logs]
     page = _template().render(
@@ -87,6 +91,7 @@ def _format(node: Node, logs: list[dict[str, Any]]) -> bytes:
 
 @cache
 def _template() -> Template:
+    """Load the template of the status page."""
     texts = {"status.html": text_of("status.html"), "status.css": _STYLE}
     templates = Environment(loader=DictLoader(texts), autoescape=True, undefined=StrictUndefined)
     return templates.get_template("status.html")
@@ -162,7 +167,7 @@ def _log_line(node: Node, origin: Origin) -> dict[str, Any]:
 
 
 def _fork(node: Node, origin: Origin) -> dict[str, Any] | None:
-    """Return the status of an era's forks, or None if there are none."""
+    """Summarise a log's forks: whether proven, evidence, branches, first contested index; None if none."""
     if not node.forks.count(origin):
         return None
     evidence = node.forks.evidence
@@ -210,7 +215,7 @@ def _unheard(node: Node) -> dict[str, str | None]:
 
 
 def _lagging(node: Node, size: int, certified: int) -> dict[str, Any] | None:
-    """Return the witnesses that keep the published ``size`` from being certified, or None.
+    """Describe the agencies whose missing cosignatures keep the own log from a quorum, or return None.
 
     A few silent witnesses do not matter, as long as the rest is a quorum.
     """
@@ -366,16 +371,19 @@ def error_response(error: LedgerError) -> Response:
 
 
 def _waiting(reason: str) -> Response:
+    """Return the answer of a node that cannot write to its log now, with the reason."""
     return error_response(StoreError("this node does not sequence now: {reason}", reason))
 
 
 def _outcome(outcome: Outcome) -> Response:
+    """Return the HTTP answer to a submission: its receipt, or the error that refused it."""
     if isinstance(outcome, bytes):
         return Response(status=200, body=outcome, content_type=TEXT)
     return error_response(outcome)
 
 
 def _receipt(node: Node, entry_id: bytes) -> Response:
+    """Answer a request for an entry's receipt; 404 if the log lacks the entry."""
     receipt = node.sequencer.receipt(entry_id)
     if receipt is None:
         text = Sentence("no entry {entry_id} in {origin}", entry_id.hex(), node.sequencer.origin)
@@ -390,7 +398,7 @@ def _bodies(*, is_missing: bool) -> dict[str, str]:
 
 
 def _contested(node: Node, entry_id: bytes) -> dict[str, str]:
-    """Return the header `CONTESTED` if not all branches of a forked log have an entry in its place."""
+    """Return the header `CONTESTED` if an entry lies after the point at which the log has forked."""
     place = node.sequencer.find(entry_id)
     if place is None:
         return {}
@@ -400,7 +408,7 @@ def _contested(node: Node, entry_id: bytes) -> dict[str, str]:
 
 
 def _branches(node: Node, origin: Origin) -> Response:
-    """Return the names of an era's branches without the main branch. No other path lists them."""
+    """Answer with the names of a forked log's branches, without the main branch."""
     names = node.store.branches(str(origin))[1:]
     return Response(status=200, body=format_names(map(bytes.fromhex, names)), content_type=MSGPACK)
 

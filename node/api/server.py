@@ -107,7 +107,7 @@ class Bodies:
         return bytes(body)
 
     def release(self, sender: BodySender, size: int) -> None:
-        """Subtract ``size`` bytes of a sender, because their request was answered."""
+        """Stop counting ``size`` bytes of a sender against the memory limits, after the request has ended."""
         self._held[sender] -= size
         if not self._held[sender]:
             del self._held[sender]
@@ -169,16 +169,16 @@ class Connections:
         self._open: dict[asyncio.Protocol, Connection] = {}
 
     def gate(self, serve: Callable[[], asyncio.Protocol]) -> asyncio.Protocol:
-        """Return the protocol for a new connection. ``serve`` returns the protocol that speaks HTTP."""
+        """Wrap the HTTP protocol that ``serve`` returns in a `Connection` that enforces the limits."""
         return Connection(serve(), self)
 
     def begin(self, protocol: asyncio.BaseProtocol) -> None:
-        """Note that a request has come. The limits for requests replace the limits for silent connections."""
+        """Mark a connection as busy with a request, so that it is not closed for being idle."""
         if connection := self._open.get(cast(asyncio.Protocol, protocol)):
             connection.is_at_work, connection.deadline = True, math.inf
 
     def end(self, protocol: asyncio.BaseProtocol) -> None:
-        """Note that the answer is ready. The client has `REST_TIMEOUT_S` seconds to read it."""
+        """Mark a connection as idle again. The client has `REST_TIMEOUT_S` seconds to read the answer."""
         if connection := self._open.get(cast(asyncio.Protocol, protocol)):
             connection.rest(REST_TIMEOUT_S)
 

@@ -39,7 +39,7 @@ class StaticTree:
         *,
         first: str,
     ) -> None:
-        """``rosters`` maps each version to the exact bytes of the roster and its signatures.
+        """Serve the logs in ``store``. ``rosters`` maps each version to its bytes and its signatures.
 
         ``first`` is the name of this node's witness, whose cosignature is shown first.
         """
@@ -86,7 +86,7 @@ class StaticTree:
             return None
 
     def _read_log(self, path: LogPath) -> bytes | None:
-        """Return a file of a log."""
+        """Return a log's checkpoint, tile, key or evidence file; None if it is not published."""
         origin = Origin(self._ledger, path.agency, path.era)
         if isinstance(path.file, str) and path.file.partition("/")[0] in ("evidence", "unproven"):
             return self._piece(origin, path.file)
@@ -103,7 +103,7 @@ class StaticTree:
         return self._kept(origin, path.file, checkpoint.size, path.branch)
 
     def _piece(self, origin: Origin, file: str) -> bytes | None:
-        """Return evidence, or an unproven note: a checkpoint whose leaves this node does not know."""
+        """Return a numbered file with evidence of a fork, or with a checkpoint whose leaves are unknown."""
         kind, _, number = file.partition("/")
         pieces_of = self._evidence.pieces if kind == "evidence" else self._evidence.unproven
         pieces = pieces_of(str(origin))

@@ -102,21 +102,21 @@ class Forks:
         The owner must stop writing at once."""
 
     def count(self, origin: Origin) -> int:
-        """Return the number of stored pieces of evidence, unproven notes and further branches of an era."""
+        """Return how many pieces of fork evidence, unexplained checkpoints and side branches a log has."""
         name = str(origin)
         branches = max(0, len(self._store.branches(name)) - 1)
         return len(self.evidence.pieces(name)) + len(self.evidence.unproven(name)) + branches
 
     def marks(self) -> dict[str, int]:
-        """Return the `mark` of each log that has one. Without forks this takes only two queries."""
+        """Return, for each log with known forks, a number that changes whenever more is known of them."""
         branched = {origin for origin, _ in self._store.further_branches()}
         return {name: self.mark(parse_origin(name)) for name in branched | self.evidence.origins()}
 
     def mark(self, origin: Origin) -> int:
-        """Return a number that changes whenever an era's evidence, unproven notes or branches change.
+        """Return a number that changes whenever more is known about a log's forks.
 
-        Return 0 if there are none. Their number is not enough as a mark: a new branch may explain an unproven
-        note, and then the number stays the same.
+        Return 0 if nothing is known. A count would not do: a new branch may explain an unproven note, and
+        then the count stays the same.
         """
         name = str(origin)
         if not self.count(origin):
@@ -126,11 +126,11 @@ class Forks:
         return int.from_bytes(hashlib.sha256(codec.encode(facts)).digest()[:MARK_BYTES], "big")
 
     def is_forked(self, origin: Origin) -> bool:
-        """Return whether there is evidence against the log key of an era."""
+        """Return whether stored evidence proves that a log's key has signed two histories."""
         return self.evidence.is_any(str(origin))
 
     def reason_to_stop(self, origin: Origin) -> str | None:
-        """Return the reason why the owner of an era must not write any more, or None."""
+        """Return why a log's owner must stop writing (a fork, or a checkpoint it never made), or None."""
         if self.is_forked(origin):
             return Sentence("{origin} has forked: there is evidence, and it waits for a new era", origin)
         if notes := self.evidence.unproven(str(origin)):
@@ -151,12 +151,12 @@ class Forks:
                 self._note_heads(parse_origin(name))
 
     def _note_heads(self, origin: Origin) -> None:
-        """Keep in memory where the branches of an era end."""
+        """Cache the size and root at which each side branch of a forked log ends."""
         heads = (branch.head for branch in self._logs.of_era(origin) if branch.name != MAIN)
         self._heads[origin] = frozenset((head.size, head.root) for head in heads)
 
     def meet(self, raw: bytes) -> Met:
-        """Compare a checkpoint with the stored branches; keep evidence if the two contradict each other."""
+        """Return whether a checkpoint fits a stored branch; store evidence if it contradicts a branch."""
         note = parse_note(raw)
         checkpoint = parse_checkpoint(note.text)
         origin = parse_origin(checkpoint.origin)
@@ -172,10 +172,7 @@ class Forks:
         return "other"
 
     def hear(self, raw: bytes) -> bool:
-        """Look at a checkpoint without leaves; return whether it contradicts the main branch.
-
-        A contradicting checkpoint is stored as unproven.
-        """
+        """Return whether a checkpoint without leaves contradicts the stored log; if so, store it."""
         if self.meet(raw) != "other":
             return False
         checkpoint = parse_checkpoint(parse_note(raw).text)
@@ -185,7 +182,7 @@ class Forks:
         return True
 
     def contested_from(self, origin: Origin) -> int | None:
-        """Return the first index of an era at which the branches differ, or None if there is no fork."""
+        """Return the first index at which the branches of a forked log differ, or None without a fork."""
         branches = self._logs.of_era(origin) if self.is_forked(origin) else []
         if not branches:
             return None
@@ -198,7 +195,7 @@ class Forks:
         return min(indexes, default=None)
 
     def leave_unproven(self, raw: bytes) -> bool:
-        """Store a signed note whose leaves nobody shows; return whether the note is new.
+        """Store a signed checkpoint whose leaves nobody has shown; return whether it is new.
 
         The note is not stored if a stored branch contains the note, or ends at the same size. In the second
         case both notes together are evidence.
@@ -233,7 +230,7 @@ class Forks:
         return is_new
 
     def part(self, raw: bytes, theirs: HashReader) -> Parting | None:
-        """Return where the history of a signed note leaves or continues a stored branch.
+        """Find where a checkpoint's history leaves or extends the nearest stored branch; store any evidence.
 
         Return None if a stored branch contains the whole history, or if no branch or key is known. ``theirs``
         reads the hash tree of the note, and may raise for a missing tile: fetch the tile and call again.
@@ -260,7 +257,7 @@ class Forks:
         return Parting(parent=nearest.name, start=start, evidence=piece)
 
     def part_by_opening(self, raw: bytes, opening: bytes) -> Parting:
-        """Return where a history parts that begins with another opening than the stored branches.
+        """Store evidence that a log has two different first leaves; return a fork point at index 0.
 
         Raise `Unproven` if the agency's root key did not sign the opening, or if the opening's log key did
         not sign the note ``raw``.
@@ -283,7 +280,7 @@ class Forks:
         raise Unproven("{origin}: not signed by the log key of its opening", origin)
 
     def start_of(self, origin: Origin, parting: Parting, opening: bytes | None) -> tuple[ChainState, int]:
-        """Return the state at which a branch parts, and the length of the stored part of the bundle there.
+        """Return the log's state at a fork point, and how many bytes of the bundle of leaves lie before it.
 
         ``opening`` is the branch's first leaf if the branch parts before the first leaf. Raise `Undecided` if
         the state that the opening keeps is not stored.
@@ -312,6 +309,7 @@ class Forks:
         mirror = self._copies.part(origin, parting.parent, parting.start, pulled.leaves[0])
 
         def settle() -> None:
+            """Create the branch and store its evidence, in the transaction that stores its leaves."""
             self._store.open_branch(str(origin), name, parent=parting.parent, start=parting.start)
             if parting.evidence is not None:
                 self.evidence.put(parse_evidence(parting.evidence))
@@ -321,11 +319,11 @@ class Forks:
         return mirror
 
     def has_room(self, origin: Origin) -> bool:
-        """Return whether the branches of an era may still grow."""
+        """Return whether the limits allow storing more leaves on the side branches of a forked log."""
         return self._has_room(origin, 0)
 
     def settle(self, origin: Origin) -> None:
-        """Delete unproven notes that a stored branch contains now. Call this after new leaves were stored."""
+        """Update a log's fork state after new leaves; delete suspect checkpoints that the leaves explain."""
         self._note_heads(origin)
         self.on_change(origin)
         with self._database.transaction():
@@ -335,12 +333,12 @@ class Forks:
                     self.evidence.explain(str(origin), checkpoint.size, checkpoint.root)
 
     def _has_room(self, origin: Origin, new: int) -> bool:
-        """Return whether the limits allow ``new`` more branches of an era."""
+        """Return whether the limits allow storing ``new`` more branches of a forked log."""
         count = len(self._store.branches(str(origin))) - 1 + new
         return count <= BRANCHES_MAX and self._store.branch_bytes(str(origin)) < BRANCH_BYTES_MAX
 
     def _keep(self, pieces: Iterable[bytes]) -> None:
-        """Store pieces of evidence, and report the change."""
+        """Store pieces of evidence of a fork, and call ``on_change`` for their logs."""
         forks = [parse_evidence(piece) for piece in pieces]
         with self._database.transaction():
             for fork in forks:
@@ -349,7 +347,7 @@ class Forks:
             self.on_change(fork.origin)
 
     def _signing_key(self, raw: bytes, origin: Origin) -> bytes | None:
-        """Return the log key of the era that signed a note, or None if none did."""
+        """Return which of a log's known public keys signed a checkpoint, or None if none did."""
         for key in sorted(self._log_keys(origin)):
             try:
                 open_checkpoint(raw, verifier_of(str(origin), key))
@@ -359,7 +357,7 @@ class Forks:
         return None
 
     def suspects(self, origin: Origin) -> Suspects:
-        """Return the known keys of an era that evidence can convict."""
+        """Return the log keys and root keys against which evidence of a log's fork is checked."""
         rosters = self._rosters()
         return Suspects(
             ledger_id=rosters[0].hash,
@@ -368,7 +366,7 @@ class Forks:
         )
 
     def _log_keys(self, origin: Origin) -> set[bytes]:
-        """Return the log keys of an era, from the openings of all stored branches."""
+        """Return the log keys that the first leaf of each stored branch names."""
         name = str(origin)
         names = [branch for branch in self._store.branches(name) if self._store.size(name, branch)]
         openings = {
@@ -382,7 +380,7 @@ class Forks:
 
 
 def _card_of(opening: Leaf) -> Card:
-    """Return the card in an opening."""
+    """Return the agency's card (its public keys) from the first leaf of a log."""
     for body in opening.entry.bodies:
         record = parse_governance(body)
         if isinstance(record, Card):

@@ -54,12 +54,12 @@ class EvidenceStore:
         return [fork.evidence for fork in kept_evidence(_parsed(bytes(row[0])) for row in rows)]
 
     def holds(self, origin: str, piece: bytes) -> bool:
-        """Return whether exactly this piece is stored. Stored pieces were checked before."""
+        """Return whether exactly this piece of fork evidence is stored, and so was checked before."""
         row = self._database.row("SELECT 1 FROM evidence WHERE origin = ? AND piece = ?", (origin, piece))
         return row is not None
 
     def origins(self) -> set[str]:
-        """Return the names of the logs that have evidence or unproven notes."""
+        """Return the names of the logs with fork evidence, or with checkpoints whose leaves are unknown."""
         rows = self._database.rows("SELECT origin FROM evidence UNION SELECT origin FROM unproven")
         return {str(row[0]) for row in rows}
 
@@ -82,14 +82,14 @@ class EvidenceStore:
         return fork.evidence in kept
 
     def unproven(self, origin: str) -> list[bytes]:
-        """Return the stored notes whose leaves nobody has shown, ordered by size and root."""
+        """Return the stored checkpoints of a log whose leaves nobody has shown, by size and root."""
         rows = self._database.rows(
             "SELECT note FROM unproven WHERE origin = ? ORDER BY size, root", (origin,)
         )
         return [bytes(row[0]) for row in rows]
 
     def put_unproven(self, checkpoint: Checkpoint, note: bytes) -> bool:
-        """Store a note that the log's key has signed; return whether the note is new and there was room.
+        """Store a signed checkpoint whose leaves are unknown; return whether it is new and there was room.
 
         An era has at most `PIECES_MAX` unproven notes.
         """
@@ -103,7 +103,7 @@ class EvidenceStore:
         return written > 0
 
     def explain(self, origin: str, size: int, root: bytes) -> None:
-        """Delete an unproven note whose leaves are stored now."""
+        """Delete a suspect checkpoint, because its leaves are stored now."""
         self._database.write(
             "DELETE FROM unproven WHERE origin = ? AND size = ? AND root = ?", (origin, size, root)
         )

@@ -48,7 +48,7 @@ class ForkPulls:
     """Fetches forks for a node."""
 
     def __init__(self, node: Node, on_store: OnStore) -> None:
-        """``on_store`` runs a function on the store's thread."""
+        """Fetch for ``node``. ``on_store`` runs a function on the thread of the databases."""
         self._node = node
         self._on_store = on_store
 
@@ -81,7 +81,7 @@ class ForkPulls:
         return bool(is_new)
 
     async def exchange(self, ask: Ask, origin: Origin, names: Sequence[str] | None = None) -> bool:
-        """Fetch everything that another node has about an era's forks; return whether anything was new.
+        """Fetch another node's evidence and branches of a forked log; return whether anything was new.
 
         Give ``names``, the names of the branches, if they are known from files. Then no witness is asked.
         """
@@ -175,7 +175,7 @@ class ForkPulls:
 
 
 def fetch_pieces(origin: Origin, kind: PieceKind) -> Procedure[list[bytes]]:
-    """Return the pieces of evidence, or the unproven notes, that another node has of an era."""
+    """Fetch another node's fork evidence about a log, or its checkpoints whose leaves are unknown."""
     pieces: list[bytes] = []
     for number in range(PIECES_MAX):
         path = format_tree_path(LogPath(origin.agency, origin.era, "", piece_file(kind, number)))
@@ -187,5 +187,5 @@ def fetch_pieces(origin: Origin, kind: PieceKind) -> Procedure[list[bytes]]:
 
 
 def _held(mirror: Mirror) -> tuple[ChainState, int]:
-    """Return the state of a copy, and the length of the stored part of its newest bundle."""
+    """Return where a fetch resumes: the copy's state, and the stored bytes of its newest bundle."""
     return mirror.state, mirror.held_bytes()

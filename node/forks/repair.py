@@ -75,7 +75,7 @@ class BranchReport:
 
 
 def branches_of(promises: Promises, own: Origin) -> Iterator[BranchReport]:
-    """Yield each stored branch of an agency's log, with the status of the branch."""
+    """Yield a report on each stored branch of a log: its end, its fork point, and whether it counts."""
     logs, rosters = promises.logs, promises.rosters()
     branches = logs.branches(own.agency)
     newest = logs.branch(own, "")
@@ -101,7 +101,7 @@ def branches_of(promises: Promises, own: Origin) -> Iterator[BranchReport]:
 
 
 def late_entries(promises: Promises, own: Origin) -> dict[bytes, Entry]:
-    """Return the late entries of an agency's log that the log could take now, by entry id.
+    """Return, by id, the entries of branches that appeared after a repair and that the log could take.
 
     Late entries are on late branches, the log lacks them, and no opening has rejected them.
     """
@@ -125,7 +125,7 @@ def late_entries(promises: Promises, own: Origin) -> dict[bytes, Entry]:
 
 
 def _settled(promises: Promises, own: Origin) -> list[int]:
-    """Return the eras of the log with a certified opening.
+    """Return the eras (parts of the log between repairs) whose first leaf a quorum has cosigned.
 
     If the ledger has only one agency, all eras count.
     """
@@ -139,14 +139,14 @@ def _settled(promises: Promises, own: Origin) -> list[int]:
 
 
 def _closes(stored: StoredLogs, own: Origin) -> Iterator[Head]:
-    """Yield the heads of the branches that the openings in the log have closed."""
+    """Yield size and root of each branch that a repair of this log has closed."""
     for place in stored.history(own):
         reconcile = stored.kept(place.origin, place.branch)
         yield from reconcile.closes if reconcile else ()
 
 
 def _all_lists(stored: StoredLogs, own: Origin) -> Iterator[Lists]:
-    """Yield the lists of moved and rejected entries of each opening in the log."""
+    """Yield, for each repair of the log, the entries that it took over and those that it rejected."""
     branches = stored.branches(own.agency)
     for place in stored.history(own):
         reconcile = stored.kept(place.origin, place.branch)
@@ -170,11 +170,11 @@ class Debts:
 
     @property
     def left(self) -> Mapping[bytes, str]:
-        """For each late entry the name of the rule that refused it, or "" if the entry was not tried yet."""
+        """The entries of a fork that the log still lacks: id to the refusing rule, or "" if not tried yet."""
         return self._refused | dict.fromkeys(self._waiting, "")
 
     def look(self, promises: Promises, sequencer: Sequencer) -> None:
-        """Search for late entries again if the branches or the rights to write have changed.
+        """Search again for entries of a fork that the repaired log lacks, if branches or rights changed.
 
         Raise `Undecided` if leaves that decide the answer are missing.
         """
@@ -187,7 +187,7 @@ class Debts:
         self._changes = promises.database.changes
 
     def pay(self, sequencer: Sequencer, hour: int) -> int:
-        """Append as many late entries as fit into a commit; return the number of appended entries.
+        """Append a commit's worth of the fork's entries that the log lacks; return how many were accepted.
 
         Raise `LedgerError` if the log cannot be written now.
         """
@@ -277,7 +277,7 @@ def head_value(head: Head) -> dict[str, Any]:
 
 
 def next_number(stored: StoredLogs, origin: Origin) -> int:
-    """Return the number of the next card.
+    """Return the number for the agency's next card (its list of public keys).
 
     The names of the new secret keys end with a point and this number.
     """
@@ -286,7 +286,7 @@ def next_number(stored: StoredLogs, origin: Origin) -> int:
 
 
 def plan(promises: Promises, own: Origin, hour: int, changes: EraChanges) -> PlannedEra:
-    """Return the plan for the next era of the log ``own``, made and checked by the rules for openings.
+    """Plan the repair of the log ``own``: which leaves the next era keeps, takes over and rejects.
 
     ``hour`` is the present hour of this node's clock, since 1970. Raise `Refused` if the opening would break
     a rule, and `Undecided` if leaves that decide the answer are missing.
@@ -324,7 +324,7 @@ def plan(promises: Promises, own: Origin, hour: int, changes: EraChanges) -> Pla
 
 
 def format_draft(foreseen: PlannedEra) -> bytes:
-    """Return the draft for the machine with the root key: the bodies to sign, ledger, origin and hour."""
+    """Encode the unsigned first entry of a planned repair, for the machine with the root key."""
     reconcile = foreseen.plan.reconcile
     return codec.encode(
         [DRAFT, foreseen.ledger_id, str(foreseen.origin), reconcile.hour, list(foreseen.plan.bodies)]
@@ -332,7 +332,7 @@ def format_draft(foreseen: PlannedEra) -> bytes:
 
 
 def sign_draft(raw: bytes, root: Signer) -> Entry:
-    """Return the signed opening from a draft. No other file of the agency is needed.
+    """Sign a drafted repair with the root key; return the new era's first entry. Needs no other file.
 
     Raise `Malformed` if ``raw`` is no draft.
     """
@@ -351,7 +351,7 @@ def sign_draft(raw: bytes, root: Signer) -> Entry:
 
 
 def check_planned_last(promises: Promises, own: Origin, reconcile: Reconcile) -> None:
-    """Raise `Conflict` if the log went on after the plan in a way that the new era must not lose.
+    """Raise `Conflict` if a repair's plan is outdated: the log has new keys or cosigned leaves since.
 
     This is the case if the log has a new card, or if other agencies have cosigned new leaves. The planned era
     would leave out the new leaves. Then the agencies that cosigned them could cosign nothing in the new era.
@@ -385,7 +385,7 @@ def check_planned_last(promises: Promises, own: Origin, reconcile: Reconcile) ->
 
 
 def leaves_of(stored: StoredLogs, origin: Origin, entry: Entry) -> tuple[ChainState, list[bytes]]:
-    """Return the state before an opening, and the first leaves of the era: the opening and the moved entries.
+    """Check a signed repair; return the state that it keeps and the first leaves of the new era.
 
     Raise `Refused` if the opening breaks a rule or the lists do not fit the closed branches, and `Undecided`
     if a branch is missing.
@@ -407,12 +407,12 @@ def leaves_of(stored: StoredLogs, origin: Origin, entry: Entry) -> tuple[ChainSt
 
 
 def card_number(plan: OpeningPlan) -> int:
-    """Return the number of the new card in a planned opening."""
+    """Return the number of the agency's new card (list of keys) in a planned repair."""
     return next(card.number for body in plan.bodies if isinstance(card := parse_governance(body), Card))
 
 
 def _facts(promises: Promises, own: Origin, hour: int, branches: Branches) -> Facts:
-    """Return the facts that decide which leaves a new era keeps."""
+    """Collect what decides which leaves a repair keeps: certified, cosigned and valid sizes of branches."""
     store, rosters = promises.store, promises.rosters()
     certified, signed, sound = set(), {}, {}
     for branch in branches.all:
@@ -453,12 +453,12 @@ def _facts(promises: Promises, own: Origin, hour: int, branches: Branches) -> Fa
 
 
 def _newest_ends(rosters: Sequence[Roster], adopted: Roster) -> set[str]:
-    """Return the agencies that are ended by roster versions later than the adopted version."""
+    """Return the agencies whose logs are ended by roster versions newer than ``adopted``."""
     return {name for roster in rosters if roster.version > adopted.version for name in roster.ends}
 
 
 def _sound_size(stored: StoredLogs, branch: StoredBranch, hour: int, branches: Branches) -> int:
-    """Return how many leaves of a branch may be kept.
+    """Return how many leaves at the start of a branch are valid, so that a repair may keep them.
 
     These are all leaves before the first leaf that breaks a rule or has a future hour. Return 0 if the era's
     opening has false lists, because that era would exclude entries of the closed branches for ever.
@@ -487,7 +487,7 @@ def hour_begun(stored: StoredLogs, own: Origin) -> int:
 
 
 def _has_false_lists(stored: StoredLogs, branch: StoredBranch, branches: Branches) -> bool:
-    """Return whether the lists in a branch's opening do not fit the branches that the opening closed."""
+    """Return whether the repair that began a branch misstates which entries it took over or rejected."""
     reconcile = stored.kept(branch.origin, branch.name)
     if reconcile is None:
         return False
@@ -500,7 +500,7 @@ def _has_false_lists(stored: StoredLogs, branch: StoredBranch, branches: Branche
 
 
 def _terms(start: ChainState, rosters: Sequence[Roster], hour: int, changes: EraChanges) -> OpeningTerms:
-    """Return the terms of a new opening: card, adopted roster version, revocations, hour and reason."""
+    """Build the content of a repair's first entry: new keys, roster version, revocations, hour, reason."""
     placed, last = start.authority.card, start.authority.adopt
     if placed is None or last is None:
         raise Undecided("nothing of the log is known: fetch it back from the other agencies first")
@@ -535,7 +535,7 @@ def _terms(start: ChainState, rosters: Sequence[Roster], hour: int, changes: Era
 
 
 def reconcile_in(entry: Entry) -> Reconcile:
-    """Return the record in an opening that names the kept state and the closed branches.
+    """Return the record in a repair's first entry that names the kept state and the closed branches.
 
     Raise `Malformed` if the entry is no opening of a later era.
     """
@@ -547,6 +547,6 @@ def reconcile_in(entry: Entry) -> Reconcile:
 
 
 def _head(origin: Origin, raw: bytes) -> Head:
-    """Return the state that a signed checkpoint of an era names."""
+    """Parse a signed checkpoint into era, size and root."""
     checkpoint = parse_checkpoint(parse_note(raw).text)
     return Head(origin.era, checkpoint.size, checkpoint.root)

@@ -34,7 +34,7 @@ class Promises:
     rosters: Callable[[], Sequence[Roster]]
 
     def why_not(self, origin: Origin, size: int, root: bytes) -> str | None:
-        """Return the reason why a checkpoint must not be cosigned, or None.
+        """Return why this node's earlier cosignatures, a fork or the roster forbid cosigning; else None.
 
         Raise `Undecided` if a branch that decides the answer is missing.
         """
@@ -86,7 +86,7 @@ class Promises:
     def _is_given_up(
         self, own: Head, origin: Origin, branches: Branches, cosigned: Callable[[], dict[str, list[Head]]]
     ) -> bool:
-        """Return whether the node's cosignature on ``own`` does not bind the node any more."""
+        """Return whether this node may leave the branch ``own`` that it cosigned, as others chose another."""
         if not self.forks.is_forked(Origin(origin.ledger, origin.agency, own.era)) and own.era == origin.era:
             return False
         place = Origin(origin.ledger, origin.agency, own.era)
@@ -102,7 +102,7 @@ class Promises:
         )
 
     def _ends(self, origin: Origin) -> list[Ends]:
-        """Return where roster versions end an agency's log, up to the version that the era has adopted."""
+        """Return the positions at which roster versions that this log has accepted cut the log off."""
         ending = [roster for roster in self.rosters() if origin.agency in roster.ends]
         adopted = self.logs.state(origin).authority.roster if ending else None
         version = adopted.version if adopted else 0

@@ -208,15 +208,17 @@ class _Tree:
         self._node = node
 
     def read(self, path: str, offset: int = 0, *, bytes_max: int) -> bytes | None:
+        """Return a published file of the node from ``offset`` on, or None if there is no such file."""
         data = self._node.tree.read(path)
         if data is not None and len(data) > bytes_max:
             raise Malformed("{path} has more than {most} bytes", path, bytes_max)
         return None if data is None else data[offset:]
 
     def names(self) -> None:
-        return None
+        """Return None, because the node's files cannot be listed."""
 
     def branches(self, origin: Origin) -> list[str]:
+        """Return the names of a forked log's branches, without the main branch."""
         return self._node.store.branches(str(origin))[1:]
 
 
@@ -263,7 +265,7 @@ def _copy_keys(source: Path, target: Path) -> None:
 
 
 def _wrapping_keys(keys: Path, master: bytes) -> WrappingKeys:
-    """Return the wrapping keys in a folder of keys; raise `StoreError` if there are none."""
+    """Load the keys that encrypt backups and data keys from a folder; raise `StoreError` if none."""
     wrapping = WrappingKeys(keys / Path(WRAPPING_KEYS_FILE).name, master, os.urandom)
     wrapping.load()
     if not wrapping.newest:
@@ -330,12 +332,14 @@ class _Locked:
         stream.write(self._lock.header)
 
     def write(self, piece: bytes) -> int:
+        """Encrypt and write the piece before, and hold this piece back; return its length."""
         if self._piece:
             self._stream.write(self._lock.lock(self._piece))
         self._piece = bytes(piece)
         return len(piece)
 
     def end(self) -> None:
+        """Encrypt and write the piece that was held back, marked as the last."""
         self._stream.write(self._lock.lock(self._piece, is_last=True))
 
 
@@ -358,7 +362,7 @@ class _Opened:
     """Decrypts a backup for tarfile, a piece in each call."""
 
     def __init__(self, stream: BinaryIO, name: Path, wrapping: WrappingKeys) -> None:
-        """Raise `Malformed` if the file is no backup, and `StoreError` if these keys cannot decrypt it."""
+        """Read a backup's header; raise `Malformed` for another file, `StoreError` if the keys do not fit."""
         if stream.read(len(_MAGIC)) != _MAGIC:
             raise Malformed("{path} is no backup of this version of pledger", name)
         number = int.from_bytes(stream.read(_NUMBER_BYTES))
@@ -374,7 +378,7 @@ class _Opened:
         self._unlock = crypto.StreamUnlock(own, stream.read(STREAM_HEADER_BYTES))
 
     def read(self, _: int) -> bytes:
-        """Return the next piece, or b"" after the last piece."""
+        """Decrypt and return the next piece of the backup, or b"" after the last piece."""
         if self._is_over:
             return b""
         locked = self._stream.read(_PIECE_BYTES + STREAM_OVERHEAD_BYTES)

@@ -69,7 +69,7 @@ class Files:
 
     @property
     def holder(self) -> str | None:
-        """Host and process id of the last lease, or None."""
+        """Host and process id of the process that last had the right to write the database, or None."""
         return lease.holder(self.promises.database)
 
     def root_of(self, origin: Origin, size: int) -> bytes | None:
@@ -104,7 +104,7 @@ def open_files(config: Config) -> Iterator[Files]:
 
 
 def card_in_force(config: Config) -> PlacedCard:
-    """Return the newest card in the own log. If the log is empty, return the card in the opening."""
+    """Return the agency's current card (public keys), from its log or else from its unwritten first entry."""
     if is_begun(config.log_database):
         with open_files(config) as files:
             if files.state.authority.card is not None:
@@ -116,7 +116,7 @@ def card_in_force(config: Config) -> PlacedCard:
 
 @contextlib.contextmanager
 def open_promises(config: Config) -> Iterator[Promises]:
-    """Yield the stored logs, forks and eras of an agency directory; see `open_files`."""
+    """Open an agency's database read-only, and yield its logs, forks and given cosignatures."""
     with open_files(config) as files:
         yield files.promises
 
@@ -156,7 +156,7 @@ class HealthFinding:
 
 
 def found(state: str, detail: str) -> HealthFinding:
-    """Return a finding; ``state`` must be in `STATES`."""
+    """Build a `HealthFinding`; ``state`` must be in `STATES`."""
     assert state in STATES, state
     return HealthFinding(state=state, detail=detail)
 
@@ -252,7 +252,7 @@ def of_roster_read(config: Config, status: Mapping[str, Any]) -> list[HealthFind
 
 
 def _era(status: Mapping[str, Any]) -> Iterator[HealthFinding]:
-    """Yield the problems that need a new era of the own log, in the order in which an operator meets them."""
+    """Yield the problems in a status that concern a repair of the own log: fork, restore, missing entries."""
     own: Mapping[str, Any] = next(iter(status.get("logs", ())), {})
     fork = own.get("fork") or {}
     refusal = (status.get("condition") or {}).get("refusal")
@@ -280,7 +280,7 @@ def _forked(origin: str, index: int | None) -> HealthFinding:
 
 
 def _condition(condition: Mapping[str, Any]) -> Iterator[HealthFinding]:
-    """Yield the problems in the part ``condition`` of a status."""
+    """Yield a running node's problems with roster, peers, clock, database and keys, from its status."""
     if condition.get("is_member", True):
         yield from [] if condition.get("moved") else _peers(condition)
     else:
@@ -301,10 +301,12 @@ def _condition(condition: Mapping[str, Any]) -> Iterator[HealthFinding]:
 
 
 def _dropped(version: int) -> HealthFinding:
+    """Return the finding that a roster version no longer names this agency."""
     return found("dropped", f"version {version} of the roster does not name this agency any more")
 
 
 def _clock_behind(hours: int) -> HealthFinding:
+    """Return the finding that the clock is ``hours`` behind the node's own log."""
     return found("clock", f"it stands {hours} hours behind the node's own log")
 
 
@@ -319,7 +321,7 @@ def _peers(condition: Mapping[str, Any]) -> Iterator[HealthFinding]:
 
 
 def _logs(status: Mapping[str, Any]) -> Iterator[HealthFinding]:
-    """Yield copies of logs that do not continue, and missing cosignatures."""
+    """Yield a finding for each log that cannot be copied, and for missing cosignatures."""
     for log in status.get("logs", ()):
         if log.get("fault"):
             yield found("others", f"the copy of {log['origin']} does not go on: {log['fault']}")
@@ -385,7 +387,7 @@ def _roster(config: Config) -> Iterator[HealthFinding]:
 
 
 def _keys(config: Config, passphrase: str | None) -> Iterator[HealthFinding]:
-    """Yield problems of the key file."""
+    """Yield a finding if the node's key file is missing, does not open, or lacks a current key."""
     path = config.directory / NODE_KEY_FILE
     if not path.is_file():
         yield found("keys", f"{path} is not there")
@@ -410,7 +412,7 @@ def _keys(config: Config, passphrase: str | None) -> Iterator[HealthFinding]:
 
 
 def _database(config: Config, hour: int) -> Iterator[HealthFinding]:
-    """Yield problems of the log's database and of the instance record."""
+    """Yield a finding if the log's database is missing, unreadable, or not the one last written."""
     log = config.log_database
     try:
         record = lease.read_instance(lease.instance_path(config.data / "log.db"))
@@ -489,7 +491,7 @@ def _lacking(count: int) -> Iterator[HealthFinding]:
 
 
 def _own_forks(config: Config) -> Iterator[HealthFinding]:
-    """Yield a fork in the newest era of the own log, or the waiting opening that repairs the fork."""
+    """Yield a finding if the own log has forked, or if a signed repair waits to be applied."""
     try:
         with open_promises(config) as promises:
             eras = promises.logs.eras(config.agency)
@@ -504,7 +506,7 @@ def _own_forks(config: Config) -> Iterator[HealthFinding]:
 
 
 def _living_holder(config: Config) -> str | None:
-    """Return host and process id of the last lease, if that process still runs on this machine; else None."""
+    """Return host and id of the process that last wrote the database, if it still runs here; else None."""
     try:
         with open_files(config) as files:
             holder = files.holder

@@ -84,7 +84,7 @@ def answer_metrics(node: Node, observed: Observed, now_ms: int) -> Response:
 
 
 def answer_standing_by(request: Request, states: Container[str]) -> Response:
-    """Return the numbers of a process that stands by (`node.service.process`).
+    """Answer Prometheus for a standby process, which is not the active node (`node.service.process`).
 
     ``states`` has the states of `node.ops.health` that the process has found.
     """
@@ -99,7 +99,7 @@ def answer_standing_by(request: Request, states: Container[str]) -> Response:
 def present_logs(
     lines: Iterable[Mapping[str, Any]], agencies: Container[str]
 ) -> dict[str, Mapping[str, Any]]:
-    """Return the status of the present logs, by origin: the newest era of each agency in ``agencies``.
+    """Select from the status of all logs the current log of each agency in ``agencies``, by name.
 
     Leaves that a new era has dropped are never certified, and their fork is repaired. So they must not cause
     an alert.
@@ -119,6 +119,7 @@ class _Attention(Collector):
         self._found = found
 
     def collect(self) -> Iterator[Metric]:
+        """Yield a gauge that is 1 for each kind of problem that the health check has found."""
         yield _gauge(
             "attention",
             "Whether the doctor has a finding of this state (pledger node doctor).",
@@ -135,12 +136,14 @@ class _Metrics(Collector):
         self._status = status_of(node, now_ms // HOUR_MS)
 
     def collect(self) -> Iterator[Metric]:
+        """Yield all metrics of the node: logs, witnesses, service and health."""
         yield from self._logs()
         yield from self._witnesses()
         yield from self._service()
         yield from _Attention({finding.state for finding in of_status(self._status)}).collect()
 
     def _logs(self) -> Iterator[Metric]:
+        """Yield for each log its size here and elsewhere, its certified size, and whether it has forked."""
         logs = present_logs(self._status["logs"], self._node.rosters[-1].agencies)
         sizes = {name: log["size"] for name, log in logs.items()}
         shown = {name: max(size, self._observed.shown.get(name, 0)) for name, size in sizes.items()}
@@ -153,6 +156,7 @@ class _Metrics(Collector):
         yield _gauge("log_forked", "Whether two histories of a log are known.", forks, "log")
 
     def _witnesses(self) -> Iterator[Metric]:
+        """Yield for each other agency how much of this log it has cosigned, and how late it is."""
         node, origin = self._node, self._node.origin
         cosigned = node.certification.newest_of_witnesses(str(origin))
         names = {name: witness_key_name(origin.ledger, name) for name in node.others}
@@ -174,6 +178,7 @@ class _Metrics(Collector):
         )
 
     def _service(self) -> Iterator[Metric]:
+        """Yield version, queue, late erasures, disk, certificate, last backup, refusals and fetch times."""
         node, seen = self._node, self._observed
         yield _gauge("build", "Which build runs.", {VERSION: 1}, "version")
         waiting = seen.waiting - seen.waiting % CROWD

@@ -36,7 +36,7 @@ class Clocks:
     """The differences between the clocks of other agencies and this node's counter."""
 
     def __init__(self, counter: Callable[[], float]) -> None:
-        """``counter`` returns seconds from a clock that never jumps, and counts while the machine sleeps."""
+        """Begin without known clocks. ``counter`` returns seconds that never jump, and count during sleep."""
         self._counter = counter
         self._offsets: dict[str, float] = {}
         self._passed: dict[str, float] = {}

@@ -118,7 +118,7 @@ def fetch_opening(origin: Origin, branch: str = MAIN) -> Procedure[bytes | None]
 
 
 def pull_certified(origin: Origin, versions: Sequence[int]) -> Procedure[list[bytes]]:
-    """Return a log's certified checkpoints: the first one under each roster version, then the newest.
+    """Fetch a log's checkpoints with a quorum: the first under each roster version, then the newest.
 
     ``versions`` are the roster versions to ask for. Missing checkpoints are left out, and nothing is checked.
     `Certification.take` needs the checkpoints in this order.
@@ -155,7 +155,7 @@ class Mirror:
         branch: str = MAIN,
         before: Seen = lambda entry_id: False,
     ) -> None:
-        """``state`` is the state of the stored leaves, from `StoredLogs.state`.
+        """Continue a copy after ``state``, the state of the stored leaves from `StoredLogs.state`.
 
         ``before`` tells whether an earlier era has an entry. If ``branch`` is not the main branch, the copy
         also accepts leaves that break a rule: the log key signed them, but they belong to no log.
@@ -168,7 +168,7 @@ class Mirror:
 
     @property
     def origin(self) -> Origin:
-        """The copied log."""
+        """The name (agency and era) of the copied log."""
         return self.state.origin
 
     def held_bytes(self) -> int:
@@ -219,7 +219,7 @@ class Mirror:
         return state, leaves
 
     def _join(self, state: ChainState, stretch: fast_path.PlainLeaves, new: set[bytes]) -> ChainState | None:
-        """Return the state after the plain leaves of a bundle.
+        """Return the log's state after a bundle of leaves that passed the fast check.
 
         Return None unless all are surely valid, for example if an entry occurs twice.
         """
@@ -240,6 +240,7 @@ class Mirror:
         """
 
         def is_seen(entry_id: bytes) -> bool:
+            """Return whether an entry was fetched or stored before."""
             return entry_id in new or self._seen(entry_id)
 
         state, judged = extend(state, raws, is_seen, check_signatures)
@@ -254,7 +255,7 @@ class Mirror:
     def _store_leaves(
         self, leaves: list[StoredLeaf], checkpoint: Checkpoint, note: bytes, settle: Callable[[], None]
     ) -> None:
-        """Store leaves.
+        """Append checked leaves to the stored copy, in a single transaction.
 
         If they reach the checkpoint's size, store the checkpoint too, with the log's signature only.
         """
@@ -292,7 +293,7 @@ def _bundled(start: int, raws: Sequence[bytes]) -> Iterator[Sequence[bytes]]:
 
 
 def _plain_leaves(start: int, raws: Sequence[bytes], stretch: fast_path.PlainLeaves) -> Iterator[StoredLeaf]:
-    """Return plain leaves in the form for the store."""
+    """Yield the leaves that passed the fast check as rows for the store, with index, hash and entry id."""
     rows = zip(raws, split(stretch.hashes), split(stretch.entry_ids), strict=True)
     for index, (raw, hash_, entry_id) in enumerate(rows, start):
         yield StoredLeaf(index, raw, hash_, entry_id)
@@ -322,7 +323,7 @@ class Copies:
         self._cut_off: frozenset[Origin] = frozenset()
 
     def load(self, agency: str, *, own: Origin | None = None) -> None:
-        """Add the copies of an agency's stored eras. Era 1 is added even if nothing is stored.
+        """Open a copy for each stored era (part between repairs) of an agency's log, and always for era 1.
 
         ``own`` is the era in which this node itself writes: it needs no copy.
         """
@@ -333,11 +334,11 @@ class Copies:
                 self.keep(self.branch(origin))
 
     def of(self, origin: Origin) -> Mirror | None:
-        """Return the copy of an era, or None if there is none."""
+        """Return the local copy of the log with this agency and era, or None if there is none."""
         return self._mirrors.get(str(origin))
 
     def of_agency(self, agency: str) -> list[Mirror]:
-        """Return the copies of an agency's eras, oldest first."""
+        """Return the copies of an agency's log, one for each era (part between repairs), oldest first."""
         return [self._mirrors[str(origin)] for origin in self._eras.get(agency, ())]
 
     def all(self) -> list[Mirror]:
@@ -349,18 +350,18 @@ class Copies:
         return {name: mirror.state for name, mirror in self._mirrors.items()}
 
     def newest(self, agency: str) -> Mirror:
-        """Return the copy of an agency's newest era, without eras that a roster version excludes."""
+        """Return the copy of an agency's current log: its newest era that no roster version has cut off."""
         mirrors = self.of_agency(agency)[::-1]
         return next((mirror for mirror in mirrors if mirror.origin not in self._cut_off), mirrors[-1])
 
     def judge_ends(self, rosters: Sequence[Roster]) -> None:
-        """Note which eras are excluded by these roster versions."""
+        """Note which copied eras no longer count, because a roster version ends the log before them."""
         ended = {name for roster in rosters for name in roster.ends}
         eras = (origin for name in ended for origin in self._eras.get(name, ()))
         self._cut_off = frozenset(origin for origin in eras if self._logs.is_cut_off(origin, rosters))
 
     def is_within_reach(self, origin: Origin) -> bool:
-        """Return whether it makes sense to fetch an era that is not stored yet."""
+        """Return whether the limits on an agency's number of log repairs allow fetching this new era."""
         eras = self._eras.get(origin.agency, [])
         newest = eras[-1].era if eras else 1
         is_room = sum(era not in self._cut_off for era in eras) < ERAS_MAX
@@ -371,6 +372,7 @@ class Copies:
         state = self._logs.state(origin, name)
 
         def is_before(entry_id: bytes) -> bool:  # a list for each of n eras would have n² items in all
+            """Return whether an entry is in the log from before its last repair."""
             below = islice(self._logs.history(origin, name), 1, None)
             return self._logs.find_entry(below, entry_id) is not None
 
@@ -392,7 +394,7 @@ class Copies:
         return Mirror(self._database, self._store, state, branch=name, before=before)
 
     def begin(self, origin: Origin, opening: bytes) -> Mirror:
-        """Return an empty copy of an era that begins with the leaf ``opening``.
+        """Return an empty copy for a new or repaired log whose first leaf is ``opening``.
 
         Raise `Undecided` if the state that the era keeps is not stored, and `Malformed` if the leaf names no
         state.
@@ -407,7 +409,7 @@ class Copies:
         return Mirror(self._database, self._store, state, before=before)
 
     def begin_within_bounds(self, origin: Origin, opening: bytes, rosters: Sequence[Roster]) -> Mirror:
-        """Return the same as `begin`, but limit the eras that the thief of an old root key can open.
+        """Return an empty copy as `begin` does, but limit the eras that a thief of an old root key can open.
 
         If the agency already has `ERAS_MAX` excluded eras, raise `Unproven` for another excluded era.
         """
@@ -420,7 +422,7 @@ class Copies:
         return copy
 
     def keep(self, mirror: Mirror) -> None:
-        """Add a copy from `begin` to the stored copies, as soon as it has leaves."""
+        """Register the copy of a log, unless a copy of that log is registered already."""
         origin = mirror.origin
         if self.of(origin) is None:
             self._mirrors[str(origin)] = mirror
@@ -436,7 +438,7 @@ class NewestCopies(Mapping[str, Mirror]):
     """The copy of each agency's newest era, by agency. Each access looks for the newest era again."""
 
     def __init__(self, agencies: Collection[str], copies: Copies) -> None:
-        """``agencies`` are the agencies that have copies in ``copies``."""
+        """Map each of ``agencies`` to its newest copy in ``copies``."""
         self._agencies = agencies
         self._copies = copies
 
@@ -453,5 +455,5 @@ class NewestCopies(Mapping[str, Mirror]):
 
 
 def name_of(first: bytes) -> str:
-    """Return the name of a branch, given its first own leaf."""
+    """Return the name of a fork's branch: the hash (hex) of the first leaf that only this branch has."""
     return leaf_hash(first).hex()

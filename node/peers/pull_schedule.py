@@ -116,7 +116,7 @@ class Pulls:
     def __init__(
         self, take: Take, is_news: Callable[[HeadRow], bool], peers: Backoff[str], pairs: Backoff[Pair]
     ) -> None:
-        """``take`` does the pull.
+        """Begin with nothing to fetch. ``take`` fetches a log from an agency.
 
         ``is_news`` returns whether a row of heads is still ahead of the stored copy. ``peers`` counts the
         failures of each agency, ``pairs`` the failures of each agency with each log.
@@ -132,28 +132,28 @@ class Pulls:
         self._defect: BaseException | None = None
 
     def claim(self, agency: str, origin: Origin, row: HeadRow) -> None:
-        """Note that an agency shows more of a log than is stored here, or another history."""
+        """Schedule a fetch, because an agency shows more of a log than is stored here, or another history."""
         self._claims.setdefault(origin, {})[agency] = row
         self._stirred.set()
 
     def withdraw(self, agency: str, origin: Origin) -> None:
-        """Note that an agency shows nothing new of a log."""
+        """Drop a scheduled fetch, because the agency no longer shows anything new of the log."""
         self._claims.get(origin, {}).pop(agency, None)
 
     def send(self, agency: str, origin: Origin) -> None:
-        """Ask an agency for a log once, even if its heads show nothing new."""
+        """Schedule a single fetch of a log from an agency, even if the agency shows nothing new."""
         self._errands[agency, origin] = None
         self._stirred.set()
 
     def is_sent(self, agency: str, origin: Origin) -> bool:
-        """Return whether an errand from `send` still waits for its pull.
+        """Return whether a fetch that `send` scheduled has not started yet.
 
         A pull that was already running does not count, because it may have missed the newest leaves.
         """
         return (agency, origin) in self._errands
 
     def retry(self) -> None:
-        """Look for pulls at once, and forget the failures of all logs.
+        """Forget all failed fetches of logs, and wake the loop that starts fetches.
 
         Call this when the cause of a refusal has changed.
         """
@@ -200,7 +200,7 @@ class Pulls:
         return max(0.01, min(later) - now) if later else None
 
     def _wanted(self) -> list[Pair]:
-        """Return the errands, then the claims.
+        """Return the (agency, log) pairs to fetch: explicit requests first, then those that show news.
 
         Claims with few failures come first, so dishonest agencies come last.
         """
@@ -209,7 +209,7 @@ class Pulls:
         return list(dict.fromkeys((*self._errands, *claimed)))
 
     def _still_wants(self, pair: Pair) -> bool:
-        """Return whether there is still a reason for a pull, and forget a claim that is outdated.
+        """Return whether a scheduled fetch is still needed; drop it if the local copy has caught up.
 
         This is checked only when there is a free place: with 89 growing logs most claims wait.
         """
@@ -287,4 +287,5 @@ def retry_after_s(error: LedgerError) -> float:
 
 
 def _now() -> float:
+    """Return the time of the event loop in seconds."""
     return asyncio.get_running_loop().time()

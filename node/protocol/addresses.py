@@ -30,7 +30,7 @@ def is_address(place: str) -> bool:
 
 @contextlib.contextmanager
 def open_source(place: str) -> Iterator[Source]:
-    """Open the static tree at a path or address, and yield the tree's `Source`."""
+    """Open a ledger's published files in a folder, a ZIP or at a URL, and yield a `Source` for them."""
     if place.startswith(("http://", "https://")):
         from node.protocol.http_client import HttpClient  # loading takes 0.2 s, and files do not need it
 

@@ -85,7 +85,7 @@ def members_of(
 def log_members(
     source: Source, origin: Origin, versions: Iterable[int], branches: Iterable[str] = ()
 ) -> Iterator[tuple[str, bytes]]:
-    """Yield name and content of each file of an era, in order of name.
+    """Yield name and content of each file of a log and its branches, in order of name.
 
     The files reach up to the checkpoints that ``source`` has now. ``versions`` are the later roster versions:
     the log may have a certified checkpoint under each of them. ``branches`` are the names of the era's
@@ -123,7 +123,7 @@ def _branch_members(
 
 
 def _pieces(source: Source, origin: Origin) -> Iterator[tuple[str, bytes]]:
-    """Yield path and content of each piece of evidence and each checkpoint without leaves in an era."""
+    """Yield path and content of a log's fork evidence, and of its checkpoints whose leaves are unknown."""
     kinds: tuple[PieceKind, ...] = ("evidence", "unproven")
     for kind in kinds:
         for number in range(layout.PIECES_MAX):
@@ -135,7 +135,7 @@ def _pieces(source: Source, origin: Origin) -> Iterator[tuple[str, bytes]]:
 
 
 def eras_of(source: Source, first: Origin, rosters: Iterable[Roster]) -> list[Origin]:
-    """Return the eras of an agency in order. The first era is always among them.
+    """Return the eras (parts between repairs) of an agency's log that ``source`` has, always with era 1.
 
     ``first`` is the origin of the first era. If ``source`` cannot list files,
     `ledger.governance.roster.shown_eras` searches for the eras.
@@ -150,11 +150,12 @@ def eras_of(source: Source, first: Origin, rosters: Iterable[Roster]) -> list[Or
 
 
 def _checkpoint_path(origin: Origin) -> LogPath:
+    """Return the path of the checkpoint of a log's main branch."""
     return LogPath(origin.agency, origin.era, "", "checkpoint")
 
 
 def _listed_eras(names: Iterable[str], agency: str) -> Iterator[int]:
-    """Yield the number of the era for each listed file of an agency, so an era may come several times."""
+    """Yield the era number in each of these paths that belongs to an agency's log, with repetitions."""
     for name in names:
         parts = name.split("/")
         if parts[:2] == ["log", agency] and len(parts) > 3 and is_era(parts[2]):
@@ -162,7 +163,7 @@ def _listed_eras(names: Iterable[str], agency: str) -> Iterator[int]:
 
 
 def listed_branches(source: Source, origin: Origin) -> list[str]:
-    """Return the names of an era's branches, taken from the list of files.
+    """Return the names of a forked log's branches, taken from the paths of the files in ``source``.
 
     The result is empty if ``source`` cannot list files.
     """
@@ -173,7 +174,7 @@ def listed_branches(source: Source, origin: Origin) -> list[str]:
 
 
 def listed_eras(source: Source, agency: str) -> list[int]:
-    """Return the eras of an agency that have at least one file in the list of files."""
+    """Return the numbers of the eras (parts between repairs) of an agency's log that have any file."""
     return sorted(set(_listed_eras(source.names() or [], agency)))
 
 

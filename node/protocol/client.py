@@ -53,7 +53,7 @@ the first entries again."""
 
 
 def fetch_branches(origin: Origin) -> Procedure[list[str]]:
-    """Return the names of an era's branches that a node has, without the main branch."""
+    """Ask a node for the names of a forked log's branches, without the main branch."""
     response = yield Request(
         method="GET", path=f"{BRANCHES_PATH}/{origin.agency}/{origin.era}", media_type=MSGPACK
     )
@@ -64,7 +64,7 @@ def fetch_branches(origin: Origin) -> Procedure[list[str]]:
 
 
 def fetch_lacking() -> Procedure[list[bytes]]:
-    """Return the ids of entries that have lost their bodies on the node.
+    """Ask a node for the ids of the entries whose private content it has lost.
 
     Their authors then send the bodies again.
     """
@@ -106,7 +106,7 @@ def fetch_receipt(entry_id: bytes) -> Procedure[bytes]:
 
 
 def fetch_kept_receipt(entry_id: bytes) -> Procedure[tuple[bytes, bool]]:
-    """Return the receipt of an entry, and whether the node has lost the entry's bodies.
+    """Fetch the receipt of an entry, and whether the node has lost the entry's private content.
 
     Raise as `fetch_receipt`.
     """
@@ -116,7 +116,7 @@ def fetch_kept_receipt(entry_id: bytes) -> Procedure[tuple[bytes, bool]]:
 
 
 def fetch_cards() -> Procedure[tuple[bytes, bool]]:
-    """Return the card entries in a node's log, and whether the node has lost bodies of any entry.
+    """Fetch the entries with the agencies' public keys, and whether the node has lost any private content.
 
     `ledger.governance.quorum` reads the card entries, `fetch_lacking` names the entries with lost bodies.
     """
@@ -136,7 +136,7 @@ def fetch_json(path: str) -> Procedure[dict[str, Any]]:
 
 
 def fetch_head_list(since: bytes | None, wait_s: int) -> Procedure[HeadList | None]:
-    """Return the heads that a node shows, or None if they are the same as before.
+    """Fetch size and root of each log on a node; return None if nothing has changed.
 
     ``since`` is the digest of the heads that the caller knows; then the answer may have only the changed
     rows. Without ``since`` the answer has all rows. ``wait_s`` is the time in seconds for which the node may
@@ -268,9 +268,11 @@ class FetchedTiles:
         self._tiles: dict[Tile, list[bytes]] = {}
 
     def add(self, tile: Tile, raw: bytes) -> None:
+        """Store the hashes of a fetched tile."""
         self._tiles[tile] = split_tile(raw, tile.width)
 
     def hashes(self, level: int, start: int, count: int) -> list[bytes]:
+        """Return ``count`` hashes of a tree level; raise `MissingTile` if their tile was not fetched yet."""
         index, place = divmod(start, TILE_WIDTH)
         width = min(TILE_WIDTH, self._size // TILE_WIDTH**level - index * TILE_WIDTH)
         tile = Tile(level=level, index=index, width=width)

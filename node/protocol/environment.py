@@ -82,7 +82,7 @@ class CancelSwitch:
     """A switch that clients share. After `cut` their requests fail at once."""
 
     def __init__(self) -> None:
-        """Create a line that is not cut."""
+        """Create a switch that lets requests run until `cut` is called."""
         self.is_cut = False
         self._changing = Lock()
         self._stop: Callable[[], object] | None = None
@@ -96,7 +96,7 @@ class CancelSwitch:
 
     @contextlib.contextmanager
     def ending(self, stop: Callable[[], object]) -> Iterator[None]:
-        """Call ``stop`` if the line is cut while the block runs, or at once if the line is cut already.
+        """Call ``stop`` if requests are cancelled while the block runs, or at once if they were before.
 
         ``stop`` runs in the thread that calls `cut`.
         """

@@ -66,7 +66,7 @@ class HeadRow:
 
     @property
     def fork_mark(self) -> int:
-        """A number that changes with ``forks`` and with ``cosigned_size``; 0 if the log has no fork."""
+        """A number that changes when the node learns of a fork or cosigns more; 0 if the log has no fork."""
         return self.forks and (self.forks << 64 | self.cosigned_size)
 
     @property
@@ -97,7 +97,7 @@ def digest_of(roster: RosterName, rows: Sequence[HeadRow]) -> bytes:
 
 
 def encode_head_list(head_list: HeadList) -> bytes:
-    """Return the bytes of an answer."""
+    """Encode a node's list of log sizes and roots for sending."""
     rows = [row.value for row in head_list.rows]
     return codec.encode(
         [
@@ -113,7 +113,7 @@ def encode_head_list(head_list: HeadList) -> bytes:
 
 
 def decode_head_list(data: bytes) -> HeadList:
-    """Return the answer that ``data`` encodes.
+    """Parse a node's list of log sizes and roots.
 
     Raise `Malformed` if ``data`` has another form, or if the answer has all rows and the digest does not fit
     them.
@@ -153,7 +153,7 @@ def decode_head_list(data: bytes) -> HeadList:
 
 
 def merge(before: HeadList | None, answer: HeadList) -> HeadList:
-    """Merge an answer into the heads that are known of a node, and return all heads.
+    """Apply a node's changed rows (size and root of each log) to its known rows; return the full list.
 
     ``before`` are the heads known before ``answer``, or None. Raise `Unproven` if the merged rows do not have
     the digest that ``answer`` names.
@@ -195,7 +195,7 @@ class HeadListHistory:
         self.digest = b""
 
     def show(self, roster: RosterName, rows: Sequence[HeadRow]) -> bool:
-        """Show ``rows`` from now on, as many as fit; return whether anything has changed."""
+        """Replace the published rows (size and root of each log); return whether anything has changed."""
         rows = fitting(rows)
         if self.digest and (roster, rows) == (self._roster, self._rows):
             return False

@@ -49,7 +49,7 @@ class _Connection(ResponseHandler):
     """
 
     def feed_data(self, data: tuple[RawResponseMessage, StreamReader], size: int = 0) -> None:
-        """Take an answer from the parser."""
+        """Queue a parsed answer, or abort the connection if too many answers are unread."""
         if len(self) < ANSWERS_WAITING_MAX:
             super().feed_data(data, size)
         else:
@@ -75,6 +75,7 @@ def open_session(
     plain = {"Accept-Encoding": "identity"}
 
     def make_socket(info: aiohttp.AddrInfoType) -> socket.socket:
+        """Create the socket for a connection; raise `OSError` if the address is not allowed."""
         family, kind, protocol, _, address = info
         if not is_allowed(address[0]):
             raise OSError(0, _private(address[0]))
@@ -144,7 +145,7 @@ async def _read_bounded(answer: aiohttp.ClientResponse, bytes_max: int) -> bytes
 
 
 def _private(address: str) -> Sentence:
-    """Return the sentence about an address in a private network."""
+    """Return the message that refuses a connection to an address in a private network."""
     return Sentence(
         "{address} is in a private network that this node's `networks` do not name (in node.toml)", address
     )
@@ -211,7 +212,7 @@ _TOO_OLD = ("UNSUPPORTED_PROTOCOL", "TLSV1_ALERT_PROTOCOL_VERSION")
 
 
 def tls_reason(fault: ssl.SSLError) -> str:
-    """Return why there is no safe connection."""
+    """Explain a TLS error to people, with advice on what to do."""
     if fault.reason in _TOO_OLD:
         return Sentence("it speaks only an old, unsafe https (TLS below 1.2): have the server updated")
     if not isinstance(fault, ssl.SSLCertVerificationError):
@@ -243,6 +244,7 @@ class _Loop(asyncio.SelectorEventLoop):
         addresses.set_running_or_notify_cancel()  # otherwise a caller that gives up could cancel this
 
         def look_up() -> None:
+            """Resolve the name, and pass the addresses or the error to the future."""
             try:
                 addresses.set_result(socket.getaddrinfo(host, port, family, type, proto, flags))
             except OSError as error:
@@ -253,7 +255,7 @@ class _Loop(asyncio.SelectorEventLoop):
 
 
 async def _until_cut(asking: Coroutine[Any, Any, Response], url: str, line: CancelSwitch) -> Response:
-    """Return the answer; raise `NoConnection` if the user cuts ``line`` before the answer comes."""
+    """Await the answer; raise `NoConnection` if the user cancels by ``line`` before it comes."""
     loop, task = asyncio.get_running_loop(), asyncio.ensure_future(asking)
     try:
         with line.ending(lambda: loop.call_soon_threadsafe(task.cancel)):
@@ -268,7 +270,7 @@ class HttpConnection:
     """A session that is opened with the first request, and its event loop."""
 
     def __init__(self, timeout_s: float, connect_s: float) -> None:
-        """``timeout_s`` and ``connect_s`` are the limits of `open_session`."""
+        """Prepare the event loop. ``timeout_s`` and ``connect_s`` are the limits of `open_session`."""
         self._timeout_s, self._connect_s = timeout_s, connect_s
         # On Ctrl-C, the runner first ends the running request, and then raises KeyboardInterrupt.
         self._runner = asyncio.Runner(loop_factory=_Loop)
@@ -279,6 +281,7 @@ class HttpConnection:
         results = list[Result]()
 
         async def keep_result() -> None:
+            """Await the work, and store its result."""
             results.append(await work)
 
         # Not as the task's own result: each signal handler would format that, with all verdicts of a list.

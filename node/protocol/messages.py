@@ -295,8 +295,10 @@ def _whole(value: object) -> int | None:
 
 
 def _hex(data: bytes | None) -> str | None:
+    """Return bytes as hex; None stays None."""
     return None if data is None else data.hex()
 
 
 def _unhex(text: str | None) -> bytes | None:
+    """Return the bytes of a hex text; None stays None."""
     return None if text is None else bytes.fromhex(text)

@@ -75,6 +75,7 @@ class _Unpublished:
         """By checkpoint path: published tiles, and whether the source has less than is published."""
 
     def read(self, path: str, offset: int = 0, *, bytes_max: int) -> bytes | None:
+        """Return a file of the source, or `_PUBLISHED` for a tile that need not be copied."""
         parsed = parse_tree_path(path)
         if isinstance(parsed, LogPath) and isinstance(parsed.file, Tile):
             published, is_behind = self._tiles_of_log(parsed)
@@ -83,6 +84,7 @@ class _Unpublished:
         return self._source.read(path, offset, bytes_max=bytes_max)
 
     def names(self) -> list[str] | None:
+        """Return the names of the source's files, or None if it cannot list them."""
         return self._source.names()
 
     def is_behind(self, path: LogPath) -> bool:
@@ -90,6 +92,7 @@ class _Unpublished:
         return self._tiles_of_log(path)[1]
 
     def _tiles_of_log(self, path: LogPath) -> tuple[set[str], bool]:
+        """Return a log's published tiles, and whether the source is behind them. The result is cached."""
         log = replace(path, file="checkpoint")
         if log not in self._held:
             self._held[log] = self._compare(log)
@@ -117,6 +120,7 @@ class _Tiles:
         self._source, self._log, self._size = source, log, size
 
     def hashes(self, level: int, start: int, count: int) -> list[bytes]:
+        """Read ``count`` hashes of a tree level from their tile; raise `Undecided` if the tile is missing."""
         index, first = divmod(start, TILE_WIDTH)
         width = min(TILE_WIDTH, (self._size >> (LEVEL_BITS * level)) - index * TILE_WIDTH)
         path = replace(self._log, file=Tile(level=level, index=index, width=width))
@@ -133,7 +137,7 @@ def _head(source: Source, log: LogPath) -> Checkpoint | None:
 
 
 def _open(place: str) -> tuple[Source, Write]:
-    """Return the published tree at ``place``, and a function that writes a file there.
+    """Open the folder or object store at ``place``; return a reader, and a function that writes a file.
 
     Readers see the old or the new content of a file, never a part.
     """
@@ -142,6 +146,7 @@ def _open(place: str) -> tuple[Source, Write]:
     system, root = open_store(place)
 
     def write(name: str, data: bytes) -> None:
+        """Write a file to the object store; raise `Undecided` if that fails."""
         path = f"{root}/{name}"
         try:
             system.makedirs(path.rpartition("/")[0], exist_ok=True)
@@ -153,6 +158,7 @@ def _open(place: str) -> tuple[Source, Write]:
 
 
 def _write_file(path: Path, data: bytes) -> None:
+    """Write a file that everybody may read, and create its folders."""
     with disk_errors(path):
         path.parent.mkdir(parents=True, exist_ok=True)
     replace_file(path, data, mode=PUBLIC_MODE)

@@ -283,6 +283,7 @@ def _parse_action(name: str, arguments: Mapping[str, object]) -> Action:
 
 
 def _parse_check(arguments: Mapping[str, object]) -> Check:
+    """Parse the arguments of ``check``, which asks whether the node would accept some records."""
     match arguments:
         case {"contents": list(values), "records": list(places), "subjects": bytes(subjects), **rest} if (
             not rest
@@ -301,7 +302,7 @@ def _parse_check(arguments: Mapping[str, object]) -> Check:
 
 
 def _parse_content(number: int, value: object) -> Record:
-    """Return a content of a check as a record.
+    """Parse a record without its pupil and salts, as a ``check`` request contains it.
 
     Raise `Malformed` if there is a salt, a source or a subject.
     """
@@ -327,6 +328,7 @@ def _records_of(contents: Sequence[Record], places: Sequence[object], subjects: 
 
 
 def _parse_read(arguments: Mapping[str, object]) -> Read:
+    """Parse the arguments of ``read``: the hash of the wanted record."""
     match arguments:
         case {"record": bytes(record), **rest} if not rest:
             return Read(record=record)
@@ -341,6 +343,7 @@ def _parse_without_arguments(action: Newest | Scopes | Keys, arguments: Mapping[
 
 
 def _parse_query(word: QueryWord, arguments: Mapping[str, object]) -> Query:
+    """Parse the arguments of a request about records that a family shares with another agency."""
     match arguments:
         case {"agency": str(agency), "share": bytes(share), "scopes": list(scopes), **rest} if (
             not rest
@@ -353,6 +356,7 @@ def _parse_query(word: QueryWord, arguments: Mapping[str, object]) -> Query:
 
 
 def _parse_news(arguments: Mapping[str, object]) -> News:
+    """Parse the arguments of ``news``: the ids of the entries and pupils to report on."""
     match arguments:
         case {"entries": bytes(ids), "subjects": bytes(names), **rest} if (
             not rest and max(len(ids), len(names)) <= ENTRIES_MAX * ID_BYTES
@@ -369,10 +373,12 @@ def _ids_in(data: bytes) -> tuple[bytes, ...]:
 
 
 def _parse_of_family(name: str, arguments: Mapping[str, object]) -> OfFamily:
+    """Wrap the name and arguments of a family's request. The node checks them when it answers."""
     return OfFamily(name=name, arguments=arguments)
 
 
 def _parse_of_staff(name: str, arguments: Mapping[str, object]) -> OfStaff:
+    """Wrap the name and arguments of a request that staff make for a family, without checking them."""
     return OfStaff(name=name, arguments=arguments)
 
 
@@ -482,7 +488,7 @@ def ask_check(records: Sequence[Record], asker: Asker) -> Procedure[list[CheckVe
 
 
 def ask_read(record_hash: bytes, asker: Asker) -> Procedure[Record]:
-    """Return the live record with this hash.
+    """Fetch the record with this hash from the node, unless it was corrected or withdrawn.
 
     Raise `ProblemAnswer` if there is no live record with this hash, or if the asker has no right to the
     record.
@@ -510,7 +516,7 @@ def ask_newest(asker: Asker) -> Procedure[tuple[bytes, int] | None]:
 
 
 def ask_scopes(asker: Asker) -> Procedure[tuple[bytes, ...]]:
-    """Return the openings of the scopes in the asker's grants. The node of the asker's agency stores them."""
+    """Fetch the asker's rights (role, school, kinds) in clear. The log has only their hashes."""
     value = yield from _ask(Scopes(), asker)
     match value:
         case {"scopes": list(scopes), **rest} if not rest and all(type(scope) is bytes for scope in scopes):
@@ -549,6 +555,7 @@ def ask_keys(asker: Asker) -> Procedure[list[StaffKey]]:
 
 
 def _parse_staff_key(row: object) -> StaffKey:
+    """Parse a row of the node's answer about a school's staff keys."""
     match row:
         case [bytes(key), str(role), str(unit), int(may_write), int(until)]:
             return StaffKey(key=key, role=role, unit=unit, may_write=bool(may_write), until=until)
@@ -605,6 +612,7 @@ def ask_news(entries: Sequence[bytes], subjects: Sequence[bytes], asker: Asker) 
 
 
 def _parse_objection(row: object) -> tuple[bytes, Objection]:
+    """Parse a row about a disputed record; return the record's hash and the family's objection."""
     match row:
         case [bytes(record), str(right), str(day)]:
             return record, Objection(right, day)
@@ -612,7 +620,7 @@ def _parse_objection(row: object) -> tuple[bytes, Objection]:
 
 
 def ask_staff(name: str, arguments: Mapping[str, Any], asker: Asker) -> Procedure[dict[str, Any]]:
-    """Send a request for a family, and return the answer.
+    """Send a request that a member of staff makes on behalf of a family, and return the answer.
 
     Raise `ProblemAnswer` with the reason for a refusal.
     """
@@ -658,6 +666,7 @@ def _parse_verdicts(value: dict[str, Any], count: int) -> list[CheckVerdict]:
 
 
 def _parse_verdict(value: Sequence[object]) -> CheckVerdict:
+    """Parse the node's verdict on a record that is not new: recorded, conflict, refused or withdrawn."""
     match value:
         case [str(word), str() | None as rule, str() | None as text, bytes() | None as existing, since]:
             signer, hour = _parse_since(since)
@@ -710,7 +719,7 @@ class Authenticator:
     """Finds out which agency's node sent a request. Each header is valid only once."""
 
     def __init__(self, ledger_id: bytes, recipient: str, node_key: Callable[[str], bytes | None]) -> None:
-        """``node_key`` returns the node key in the newest card of an agency, or None for a stranger."""
+        """Accept requests to ``recipient``. ``node_key`` returns an agency's key, or None for a stranger."""
         self._ledger_id = ledger_id
         self._recipient = recipient
         self._node_key = node_key

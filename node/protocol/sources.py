@@ -114,7 +114,7 @@ class HttpSource:
         return None
 
     def branches(self, origin: Origin) -> list[str]:
-        """Return the names of an era's branches, without the main branch.
+        """Ask the server for the names of a forked log's branches, without the main branch.
 
         A plain web server knows no branches.
         """
@@ -131,7 +131,7 @@ class HttpSource:
 
 
 def branches_in(source: Source, origin: Origin) -> list[str]:
-    """Return the names of an era's branches, without the main branch, as far as ``source`` can list them."""
+    """Return the names of a forked log's side branches, as far as ``source`` can list them."""
     if isinstance(source, HttpSource):
         return source.branches(origin)
     return list(archive.listed_branches(source, origin))

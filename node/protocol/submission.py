@@ -53,7 +53,7 @@ class Submission:
 
     @property
     def is_alone(self) -> bool:
-        """Whether the entry comes without private records and without scope openings."""
+        """Whether the entry comes without its private parts: records, or the clear text of granted rights."""
         return self.private is None and not self.scopes
 
 
@@ -203,6 +203,7 @@ def parse_answers(body: bytes, count: int) -> list[Response]:
 
 
 def _parse_answer(value: object) -> Response:
+    """Parse the answer to a single submission of a batch: ``[status, body]``."""
     match value:
         case [int(status), bytes(body)]:
             return Response(status=status, body=body)

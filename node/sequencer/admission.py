@@ -158,13 +158,13 @@ class Admission:
         return self._stored(private, entry_id, record_schema, place, changed)
 
     def stood(self, entry_id: bytes) -> bool:
-        """Return whether an entry that the log lacks is on another branch."""
+        """Return whether an entry that the log lacks was accepted before on another branch of a fork."""
         return entry_id in self._held or (self._moved is not None and self._moved.stood(entry_id))
 
     def stored_again(
         self, submission: Submission, leaf: Leaf, record_schema: RecordSchema, place: Place
     ) -> StoredEntry | None:
-        """Return the parts that can be restored after an author has sent an entry of the log again, or None.
+        """Return the lost private parts to store from an entry that its author has sent again, or None.
 
         Only parts that the author has signed are accepted.
         """
@@ -177,7 +177,7 @@ class Admission:
         return self._stored(private, entry_id, record_schema, place)
 
     def _with_absent(self, private: PrivateBodies, entry_id: bytes) -> PrivateBodies:
-        """Add the hashes of the entry's missing records.
+        """Return the resent records, together with the hashes of the entry's records that were not sent.
 
         The author sends no content of records that were erased here.
         """
@@ -186,7 +186,7 @@ class Admission:
         return replace(private, gone=absent)
 
     def _scopes_again(self, submission: Submission, leaf: Leaf, place: Place) -> StoredEntry | None:
-        """Return the scope openings that this node lacks and the author has sent again, or None."""
+        """Return the clear text of granted rights that this node lost and the author has resent, or None."""
         sent = {scope_commitment(opening): opening for opening in submission.scopes}
         lost = {commitment: sent[commitment] for commitment in lost_scopes(leaf, self._bodies) & sent.keys()}
         return StoredEntry(entry_id=leaf.header.entry_id, place=place, scopes=lost) if lost else None
@@ -200,7 +200,7 @@ class Admission:
     def taken_back(
         self, records: Sequence[Record], author: Author, record_schema: RecordSchema
     ) -> dict[bytes, Record | None]:
-        """Return, by record hash, the correction or withdrawal that ended the same fact about the same pupil.
+        """Find new records that repeat a corrected or withdrawn fact; map each hash to the ending record.
 
         ``records`` must be records that break no rule. Records whose fact was never ended are left out. The
         value is None if the fact was recorded for the wrong pupil: then only the blind tag of the fact is
@@ -226,7 +226,7 @@ class Admission:
     def _judge_each(
         self, records: Sequence[Record], author: Author, record_schema: RecordSchema, day: int
     ) -> tuple[list[tuple[Record, Sequence[Violation]]], dict[bytes, StoredPupil]]:
-        """Return the result of `judge_each`, and the pupils with the accepted records."""
+        """Judge the records of an entry; return each with its violations, and the updated pupils."""
         writer = RecordAuthor(office=author.office, scopes=self.scopes_of(author))
         pupils, changed = self._pupils_under(record_schema), dict[bytes, StoredPupil]()
         permitted, forbidden = list[Record](), list[Record]()
@@ -280,7 +280,7 @@ class Admission:
 
     @cached_property
     def _owners(self) -> dict[str, bytes]:
-        """The aliases that the log does not have yet, each with its pupil.
+        """The pupil of each lookup name, such as a family's key, that is accepted but not in the log yet.
 
         Accepted records of this commit are included.
         """
@@ -291,7 +291,7 @@ class Admission:
         return self._of_another(record, self._owners)
 
     def _of_another(self, record: Record, owners: Mapping[str, bytes]) -> Sequence[Violation]:
-        """Return the same as `of_another`. ``owners`` has the aliases that the log does not have yet."""
+        """Return a violation if the log or ``owners`` has a record's family key or form for another pupil."""
         for alias in [alias for alias in aliases_of(record) if alias.startswith(_OWNED)]:
             existing = self.found_by(alias)
             if {existing and existing.subject, owners.get(alias)} <= {None, record.subject}:
@@ -303,17 +303,17 @@ class Admission:
         return _NONE
 
     def scopes_of(self, author: Author) -> tuple[Scope, ...]:
-        """Return the scopes of the author's valid grants, without scopes whose opening is missing."""
+        """Return the author's valid rights (role, school, kinds), as far as their clear text is stored."""
         return opened_scopes(self._bodies, author)
 
     def found_by(self, alias: str) -> Record | None:
-        """Return the first record in the log that has an alias (`aliases_of`), or None."""
+        """Find the first logged record with a lookup name, such as a family's key (`aliases_of`), or None."""
         bodies = self._bodies.bodies_of(self._keys.subject_tag(_pseudonym_of(alias)))
         records = (parse_record(body.owner, body.shown) for body in bodies)
         return next((record for record in records if alias in aliases_of(record)), None)
 
     def known_among(self, aliases: Sequence[str]) -> list[str]:
-        """Return the aliases in ``aliases`` that a record in the log may have."""
+        """Return those lookup names (`aliases_of`) under which a stored record may be found."""
         tags = {self._keys.subject_tag(_pseudonym_of(alias)): alias for alias in aliases}
         return [tags[tag] for tag in self._bodies.subjects_among(tags)]
 
@@ -322,6 +322,7 @@ class Admission:
         return self._pupils_under(record_schema).portfolio(subject)
 
     def _pupils_under(self, record_schema: RecordSchema) -> Pupils:
+        """Return the cache of pupils for this commit or request; create it on first use."""
         if self._pupils is None:
             self._pupils = Pupils(record_schema, self._bodies, self._keys, self._moved, self._stolen_among)
         assert self._pupils.record_schema is record_schema, "forgotten when another was adopted"
@@ -369,7 +370,7 @@ class Admission:
 
 
 def aliases_of(record: Record) -> tuple[str, ...]:
-    """Return the aliases by which a record can be found without its portfolio.
+    """Return the lookup names by which a record can be found without knowing its pupil.
 
     Each alias begins with its sort. There are aliases for the form that a family signed, a family's key, the
     mark of a consent's number, the record that a family disputes, the number of a misfiled record, and the
@@ -389,7 +390,7 @@ def aliases_of(record: Record) -> tuple[str, ...]:
 
 
 def _with_aliases(records: Iterable[Record]) -> list[Record]:
-    """Return the records that may have aliases. Nearly no record that a school writes has an alias."""
+    """Return the records that may have lookup names (`aliases_of`). Few records of schools have any."""
     return [
         record
         for record in records
@@ -398,23 +399,23 @@ def _with_aliases(records: Iterable[Record]) -> list[Record]:
 
 
 def _owners(records: Iterable[Record]) -> dict[str, bytes]:
-    """Return the aliases of these records, each with the pupil of the record."""
+    """Map each lookup name (`aliases_of`) of these records to the pupil of its record."""
     return {alias: record.subject for record in _with_aliases(records) for alias in aliases_of(record)}
 
 
 def _pseudonym_of(alias: str) -> bytes:
-    """Return the hash of an alias, as long as a pseudonym."""
+    """Hash a lookup name to the length of a pupil's pseudonym, so that both fit the same index."""
     return hashlib.sha256(alias.encode()).digest()[:SUBJECT_BYTES]
 
 
 def _summaries(pupils: Iterable[StoredPupil]) -> dict[bytes, bytes]:
-    """Return the summaries that have changed, by subject tag."""
+    """Return the pupils' summaries that must be stored anew, by the keyed hash of the pseudonym."""
     rows = ((pupil.tag, pupil.next_row()) for pupil in pupils)
     return {tag: row for tag, row in rows if row is not None}
 
 
 def _brief(record_schema: RecordSchema, pupil: StoredPupil) -> Portfolio:
-    """Return a portfolio that has only the summary.
+    """Build a stand-in portfolio from a pupil's stored summary, without decrypting any record.
 
     It gives the same verdict as the whole portfolio for a plain record whose identity no stored record has.
     """
@@ -433,7 +434,7 @@ _NONE: Sequence[Violation] = ()
 
 
 def lost_scopes(leaf: Leaf, bodies: BodyStore) -> set[bytes]:
-    """Return the scopes of the grants in a public entry whose openings are missing.
+    """Return the hashes of the rights that an entry grants and whose clear text this node lacks.
 
     Without the opening, nobody can write with the grant.
     """
@@ -443,7 +444,7 @@ def lost_scopes(leaf: Leaf, bodies: BodyStore) -> set[bytes]:
 
 
 def opened_scopes(bodies: BodyStore, author: Author) -> tuple[Scope, ...]:
-    """Return the scopes of an author's grants whose openings are stored."""
+    """Return an author's rights (role, school, kinds), as far as their clear text is stored."""
     openings = (bodies.scope(grant.scope) for grant in author.grants)
     return tuple(parse_scope(opening) for opening in openings if opening is not None)
 
@@ -474,7 +475,7 @@ def check_root(private: PrivateBodies, submission: Submission) -> list[Violation
 
 
 def check_scopes(openings: Sequence[bytes], judged: Judged, record_schema: RecordSchema) -> list[Violation]:
-    """Return the violations if the openings do not fit the grants of the entry."""
+    """Return violations unless the rights sent in clear match the entry's grants and the record schema."""
     wanted = sorted(record.scope for record in judged.governance if isinstance(record, Grant))
     if sorted(map(scope_commitment, openings)) != wanted:
         return [violation("scope.opening", "each grant needs the opening of its scope, and no other")]
@@ -522,7 +523,7 @@ class Pupils:
         """The identity tags for which a record is stored."""
 
     def read(self, records: Iterable[Record]) -> None:
-        """Read the data that is needed to judge the plain records among ``records``, in a few queries."""
+        """Load the summaries of these records' pupils, and which facts are stored, in a few queries."""
         new = [record for record in records if record.hash not in self._tags]
         if not new:
             return
@@ -546,11 +547,11 @@ class Pupils:
         self._known.update(changed)
 
     def tag(self, record: Record) -> bytes:
-        """Return the blind tag of a record's identity. If the record has no identity, its hash is used."""
+        """Return the keyed hash of the fact that a record states: pupil, kind and identifying fields."""
         return self._tags[record.hash]
 
     def is_held(self, tag: bytes) -> bool:
-        """Return whether a record with this identity tag is stored."""
+        """Return whether a stored record states the fact with this keyed hash (see `tag`)."""
         return tag in self._held
 
     def portfolio(self, subject: bytes) -> Portfolio:
@@ -574,7 +575,7 @@ class Pupils:
         return StoredRecord(record=record, entry_id=place.entry_id)
 
     def _identity_tag(self, record: Record) -> bytes:
-        """Return the blind tag of a record's identity.
+        """Compute the keyed hash of the fact that a record states: pupil, kind and identifying fields.
 
         The identity is cached by the shown part without its salt, because many rows of a class list have the
         same.
@@ -597,7 +598,7 @@ class StoredPupil:
     __slots__ = ("_noted", "_portfolio", "_pupils", "_row", "_subject", "_summary", "_taken", "tag")
 
     def __init__(self, pupils: Pupils, subject: bytes, tag: bytes, row: bytes) -> None:
-        """``row`` is the pupil's stored row from `next_row`, or b"" if there is none."""
+        """Begin with the pupil's stored summary: ``row`` from `next_row`, or b"" if there is none."""
         self._pupils, self._subject, self.tag = pupils, subject, tag
         self._row = row
         head = SUMMARY_FORM + pupils.mark + subject
@@ -617,16 +618,16 @@ class StoredPupil:
         return copy
 
     def is_free(self, tag: bytes) -> bool:
-        """Return whether no stored or accepted record has this identity tag."""
+        """Return whether no stored or accepted record states the fact with this keyed hash."""
         return not (self._pupils.is_held(tag) or tag in self._taken)
 
     def note(self, tag: bytes, record: Record) -> None:
-        """Add a plain record whose identity tag is free."""
+        """Add a simple record that states a new fact, without loading the pupil's portfolio."""
         self._taken.add(tag)
         self._noted.append(record)
 
     def add(self, tag: bytes, record: Record) -> None:
-        """Add a record of any kind."""
+        """Add an accepted record of any kind to the pupil's portfolio, which is loaded if necessary."""
         self._taken.add(tag)
         self._portfolio, self._summary = add(self.whole, record), b""
 
@@ -648,7 +649,7 @@ class StoredPupil:
         return self._summary
 
     def next_row(self) -> bytes | None:
-        """Return the row to store for the pupil, or None if this row is stored already.
+        """Return the pupil's summary as a row to store, or None if it has not changed since the last call.
 
         The row contains the pseudonym, because two pupils may have the same subject tag.
         """

@@ -22,7 +22,7 @@ class Keyring:
     """The secret keys of a node, by use and public key."""
 
     def __init__(self, secrets: Mapping[str, bytes]) -> None:
-        """``secrets`` are the secrets in a key file, by name."""
+        """Index ``secrets``, the named secrets of a key file, by use and public key."""
         self._seeds = {(use_of(name), public_key_of(name, seed)): seed for name, seed in secrets.items()}
         self._first = secrets
 
@@ -36,7 +36,7 @@ class Keyring:
         return SigningKey(self._seeds[use, public_key])
 
     def signer_under(self, card: Card | None, use: str) -> SigningKey:
-        """Return the signing key for ``use`` that a card names.
+        """Return the signing key for ``use`` (such as "witness") whose public key the agency's card lists.
 
         Without a card, return the first key for this use.
         """
@@ -45,20 +45,21 @@ class Keyring:
         return self.signer(use, dict(needed_keys(card))[use])
 
     def sealing_seeds(self, newest: bytes) -> tuple[bytes, ...]:
-        """Return the seeds of all sealing keys. The seed of the public key ``newest`` comes first."""
+        """Return the secrets that decrypt messages to this node, the secret of the key ``newest`` first."""
         seeds = [(public, seed) for (use, public), seed in self._seeds.items() if use == SEALING]
         return tuple(seed for _, seed in sorted(seeds, key=lambda pair: pair[0] != newest))
 
     def lacking(self, card: Card) -> list[str]:
-        """Return the uses of those keys on a card whose secrets are missing."""
+        """Return the uses (such as "log") of the keys on an agency's card whose secrets this node lacks."""
         return [use for use, public in needed_keys(card) if not self.holds(use, public)]
 
     def check_in_force(self, card: Card) -> None:
-        """Raise `Conflict` if a secret of the present card is missing."""
+        """Raise `Conflict` if the node lacks the secret of a public key on the agency's current card."""
         for use, public_key in needed_keys(card):
             self._check_held(use, public_key)
 
     def _check_held(self, use: str, public_key: bytes) -> None:
+        """Raise `Conflict` if the node lacks the secret of this public key."""
         if not self.holds(use, public_key):
             raise Conflict(
                 "the {use} key {public_key}… of the agency's card is not among the keys in hand: "
@@ -68,7 +69,7 @@ class Keyring:
             )
 
     def check_card(self, card: Card) -> None:
-        """Raise `Conflict` if a secret of a new card is missing.
+        """Raise `Conflict` if the node lacks the secret of a public key on a new card of the agency.
 
         After this card the node could write nothing.
         """

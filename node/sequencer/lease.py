@@ -104,7 +104,7 @@ def holder(database: Database) -> str | None:
 
 
 def newest(database: Database) -> int:
-    """Return the token of the last lease; 0 if there was no lease."""
+    """Return the number of the latest lease (right to write) on a database; 0 if there was none."""
     row = database.row("SELECT token FROM lease")
     return 0 if row is None else int(row[0])
 
@@ -121,7 +121,7 @@ def begin_copy(database: Database) -> None:
 
 
 def stored_refusal(database: Database, era: int = 1) -> str | None:
-    """Return why this database must never write in an era again, or None.
+    """Return the stored reason why this database must never continue this era of its log, or None.
 
     `store_refusal` writes the reason.
     """
@@ -130,7 +130,7 @@ def stored_refusal(database: Database, era: int = 1) -> str | None:
 
 
 def store_refusal(database: Database, reason: str, era: int = 1) -> None:
-    """Note that this database must never write in an era again. If there is a reason already, it stays.
+    """Store that this database must never continue this era of its log. An earlier reason stays.
 
     Without this note, a log that was fetched back from other agencies would pass every later check.
     """
@@ -154,17 +154,17 @@ class InstanceRecord:
 
 
 def instance_path(database_path: Path) -> Path:
-    """Return the path of the instance record that belongs to a database."""
+    """Return the path of the file beside a database that notes the last signed state of its log."""
     return database_path.with_suffix(".instance")
 
 
 def write_instance(path: Path, record: InstanceRecord) -> None:
-    """Write the record to ``path``, safe on disk on return; raise `StoreError` if the disk fails."""
+    """Save the log's last signed state and place to ``path``, durably; raise `StoreError` on failure."""
     replace_file(path, _format(record))
 
 
 def read_instance(path: Path) -> InstanceRecord | None:
-    """Return the record at ``path``, or None if there is no file; raise `StoreError` if it is damaged."""
+    """Read the log's last signed state and place; None without a file, `StoreError` if it is damaged."""
     with disk_errors(path):
         if not path.exists():
             return None
@@ -188,7 +188,7 @@ def check_instance(
     root_at: Callable[[int], bytes],
     era: int = 1,
 ) -> str | None:
-    """Return why this database must not write in ``era``, or None.
+    """Compare a database with the last signed state; return why it is a restored or stale copy, or None.
 
     ``database`` is the `identifier` of the database, and ``path`` names it in messages. ``size`` is the
     present size of the node's own log. ``root_at(n)`` returns the root of the first n leaves, and is called
@@ -237,7 +237,7 @@ class Instance:
     """The instance record of the database with which a node runs."""
 
     def __init__(self, database_path: Path, host: str, path: str, database: str) -> None:
-        """Use the record beside ``database_path``.
+        """Use the file beside ``database_path`` that notes the last signed state of the log.
 
         New records get ``host``, ``path``, and the id ``database``.
         """
@@ -247,7 +247,7 @@ class Instance:
         self._database = database
 
     def refusal(self, size: int, root_at: Callable[[int], bytes], era: int) -> str | None:
-        """Return why the database must not write in ``era``, or None; see `check_instance`."""
+        """Return why the database is a restored or stale copy that must not write, or None."""
         return check_instance(
             read_instance(self._file),
             database=self._database,
@@ -262,7 +262,7 @@ class Instance:
         return place_before(read_instance(self._file), self._host, self._path)
 
     def write(self, size: int, root: bytes, era: int) -> None:
-        """Write the state of the log into the record; raise `StoreError` if the disk fails."""
+        """Save size, root and era of the log in the file beside the database; `StoreError` on failure."""
         record = InstanceRecord(
             database=self._database, host=self._host, path=self._path, size=size, root=root, era=era
         )
@@ -270,6 +270,7 @@ class Instance:
 
 
 def _format(record: InstanceRecord) -> bytes:
+    """Encode an `InstanceRecord` as JSON, in its only valid form."""
     value = {
         "database": record.database,
         "era": record.era,

@@ -18,7 +18,7 @@ is open."""
 
 
 def load_opening(directory: Path) -> Entry:
-    """Return the opening that ``roster finish`` has signed and written into the directory."""
+    """Read the log's signed first entry, which ``roster finish`` has written into the directory."""
     path = directory / OPENING_FILE
     try:
         raw = path.read_bytes()
@@ -30,12 +30,12 @@ def load_opening(directory: Path) -> Entry:
 
 
 def save_opening(directory: Path, entry: Entry) -> None:
-    """Write the opening into the directory, for `load_opening`."""
+    """Write the log's signed first entry into the agency's directory, for `load_opening`."""
     replace_file(directory / OPENING_FILE, format_entry_file(entry), mode=PUBLIC_MODE)
 
 
 def load_era_opening(directory: Path, origin: Origin) -> Entry | None:
-    """Return the opening in the directory if it opens a later era than ``origin``, otherwise None.
+    """Read the signed entry that repairs the log; None unless it begins a later era than ``origin``.
 
     Raise `Malformed` if the file is no opening of this agency's log.
     """
@@ -53,7 +53,7 @@ def load_era_opening(directory: Path, origin: Origin) -> Entry | None:
 
 
 def save_era_opening(directory: Path, entry: Entry) -> None:
-    """Write the opening of a later era into the directory, where the node finds it.
+    """Write the signed entry that repairs the log into the agency's directory, where the node finds it.
 
     On return the file is safe on disk.
     """
@@ -62,7 +62,7 @@ def save_era_opening(directory: Path, entry: Entry) -> None:
 
 
 def card_of(opening: Entry) -> Card:
-    """Return the card in an opening; raise `Malformed` if there is no card."""
+    """Return the agency's card (public keys) from a log's first entry; raise `Malformed` without a card."""
     for body in opening.bodies:
         record = parse_governance(body)
         if isinstance(record, Card):

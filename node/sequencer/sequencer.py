@@ -141,7 +141,7 @@ class Sequencer:
             return [submission if isinstance(submission, LedgerError) else error for submission in opened]
 
     def open_era(self, opening: Submission, hour: int) -> None:
-        """Write the first leaf of the log; raise the error that refuses the opening."""
+        """Write the very first entry of the log; raise the error if it is refused."""
         outcome = self._commit([opening], hour)[0]
         if isinstance(outcome, LedgerError):
             raise outcome
@@ -152,9 +152,7 @@ class Sequencer:
         leaves: Sequence[bytes],
         signing: SequencerKeys,
     ) -> None:
-        """Open a later era.
-
-        Write the opening and all moved entries in one transaction, with a single checkpoint.
+        """Continue the log after a repair: write the new era's first leaves and a checkpoint, atomically.
 
         ``start`` is the state before the opening. If a leaf is refused, raise the error and change nothing.
         """
@@ -187,7 +185,7 @@ class Sequencer:
         self._commit([submission], max(hour, self.state.hour), settle)
 
     def append_late_entries(self, entries: Sequence[Entry], hour: int) -> list[Outcome]:
-        """Write entries of other branches.
+        """Append entries from a fork's branches that appeared after the repair; return the outcomes.
 
         Only the rules for leaves apply, as for entries that an opening moves.
 
@@ -203,7 +201,7 @@ class Sequencer:
         return _schema_of(self.state.authority)
 
     def record(self) -> None:
-        """Call ``on_commit`` with the newest state, unless that was done.
+        """Pass the log's newest size and root to ``on_commit``, which saves them, unless that was done.
 
         No newer state may leave this node before.
         """
@@ -232,7 +230,7 @@ class Sequencer:
         return self._notes(is_certified=True).receipt(place, {})
 
     def stolen_among(self, records: Sequence[Record], authority: Authority | None = None) -> frozenset[bytes]:
-        """Return the hashes of the slips, forms and misfiled records that depend on a stolen staff key."""
+        """Return the hashes of family keys, forms and wrong-pupil withdrawals made with a stolen key."""
         candidates = [
             record
             for record in records
@@ -272,7 +270,7 @@ class Sequencer:
         return any(gives_no_right(authority, key, place, covers) for key in keys)
 
     def lacks_bodies(self, entry_id: bytes) -> bool:
-        """Return whether the log has an entry, but this node lacks some of its bodies or scope openings.
+        """Return whether the log has an entry, but this node lacks some of its private content.
 
         The entry came back from other agencies, or its data keys were lost.
         """
@@ -285,7 +283,7 @@ class Sequencer:
         return self._bodies.lacks(entry_id)
 
     def is_before(self, entry_id: bytes) -> bool:
-        """Return whether an entry is in an earlier era of this log."""
+        """Return whether an entry is in the part of this log from before its last repair."""
         return self._logs.find_entry(self._before, entry_id) is not None
 
     def find(self, entry_id: bytes) -> Place | None:
@@ -350,6 +348,7 @@ class Sequencer:
         batch = _Batch(self.state, is_signed, self.signing.check_card)
 
         def stolen_among(records: Sequence[Record]) -> frozenset[bytes]:
+            """Return the hashes of records that rest on a stolen key, by the state within this commit."""
             return self.stolen_among(records, batch.state.authority)
 
         batch.admission = Admission(self._bodies, self._keys, self.moved, self._waiting, stolen_among)
@@ -368,6 +367,7 @@ class Sequencer:
             authority, index = self.state.authority, self.state.size
 
             def author_of(key: bytes) -> Author | Violation:
+                """Return the rights of a key before this commit, or why it may not write."""
                 return judge_author(authority, key, day=hour // 24, index=index)
 
             batch.admission.read(submissions, self.record_schema, author_of)
@@ -437,11 +437,11 @@ class Sequencer:
         self._store.put_checkpoint(origin, note, checkpoint.size, checkpoint.root)
 
     def _notes(self, *, is_certified: bool) -> _Notes:
-        """Return the checkpoints for receipts, as they are now."""
+        """Return an object that builds receipts from the checkpoints that are stored now."""
         return _Notes(self._store, self._stretch, is_certified=is_certified)
 
     def _moved(self) -> MovedRecords | None:
-        """Return what computes portfolios in a log with several eras; None in the first era."""
+        """Return the `MovedRecords` that orders records in a repaired log; None if it was never repaired."""
         if self.origin.era == 1:
             return None
         return MovedRecords(
@@ -459,7 +459,7 @@ class Sequencer:
         return parse_leaf(self._store.leaf(str(stretch.origin), place.index, stretch.branch))
 
     def _stretch(self, era: int) -> BranchPrefix | None:
-        """Return the part of this log that belongs to an era, or None."""
+        """Return the branch and the number of leaves that this log keeps of an era, or None."""
         if era == self.origin.era:
             return BranchPrefix(self.origin, MAIN, self._store.size(str(self.origin)))
         return next((stretch for stretch in self._before if stretch.origin.era == era), None)
@@ -492,7 +492,7 @@ class _Notes:
         return format_proof(TlogProof(extra=leaf, index=place.index, hashes=hashes, checkpoint=note))
 
     def _under(self, place: Place) -> tuple[BranchPrefix, bytes, Prover]:
-        """Return the part of the log with this place, the checkpoint for receipts there, and the prover."""
+        """Return the branch, the checkpoint and the Merkle prover for receipts at this place, cached."""
         if place.era not in self._found:
             stretch = self._stretch(place.era)
             assert stretch is not None, "an entry that was found stands in an era of this log"
@@ -525,7 +525,7 @@ class _Batch:
         is_signed: Mapping[SignedMessage, bool],
         check_card: Callable[[Card], None],
     ) -> None:
-        """``is_signed`` says for each signature of the batch whether it is valid."""
+        """Begin a commit after ``state``. ``is_signed`` says for each signature whether it is valid."""
         self.state = state
         self.places: dict[bytes, Place] = {}
         """Places of the entries that this commit has accepted, by entry id."""
@@ -564,6 +564,7 @@ class _Batch:
     def _admit(
         self, submission: Submission, judged: Judged, author: Author, state: ChainState, place: Place
     ) -> StoredEntry | None:
+        """Check an entry's records; return the private parts to store, or raise `Refused`."""
         admitted = self.admission.admit(submission, judged, author, _schema_of(state.authority), place)
         if isinstance(admitted, list):
             raise Refused(tuple(admitted))
@@ -571,12 +572,12 @@ class _Batch:
 
 
 def _before(logs: StoredLogs, state: ChainState) -> list[BranchPrefix]:
-    """Return the parts of this log in earlier eras, newest first."""
+    """Return the parts of this log that its repairs have kept, newest first."""
     return logs.below(state.origin, state.kept) if state.kept is not None else []
 
 
 def _is_nowhere(entry_id: bytes) -> bool:
-    """Return False, because the caller has already searched the log and the batch. This is a `Seen`."""
+    """Answer "no" to whether an entry is a duplicate, because the caller has checked that already."""
     return False
 
 
@@ -588,6 +589,6 @@ def _raise_refused(outcomes: Sequence[Place | LedgerError]) -> None:
 
 
 def _schema_of(authority: Authority) -> RecordSchema:
-    """Return the record schema of the adopted roster version. Before the opening there is no such version."""
+    """Return the record schema of the roster version that is in force in the log."""
     assert authority.roster is not None, "a leaf that stands has an adopted roster before it"
     return authority.roster.record_schema

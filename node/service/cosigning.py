@@ -140,7 +140,7 @@ class Collector:
     """Reads and writes the databases for the gathering. All methods run in the thread of the databases."""
 
     def __init__(self, node: Node) -> None:
-        """``node`` has the log, its witnesses and their keys."""
+        """Gather cosignatures for the own log of ``node``."""
         self._node = node
         self._flight: InFlight | None = None
         self._cosigned = -1
@@ -159,7 +159,7 @@ class Collector:
         return str(self._node.origin)
 
     def choose(self, at: float, now_s: int) -> InFlight | None:
-        """Return the checkpoint in flight; None if nothing can be gathered now.
+        """Select the own log's checkpoint that witnesses are asked to cosign; None if none can be asked now.
 
         This node cosigns the checkpoint first, if its witness may do that. ``at`` is the time of the event
         loop, and ``now_s`` the time for the cosignature.
@@ -198,7 +198,7 @@ class Collector:
         return format_add_checkpoint(old, proof, self._node.certification.shown(flight.note))
 
     def last_size(self, agency: str, flight: InFlight) -> int:
-        """Return the size that a witness cosigned last, from the database; at most the size in flight."""
+        """Return the log size that a witness cosigned last, at most the size that it is asked for now."""
         sizes = [
             self._node.store.last_cosignature(self._origin, key.name, key.key_id)
             for key in self._keys(agency, flight)
@@ -221,7 +221,7 @@ class Collector:
         return cosignature_time(good[0])
 
     def _is_replaced(self, flight: InFlight, published: Checkpoint, at: float) -> bool:
-        """Return whether the published checkpoint replaces the checkpoint in flight."""
+        """Return whether to stop gathering cosignatures for ``flight``, and take the newer checkpoint."""
         size = flight.checkpoint.size
         if published.size == size:
             return False
@@ -247,7 +247,7 @@ class Collector:
         return tuple(name for name in self._node.mirrors if name in named)
 
     def _keys(self, agency: str, flight: InFlight) -> list[NoteVerifier]:
-        """Return the known witness keys of an agency: the pinned key, and the key on its newest card."""
+        """Return an agency's cosigning keys: the key that this log has recorded, and the agency's newest."""
         name = witness_key_name(self._node.origin.ledger, agency)
         verifiers = self._node.certification.verifiers(parse_note(flight.note).text)
         return [verifier for verifier in verifiers.values() if verifier.name == name]
@@ -257,7 +257,7 @@ class Cosigning:
     """Asks the witnesses in a loop. Each witness has its own pauses."""
 
     def __init__(self, node: Node, surroundings: Surroundings, gossip: Gossip) -> None:
-        """``gossip`` sends the requests. `Collector` does the work in the thread of the databases."""
+        """Prepare the loop. ``gossip`` sends the requests, and a `Collector` uses the databases."""
         self._node = node
         self._gossip = gossip
         self._around = surroundings
@@ -267,7 +267,7 @@ class Cosigning:
         self._told = ""
 
     def restart(self) -> None:
-        """Forget the state of all witnesses, because a new era of the own log is a new log for them."""
+        """Forget the state of all witnesses, because the own log is a new log for them after a repair."""
         self._collector = Collector(self._node)
         self._peers = {}
 
@@ -299,7 +299,7 @@ class Cosigning:
                         await self._woken.wait()
 
     async def _choose(self, at: float) -> InFlight | None:
-        """Return the checkpoint in flight, and note why a cosignature is missing."""
+        """Select the checkpoint to gather cosignatures for, or None; note why a cosignature is missing."""
         try:
             now_s = self._around.now_ms() // 1000
             flight = await self._around.on_store(self._collector.choose, at, now_s)
@@ -332,7 +332,7 @@ class Cosigning:
         return max(PAUSE_MIN_S, min(ends) - at) if ends else RETRY_MAX_S
 
     async def _ask(self, agency: str, peer: _Peer, flight: InFlight) -> None:
-        """Ask a witness for the checkpoint in flight, and set its next pause."""
+        """Ask a witness to cosign the chosen checkpoint; after a failure, schedule the next attempt."""
         try:
             answer = await self._ask_once(agency, peer, flight)
             peer.is_silent = False

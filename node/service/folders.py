@@ -161,7 +161,7 @@ async def _certify(node: Node, origin: Origin, source: Source, ask: Ask, around:
 
 
 async def _take_forks(node: Node, source: Source, ask: Ask, around: Surroundings) -> int:
-    """Fetch evidence, branches and later eras; return the number of new leaves in later eras.
+    """Import a folder's fork evidence, branches and repaired logs; return the repaired logs' new leaves.
 
     The eras are fetched in their order, because each era builds on the era before.
     """
@@ -181,7 +181,7 @@ async def _take_forks(node: Node, source: Source, ask: Ask, around: Surroundings
 
 
 def _eras_in(source: Source, ledger: str, agencies: Iterable[str]) -> list[tuple[Origin, list[str]]]:
-    """Return the eras that a folder has files of, each with the names of its branches."""
+    """List the logs (agency and era) that a folder has files of, each with the names of its branches."""
     origins = [Origin(ledger, agency, era) for agency in agencies for era in listed_eras(source, agency)]
     return [(origin, listed_branches(source, origin)) for origin in origins]
 
@@ -190,7 +190,7 @@ async def _take_log(node: Node, mirror: Mirror, ask: Ask, around: Surroundings) 
     """Fetch the leaves of a log that this node does not have yet; return their number."""
 
     def held() -> tuple[ChainState, int]:
-        """Return the state of the copy, and the bytes that it takes."""
+        """Return the state of the copy, and the stored bytes of its newest bundle."""
         copy = node.copy_of(mirror.origin) or mirror  # another folder may have begun the same era
         return copy.state, copy.held_bytes()
 

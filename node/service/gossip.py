@@ -168,7 +168,7 @@ class Gossip:
         self.clocks.hear(agency, head_list.now_s)
 
     def fail(self, agency: str, error: LedgerError) -> None:
-        """Start a pause for an agency after an error."""
+        """Back off from an agency after an error, and note whether it gave no answer at all."""
         self.peers.fail(agency, _now(), pause_min_s=retry_after_s(error))
         self._silent[agency] = isinstance(error, Unreachable)
 
@@ -183,13 +183,13 @@ class Gossip:
         self._changed.set()
 
     async def show(self) -> None:
-        """Update the published heads. If they have changed, answer the waiting polls."""
+        """Update the published size and root of each log. If they have changed, answer the waiting polls."""
         if await self._around.on_store(self._node.show_head_list):
             self._changed.set()
             self._changed = asyncio.Event()
 
     async def answer(self, query: str, asker: str | None) -> Response:
-        """Return the answer to a request for this node's heads.
+        """Answer a request for the size and root of each log here; a long poll waits for a change.
 
         Only a known agency (``asker``) may wait for news. Raises `Malformed` for an invalid query.
         """
@@ -217,7 +217,7 @@ class Gossip:
             self._polling[asker] -= 1
 
     async def _watch_forever(self, choose: Choose) -> None:
-        """Watch agencies in turn. ``choose`` selects them."""
+        """Long-poll one agency after another for new leaves, without end. ``choose`` selects the agencies."""
         while True:
             agency = choose(None)
             if agency is None:
@@ -235,7 +235,7 @@ class Gossip:
         return self._around.random.choice(free) if free else chosen
 
     def _neighbour(self, chosen: str | None) -> str | None:
-        """Return the next free agency after this node in the roster. The first agency follows the last.
+        """Return the next agency after this one in the roster that can be polled now, wrapping around.
 
         If 89 nodes watched only random agencies, about four agencies would be watched by nobody. Other nodes
         would hear minutes later what was certified there.
@@ -271,7 +271,7 @@ class Gossip:
                 await asyncio.sleep(jitter(self._around.random, self._interval_s))
 
     async def _poll(self, agency: str, wait_s: int) -> bool:
-        """Ask an agency for its heads, and start pulls for news; return whether there was any."""
+        """Ask an agency for size and root of its logs, and schedule fetches; return whether any changed."""
         before = self._known.get(agency)
         since = before.digest if before else None
         try:
@@ -297,7 +297,7 @@ class Gossip:
         return True
 
     async def _follow_rows(self, agency: str, rows: list[HeadRow]) -> None:
-        """Start or cancel pulls, depending on the new heads of an agency."""
+        """Schedule or drop fetches of logs, according to the sizes and roots that an agency newly shows."""
         news = set(await self._around.on_store(self._node.news, rows))
         for row in rows:
             origin = Origin(self._node.config.ledger, *row.log)
@@ -313,7 +313,7 @@ class Gossip:
                 self.pulls.send(agency, origin)
 
     async def _meet_own(self, agency: str) -> None:
-        """Fetch a checkpoint of this node's own log from an agency that shows an unknown head.
+        """Fetch and check a checkpoint of the own log from an agency that shows an unknown state of it.
 
         If the checkpoint is genuine, this node was restored or copied, and stops sequencing.
         """
@@ -453,7 +453,7 @@ class Gossip:
         return new
 
     async def _begin(self, agency: str, origin: Origin) -> Mirror | None:
-        """Return a new copy for a later era that this node lacks; None if there is nothing to begin."""
+        """Fetch the first leaf of a repaired log that this node lacks; return an empty copy, or None."""
         if not self._node.lacks(origin):
             return None
         opening = await self.drive(agency, lambda: fetch_opening(origin))
@@ -462,7 +462,7 @@ class Gossip:
         return await self._around.on_store(self._node.begin_copy, origin, opening)
 
     async def _look(self, agency: str, origin: Origin) -> int:
-        """Check a history that differs from the copy; return 1 for a new fork, 0 for a known one, else -1."""
+        """Fetch a history that differs from the copy; return 1 for a new fork, 0 for a known one, else -1."""
         if await self._fork_pulls.look(lambda work: self.drive(agency, work), origin):
             jsonlog.event("fork.found", origin=str(origin), agency=agency)
             return 1
@@ -540,7 +540,7 @@ class Gossip:
         return sizes
 
     def _row_of(self, agency: str, origin: Origin) -> HeadRow | None:
-        """Return the last head of a log that an agency has shown; None if there is none."""
+        """Return the size and root of a log as an agency last showed them; None if it showed none."""
         head_list = self._known.get(agency)
         rows = head_list.rows if head_list else ()
         return next((row for row in rows if row.log == (origin.agency, origin.era)), None)

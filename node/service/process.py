@@ -85,7 +85,7 @@ class Standby:
             self._database = self._tree = None
 
     def look(self, now_s: float) -> bool:
-        """Publish what is new in the logs; return whether the databases seem to be free.
+        """Refresh the logs that the standby serves; return whether the active node seems to be gone.
 
         ``now_s`` is a clock that only grows. If the server does not answer, the next call asks again, because
         the server may be restarted or replaced.
@@ -131,7 +131,10 @@ class Standby:
         return StoreError("this process stands by: {holder} is the node now", self._holder)
 
     def _look(self, now_s: float) -> bool:
-        """Do the work of `look`; raise `StoreError` if the server does not answer."""
+        """Connect, refresh the served logs, and return whether the active node is silent or has left.
+
+        Raise `StoreError` if the server does not answer.
+        """
         if self._database is None:
             if not PostgresDatabase.is_begun(self.config.log_store):
                 return True
@@ -148,7 +151,7 @@ class Standby:
         return is_free or now_s - self._heard_s > SILENT_MAX_S
 
     def _show(self, tree: StaticTree, store: LogStore) -> None:
-        """Publish the leaves and the roster versions that the node has added."""
+        """Add newly stored leaves and roster versions to the files that the standby serves."""
         if (self.config.directory / ROSTER_DIRECTORY / f"{self._rosters[-1].version + 1}.json").is_file():
             self._rosters, self._pairs = load_rosters(self.config)
             tree.add_roster(self._rosters[-1].version, self._pairs[self._rosters[-1].version])
@@ -166,7 +169,7 @@ class Standby:
         return log[0].agency != self.config.agency, -log[0].era
 
     def _open_tree(self, database: Database) -> StaticTree | None:
-        """Return the logs; None if a different version of this program has written the tables.
+        """Return the log files for the standby to serve; None if another program version wrote the tables.
 
         This process may be there to upgrade the node.
         """
@@ -236,7 +239,7 @@ class Machine:
         theirs: aiohttp.ClientSession,
         thread: ThreadPoolExecutor,
     ) -> None:
-        """``own`` sends requests to addresses that the operator names, ``theirs`` to addresses on cards.
+        """Send requests by ``own`` to addresses that the operator names, by ``theirs`` to all the rest.
 
         ``thread`` is the thread that opened the node.
         """
@@ -271,6 +274,7 @@ class Machine:
         done: Future[Result] = Future()
 
         def run() -> None:
+            """Call the function, and pass its result or error to the future."""
             done.set_running_or_notify_cancel()
             try:
                 done.set_result(function(*arguments))
@@ -283,7 +287,7 @@ class Machine:
 
 @asynccontextmanager
 async def open_machine(config: Config, thread: ThreadPoolExecutor) -> AsyncIterator[Machine]:
-    """Yield the surroundings of a node.
+    """Open the HTTP sessions, and yield the real clock, network and threads for a node.
 
     A card of another agency may name an address in a private network. The node connects to such an address
     only if its operator has named the network.
@@ -336,6 +340,7 @@ def serve(
     """
 
     async def main(thread: ThreadPoolExecutor) -> None:
+        """Stand by while another process is the node, then serve; repeat until the process is stopped."""
         stop = asyncio.Event()
         await_end(stop)
         async with open_machine(config, thread) as machine:
@@ -356,6 +361,7 @@ def serve(
                     await asyncio.sleep(PAUSE_S)
 
     async def serve_node(machine: Machine, stop: asyncio.Event) -> int:
+        """Open the node and serve HTTP until it stops; return the number of its lease on the databases."""
         node = await machine.on_store(open_node)
         try:
             service = Service(node, machine, lambda: on_ready(url_of(listening)), stop)
@@ -363,6 +369,7 @@ def serve(
             runner = await server.start_server(application, listening.dup())
 
             async def stop_listening() -> None:
+                """Stop the HTTP server; close the port too if the process ends."""
                 if stop.is_set():
                     listening.close()
                 await runner.cleanup()

@@ -108,7 +108,7 @@ def put_aside(config: Config, suffix: str, now_ms: int) -> bool:
 
 
 def _needed(config: Config) -> int:
-    """Return how many other agencies must answer."""
+    """Return how many other agencies must say what they hold of this log before it is restored."""
     return answers_needed(len(load_rosters(config)[0][-1].agencies))
 
 
@@ -123,7 +123,7 @@ def _is_newest(config: Config, shown: list[HeadRow], now_ms: int) -> bool:
 
 
 def _ask_others(config: Config) -> list[HeadRow]:
-    """Return the heads that other agencies show of this agency's log; raise `Undecided` if too few answer."""
+    """Ask the other agencies for size and root of this agency's log; raise `Undecided` if too few answer."""
     rows, heard = list[HeadRow](), 0
     for agency, places in config.peers.items():
         for url in places:
@@ -144,7 +144,7 @@ def _ask_others(config: Config) -> list[HeadRow]:
 
 
 def _is_held(node: Node, row: HeadRow) -> bool:
-    """Return whether the node has all leaves and cosignatures of a head."""
+    """Return whether the node has as many leaves of a log, and as many certified, as a peer's row shows."""
     own = node.head_list.row(row.log)
     return own is not None and own.size >= row.size and own.certified_size >= row.certified_size
 
@@ -155,14 +155,17 @@ def _running(config: Config, passphrase: str) -> Iterator[Node]:
     ready, nodes, ends = SimpleQueue[BaseException | None](), list[Node](), list[Callable[[], object]]()
 
     def open_here() -> Node:
+        """Open the node, and keep it for the caller."""
         nodes.append(open_node(config, passphrase, on_word=False))
         return nodes[-1]
 
     def await_end(stop: asyncio.Event) -> None:
+        """Keep a function by which the caller's thread can stop the node."""
         loop = asyncio.get_running_loop()
         ends.append(lambda: loop.call_soon_threadsafe(stop.set))
 
     def run() -> None:
+        """Serve the node; tell the caller when it is ready or has failed."""
         try:
             serve(config, open_here, lambda _: ready.put(None), await_end)
         except BaseException as error:

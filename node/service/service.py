@@ -95,7 +95,7 @@ class Service:
         on_ready: Callable[[], None],
         stop: asyncio.Event | None = None,
     ) -> None:
-        """``on_ready`` is called after the node has asked the other agencies for their copies of this log."""
+        """Prepare the service. ``on_ready`` is called once the node has asked its peers about its own log."""
         self._node = node
         self._around = surroundings
         self._on_ready = on_ready
@@ -167,6 +167,7 @@ class Service:
         ]
 
     async def _on_store(self, function: Callable[..., Result], *arguments: object) -> Result:
+        """Run a function on the thread of the databases, and return its result."""
         return await self._around.on_store(function, *arguments)
 
     async def answer(self, request: Request) -> Response:
@@ -224,7 +225,7 @@ class Service:
         return await self._on_store(answer_metrics, self._node, seen, self._now_ms())
 
     def find_author(self, header: str) -> Announced:
-        """Return the announcement of a large body; raise a `LedgerError` if its key may not write here."""
+        """Check the header that signs for a large body; return its key and hash, or raise a `LedgerError`."""
         announced = parse_announced(header, ledger_id=self._node.ledger_id, agency=self._node.config.agency)
         state = self._node.sequencer.state
         day = max(self._around.now_ms() // HOUR_MS, state.hour) // 24
@@ -255,6 +256,7 @@ class Service:
         return response
 
     async def _answer_witness_now(self, body: bytes) -> Response:
+        """Answer a request for a cosignature from the stored leaves, without fetching any."""
         now_s = self._now_ms() // 1000
         return await self._on_store(routes.answer_add_checkpoint, self._node, body, now_s)
 
@@ -268,6 +270,7 @@ class Service:
             waiting.append(self._queue.get_nowait())
 
     async def _commit_forever(self) -> None:
+        """Take batches of submissions from the queue, commit them and answer their senders, without end."""
         while True:
             waiting = self._refuse_by_clock(await self._next_batch())
             if not waiting:
@@ -313,11 +316,12 @@ class Service:
         return dated
 
     async def _hold_forever(self) -> None:
-        """Give signs of life; return when another process has become the node."""
+        """Show standby processes regularly that this node lives; return when another has taken over."""
         while await self._on_store(self._node.hold):
             await asyncio.sleep(HOLD_S)
 
     async def _publish_forever(self) -> None:
+        """Publish the own log's newest checkpoint at each interval, and have it cosigned."""
         while True:
             await asyncio.sleep(self._node.config.publish_interval_s)
             try:
@@ -337,7 +341,7 @@ class Service:
                 jsonlog.fault("settle.failed", error)
 
     async def _pin_forever(self) -> None:
-        """Pin new cards of other agencies in the own log. The cards arrive with the copied logs."""
+        """Record new roster versions and other agencies' new public keys in the own log, without end."""
         last_error = ""
         while True:
             await asyncio.sleep(self._node.config.mirror_interval_s)
@@ -354,7 +358,7 @@ class Service:
                 last_error = str(error)
 
     async def _mend_forever(self) -> None:
-        """Open a new era of the own log when its opening is in the agency directory; append late entries."""
+        """Keep checking for a signed repair of the own log and apply it; append a fork's missing entries."""
         last_error = ""
         while True:
             await asyncio.sleep(ERA_TICK_S)
@@ -379,12 +383,13 @@ class Service:
             await asyncio.sleep(CERTIFICATE_TICK_S)
 
     async def _enter_journal_forever(self) -> None:
+        """Write the access journal into the log each hour, without end."""
         while True:
             await self._enter_journal()
             await asyncio.sleep(HOURLY_ENTRY_TICK_S)
 
     async def _enter_journal(self) -> None:
-        """Write the hourly entry if it is due. Rows that cannot be written now stay in the journal."""
+        """Write the access journal into the log if an hour has passed. Rows that fail stay in the journal."""
         try:
             entered = await self._on_store(self._node.enter_journal, self._confirmed_ms(self._now_ms()))
         except LedgerError as error:
@@ -394,7 +399,7 @@ class Service:
             jsonlog.event("desk.entered", kept_back=entered.kept_back)
 
     async def _resume(self) -> None:
-        """Ask the other agencies for their copies of this log. If the log is new, write the opening."""
+        """Ask the other agencies at the start for their copies of this log; begin the log if it is new."""
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(RESUME_MAX_S):
                 await self._hear_all(self._node.unheard)
@@ -427,7 +432,7 @@ class Service:
         return None
 
     async def _hear(self, agency: str) -> None:
-        """Ask an agency for its newest checkpoint of this log.
+        """Fetch an agency's newest checkpoint of the own log, and compare it with this database.
 
         First ask for the agency's time. After enough answers this node's own clock may date entries.
         """
@@ -489,7 +494,7 @@ class Service:
         return now_ms
 
     def _confirmed_ms(self, now_ms: int) -> int:
-        """Return the confirmed time; see `Clocks.confirmed_ms`."""
+        """Return ``now_ms`` if another clock confirms it, else an estimate; see `Clocks.confirmed_ms`."""
         return self.gossip.clocks.confirmed_ms(
             now_ms, self._node.rosters[-1].agencies, self._node.sequencer.state.hour
         )

@@ -186,6 +186,7 @@ class Database(ABC):
         """Open a transaction, and keep all processes but this one from writing."""
 
     def _commit(self) -> None:
+        """Commit the open transaction."""
         self._run("COMMIT")
 
     @abstractmethod
@@ -202,11 +203,12 @@ class Database(ABC):
             self._put_version(schema)
 
     def _lacking(self, schema: Schema) -> list[str]:
-        """Return the statements of the steps that this database lacks."""
+        """Return the SQL statements of the migrations that this database has not applied yet."""
         steps = schema.steps[max(0, self._version(schema) - schema.dropped) :]
         return [statement for step in steps for statement in step]
 
     def _put_version(self, schema: Schema) -> None:
+        """Store that a store's tables have the newest version of ``schema``."""
         self.write(
             "INSERT INTO schema_version (part, version) VALUES (?, ?) "
             "ON CONFLICT (part) DO UPDATE SET version = excluded.version",

@@ -122,7 +122,7 @@ class KeyStore:
         self._use_newest()
 
     def look_after(self, day: int, erased: int) -> None:
-        """Add a new wrapping key if that is due on ``day``, and destroy the wrapping keys that have expired.
+        """Replace the key that encrypts all data keys if that is due on ``day``; destroy expired ones.
 
         ``erased`` is the length of the erasure journal in bytes.
         """
@@ -180,7 +180,7 @@ class KeyStore:
         self._spare = [spare for spare in self._spare if spare.number not in erased]
 
     def subject_tag(self, subject: bytes) -> bytes:
-        """Return the blind tag of a pseudonym.
+        """Return the keyed hash of a pupil's pseudonym, under which the pupil's records are indexed.
 
         Equal pseudonyms have equal tags. Without the secrets nobody can compute a tag.
         """
@@ -191,7 +191,7 @@ class KeyStore:
         return mac.digest()
 
     def identity_tag(self, subject: bytes, identity: bytes) -> bytes:
-        """Return the blind tag of a record's identity, for one subject.
+        """Return the keyed hash of a pupil and a fact, by which records of the same fact are found.
 
         ``identity`` is the canonical encoding of the identifying fields. All pseudonyms have the same length,
         so subject ‖ identity is unambiguous.
@@ -212,7 +212,7 @@ class KeyStore:
         return (int.from_bytes(seed) ^ int.from_bytes(mask)).to_bytes(len(seed))
 
     def _open_secrets(self) -> tuple[bytes, bytes]:
-        """Return the secrets for subject tags and for identity tags.
+        """Decrypt and return the two secrets for the keyed hashes of pupils and of facts.
 
         Create the secrets if the database is new.
         """
@@ -243,7 +243,7 @@ class KeyStore:
             self.database.checkpoint()
 
     def _use_newest(self) -> None:
-        """Encrypt all rows with the newest wrapping key, unless they already are.
+        """Encrypt the stored data keys again with the newest wrapping key, unless they already are.
 
         If ``keys.db`` is so old a copy that its wrapping key is destroyed, delete all rows. The authors of
         the entries then send the bodies again (`node.store.lost_keys`).
@@ -267,7 +267,7 @@ class KeyStore:
             self.database.checkpoint()
 
     def _wrap(self, old: bytes | None, new: bytes) -> None:
-        """Encrypt all rows with another key, in one transaction.
+        """Decrypt all data keys with ``old`` and encrypt them with ``new``; without ``old``, delete them.
 
         This takes two seconds for a million records.
         """
@@ -286,7 +286,7 @@ class KeyStore:
             self.database.write("UPDATE tag_secrets SET wrapping_key = ?", (self._wrapping.newest,))
 
     def _make_rows(self, count: int) -> list[DataKey]:
-        """Create and store ``count`` rows, and return their keys."""
+        """Create and store ``count`` rows of random data keys, and return the keys."""
         keys: list[DataKey] = []
         with self.database.transaction():
             for _ in range(count):
@@ -359,9 +359,11 @@ class KeyStore:
         )
 
     def _seal(self, opened: bytes, key: bytes) -> bytes:
+        """Encrypt ``opened`` with ``key`` and a new nonce."""
         return crypto.lock(key, opened, self._random(NONCE_BYTES))
 
     def _unseal(self, sealed: bytes, key: bytes) -> bytes:
+        """Decrypt ``sealed`` with ``key``; raise `StoreError` if the key does not fit."""
         try:
             return crypto.unlock(key, sealed)
         except Unproven:

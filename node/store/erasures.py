@@ -84,7 +84,7 @@ class ErasureJournal:
         sync_folders([self._path])
 
     def since(self, mark: JournalPosition | None) -> Erased:
-        """Return everything that was added after ``mark``.
+        """Return the erased records and keys that the journal lists after the position ``mark``.
 
         Return the whole journal if ``mark`` is None or belongs to another journal.
         """
@@ -116,13 +116,13 @@ class ErasureJournal:
 
 
 def followed(database: Database) -> JournalPosition | None:
-    """Return the mark up to which a database has followed the journal, or None if it never did."""
+    """Return up to which position a database has applied the list of erasures, or None if it never did."""
     row = database.row("SELECT position, before FROM erasures_followed")
     return None if row is None else JournalPosition(*row)
 
 
 def note_followed(database: Database, mark: JournalPosition) -> None:
-    """Note that a database's files have no trace left of anything that the journal lists up to ``mark``."""
+    """Store that all listed erasures up to the position ``mark`` have left no trace in a database."""
     with database.transaction():
         database.write(
             "INSERT INTO erasures_followed (id, position, before) VALUES (1, ?, ?) ON CONFLICT (id) "

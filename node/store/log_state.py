@@ -84,14 +84,14 @@ class StoredLogs:
         self._known_under: tuple[int, tuple[bytes, ...]] = 0, ()
 
     def eras(self, agency: str) -> list[Origin]:
-        """Return the eras of an agency that have leaves in the store, oldest first."""
+        """Return the eras (parts between repairs) of an agency's log with stored leaves, oldest first."""
         origins = (parse_origin(name) for name in self._store.origins())
         return sorted(
             origin for origin in origins if origin.agency == agency and self._store.size(str(origin))
         )
 
     def of_era(self, origin: Origin) -> list[StoredBranch]:
-        """Return the branches of an era that have a signed checkpoint, the main branch first."""
+        """Return the stored branches of a log that have a signed checkpoint, the main branch first."""
         branches = (self.branch(origin, name) for name in self._store.branches(str(origin)))
         return [branch for branch in branches if branch is not None]
 
@@ -107,17 +107,17 @@ class StoredLogs:
         return StoredBranch(store=self._store, origin=origin, name=name, head=head, note=note, kept=kept)
 
     def branches(self, agency: str) -> Branches:
-        """Return all branches of all eras of an agency."""
+        """Return all stored branches of an agency's log, from before and after its repairs."""
         return Branches(branch for origin in self.eras(agency) for branch in self.of_era(origin))
 
     def kept(self, origin: Origin, branch: str = MAIN) -> Reconcile | None:
-        """Return the record that opened an era and names the state that the era keeps; None in era 1."""
+        """Return the record in a repaired log's first leaf that names the kept state; None in era 1."""
         if origin.era == 1:
             return None
         return reconcile_of(parse_leaf(self._store.leaf(str(origin), 0, branch)))
 
     def holding(self, origin: Origin, size: int, root: bytes) -> str | None:
-        """Return the branch of an era whose first ``size`` leaves have this root, or None."""
+        """Return the name of the branch whose first ``size`` leaves have this root, or None."""
         for name in self._store.branches(str(origin)):
             branch_size = self._store.size(str(origin), name)
             if size <= branch_size and root_at(self._store.reader(str(origin), name), size) == root:
@@ -150,17 +150,17 @@ class StoredLogs:
         )
 
     def authority(self, at: BranchPrefix) -> Authority:
-        """Return who may write after the last leaf of a stretch. This is faster than `state`."""
+        """Return who may write after the first ``at.size`` leaves of a branch, faster than `state`."""
         reconcile = self.kept(at.origin, at.branch)
         start = self.empty(at.origin) if reconcile is None else self.open_era(at.origin, reconcile.kept)
         return self._authority(at.origin, at.branch, at.size, start.authority)
 
     def empty(self, origin: Origin) -> ChainState:
-        """Return the state of a first era without leaves."""
+        """Return the state of a new log without leaves."""
         return open_log(self._ledger_id, origin, self._rosters())
 
     def open_era(self, origin: Origin, kept: Head) -> ChainState:
-        """Return the state before the first leaf of an era that keeps ``kept``.
+        """Return the state from which a repaired log starts, if it keeps the old leaves up to ``kept``.
 
         Raise `Undecided` if the store lacks the kept leaves.
         """
@@ -170,12 +170,12 @@ class StoredLogs:
         return open_era(self._kept_state(self._find(origin, kept)), origin.era)
 
     def history(self, origin: Origin, branch: str = MAIN) -> Iterator[BranchPrefix]:
-        """Yield the parts of the log that ends with this branch, newest era first."""
+        """Yield a branch, then each earlier part of the log that a repair has kept, newest first."""
         if size := self._store.size(str(origin), branch):
             yield from self._going_back(BranchPrefix(origin, branch, size))
 
     def below(self, origin: Origin, kept: Head) -> list[BranchPrefix]:
-        """Return the earlier parts of a log whose era ``origin`` keeps ``kept``, newest era first."""
+        """Return the earlier parts of a log that a repair at the state ``kept`` retains, newest first."""
         if kept == START:
             return []
         place = self._find(origin, kept)
@@ -194,21 +194,21 @@ class StoredLogs:
         return lambda entry_id: self.find_entry(history, entry_id) is not None
 
     def leaf(self, origin: Origin, place: Place) -> Leaf | None:
-        """Return the leaf at ``place`` in the log that ends with this era, or None if there is no leaf."""
+        """Return the leaf at ``place`` (era and index) in a log or its kept earlier parts, or None."""
         for part in self.history(origin):
             if part.origin.era == place.era and place.index < part.size:
                 return parse_leaf(self._store.leaf(str(part.origin), place.index, part.branch))
         return None
 
     def is_cut_off(self, origin: Origin, rosters: Iterable[Roster], branch: str = MAIN) -> bool:
-        """Return whether a roster version that ends the agency's log excludes this branch."""
+        """Return whether a branch no longer counts, because a roster version ends the log before it."""
         ending = [roster for roster in rosters if origin.agency in roster.ends]
         if not ending or self.kept(origin, branch) is None:
             return False
         return cuts(origin, self.state(origin, branch, size=1).authority.roster, ending)
 
     def _going_back(self, place: BranchPrefix) -> Iterator[BranchPrefix]:
-        """Yield ``place``, the stretch that its branch's opening keeps, and so on, back to the first era.
+        """Yield ``place``, then the part of the log that its repair has kept, and so on to the log's start.
 
         Raise `Undecided` if the store lacks kept leaves.
         """
@@ -230,7 +230,7 @@ class StoredLogs:
             self._known_under, self._places, self._kept_states = basis, {}, {}
 
     def _kept_state(self, place: BranchPrefix) -> ChainState:
-        """Return the state at a place that a later era keeps. The state is computed once.
+        """Return the log's state at a place from which a repair continues. The state is cached.
 
         The computation begins with the oldest era. An agency may open a thousand eras: starting with the
         newest era would need a thousand nested calls.
@@ -243,7 +243,7 @@ class StoredLogs:
         return self._kept_states[place]
 
     def _find(self, origin: Origin, head: Head) -> BranchPrefix:
-        """Return the stretch that ends with ``head``; raise `Undecided` if the store lacks it."""
+        """Return the branch and size at which the log has the state ``head``; else raise `Undecided`."""
         earlier = replace(origin, era=head.era)
         branch = self.holding(earlier, head.size, head.root)
         if branch is None:
@@ -256,7 +256,7 @@ class StoredLogs:
         return BranchPrefix(earlier, branch, head.size)
 
     def _authority(self, origin: Origin, branch: str, size: int, authority: Authority) -> Authority:
-        """Apply the public entries of a branch to ``authority``.
+        """Replay a branch's grants, revocations and key changes on ``authority``; return who may write.
 
         The entries were checked before they were stored.
         """
@@ -277,7 +277,7 @@ class StoredLogs:
         return 0
 
     def _moving(self, origin: Origin, branch: str, size: int, reconcile: Reconcile | None) -> Moving | None:
-        """Return how many of the entries that the opening moves the branch has, or None if it moves none."""
+        """Return how far a repaired log has copied the entries that it takes over; None without a repair."""
         first = next(iter(self._store.governance(str(origin), branch)), None)
         if reconcile is None or first is None or first[0] != 0:
             return None
@@ -304,7 +304,7 @@ def stored_leaf(judged: Judged, raw: bytes) -> StoredLeaf:
 
 
 def _moved_hash(raw: bytes) -> bytes:
-    """Return the hash that stands for a moved leaf in the opening's list.
+    """Return the hash by which a repair lists a leaf that it takes over from a closed branch.
 
     This is the hash of the entry's id, or of the raw bytes if they are no valid leaf.
     """
@@ -315,7 +315,7 @@ def _moved_hash(raw: bytes) -> bytes:
 
 
 def cuts(origin: Origin, adopted: Roster | None, rosters: Iterable[Roster]) -> bool:
-    """Return whether any of ``rosters`` excludes an era.
+    """Return whether any of ``rosters`` ends the agency's log so that this era no longer counts.
 
     ``adopted`` is the roster version in the era's opening.
     """
@@ -326,7 +326,7 @@ def cuts(origin: Origin, adopted: Roster | None, rosters: Iterable[Roster]) -> b
 
 
 def _cuts(era: int, adopted: Roster | None, version: int, end: Ends) -> bool:
-    """Return whether a roster version excludes an era.
+    """Return whether a roster version that ends a log at ``end`` makes this era of the log invalid.
 
     The version excludes all eras between the log's end and ``end.next_era``. A later era is excluded only if
     the era's opening adopted an older version, because then the old root key signed the opening.

@@ -87,7 +87,7 @@ _NO_END = 1 << INDEX_BITS
 
 
 def place_of(branch: int, index: int) -> int:
-    """Return the key of a leaf."""
+    """Combine a branch's number and a leaf's index into the leaf's primary key in the database."""
     return (branch << INDEX_BITS) + index
 
 
@@ -116,11 +116,11 @@ class _Stretch:
 
     @property
     def places(self) -> tuple[int, int]:
-        """The key that index 0 of this branch number would have, and the key after the last leaf."""
+        """The range of primary keys for this part of a branch: the key of index 0, and the key of ``end``."""
         return place_of(self.branch, 0), place_of(self.branch, self.end)
 
     def clip(self, start: int, end: int, width: int = 1) -> tuple[int, int]:
-        """Return the part of [start, end) in this stretch. All indexes count subtrees of ``width`` leaves."""
+        """Intersect [start, end) with this part of a branch. Indexes count subtrees of ``width`` leaves."""
         return max(start, self.start // width), min(end, self.end // width)
 
 
@@ -128,7 +128,7 @@ class LogStore:
     """The leaves of all logs and branches, in a database."""
 
     def __init__(self, database: Database) -> None:
-        """``database`` must have been opened with `SCHEMA`."""
+        """Use the logs in ``database``, which must have been opened with `SCHEMA`."""
         self._database = database
         self._branch_rows, self._undone = dict[tuple[str, str], Row](), 0
 
@@ -253,7 +253,7 @@ class LogStore:
         return None
 
     def without_contents(self, origin: str, size: int, branch: str = MAIN) -> list[int]:
-        """Return the indexes below ``size`` of entries whose data is missing in `node.store.records`."""
+        """Return the indexes below ``size`` of entries for which only the leaf is stored, not the content."""
         sql = (
             "SELECT place FROM entry_place WHERE place >= ? AND place < ? "
             "AND prefix NOT IN (SELECT prefix FROM entry_by_id)"
@@ -385,7 +385,7 @@ class LogStore:
     def put_cosignature(
         self, origin: str, size: int, name: str, key_id: bytes, line: str, branch: str = MAIN
     ) -> None:
-        """Store a witness's line on the checkpoint of ``size``.
+        """Store a witness's cosignature on the checkpoint of ``size``.
 
         Only the newest few lines of a witness are kept.
         """
@@ -403,7 +403,7 @@ class LogStore:
         )
 
     def cosignatures(self, origin: str, size: int, branch: str = MAIN) -> list[str]:
-        """Return the stored lines on the checkpoint of ``size``, sorted by name."""
+        """Return the stored cosignature lines on the checkpoint of ``size``, sorted by witness."""
         rows = self._database.rows(
             "SELECT cosignature.name, key_id, line FROM cosignature JOIN branch "
             "ON branch.id = cosignature.branch WHERE origin = ? AND branch.name = ? AND size = ?",
@@ -412,7 +412,7 @@ class LogStore:
         return [str(line) for _, _, line in sorted(rows)]  # databases sort letters differently
 
     def all_cosignatures(self, origin: str, branch: str = MAIN) -> list[tuple[int, str]]:
-        """Return all stored lines of a branch with the checkpoint's size, sorted by size and name."""
+        """Return all stored cosignature lines of a branch, each with its checkpoint's size, sorted."""
         rows = self._database.rows(
             "SELECT size, cosignature.name, key_id, line FROM cosignature JOIN branch "
             "ON branch.id = cosignature.branch WHERE origin = ? AND branch.name = ?",
@@ -421,7 +421,7 @@ class LogStore:
         return [(int(size), str(line)) for size, _, _, line in sorted(rows)]
 
     def last_cosignature(self, origin: str, name: str, key_id: bytes) -> int:
-        """Return the largest size for which a line of this witness key is stored, or 0."""
+        """Return the largest log size for which a cosignature of this witness key is stored, or 0."""
         row = self._database.row(
             "SELECT MAX(size) FROM cosignature JOIN branch ON branch.id = cosignature.branch "
             "WHERE origin = ? AND branch.name = ? AND cosignature.name = ? AND key_id = ?",
@@ -430,7 +430,7 @@ class LogStore:
         return 0 if row is None or row[0] is None else int(row[0])
 
     def _put_note(self, table: str, origin: str, note: bytes, size: int, root: bytes, branch: str) -> None:
-        """Store a note as the newest in ``table``; raise `Conflict` as `put_checkpoint` does."""
+        """Store a signed checkpoint as the newest in ``table``; raise `Conflict` as `put_checkpoint` does."""
         held = self.size(origin, branch)
         if size > held:
             raise Conflict(
@@ -453,10 +453,12 @@ class LogStore:
         )
 
     def _note(self, table: str, origin: str, branch: str) -> bytes | None:
+        """Return a branch's signed checkpoint from ``table`` (newest or certified), or None."""
         row = self._joined("note", table, origin, branch)
         return None if row is None else bytes(row[0])
 
     def _joined(self, column: str, table: str, origin: str, branch: str) -> Row | None:
+        """Select a column from a branch's row in ``table``; return None if there is no row."""
         return self._database.row(
             f"SELECT {table}.{column} FROM {table} JOIN branch ON branch.id = {table}.branch "
             "WHERE origin = ? AND name = ?",
@@ -492,7 +494,7 @@ class LogStore:
         return int(row[0])
 
     def _stretches(self, origin: str, name: str) -> list[_Stretch]:
-        """Return the parts in which the leaves of a branch are stored, lowest indexes first.
+        """Return the index ranges that make up a branch: those shared with its ancestors, then its own.
 
         An unknown branch has no parts.
         """
@@ -512,7 +514,7 @@ class LogStore:
         return stretches[::-1]
 
     def _end_of(self, stretch: _Stretch) -> int:
-        """Return the index after the last stored leaf of a stretch."""
+        """Return the index after the last leaf that is stored under a branch's number."""
         [(place,)] = self._database.rows(
             "SELECT MAX(place) FROM leaf WHERE place >= ? AND place < ?",
             (place_of(stretch.branch, 0), place_of(stretch.branch + 1, 0)),
@@ -535,6 +537,7 @@ class LogStore:
                 yield leaf
 
     def _leaf_rows(self, columns: str, branch_id: int, start: int, end: int) -> list[Row]:
+        """Select columns of the leaves [start, end) that are stored under a branch's number, in order."""
         return self._database.rows(
             f"SELECT {columns} FROM leaf WHERE place >= ? AND place < ? ORDER BY place",
             (place_of(branch_id, max(0, start)), place_of(branch_id, end)),
@@ -554,7 +557,7 @@ class LogStore:
         ]
 
     def _governance_page(self, stretch: _Stretch, start: int) -> list[tuple[int, bytes]]:
-        """Return the next public entries of a stretch from index ``start`` on, with their indexes."""
+        """Return index and leaf of a branch's next public entries, such as grants, from ``start`` on."""
         return self._database.rows(
             "SELECT leaf_index, leaf FROM governance JOIN leaf ON place = (branch << ?) + leaf_index "
             "WHERE branch = ? AND leaf_index >= ? AND leaf_index < ? ORDER BY leaf_index LIMIT ?",
@@ -562,6 +565,7 @@ class LogStore:
         )
 
     def _write_leaves(self, branch_id: int, leaves: Sequence[StoredLeaf]) -> None:
+        """Insert leaves, and index them by entry id and by whether they are public."""
         if not leaves:
             return
         base = place_of(branch_id, 0)
@@ -618,5 +622,6 @@ class StoredBranchReader:
 
 
 def _check_width(width: int) -> None:
+    """Raise `Undecided` unless a tile can have ``width`` entries."""
     if not 1 <= width <= TILE_WIDTH:
         raise Undecided("a tile holds 1 to {most} entries, not {width}", TILE_WIDTH, width)

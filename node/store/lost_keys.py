@@ -39,7 +39,7 @@ class Lost:
 
 
 def note_rows(database: Database, data_keys: Iterable[int]) -> None:
-    """Note that the log's database needs the rows with these keys. Call this when the data is stored."""
+    """Note in the log's database which rows of the key database it needs, so that their loss shows."""
     rows = {number >> SLOT_BITS for number in data_keys}
     database.write_many(
         "INSERT INTO key_row (number) VALUES (?) ON CONFLICT (number) DO NOTHING", [(row,) for row in rows]
@@ -47,7 +47,7 @@ def note_rows(database: Database, data_keys: Iterable[int]) -> None:
 
 
 def is_pair(database: Database, keys: Database) -> bool:
-    """Return whether two databases belong together, as far as their fingerprints tell."""
+    """Return whether a log's database and a key database belong together, by their fingerprints."""
     [expected, actual] = (
         database.row("SELECT fingerprint FROM key_store"),
         keys.row("SELECT fingerprint FROM tag_secrets"),
@@ -62,13 +62,13 @@ def lost_rows(database: Database, keys: Database) -> list[int]:
 
 
 def forget_rows(database: Database, rows: Sequence[int]) -> None:
-    """Delete the notes about these rows, because nobody can send the data again."""
+    """Stop tracking these lost rows of data keys, because nobody can send their data again."""
     with database.transaction():
         database.write_many("DELETE FROM key_row WHERE number = ?", [(row,) for row in rows])
 
 
 def lost_entries(database: Database, rows: Sequence[int], logs: StoredLogs, state: ChainState) -> Lost:
-    """Return the entries of a log that cannot be decrypted without these rows.
+    """Return the entries of a log that cannot be decrypted, because these rows of data keys are lost.
 
     ``state`` is the end of the log.
 
@@ -102,12 +102,12 @@ def absent_entries(store: LogStore, logs: StoredLogs, state: ChainState) -> Iter
 
 
 def _desk_keys(state: ChainState) -> set[bytes]:
-    """Return all node keys that the agency's cards have ever named."""
+    """Return all keys with which the agency's node has ever been allowed to sign its own entries."""
     return {key for placed in state.authority.cards for key in placed.card.desk_keys}
 
 
 def _places(database: Database, rows: Set[int], logs: StoredLogs, state: ChainState) -> Iterator[Place]:
-    """Yield the places of the entries that need these rows.
+    """Yield the log positions of the entries that are encrypted with keys in these lost rows.
 
     Grants whose scopes are lost come first, because other entries depend on them.
     """

@@ -72,7 +72,7 @@ class MovedRecords:
         before: Sequence[BranchPrefix],
         scopes_of: ScopesOf,
     ) -> None:
-        """``before`` are the earlier parts of the log, newest first.
+        """Read a repaired log. ``before`` are the earlier parts that its repairs have kept, newest first.
 
         ``scopes_of`` returns the scopes in an author's grants.
         """
@@ -91,7 +91,7 @@ class MovedRecords:
         return _PortfolioHistory(self, record_schema, written).after([here, *self._before])
 
     def mark(self) -> bytes:
-        """Return a hash that changes whenever branches of earlier eras are added or grow."""
+        """Return a hash that changes whenever branches from before the last repair are added or grow."""
         eras = [era for era in self._logs.eras(self._origin.agency) if era.era < self._origin.era]
         sizes = [
             [str(origin), name, self._store.size(str(origin), name)]
@@ -101,7 +101,7 @@ class MovedRecords:
         return sha256(codec.encode([self._origin.era, sizes])).digest()[:MARK_BYTES]
 
     def turn(self, one: StoredRecord, history: Sequence[BranchPrefix]) -> _Turn:
-        """Return the turn of a record in ``history``, which begins with the newest era."""
+        """Return where a record's entry sorts in a repaired log, and where it first stood if it was moved."""
         place = self._logs.find_entry(history, one.entry_id)
         if place is None:
             return self._absent(one, history)
@@ -114,7 +114,7 @@ class MovedRecords:
         return _Turn(order=(era, 1, index, 0), at=at, first=self._anywhere(one.entry_id, before=era))
 
     def stood(self, entry_id: bytes) -> bool:
-        """Return whether an entry is on any branch of an earlier era. Then it may be a late entry."""
+        """Return whether an entry is on any stored branch from before the log's last repair."""
         return self._anywhere(entry_id, before=self._origin.era) is not None
 
     def place(self, at: BranchPrefix) -> tuple[RecordAuthor, int]:
@@ -125,11 +125,11 @@ class MovedRecords:
         return RecordAuthor(office=author.office, scopes=self._scopes_of(author)), day
 
     def before(self, at: BranchPrefix) -> list[BranchPrefix]:
-        """Return the history of a branch before a leaf, newest era first."""
+        """Return the parts of the log that precede a leaf on its branch, newest first."""
         return [at, *list(self._logs.history(at.origin, at.branch))[1:]]
 
     def _absent(self, one: StoredRecord, history: Sequence[BranchPrefix]) -> _Turn:
-        """Return the turn of an entry that ``history`` lacks.
+        """Return where an entry sorts that the repaired log lacks, and where it first stood.
 
         The entry comes with the first opening that closed its branch. If no opening closed the branch, the
         entry comes last, and only in the complete log.
@@ -143,12 +143,12 @@ class MovedRecords:
         return _Turn(order=(last, 0, 0, 0), at=None, first=late)
 
     def _closed(self, at: BranchPrefix, entry_id: bytes) -> Iterator[BranchPrefix | None]:
-        """Yield, for each branch that the opening closed, the place of the entry on the branch, or None."""
+        """Yield an entry's place, or None, on each branch that the repair at the start of ``at`` closed."""
         for close in self._closes(at.origin, at.branch):
             yield None if close is None else self._stood(close, entry_id)
 
     def _find_closes(self, origin: Origin, branch: str) -> list[BranchPrefix | None]:
-        """Return the branches that an opening closed, in order of their roots. Missing branches are None."""
+        """Return the branches that a repair closed, in order of their roots. Missing branches are None."""
         reconcile = self._kept(origin, branch)
         branches: list[BranchPrefix | None] = []
         for head in sorted(reconcile.closes, key=lambda closed: closed.root) if reconcile else ():
@@ -172,7 +172,7 @@ class MovedRecords:
         return replace(at, size=index) if index is not None and index < at.size else None
 
     def _count_moved(self, stretch: BranchPrefix) -> int:
-        """Return how many entries the opening of this branch has moved."""
+        """Return how many entries the repair that began this branch took over from closed branches."""
         reconcile = self._kept(stretch.origin, stretch.branch)
         return reconcile.moved[0] if reconcile else 0
 
@@ -197,7 +197,7 @@ class _PortfolioHistory:
         self._after: dict[BranchPrefix, Portfolio] = {}
 
     def after(self, history: Sequence[BranchPrefix]) -> Portfolio:
-        """Return the portfolio after ``history``.
+        """Build a pupil's portfolio from the records in ``history``, in the order of the repaired log.
 
         If the history ends before a leaf, this leaf does not count.
         """
@@ -211,7 +211,7 @@ class _PortfolioHistory:
         return portfolio
 
     def _entry(self, portfolio: Portfolio, records: Sequence[Record], turn: _Turn) -> Portfolio:
-        """Return the portfolio after the records of an entry."""
+        """Add an entry's records to a portfolio, by the rules for ordinary, moved or rejected entries."""
         for record in records:
             if turn.at is None and turn.first is not None:
                 portfolio = add_rejected(portfolio, record, self._first(turn.first, records, record))
@@ -229,7 +229,7 @@ class _PortfolioHistory:
         at: BranchPrefix,
         first: BranchPrefix,
     ) -> Portfolio:
-        """Return the portfolio after a moved record.
+        """Judge a record that a repair took over from a closed branch; return the portfolio with it.
 
         The first place matters only if the record breaks a rule.
         """
@@ -240,7 +240,7 @@ class _PortfolioHistory:
         return add_moved(portfolio, record, judge_moved(portfolio, record, author, day=day, first=place))
 
     def _first(self, at: BranchPrefix, records: Sequence[Record], record: Record) -> FirstPlace:
-        """Return the portfolio, author and day at a record's first place.
+        """Return portfolio, author and day as they were where a record was first accepted, before a repair.
 
         The portfolio includes the records of the same entry that were judged before this record.
         """

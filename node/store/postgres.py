@@ -218,6 +218,7 @@ class PostgresDatabase(Database):
         """Do nothing: the server does its own maintenance."""
 
     def _begin(self) -> None:
+        """Open a transaction, and lock the row in ``writer`` to keep other writers out."""
         self._run("BEGIN")
         try:
             self._run("UPDATE writer SET turn = turn + 1")
@@ -227,11 +228,13 @@ class PostgresDatabase(Database):
             raise
 
     def _commit(self) -> None:
+        """Commit the transaction; raise `StoreError` if the server rolled it back instead."""
         self._run("COMMIT")
         if self._cursor.statusmessage != "COMMIT":
             raise StoreError("{path}: a statement before was refused; nothing was changed", self.path)
 
     def _run(self, sql: str) -> None:
+        """Run a statement that has no values and returns no rows."""
         self._do(lambda: self._cursor.execute(sql))
 
     def _connect(self, address: str) -> None:
@@ -263,7 +266,7 @@ class PostgresDatabase(Database):
             self._run_or_pass(f"SET {name} = '{value}'", _UNKNOWN_SETTING)
 
     def _check_session(self) -> None:
-        """Raise `StoreError` where a pool gives each transaction another connection: no setting holds."""
+        """Raise `StoreError` if a connection pool switches sessions between transactions, losing settings."""
         other = type(self).__new__(type(self))
         other._connect(self.path)
         sql = "SELECT pg_backend_pid()"
@@ -297,6 +300,7 @@ class PostgresDatabase(Database):
             self._migrate(schema)
 
     def _migrate(self, schema: Schema) -> None:
+        """Apply the missing steps of ``schema`` outside a transaction, then store the new version."""
         if self._version(schema) == schema.version:
             return
         for statement in self._lacking(schema):

@@ -28,7 +28,7 @@ class Summaries:
         self._keys = key_store
 
     def read(self, subject_tags: Sequence[bytes]) -> dict[bytes, bytes]:
-        """Return the stored summaries of these subjects, by subject tag.
+        """Decrypt and return the stored summaries of pupils, by the keyed hashes of their pseudonyms.
 
         Subjects without a summary that can be decrypted are left out.
         """
@@ -52,7 +52,7 @@ class Summaries:
         self._database.write("UPDATE summaries SET sealed = ?", (b"",))
 
     def put(self, rows: Mapping[bytes, bytes], stale: Set[bytes], data_keys: Iterator[DataKey]) -> None:
-        """Store summaries by subject tag, and delete the summaries of the subjects in ``stale``.
+        """Encrypt and store pupils' summaries, and delete the summaries of the pupils in ``stale``.
 
         A new summary is encrypted with the same key as the subject's first summary. So when this key is
         erased, no older summary can be decrypted either.

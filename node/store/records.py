@@ -104,7 +104,7 @@ class Rows:
         erased: set[bytes],
         state: Callable[[bytes], BodyState],
     ) -> None:
-        """``bases`` and ``known`` are the places of entries and records that are stored already.
+        """Begin without rows. ``bases`` and ``known`` are the places of stored entries and records.
 
         ``erased`` are the hashes of erased records, and ``state`` returns the state of a record's body.
         """
@@ -149,7 +149,7 @@ class Rows:
 
 
 def base_of(place: Place) -> int:
-    """Return the place of an entry as an integer.
+    """Pack an entry's era and index into the integer key under which the entry is stored.
 
     Adding a record's position gives the place of the record.
     """
@@ -158,7 +158,7 @@ def base_of(place: Place) -> int:
 
 
 def place_of(base: int) -> Place:
-    """Return the place of an entry, given the integer from `base_of`."""
+    """Unpack the integer key from `base_of` into the entry's era and index."""
     number = base >> _POSITION_BITS
     return Place((number >> INDEX_BITS) + 1, number & ((1 << INDEX_BITS) - 1))
 
@@ -338,7 +338,7 @@ class BodyStore:
         return None
 
     def bodies_of(self, subject_tag: bytes) -> list[Body]:
-        """Return the bodies of a subject that can be decrypted, in the order of their places."""
+        """Decrypt and return a pupil's stored records in order; skip records whose keys are gone."""
         rows = self._database.rows(
             "SELECT data_key, sealed FROM portfolio JOIN record USING (place) WHERE subject = ? "
             "AND data_key IS NOT NULL ORDER BY place",
@@ -348,7 +348,7 @@ class BodyStore:
         return [body for body in opened if isinstance(body, Body)]
 
     def subjects_among(self, subject_tags: Iterable[bytes]) -> list[bytes]:
-        """Return the tags in ``subject_tags`` of subjects that have at least one body."""
+        """Return those keyed hashes of pupils in ``subject_tags`` that have at least one stored record."""
         return [
             row[0]
             for marks, tags in batches(sorted(subject_tags))
@@ -360,7 +360,7 @@ class BodyStore:
         ]
 
     def opens_all(self, subject_tag: bytes) -> bool:
-        """Return whether all bodies of a subject that were not erased can be decrypted.
+        """Return whether all of a pupil's records that were not erased can be decrypted.
 
         Some cannot be decrypted if an older copy of the key database was restored.
         """
@@ -372,12 +372,12 @@ class BodyStore:
         return all(self._keys.key(row[0]) is not Gone.MISSING for row in rows)
 
     def held(self, tags: Iterable[tuple[bytes, bytes]]) -> set[bytes]:
-        """Return the identity tags of the pairs (subject tag, identity tag) that have a stored record."""
+        """Return the facts that have a stored record, given pairs of keyed hashes of (pupil, fact)."""
         pairs = b"".join(subject + identity for subject, identity in sorted(tags))
         return {row[0] for row in self._database.rows(_HELD, (pairs,))}
 
     def misfiled(self, tags: Iterable[bytes]) -> set[bytes]:
-        """Return the identity tags in ``tags`` of records that were written for the wrong pupil."""
+        """Return the keyed hashes in ``tags`` of facts that were erased as being about the wrong pupil."""
         return {
             row[0]
             for marks, part in batches(sorted(set(tags)))
@@ -405,13 +405,13 @@ class BodyStore:
         return sorted(self._erased([name for _, name in self.records_of(entry_id)]))
 
     def padding_seed(self, entry_id: bytes) -> bytes | None:
-        """Return the padding seed of an entry, or None if none is stored."""
+        """Return the seed of the dummy hashes that hide an entry's number of records, or None."""
         base = self._find_entry(entry_id)
         row = self._database.row("SELECT padding_seed FROM body_entry WHERE place = ?", (base,))
         return None if row is None or row[0] is None else self._keys.masked(entry_id, row[0])
 
     def scope(self, commitment: bytes) -> bytes | None:
-        """Return the opening of a committed scope, or None if the opening is not stored.
+        """Decrypt a granted right (role, school, kinds), given its hash in the log; None if not stored.
 
         Openings are never deleted, and each new entry needs the openings of its author. So they are cached
         until a write is rolled back.
@@ -456,7 +456,7 @@ class BodyStore:
                 erasures.note_followed(database, end)
 
     def _follow(self) -> erasures.JournalPosition:
-        """Destroy what the journal lists and a database still has; return the end of the journal."""
+        """Destroy the data that the list of erasures names and a database still has; return its end."""
         [of_keys, of_bodies] = [
             self._journal.since(erasures.followed(database))
             for database in (self._keys.database, self._database)
@@ -622,7 +622,7 @@ class BodyStore:
         )
 
     def _put_scopes(self, scopes: Mapping[bytes, bytes], data_keys: Iterator[DataKey]) -> None:
-        """Encrypt and store scope openings by commitment."""
+        """Encrypt and store the clear text of granted rights, each under its hash."""
         sealed = _sealed([(opening, b"") for opening in scopes.values()], data_keys)
         self._database.write_many(
             "INSERT INTO scope (commitment, data_key, sealed) VALUES (?, ?, ?) ON CONFLICT (commitment) "
@@ -677,13 +677,13 @@ class BodyStore:
         return _split(unlock_each(self._database.path, [(key, _ZERO_NONCE + sealed)])[0])
 
     def _open_part(self, number: int, sealed: bytes) -> bytes | None:
-        """Decrypt a scope opening; return None if its key is gone."""
+        """Decrypt the stored text of a granted right; return None if its key is gone."""
         opened = self._open(number, sealed)
         return opened.owner if isinstance(opened, Body) else None
 
 
 def _sealed(parts: Sequence[tuple[bytes, bytes]], data_keys: Iterator[DataKey]) -> list[tuple[int, bytes]]:
-    """Shorten, fill and encrypt each pair of parts.
+    """Compress, pad and encrypt the two parts of each record, each record with its own data key.
 
     Return for each pair the number of the data key, and the ciphertext.
     """
@@ -724,7 +724,7 @@ long."""
 
 
 def _split(filled: bytes) -> Body:
-    """Return the body in decrypted bytes."""
+    """Decompress a decrypted record, and split it into its owner part and shown part."""
     plaintext = lengthen(filled)
     owner_length, shown_length = _LENGTHS.unpack_from(plaintext)
     middle = _LENGTHS.size + owner_length

@@ -82,7 +82,7 @@ def check_following(rosters: Sequence[Roster], pair: Pair) -> Roster:
 
 
 def ended_size(rosters: Sequence[Roster], origin: Origin) -> int:
-    """Return how many leaves of an era belong to a log that a roster version ends in this era.
+    """Return the size at which a roster version cuts off this log.
 
     Return 0 if no roster version ends the agency's log in this era.
     """

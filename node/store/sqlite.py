@@ -207,9 +207,11 @@ class SqliteDatabase(Database):
             self._run("PRAGMA wal_checkpoint(PASSIVE)")
 
     def _begin(self) -> None:
+        """Open a transaction, and take SQLite's write lock at once."""
         self._run("BEGIN IMMEDIATE")
 
     def _run(self, sql: str) -> None:
+        """Run a statement that has no values, and discard its rows."""
         with self._errors():
             self._connection.execute(sql).fetchall()
 

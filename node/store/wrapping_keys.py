@@ -92,7 +92,7 @@ class WrappingKeys:
         self._write((*self._keys, new))
 
     def note_erased(self, erased: int, day: int) -> None:
-        """Note ``day`` as the day of the newest key's first erasure, if the journal has grown since."""
+        """Store ``day`` if it has the first erasure under the newest key. This starts the key's expiry."""
         newest = self._keys[-1]
         if not newest.erased_on and newest.begun_at != erased:
             self._write((*self._keys[:-1], replace(newest, erased_on=day)))
@@ -111,6 +111,7 @@ class WrappingKeys:
             self._write((*kept, self._keys[-1]))
 
     def _write(self, keys: tuple[WrappingKey, ...]) -> None:
+        """Replace the file by these keys, encrypted with the master key, and use them from now on."""
         rows = [
             [wrapping_key.number, wrapping_key.key, wrapping_key.begun_at, wrapping_key.erased_on]
             for wrapping_key in keys
@@ -121,6 +122,7 @@ class WrappingKeys:
 
 
 def _parse(value: object) -> WrappingKey:
+    """Parse a stored wrapping key; raise `Malformed` if it has another form."""
     match value:
         case [int(number), bytes(key), int(begun_at), int(erased_on)] if len(key) == KEY_BYTES:
             return WrappingKey(number=number, key=key, begun_at=begun_at, erased_on=erased_on)

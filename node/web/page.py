@@ -83,7 +83,7 @@ def _script(path: str) -> str:
 
 
 def said_by(found: re.Match[str]) -> str:
-    """Return the sentence in a match of `SENTENCE`."""
+    """Return the translatable sentence in a match of `SENTENCE`, with its string pieces joined."""
     return "".join(map(json.loads, re.findall(r'"(?:[^"\\]|\\.)*"', found[2])))
 
 

@@ -47,7 +47,7 @@ founded in an afternoon needs only a few. A hostile agency with a new card each 
 def wanted_adopt(
     state: ChainState, others: Mapping[str, ChainState], rosters: Sequence[Roster]
 ) -> Adopt | None:
-    """Return the adopt that would pin more than the present adopt in this node's log, or None.
+    """Build the record that would update the roster and the peers' keys in this log; None if up to date.
 
     ``others`` are the states of the copied logs by agency, ``rosters`` the roster versions that the node has,
     in order. Versions that end this agency's log or change the agency's root key are ignored: only the root
@@ -69,7 +69,7 @@ def wanted_adopt(
 
 
 def _adopt(before: PlacedAdopt, agency: str, others: Mapping[str, ChainState], roster: Roster) -> Adopt:
-    """Return the adopt of ``roster`` that follows ``before`` in the log of ``agency``."""
+    """Build the record by which a log accepts ``roster`` and each other agency's newest card (keys)."""
     cards = {
         name: _pin(before.adopt.cards.get(name), others.get(name), roster)
         for name in roster.agencies
@@ -94,7 +94,7 @@ def _pin(
 
 
 def can_certify(adopt: Adopt) -> bool:
-    """Return whether a quorum can cosign under an adopt.
+    """Return whether a log has recorded the keys of enough agencies for a quorum of cosignatures.
 
     The owner and all agencies with a pinned card can cosign.
     """
@@ -114,7 +114,7 @@ class Pinning:
         others: Callable[[], Mapping[str, ChainState]],
         rosters: Callable[[], Sequence[Roster]],
     ) -> None:
-        """``signer`` is the node key. ``others`` and ``rosters`` return the arguments for `wanted_adopt`."""
+        """Sign with ``signer``. ``others`` and ``rosters`` return the arguments for `wanted_adopt`."""
         self._ledger_id = ledger_id
         self._signer = signer
         self._sequencer = sequencer
@@ -127,7 +127,7 @@ class Pinning:
         self._counted_at: float | None = None
 
     def adopt_if_due(self, at: float, hour: int) -> Adopt | None:
-        """Write an adopt if the time has come, and return the adopt, or None.
+        """Record the newest roster and the other agencies' keys in the log if due; return the record or None.
 
         ``at`` is the time of the event loop in seconds, ``hour`` the hour of the clock since 1970. Raise the
         error that refuses the entry; a later call tries again.
@@ -145,7 +145,7 @@ class Pinning:
         return wanted
 
     def _is_whole(self, wanted: Adopt, at: float) -> bool:
-        """Return whether the node need not wait for more cards."""
+        """Return whether to record the agencies' keys now, instead of waiting for more of them."""
         if self._lacks_leaver(wanted) and at - self._first_at < GATHER_MAX_S:
             return False
         unknown = list(wanted.cards.values()).count(None)
@@ -191,13 +191,13 @@ class Pinning:
         )
 
     def _refill(self, at: float) -> None:
-        """Allow another adopt for each `REFILL_S` seconds that have passed, up to `BURST`."""
+        """Refill the rate limit for writing: a token for each `REFILL_S` seconds, up to `BURST`."""
         passed = 0.0 if self._counted_at is None else at - self._counted_at
         self._counted_at = at
         self._tokens = min(float(BURST), self._tokens + passed / REFILL_S)
 
     def _write(self, adopt: Adopt, hour: int) -> None:
-        """Sign an adopt with the node key, and append the entry to the log."""
+        """Sign the record of the roster version and the agencies' keys, and append it to the own log."""
         state = self._sequencer.state
         entry = sign_public(
             [format_governance(adopt)],

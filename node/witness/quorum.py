@@ -45,7 +45,7 @@ Cards = Mapping[bytes, SignedCard]
 
 
 def log_key(state: ChainState) -> NoteVerifier | None:
-    """Return the verifier for the checkpoints of a log, or None before the log's opening is known."""
+    """Return the verifier for the checkpoints of a log, or None before the log's first leaf is known."""
     card = state.authority.card
     is_own = card is not None and card.place.era == state.origin.era
     return verifier_of(str(state.origin), card.card.log_key) if card and is_own else None
@@ -70,7 +70,7 @@ class Certification:
     def __init__(
         self, database: Database, store: LogStore, logs: StoredLogs, states: Callable[[], States]
     ) -> None:
-        """``states`` returns the state of the main branch of each stored era."""
+        """Use these stores. ``states`` returns the state of the main branch of each stored log."""
         self.states = states
         self._logs = logs
         self._database = database
@@ -85,7 +85,7 @@ class Certification:
         read."""
 
     def cards(self) -> Cards:
-        """Return the cards in all stored logs, on all branches, by record hash.
+        """Return the agencies' cards (public keys) from all branches of all stored logs, by record hash.
 
         A log may pin a card that is on a further branch here and on the main branch of another node. Which
         branch is the main one must not decide whether a checkpoint is certified.
@@ -99,7 +99,7 @@ class Certification:
         return all_cards
 
     def _cards_of(self, origin: str, branch: str) -> Cards:
-        """Return the cards on a further branch, by record hash."""
+        """Return the agency's cards (public keys) on a side branch of a forked log, by record hash."""
         size = self._store.size(origin, branch)
         size_and_cards = self._branch_cards.get((origin, branch))
         if size_and_cards is None or size_and_cards[0] != size:
@@ -163,13 +163,13 @@ class Certification:
         self._certify(checkpoint, note, branch)
 
     def whole(self, note: Note) -> Note:
-        """Return the note with all its lines, and with the stored cosignatures on the same checkpoint."""
+        """Return a parsed checkpoint with its own signature lines and all stored cosignatures on it."""
         checkpoint = parse_checkpoint(note.text)
         kept = map(parse_line, self._store.cosignatures(checkpoint.origin, checkpoint.size))
         return Note(text=note.text, lines=(*note.lines, *kept))
 
     def shown(self, raw: bytes) -> bytes:
-        """Return a checkpoint with all stored cosignatures."""
+        """Return the bytes of a signed checkpoint with all stored cosignatures appended."""
         checkpoint = parse_checkpoint(parse_note(raw).text)
         return with_lines(raw, self._store.cosignatures(checkpoint.origin, checkpoint.size))
 
@@ -213,9 +213,9 @@ class Certification:
         return {(verifier.name, verifier.key_id): verifier for verifier in verifiers}
 
     def lacking_of(self, origin: str) -> list[int] | None:
-        """Return None if a log's newest checkpoint is certified here, and no transition is missing.
+        """Return the roster versions under which a log's first certified checkpoint is missing, oldest first.
 
-        Otherwise return the roster versions with a missing transition, oldest first.
+        Return None if none is missing and the log's newest checkpoint is certified too.
         """
         state, newest = self.states()[origin], self._store.newest_checkpoint(origin)
         later = list(state.authority.adopted_at(state.size).terms())[:-1]
@@ -234,10 +234,7 @@ class Certification:
         return main if branch == MAIN else self._logs.state(main.origin, branch)
 
     def _transitions(self, origin: str, branch: str) -> dict[int, bytes]:
-        """Return the transitions of a branch and of the earlier eras below it, by roster version.
-
-        A transition is the first certified checkpoint under a roster version.
-        """
+        """Return the first certified checkpoint under each roster version, earlier eras included."""
         transitions: dict[int, bytes] = {}
         for place in self._logs.history(parse_origin(origin), branch):
             stored = self._store.transitions(str(place.origin), place.branch)
@@ -252,7 +249,7 @@ class Certification:
     def _fresh(
         self, note: Note, checkpoint: Checkpoint, key: NoteVerifier, branch: str
     ) -> list[SignatureLine]:
-        """Return the lines of a note that are not stored yet, at most `LINES_OF_KEY_MAX` for each key.
+        """Return a checkpoint's signature lines that are not stored yet, at most `LINES_OF_KEY_MAX` a key.
 
         The line of the log's own key is left out.
         """
@@ -297,7 +294,7 @@ class Certification:
             self._certify_newest(origin, branch)
 
     def _certify_newest(self, origin: str, branch: str) -> None:
-        """Check the newest checkpoint again, because a new transition may have certified it."""
+        """Check again whether the newest checkpoint has a quorum, after a roster change was certified."""
         newest = self._store.newest_checkpoint(origin, branch)
         if newest is not None:
             note = parse_note(newest)

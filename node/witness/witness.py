@@ -144,7 +144,7 @@ class Witness:
     """Cosigns with a single key. All methods run on the thread of the stores."""
 
     def __init__(self, database: Database, signer: Signer, name: str, logs: HeldLogs) -> None:
-        """``name`` is the name of the witness key. ``database`` must have been opened with `SCHEMA`."""
+        """Cosign under the key name ``name``. ``database`` must have been opened with `SCHEMA`."""
         self.name = name
         self._database = database
         self._signer = signer
@@ -192,7 +192,7 @@ class Witness:
         return Latest() if row is None else Latest(size=row[0], root=row[1], note=row[2], line=row[3])
 
     def begin(self, own: str) -> None:
-        """Note that this key has cosigned nothing yet. Call this when its card has entered the own log.
+        """Register a new witness key as having cosigned nothing yet. Call this when the own log names it.
 
         The note is a row for the empty tree of the own log ``own``. The row distinguishes a key that was
         replaced before the first cosignature from a key with lost cosignatures.
@@ -268,7 +268,7 @@ class HeldLogs:
         reason_to_wait: Callable[[], str | None],
         promises: Promises,
     ) -> None:
-        """``own`` is the origin of this node's log, and ``witness_key`` the public key that cosigns.
+        """Decide for the key ``witness_key``. ``own`` is the name of this node's log.
 
         ``reason_to_wait`` returns why the node may not cosign now, or None.
         """
@@ -328,6 +328,7 @@ class HeldLogs:
         return root_at(self._store.reader(origin), latest.size) == latest.root
 
     def _state(self, origin: str) -> ChainState:
+        """Return the state of a stored log; raise `UnknownLog` if this node has no such log."""
         state = self._certification.states().get(origin)
         if state is None:
             raise UnknownLog("{origin} is no log that this node mirrors", origin[:200])
