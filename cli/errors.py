@@ -72,9 +72,9 @@ class ListRefused(LedgerError):
         """``problems`` must not be empty."""
         file, count = problems[0].file, len(problems)
         if count == 1:
-            super().__init__("a problem in {file}; nothing of it was recorded", file)
+            super().__init__("a problem in {file}; nothing from it was recorded", file)
         else:
-            super().__init__("{count} problems in {file}; nothing of it was recorded", count, file)
+            super().__init__("{count} problems in {file}; nothing from it was recorded", count, file)
         self.problems = tuple(problems)
 
 
@@ -105,8 +105,8 @@ ADVICE: Mapping[str, Sentence] = {
         "discard ENTRY, then a colleague imports the list"
     ),
     "author.early": Sentence(
-        "when your grant holds, type pledger outbox send --again; or type pledger outbox discard "
-        "ENTRY, then a colleague imports the list"
+        "when your rights begin, type pledger outbox send --again; or type pledger outbox discard ENTRY, "
+        "then a colleague imports the list"
     ),
     "author.late": Sentence(
         "your grant has ended: have the registrar grant it again, then pledger outbox send --again; "
@@ -121,11 +121,10 @@ ADVICE: Mapping[str, Sentence] = {
     ),
     "record.declined": Sentence(
         "the family wants nothing recorded that no law requires: take the row out (--skip-bad leaves it "
-        "out); if it has changed its mind, it says so on its page, or signs a form"
+        "out); the family can change that on its page, or by signing a form"
     ),
     "record.erased": Sentence(
-        "take the row out (--skip-bad leaves it out); if the family wants it recorded after all, it says so "
-        "on its page"
+        "take the row out (--skip-bad leaves it out); only the family can allow the record again, on its page"
     ),
     "record.enrolment": Sentence(
         "if that was recorded before, the node may have lost it (an older copy was restored): type "

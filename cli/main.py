@@ -32,17 +32,17 @@ COMMANDS = {
     "append": ("cli.commands.append", Sentence("Record one fact about one pupil.")),
     "backup": (
         "cli.commands.backup",
-        "Write a backup of a node, which may run, and bring the copy of its keys up to date.",
+        "Back up a node, even while it runs, and update the copy of its keys.",
     ),
     "correct": (
         "cli.commands.correct",
-        Sentence("Correct fields of a record; the old one stays to be seen."),
+        Sentence("Correct fields of a record; the old record stays visible."),
     ),
     "demo": (
         "cli.commands.demo",
-        "Found a ledger of three agencies, fill it, and verify it offline: everything once, for real.",
+        "Show a real run: found a ledger of three agencies, fill it, and verify it offline.",
     ),
-    "era": ("cli.commands.era", "Mend the log by a new era: plan, sign, open."),
+    "era": ("cli.commands.era", "Repair the log with a new era: plan, sign, open."),
     "export": (
         "cli.commands.export",
         "Copy every log of a ledger into one file (a dossier) that anyone can verify offline.",
@@ -55,7 +55,7 @@ COMMANDS = {
     "import": (
         "cli.commands.import_list",
         Sentence(
-            "Record a file as the school's program wrote it: marks, awards, attendance, courses, or a class "
+            "Record a file as the school's program saved it: marks, awards, attendance, courses, or a class "
             "list."
         ),
     ),
@@ -63,22 +63,22 @@ COMMANDS = {
         "cli.commands.show",
         Sentence("Show an agency's log as a table. The whole log is checked while it is read."),
     ),
-    "node": ("cli.commands.node", "Run an agency's node, or ask one how it is."),
+    "node": ("cli.commands.node", "Run an agency's node, or check its state."),
     "office": (
         "cli.commands.office",
         Sentence("Do the work of a school office in the browser: lists, pupils, slips, and checking files."),
     ),
     "outbox": (
         "cli.commands.outbox",
-        Sentence("Signed entries: list them, send what waits, discard what cannot go."),
+        Sentence("Signed entries: list them, send waiting entries, discard refused entries."),
     ),
     "prove": (
         "cli.commands.show",
-        Sentence("Write what an outsider is given of one record: its shown part, path and receipt."),
+        Sentence("Write a proof of one record for an outsider: its shown part, path and receipt."),
     ),
     "publish": (
         "cli.commands.export",
-        "Copy every log of a ledger to where auditors fetch it, and only what is new since the last time.",
+        "Publish every log of a ledger for auditors. Only new files are copied.",
     ),
     "query": (
         "cli.commands.query",
@@ -87,7 +87,7 @@ COMMANDS = {
     "receipt": ("cli.commands.receipt", Sentence("Follow a receipt until it is certified.")),
     "restore": (
         "cli.commands.restore",
-        "Bring a node back from a backup, or without one by its root key alone.",
+        "Restore a node from a backup, or without a backup from its root key.",
     ),
     "roster": ("cli.commands.roster", "Found a ledger, or change it: draft, sign and finish its roster."),
     "show": ("cli.commands.show", Sentence("Show a record or entry signed here, and check its receipt.")),
@@ -98,12 +98,12 @@ COMMANDS = {
     "store": ("cli.commands.store", "Move a node's databases to PostgreSQL, and back."),
     "verify": (
         "cli.commands.verify",
-        "Verify a dossier, a directory, a node or a single proof, from the ledger id on.",
+        "Verify a dossier, a directory, a node or a single proof against a ledger id.",
     ),
     "withdraw": (
         "cli.commands.correct",
         Sentence(
-            "Take a record back, or all of an entry signed here; the class register is as before it then."
+            "Withdraw a record, or a whole entry signed here; its changes to the class register are undone."
         ),
     ),
 }
@@ -184,7 +184,7 @@ def _next_steps(home: Path) -> list[tuple[str, str]]:
     workspace."""
     if not (home / "staff.key").exists():
         return [
-            (say("See it all at work"), "pledger demo"),
+            (say("See a demonstration"), "pledger demo"),
             (say("Staff: make your key, and work in the browser"), "pledger office"),
             (say("Operator: found an agency"), "pledger agency new --help"),
             (say("Auditor: check a dossier"), "pledger verify dossier.zip --ledger ID"),
@@ -196,7 +196,7 @@ def _next_steps(home: Path) -> list[tuple[str, str]]:
         return [
             office,
             (say("Enrol a class"), "pledger import class.csv --notice-file notice.pdf --shown-on DATE"),
-            (say("See who was granted what"), "pledger staff list"),
+            (say("See who has which rights"), "pledger staff list"),
         ]
     return [
         office,

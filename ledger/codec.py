@@ -184,7 +184,7 @@ def _check(value: Value, depth: int) -> None:
             if type(item) is not bytes:
                 _check(item, depth + 1)
     elif value is not None and kind is not bytes:
-        raise Malformed("a {name} has no place in canonical msgpack", kind.__name__)
+        raise Malformed("a {name} is not allowed in canonical msgpack", kind.__name__)
 
 
 def _counter(limit: int) -> Callable[[Value], Value]:

@@ -186,7 +186,7 @@ def unlock(key: bytes, locked: bytes) -> bytes:
     try:
         return bytes(bindings.crypto_secretbox_open_easy(box, nonce, key))
     except exceptions.CryptoError:  # also for data that is too short
-        raise Unproven("locked data does not open: another key, or changed") from None
+        raise Unproven("encrypted data does not open: another key, or changed") from None
 
 
 class StreamLock:
@@ -216,7 +216,7 @@ class StreamUnlock:
         length.
         """
         if len(header) != STREAM_HEADER_BYTES:
-            raise Unproven("a locked stream does not open: another key, changed, or cut short")
+            raise Unproven("an encrypted stream does not open: another key, changed, or cut short")
         self._state = bindings.crypto_secretstream_xchacha20poly1305_state()
         bindings.crypto_secretstream_xchacha20poly1305_init_pull(self._state, header, key)
 
@@ -229,7 +229,7 @@ class StreamUnlock:
             with suppress(exceptions.CryptoError):
                 piece, tag = bindings.crypto_secretstream_xchacha20poly1305_pull(self._state, locked)
                 return piece, tag == _LAST
-        raise Unproven("a locked stream does not open: another key, changed, or cut short")
+        raise Unproven("an encrypted stream does not open: another key, changed, or cut short")
 
 
 def passphrase_key(passphrase: bytes, salt: bytes, *, operations: int, memory_bytes: int) -> bytes:

@@ -57,7 +57,7 @@ def parse_json(data: bytes, path: str) -> Json:
         json.dumps(value, ensure_ascii=False).encode()  # \ud800 is valid JSON, but has no UTF-8
         is_too_deep = _depth(value) > DEPTH_MAX
     except ValueError as error:
-        raise Malformed("{path}: no JSON in UTF-8: {problem}", path, error) from None
+        raise Malformed("{path}: not JSON in UTF-8: {problem}", path, error) from None
     except RecursionError:
         is_too_deep = True
     if is_too_deep:
@@ -166,7 +166,7 @@ def _unique(pairs: list[tuple[str, Json]]) -> dict[str, Json]:
     """Return the members of an object as a dictionary; raise `Malformed` if a key stands twice."""
     value = dict(pairs)
     if len(value) != len(pairs):
-        raise Malformed("a key stands twice in {pairs}", shown(sorted((key for key, _ in pairs))))
+        raise Malformed("a key occurs twice in {pairs}", shown(sorted((key for key, _ in pairs))))
     return value
 
 
@@ -182,4 +182,4 @@ def _integer(text: str) -> int:
 
 def _refuse_number(text: str) -> NoReturn:
     """Raise `Malformed` for a number that is no integer of at most 64 bits."""
-    raise Malformed("{text} is no integer of at most 64 bits", shown(text))
+    raise Malformed("{text} is not an integer of at most 64 bits", shown(text))

@@ -119,7 +119,7 @@ def load_config(directory: Path) -> Config:
 def parse_config(raw: bytes, directory: Path, name: str = FILE_NAME) -> Config:
     """Return the configuration in ``raw``; see `load_config`. ``name`` is the file's name for errors."""
     if len(raw) > FILE_BYTES_MAX:
-        raise Malformed("{name}: {size} bytes are no configuration", name, len(raw))
+        raise Malformed("{name}: {size} bytes are too many for a configuration", name, len(raw))
     try:
         value = parse_toml(raw)
     except Malformed as error:

@@ -44,9 +44,9 @@ _ADVICE = {
     errno.EACCES: system.denied(),
     errno.EPERM: system.denied(),
     errno.ENOENT: Sentence("there is no such file or folder: check the path"),
-    errno.ENOTDIR: Sentence("a part of the path is no folder: check the path"),
+    errno.ENOTDIR: Sentence("a part of the path is not a folder: check the path"),
     errno.EISDIR: Sentence("this is a folder, a file was expected: check the path"),
-    errno.ELOOP: Sentence("a link stands there, where a file was expected: remove it"),
+    errno.ELOOP: Sentence("this is a link, but a file was expected: remove it"),
     errno.EIO: Sentence("the disk reports an error: check the disk before anything else"),
 }
 
@@ -203,7 +203,7 @@ def parse_toml(data: bytes) -> dict[str, Any]:
                 )
         return tomllib.loads(text)
     except (ValueError, RecursionError) as error:  # ValueError: also for thousands of digits
-        raise Malformed("no TOML: {problem}", error) from None
+        raise Malformed("not TOML: {problem}", error) from None
 
 
 def _write(path: Path, data: bytes, mode: int) -> None:
@@ -216,7 +216,7 @@ def _write(path: Path, data: bytes, mode: int) -> None:
 def _new_content(path: Path, mode: int) -> Iterator[BinaryIO]:
     """Yield a new file. When the block ends, sync the file and rename it to ``path``."""
     if path.exists() and not path.is_file():
-        raise StoreError("{path}: a folder, device or pipe, and no file: choose another name", path)
+        raise StoreError("{path}: a folder, device or pipe, not a file: choose another name", path)
     scratch = path.with_name(f".{token_hex(16)}.new")
     descriptor = os.open(scratch, os.O_WRONLY | os.O_CREAT | os.O_EXCL, mode)  # exclusive: follows no link
     try:

@@ -135,8 +135,8 @@ def check_new_passphrase(passphrase: str) -> None:
     """Raise `Malformed` if a passphrase is too short for new keys. Old files may have shorter passphrases."""
     if len(passphrase) < PASSPHRASE_CHARS_MIN:
         raise Malformed(
-            "a new passphrase has at least {count} characters, such as four words: whoever copies "
-            "the key file can guess a shorter one",
+            "a new passphrase needs at least {count} characters, such as four words: anybody who copies the "
+            "key file can guess a shorter one",
             PASSPHRASE_CHARS_MIN,
         )
 
@@ -318,8 +318,8 @@ def _load(path: Path) -> _KeyFileContent:
         ) from None
     if not intact:
         raise Malformed(
-            "{path}: the key file is damaged (its check does not hold): restore it from the copy "
-            "that was kept apart",
+            "{path}: the key file is damaged (its checksum is wrong): restore it from the copy that was kept "
+            "apart",
             path,
         )
     return content
@@ -372,7 +372,7 @@ def _parse_opened(path: Path, opened: bytes) -> tuple[bytes, dict[str, bytes]]:
         case [bytes(head_hash), dict(secrets)]:
             _check_secrets("key file", secrets)
             return head_hash, secrets
-    raise StoreError("{path}: opens, but holds something else than keys: made by a newer pledger?", path)
+    raise StoreError("{path}: opens, but does not contain keys: made by a newer pledger?", path)
 
 
 def _json(value: object) -> bytes:

@@ -78,8 +78,8 @@ def reason_to_refuse(
     for agency, answer in sorted(answers.items()):
         if answer.size > size:
             return Sentence(
-                "{agency} holds {size} entries of this log, only {other_size} are here: this "
-                "database was restored or rebuilt, and never sequences in its era again",
+                "{agency} holds {size} entries of this log, only {other_size} are here: this database was "
+                "restored or rebuilt, and cannot write in this era any more",
                 agency,
                 answer.size,
                 size,
@@ -101,7 +101,7 @@ def reason_to_wait(answers: int, *, agencies: int, on_word: bool) -> str | None:
     if on_word or answers >= needed:
         return None
     return Sentence(
-        "waiting for {count} more of the other agencies to answer what they hold of this log",
+        "waiting for {count} more of the other agencies to say how much of this log they have",
         needed - answers,
     )
 
@@ -281,7 +281,7 @@ class OwnLog:
         roots = {roster.agencies.get(self.config.agency) for roster in self.rosters}
         if entry.header.author in roots and all(verify_many([entry.signed_message])) and not self.refusal:
             self.refusal = Sentence(
-                "{agency} holds this log under other keys than those here: the node's keys were lost", agency
+                "{agency} holds this log under different keys: the node's keys were lost", agency
             )
 
     def confirm_place(self) -> None:

@@ -71,7 +71,7 @@ def test_the_installed_wheel_works_without_a_checkout(built: Path, tmp_path: Pat
     (tmp_path / "passphrase").write_text("correct horse battery")
     words = ("--ledger", "test", "--url", "http://127.0.0.1:8700", "--passphrase-file", "passphrase")
     run(pledger, "agency", "new", "district", *words, "--dir", "district", cwd=tmp_path)
-    assert "Журнал достижений учеников" in run(pledger, "--lang", "ru", "--help", cwd=tmp_path)
+    assert "Реестр достижений учеников" in run(pledger, "--lang", "ru", "--help", cwd=tmp_path)
 
 
 def test_a_newer_build_takes_the_place_of_an_older_one_and_the_other_way_round(

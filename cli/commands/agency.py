@@ -92,7 +92,9 @@ from node.store.rosters import load_rosters
 )
 @click.argument("files", nargs=-1, type=EXISTING_FILE)
 @click.option(
-    "--new-passphrase-file", type=EXISTING_FILE, help="File with the new passphrase; else it is asked."
+    "--new-passphrase-file",
+    type=EXISTING_FILE,
+    help="File with the new passphrase; otherwise the command asks for it.",
 )
 @directory_option
 @passphrase_option
@@ -149,7 +151,7 @@ registrar_option = click.option(
     "registrars",
     multiple=True,
     type=HEX32,
-    help="Public key of a registrar whom the draft names; where nobody can be asked, give each.",
+    help="Public key of a registrar in the draft; without a terminal, give all of them.",
 )
 
 
@@ -169,11 +171,17 @@ class CardChanges:
     "pledger agency card --rotate witness --rotate node --dir district-7 -o card.draft",
     "pledger agency card --rotate registrar --void-from 1:250 --dir district-7 -o card.draft",
 )
-@click.option("--rotate", multiple=True, type=click.Choice(ROTATED), help="A key to make anew.")
+@click.option("--rotate", multiple=True, type=click.Choice(ROTATED), help="A key to replace.")
 @click.option("--add-registrar", "add", multiple=True, type=HEX32, help="Public key of one more registrar.")
-@click.option("--drop-registrar", "drop", multiple=True, type=HEX32, help="Public key of one who goes.")
-@click.option("--void-from", type=LOG_PLACE, help="Grants by those who go end, if made from here on.")
-@click.option("--url", "urls", multiple=True, help="Where others reach this node from now on.")
+@click.option(
+    "--drop-registrar", "drop", multiple=True, type=HEX32, help="Public key of a registrar to remove."
+)
+@click.option(
+    "--void-from",
+    type=LOG_PLACE,
+    help="Cancel the grants that the removed registrars made from this place on.",
+)
+@click.option("--url", "urls", multiple=True, help="The node's new address.")
 @click.option("-o", "target", required=True, type=FILE, help="The draft, for `pledger agency sign`.")
 @directory_option
 @passphrase_option
@@ -189,7 +197,7 @@ def card(
 ) -> None:
     """Draft the agency's next card, and put the new keys that it names into the key files.
 
-    The keys in force stay in the files, so until the card is sequenced nothing changes.
+    The keys in force stay in the files, so nothing changes until the card is in the log.
     """
     config = load_config(directory)
     ledger_id = load_rosters(config)[0][0].hash
@@ -197,7 +205,7 @@ def card(
     replaced = _registrars_in_hand(directory, before.card) if REGISTRAR in rotate else []
     for url in urls:
         if not is_url(url):
-            raise Usage("{url} is no plain http or https address, such as https://node.example:8700", url)
+            raise Usage("{url} is not a plain http or https address, such as https://node.example:8700", url)
     changes = CardChanges(rotate=rotate, add=add, drop=[*drop, *replaced], void_from=void_from, urls=urls)
     made = new_keys(directory, before, changes, passphrase_file, before.card.number + 1)
     following = next_card(before, made, changes)
@@ -208,7 +216,7 @@ def card(
         {"draft": str(target), "number": following.number, "rotated": sorted(rotate)},
         f"drafted card {following.number} of {config.agency}: {target}",
         _table(before.card, following),
-        *([f"  start the node again now: it then has the new {ours} key in hand"] if ours else []),
+        *([f"  start the node again now: it then reads the new {ours} key"] if ours else []),
         f"  next: pledger agency sign {target} --root-key ROOT_KEY -o card.entry "
         f"{registrar_words(following)}",
     )
@@ -223,11 +231,11 @@ def card(
 def sign(
     draft: Path, key_file: Path, target: Path, registrars: Sequence[bytes], root_passphrase_file: Path | None
 ) -> None:
-    """Sign a drafted card with the root key, where that key lies; needs nothing else of the agency."""
+    """Sign a drafted card with the root key. Needs only the draft and the key file."""
     ledger_id, agency, body = _parse_draft(draft)
     drafted = parse_governance(body)
     if not isinstance(drafted, Card):
-        raise Malformed("{draft}: no card in it", draft)
+        raise Malformed("{draft}: this file contains no card", draft)
     check_registrars(drafted, registrars)
     key = read_root_key(key_file, root_passphrase_file)
     entry = sign_public(
@@ -247,12 +255,12 @@ def sign(
 @click.option("--url", help="The node, if not at the address in node.toml.")
 @directory_option
 def post(entry_file: Path, url: str | None, directory: Path) -> None:
-    """Bring what the root key signed to the node, which puts it in the log."""
+    """Send an entry that the root key signed to the node, which appends it to the log."""
     entry = parse_entry_file(read_file(entry_file, bytes_max=ENTRY_FILE_BYTES_MAX), str(entry_file))
     config = load_config(directory)
     if entry.header.agency != config.agency:
         raise Usage(
-            "{entry_file} is of {agency}, {directory} is of {other_agency}",
+            "{entry_file} belongs to {agency}, but {directory} belongs to {other_agency}",
             entry_file,
             entry.header.agency,
             directory,
@@ -261,7 +269,7 @@ def post(entry_file: Path, url: str | None, directory: Path) -> None:
     index = _post(entry, card_in_force(config).card, url or config.url)
     output.show(
         {"entry_id": entry.header.entry_id.hex(), "index": index},
-        f"sequenced at index {index} of the log of {config.agency}; it holds from here on",
+        f"sequenced at index {index} of the log of {config.agency}; it applies from now on",
         f"  next: pledger node doctor --dir {directory}",
     )
 
@@ -306,10 +314,12 @@ def next_card(before: PlacedCard, made: dict[str, bytes], changes: CardChanges) 
         registrars = [made[REGISTRAR], *registrars]
     registrars += [key for key in changes.add if key not in registrars]
     if not registrars:
-        raise Usage("a card names at least one registrar: add --rotate registrar or --add-registrar")
+        raise Usage("a card must name at least one registrar: add --rotate registrar or --add-registrar")
     dropped = sorted(set(old.registrar_keys) - set(registrars))
     if changes.void_from is not None and not dropped:
-        raise Usage("--void-from is for registrars who go: add --drop-registrar or --rotate registrar")
+        raise Usage(
+            "--void-from is for registrars who are removed: add --drop-registrar or --rotate registrar"
+        )
     desk_keys = (made["desk"], *old.desk_keys)[:KEYS_MAX] if "desk" in made else old.desk_keys
     following = replace(
         old,
@@ -324,9 +334,7 @@ def next_card(before: PlacedCard, made: dict[str, bytes], changes: CardChanges) 
         void_from={} if changes.void_from is None else dict.fromkeys(dropped, changes.void_from),
     )
     if replace(following, number=old.number, before=old.before, void_from=old.void_from) == old:
-        raise Usage(
-            "nothing would change: say what, with --rotate, --add-registrar, --drop-registrar or --url"
-        )
+        raise Usage("nothing would change: give --rotate, --add-registrar, --drop-registrar or --url")
     return following
 
 
@@ -378,7 +386,7 @@ def _parse_draft(path: Path) -> tuple[bytes, str, bytes]:
     match codec.decode(read_file(path, bytes_max=ENTRY_FILE_BYTES_MAX), bytes_max=ENTRY_FILE_BYTES_MAX):
         case [int(version), bytes(ledger_id), str(agency), bytes(body)] if version == DRAFT:
             return ledger_id, agency, body
-    raise Malformed("{path}: no drafted card: make one with pledger agency card", path)
+    raise Malformed("{path}: this is not a draft of a card: make one with pledger agency card", path)
 
 
 def _post(entry: Entry, in_force: Card, url: str) -> int:

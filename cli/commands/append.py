@@ -31,7 +31,9 @@ from cli.workspace.submit import record_drafts, typed_draft
 )
 @click.argument("kind_name", metavar="KIND")
 @click.argument("assignments", metavar="FIELD=VALUE...", nargs=-1, required=True)
-@click.option("--pupil", metavar="LOCAL_ID", required=True, help="Whom it is about, as the register says.")
+@click.option(
+    "--pupil", metavar="LOCAL_ID", required=True, help="The pupil's local id in the class register."
+)
 @again_option
 @left_option
 @offline_option
@@ -49,15 +51,17 @@ def append_command(
 ) -> None:
     """Record one fact about one pupil.
 
-    KIND is a kind of the statutory list. Whatever field is lacking is named with what it may hold; org_id is
-    filled in.
+    KIND is a kind in the record schema. If a field is missing, the command names it and its possible values;
+    org_id is filled in.
     """
     cells = take_assignments(assignments)
     with open_session(home, passphrase_file) as session:
         kind = session.record_schema.kinds.get(kind_name)
         if kind is None:
             raise Usage(
-                "no kind {name}; there are {kinds}", repr(kind_name), ", ".join(session.record_schema.kinds)
+                "unknown kind {name}; the kinds are {kinds}",
+                repr(kind_name),
+                ", ".join(session.record_schema.kinds),
             )
         draft = typed_draft(session, kind.name, clean(pupil), cells, say("command line"))
         if wrong := [

@@ -17,23 +17,24 @@ from node.ops.backup import SUFFIX, back_up, warnings
 
 def keys_option(*, is_required: bool = True) -> Callable[[Decorated], Decorated]:
     """Return the decorator that adds ``--keys`` to a command."""
-    help_text = "The copy of the node's folder keys, in a place apart."
+    help_text = "The copy of the node's keys folder; keep it apart from the backups."
     return click.option("--keys", required=is_required, type=FOLDER, help=help_text)
 
 
 @command("backup", "pledger backup --dir district-7 --to /backup --keys /media/apart/district-7")
 @directory_option
-@click.option("--to", "folder", required=True, type=FOLDER, help="Where the backups lie, one file each.")
+@click.option("--to", "folder", required=True, type=FOLDER, help="The folder for backups, one file each.")
 @keys_option()
 @passphrase_option
 def backup_node(directory: Path, folder: Path, keys: Path, passphrase_file: Path | None) -> None:
-    """Write a backup of a node, which may run, and bring the copy of its keys up to date.
+    """Back up a node, even while it runs, and update the copy of its keys.
 
-    The file is locked, and opens only with the keys. 30 days after an erasure no backup from before it opens.
+    The file is encrypted, and opens only with the keys. 30 days after an erasure, older backups no longer
+    open.
     """
     config, time = load_config(directory), now()
     if not folder.is_dir():
-        raise Usage("{folder} is no folder: is the disk for backups mounted?", folder)
+        raise Usage("{folder} is not a folder: is the disk for backups mounted?", folder)
     passphrase = take_passphrase(passphrase_file, f"the node of {config.agency}")
     target = folder / f"{config.agency}-{time:%Y-%m-%d-%H%M%S}{SUFFIX}"
     back_up(config, passphrase, target, keys, int(time.timestamp()))
@@ -42,7 +43,7 @@ def backup_node(directory: Path, folder: Path, keys: Path, passphrase_file: Path
         {"backup": str(target), "bytes": size, "keys": str(keys), "warnings": remarks},
         f"wrote {target}: {size / 1e6:.1f} MB",
         *(f"  warning: {remark}" for remark in remarks),
-        f"  see that it can be restored: pledger restore {target} --keys {keys} --check",
+        f"  check that it can be restored: pledger restore {target} --keys {keys} --check",
     )
 
 

@@ -43,7 +43,7 @@ from cli.workspace.session import Session
 
 yes_option = click.option("--yes", is_flag=True, help="Do not ask; sign what is shown.")
 reason_option = click.option(
-    "--reason", type=click.Choice(REASONS), default=DEFAULT_REASON, show_default=True, help="Why."
+    "--reason", type=click.Choice(REASONS), default=DEFAULT_REASON, show_default=True, help="The reason."
 )
 
 
@@ -64,7 +64,7 @@ def correct_command(
     home: Path,
     passphrase_file: Path | None,
 ) -> None:
-    """Correct fields of a record; the old one stays to be seen.
+    """Correct fields of a record; the old record stays visible.
 
     A field given without a value (place=) is left out.
     """
@@ -82,14 +82,14 @@ def correct_command(
     "pledger withdraw 1f0c9a2b --reason entered_in_error   (an entry: all its records)",
 )
 @click.argument("names", metavar="RECORD|ENTRY...", nargs=-1, required=True)
-@click.option("--reason", type=click.Choice(REASONS), required=True, help="Why.")
+@click.option("--reason", type=click.Choice(REASONS), required=True, help="The reason.")
 @yes_option
 @offline_option
 @with_session
 def withdraw_command(session: Session, names: tuple[str, ...], reason: str, yes: bool, offline: bool) -> None:
-    """Take a record back, or all of an entry signed here; the class register is as before it then.
+    """Withdraw a record, or a whole entry signed here; its changes to the class register are undone.
 
-    A record that stands with the wrong pupil is moved on that pupil's page in the office.
+    If a record belongs to another pupil, move it on the pupil's page in the office.
     """
     mender, find = open_tools(session, names, offline=offline)
     mends: list[Mend] = []

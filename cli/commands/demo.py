@@ -219,7 +219,7 @@ class DemoRun:
 
 
 @command("demo", "pledger demo", "pledger demo --record-schema russia --dir /tmp/demo --json")
-@click.option("--dir", "directory", type=FOLDER, help="Where everything is put: a new directory.")
+@click.option("--dir", "directory", type=FOLDER, help="A new directory for all files of the demo.")
 @click.option(
     "--keep-running", is_flag=True, help="Leave the nodes running until Ctrl-C, and open a school office."
 )
@@ -230,7 +230,7 @@ class DemoRun:
     help="Whose kinds of records and sample lists to use. Default: england in English, russia in Russian.",
 )
 def demo(directory: Path | None, keep_running: bool, country_name: str | None) -> None:
-    """Found a ledger of three agencies, fill it, and verify it offline: everything once, for real."""
+    """Show a real run: found a ledger of three agencies, fill it, and verify it offline."""
     target = (directory or Path(tempfile.mkdtemp(prefix="pledger-demo-"))).absolute()
     if target.exists() and any(target.iterdir()):
         raise Usage("{target} is not empty: give a new directory", target)
@@ -514,10 +514,10 @@ def _show(run: DemoRun, value: Mapping[str, Any], changed: str) -> None:
         "and nobody had to trust anybody.",
         Table(columns=["log", "node", "entries"], rows=table),
         f"One node was restored and forked: {fork['evidence_bytes']} bytes proved its fork, and no entry "
-        f"was lost: {fork['entries_before']} on both branches, {fork['entries_after']} in the mended log.",
+        f"was lost: {fork['entries_before']} on both branches, {fork['entries_after']} in the repaired log.",
         "A family showed its awards to another agency, ended that, and had them erased.",
         f"One flipped byte was named: {changed}",
-        f"Everything is in {run.directory}: dossier.zip, ledger-id, commands.txt, a directory an agency.",
+        f"Everything is in {run.directory}: dossier.zip, ledger-id, commands.txt, a directory per agency.",
         "Try next:",
         f"  {pledger} verify {folder}/dossier.zip --ledger {value['ledger_id']} --level certified",
         f"  {with_passphrase} outbox list --home {folder}/district-clerk",

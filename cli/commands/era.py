@@ -68,11 +68,11 @@ SECONDS_IN_HOUR = 3600
 ENTRIES_SHOWN = 50
 """Most entry ids in the table. ``--json`` shows all of them."""
 _REASON = {
-    "fork": "two histories of the log are about",
+    "fork": "the log has two histories",
     "key_lost": "the log key is lost",
     "key_stolen": "somebody else has the log key",
     "restored": "the node was restored from a backup, or rebuilt",
-    "wrong_hour": "the log ends with hours that are still to come",
+    "wrong_hour": "the log ends with hours in the future",
     "invalid_tail": "the log ends with a leaf that breaks a rule",
     "root_changed": "the agency has another root key",
 }
@@ -97,10 +97,13 @@ def wish_options(function: Any) -> Any:
     """Add the options for an `EraDecision` to a command."""
     for option in (
         click.option(
-            "--reason", "reason_code", type=click.Choice(REASONS), help="Why; a known fork says it itself."
+            "--reason",
+            "reason_code",
+            type=click.Choice(REASONS),
+            help="The reason; not needed for a known fork.",
         ),
         click.option(
-            "--rotate", multiple=True, type=click.Choice(ROTATED), help="Another key to make anew as well."
+            "--rotate", multiple=True, type=click.Choice(ROTATED), help="Another key to replace as well."
         ),
         click.option("--revoke", multiple=True, type=HEX32, help="A staff key to revoke with the opening."),
     ):
@@ -114,7 +117,9 @@ def wish_options(function: Any) -> Any:
     "pledger era plan --dir district-7 --reason key_stolen --rotate node --rotate witness -o era.draft",
 )
 @wish_options
-@click.option("-o", "target", type=FILE, help="The draft, for `pledger era sign`; without it only shown.")
+@click.option(
+    "-o", "target", type=FILE, help="The draft, for `pledger era sign`; without it the plan is only shown."
+)
 @directory_option
 @passphrase_option
 def plan(
@@ -158,7 +163,7 @@ def sign(
     directory: Path,
     root_passphrase_file: Path | None,
 ) -> None:
-    """Sign a drafted opening where the root key lies: no network, nothing else of the agency."""
+    """Sign a drafted opening with the root key. Needs only the draft and the key file."""
     raw = read_file(draft, bytes_max=repair.DRAFT_BYTES_MAX)
     entry = repair.sign_draft(raw, read_root_key(key_file or directory / ROOT_KEY_FILE, root_passphrase_file))
     check_registrars(card_of(entry), registrars)
@@ -196,14 +201,17 @@ def open_command(
     root_passphrase_file: Path | None,
     yes: bool,
 ) -> None:
-    """Open a new era: put FILE, which the root key signed, where the node takes it from.
+    """Open a new era: give the node FILE, the opening that the root key signed.
 
-    Without FILE it is planned, shown, asked for, signed with the root key and put, on this one machine.
+    Without FILE the command does every step on this machine: it plans the era, shows the plan, asks, and
+    signs with the root key.
     """
     config = load_config(directory)
     if entry_file is not None:
         if reason_code or rotate or revoke or key_file:
-            raise Usage("FILE is signed already: --reason, --rotate, --revoke and --root-key belong to none")
+            raise Usage(
+                "FILE is signed already: --reason, --rotate, --revoke and --root-key cannot be used with it"
+            )
         entry = parse_entry_file(read_file(entry_file, bytes_max=ENTRY_FILE_BYTES_MAX), str(entry_file))
         shown: list[Part] = _opening_words(entry)
     else:
@@ -211,8 +219,8 @@ def open_command(
         key_file = key_file or directory / ROOT_KEY_FILE
         if not key_file.is_file():
             raise Usage(
-                "{key_file} is not here: plan with `pledger era plan -o era.draft`, sign that where "
-                "the root key lies, and give the signed file; or name the key with --root-key",
+                "{key_file} is not here: plan with `pledger era plan -o era.draft`, sign that where the root "
+                "key is kept, and give the signed file; or name the key with --root-key",
                 key_file,
             )
         root = read_root_key(key_file, root_passphrase_file)
@@ -228,7 +236,7 @@ def open_command(
     )
 
 
-COMMANDS = [group("era", "Mend the log by a new era: plan, sign, open.", plan, sign, open_command)]
+COMMANDS = [group("era", "Repair the log with a new era: plan, sign, open.", plan, sign, open_command)]
 
 
 def foresee(
@@ -242,14 +250,14 @@ def foresee(
         eras = promises.logs.eras(config.agency)
         if not eras and len(promises.rosters()[-1].agencies) == 1:
             raise Undecided(
-                "nothing of the log of {agency} is here, and no other agency has it: bring back the newest "
-                "backup (pledger restore)",
+                "the log of {agency} is not here, and no other agency has it: restore the newest backup "
+                "(pledger restore)",
                 config.agency,
             )
         if not eras:
             raise Undecided(
-                "nothing of the log of {agency} is here: start the node first (pledger node run), "
-                "so that it fetches it back from the other agencies",
+                "the log of {agency} is not here: start the node first (pledger node run), so that it "
+                "fetches it back from the other agencies",
                 config.agency,
             )
         newest, reason = eras[-1], _reason(promises, eras, wish)
@@ -281,7 +289,7 @@ def words_of(foreseen: repair.PlannedEra) -> list[Part]:
         f"{foreseen.origin} would be opened at {hour_text(value['hour'])}: {_REASON[value['reason_code']]}",
         f"  kept: the first {kept['size']} entries of era {kept['era']}, root {kept['root'][:16]}…"
         + (f"; of era {certified['era']}, {certified['size']} are certified" if certified else ""),
-        f"  moved: {_count(len(moved))} that what is kept lacks; same entries, same signatures",
+        f"  moved: {_count(len(moved))} that the kept part lacks; same entries, same signatures",
         *_rejected_words(rejected),
     ]
     columns = ("size", "parts_at", "certified_size", "status")
@@ -319,7 +327,7 @@ def check_can_open(config: Config, entry: Entry) -> Origin:
     origin = parse_origin(card.origin)
     if (origin.ledger, origin.agency) != (config.ledger, config.agency):
         raise Usage(
-            "this opens {origin}, and {directory} is of {ledger}/{agency}",
+            "this opens {origin}, but {directory} belongs to {ledger}/{agency}",
             origin,
             config.directory,
             config.ledger,
@@ -368,7 +376,9 @@ def _reason(promises: Promises, eras: Sequence[Origin], wish: EraDecision) -> st
     if promises.forks.is_forked(eras[-1]):
         return FORK
     raise Usage(
-        "no fork of {eras} is known here: say why, with --reason ({reasons})", eras[-1], ", ".join(REASONS)
+        "no fork of {eras} is known here: give the reason with --reason ({reasons})",
+        eras[-1],
+        ", ".join(REASONS),
     )
 
 
@@ -413,7 +423,7 @@ def _opening_parts(entry: Entry) -> tuple[Card, Reconcile]:
     records = [parse_governance(body) for body in entry.bodies]
     reconcile = next((record for record in records if isinstance(record, Reconcile)), None)
     if reconcile is None:
-        raise Usage("this opens no later era: it does not say what is kept")
+        raise Usage("this is not the opening of a later era: it does not say what is kept")
     return card_of(entry), reconcile
 
 
@@ -473,6 +483,6 @@ def _next_of_plan(directory: Path, target: Path | None, foreseen: repair.Planned
         ]
     return [
         f"drafted: {target}; the new keys are in {directory / NODE_KEY_FILE}",
-        f"  next, where the root key lies: pledger era sign {target} --root-key root.key -o era.entry "
+        f"  next, where the root key is kept: pledger era sign {target} --root-key root.key -o era.entry "
         f"{registrar_words(_card_of(foreseen))}",
     ]

@@ -99,7 +99,7 @@ def export(urls: Sequence[str], target: Path, ledger_id: bytes | None) -> None:
             "missing": gathered.missing,
         },
         f"wrote {target}: {count} files of ledger {gathered.ledger}",
-        *(f"  without the log of {name}: nobody asked has it" for name in gathered.missing),
+        *(f"  without the log of {name}: no source has it" for name in gathered.missing),
         f"  verify it anywhere: pledger verify {as_typed([str(target)])} --ledger {gathered.ledger_id.hex()}",
     )
     if gathered.missing:
@@ -115,9 +115,9 @@ def export(urls: Sequence[str], target: Path, ledger_id: bytes | None) -> None:
 @FROM
 @LEDGER
 def publish_command(target: str, urls: Sequence[str], ledger_id: bytes | None) -> None:
-    """Copy every log of a ledger to where auditors fetch it, and only what is new since the last time.
+    """Publish every log of a ledger for auditors. Only new files are copied.
 
-    Any web server or object store serves the copy; pledger verify takes its address. Run it by a timer.
+    Any web server or object store can serve the copy; pledger verify takes its address. Run it on a schedule.
     """
     with _gathered(urls, ledger_id) as gathered, output.progress() as step:
         count = publish(gathered.source, gathered.ledger_id, gathered.source.branches, target, step)
@@ -129,7 +129,7 @@ def publish_command(target: str, urls: Sequence[str], ledger_id: bytes | None) -
             "missing": gathered.missing,
         },
         f"{target}: {count} new files of ledger {gathered.ledger}",
-        *(f"  without the log of {name}: nobody asked has it" for name in gathered.missing),
+        *(f"  without the log of {name}: no source has it" for name in gathered.missing),
     )
     if gathered.missing:
         output.finish(output.INCOMPLETE)
@@ -143,7 +143,7 @@ def _gathered(urls: Sequence[str], ledger_id: bytes | None) -> Iterator[_Gathere
         sources = [stack.enter_context(open_source(url)) for url in urls]
         roster_bytes = read_file(sources[0], RosterPath(1, is_note=False))
         if roster_bytes is None:
-            raise Undecided("{urls} has no roster/1.json: it is no ledger's node", urls[0])
+            raise Undecided("{urls} has no roster/1.json: it is not a pledger node", urls[0])
         roster = parse_roster(roster_bytes)
         versions, _ = read_rosters(sources[0], ledger_id or roster.hash)
         names = dict.fromkeys(
@@ -181,8 +181,8 @@ def _choose(
             same_size = seen.setdefault(checkpoint.size, checkpoint)
             if same_size.root != checkpoint.root:
                 raise Unproven(
-                    "{origin}: two checkpoints of size {size}, with roots {root} and "
-                    "{other_root}: the log has forked; export each alone",
+                    "{origin}: two checkpoints of size {size}, with roots {root} and {other_root}: the log "
+                    "has forked; export each node separately",
                     checkpoint.origin,
                     checkpoint.size,
                     same_size.root.hex(),

@@ -44,12 +44,12 @@ from node.protocol.addresses import open_source
 )
 @click.option("--ledger", "ledger_id", type=HEX32, required=True, help="The ledger id (64 hex digits).")
 def check_command(path: Path, other: Path | None, keys: str, ledger_id: bytes) -> None:
-    """Check what a family saved on its page; with a second file: does the node hide records?
+    """Check a file that a family saved; with a second file, check whether the node hides records.
 
     The family gets the file with "Save everything as a file".
 
     The second file is another file of the same child, or the proof of a record (pledger prove --for-family).
-    With - in the place of the first it reads standard input.
+    Give - as the first file to read standard input.
     """
     names = [path, *([other] if other else [])]
     files = {str(name): parse_saved(_read(name)) for name in names}
@@ -59,7 +59,7 @@ def check_command(path: Path, other: Path | None, keys: str, ledger_id: bytes) -
         {"what": file.what, "file": file.file, "records": [record.hex() for record in file.records]}
         for file in convicted
     ]
-    verdict = list(map(_accusation, convicted)) or [say("Nothing here speaks against the node.")]
+    verdict = list(map(_accusation, convicted)) or [say("These files show no fault of the node.")]
     output.show({"convicted": value}, *(_summary(*file) for file in files.items()), *verdict)
     output.finish(output.FAILED if convicted else output.DONE)
 
@@ -75,10 +75,10 @@ def _read(path: Path) -> bytes:
 def _summary(name: str, saved: Saved) -> str:
     """Return a line about the content of a saved file."""
     stand = say(
-        "{path}: {count} record, which stands in the log",
+        "{path}: {count} record, which is in the log",
         name,
         len(saved.records),
-        plural="{path}: {count} records, all of which stand in the log",
+        plural="{path}: {count} records, all of which are in the log",
     )
     if saved.inventory is None:
         return say("{text}; without a signed inventory", stand)
@@ -92,12 +92,12 @@ def _accusation(conviction: Conviction) -> str:
     names = ", ".join(record.hex()[:16] for record in conviction.records)
     if conviction.what == "contradiction":
         return say(
-            "CONVICTED: the node signed two inventories of one child at one state of its log. Only one of "
+            "PROVEN FALSE: the node signed two inventories of one child at one state of its log. Only one of "
             "them has {records}",
             names,
         )
     return say(
-        "CONVICTED: the node signed {path} without {records}, which stood in its log by then",
+        "PROVEN FALSE: the node signed {path} without {records}, which was in its log by then",
         conviction.file,
         names,
     )
@@ -116,7 +116,7 @@ def judge_saved(
     """
     agencies = {proof.leaf.header.agency for file in files.values() for proof in file.proofs.values()}
     if len(agencies) > 1 or len({file.subject for file in files.values()}) > 1:
-        raise Usage("these files are not of one child at one agency: one says nothing about the other")
+        raise Usage("these files are not about the same child at the same agency, so they cannot be compared")
     entries = {proof.leaf.header.entry_id for file in files.values() for proof in file.proofs.values()}
     notes = LogNotes(entries, {file.inventory.head for file in files.values() if file.inventory})
     rosters = read_checked_rosters(source, ledger_id)

@@ -74,7 +74,7 @@ class ForkReport:
         }
 
 
-url_option = click.option("--url", help="Ask the node at this address, and look at no files.")
+url_option = click.option("--url", help="Ask the node at this address instead of reading files.")
 
 
 @command("list", "pledger forks list --dir district-7", "pledger forks list --url http://127.0.0.1:8700")
@@ -105,7 +105,7 @@ def list_command(url: str | None, directory: Path) -> None:
 @url_option
 @directory_option
 def show(log: str, url: str | None, directory: Path) -> None:
-    """Tell one fork in words: which key, where the branches part, which entries are contested, what to do."""
+    """Describe one fork: which key, where the branches part, which entries are contested, what to do."""
     fork = _find(log, _known(url, directory))
     output.show(fork.value, *_words(fork))
 
@@ -139,10 +139,13 @@ def export(log: str, target: Path, url: str | None, directory: Path) -> None:
 @click.argument("file", type=EXISTING_FILE)
 @click.option("--ledger", "ledger_id", type=HEX32, required=True, help="The ledger id (64 hex digits).")
 @click.option(
-    "--keys", type=ADDRESS, required=True, help="What has the agencies' keys: a dossier, directory or URL."
+    "--keys",
+    type=ADDRESS,
+    required=True,
+    help="The source of the agencies' keys: a dossier, directory or URL.",
 )
 def check(file: Path, ledger_id: bytes, keys: str) -> None:
-    """Check a file of evidence against a ledger, from its id on; with a dossier or directory, offline."""
+    """Check the evidence of a fork against a ledger id. With a dossier or directory it works offline."""
     raw = read_file(file, bytes_max=EVIDENCE_BYTES_MAX)
     fork = check_evidence(raw, suspects_of(keys, ledger_id, parse_evidence(raw).origin))
     output.show(
@@ -167,7 +170,7 @@ def suspects_of(keys: str, ledger_id: bytes, origin: Origin) -> Suspects:
             suspects = promises.forks.suspects(origin)
         if suspects.ledger_id != ledger_id:
             raise Unproven(
-                "{keys} is of ledger {ledger_id}, not {other_ledger_id}",
+                "{keys} belongs to ledger {ledger_id}, not {other_ledger_id}",
                 keys,
                 suspects.ledger_id.hex(),
                 ledger_id.hex(),
@@ -244,7 +247,7 @@ def _find(log: str, known: Sequence[ForkReport]) -> ForkReport:
         raise Usage("{log}: give AGENCY or AGENCY:ERA", repr(log))
     fitting = [fork for fork in known if fork.origin.agency == agency and era in ("", str(fork.origin.era))]
     if not fitting:
-        raise Usage("no fork of {log} is known here: `pledger forks list` shows which are", log)
+        raise Usage("no fork of {log} is known here: `pledger forks list` shows the known forks", log)
     return max(fitting, key=lambda fork: fork.origin.era)
 
 
@@ -259,7 +262,7 @@ def _words(report: ForkReport) -> Iterator[Part]:
             "no fork is proven yet"
         )
     if report.contested_from is not None:
-        yield f"  contested: every entry from index {report.contested_from} on; what stands before it is not"
+        yield f"  contested: every entry from index {report.contested_from} on; earlier entries are not"
     fields = ("size", "parts_at", "certified_size", "status")
     rows = [
         [branch["name"][:16] or "main", *(branch.get(name, "") for name in fields)]
@@ -270,7 +273,7 @@ def _words(report: ForkReport) -> Iterator[Part]:
         yield f"  what to do: {report.origin.agency} opens a new era on its node: pledger era plan"
         yield "  no other log is affected; no entry is lost: both branches are kept and served"
     else:
-        yield "  repaired: a later era goes on; what was left of this one is closed or late"
+        yield "  repaired: a later era continues the log; the rest of this era is closed or late"
 
 
 def _accused(evidence: Sequence[bytes]) -> str:

@@ -46,8 +46,8 @@ from cli.terminal.options import (
 @click.option(
     "--save-reading", type=FILE, help="Write how the file was read, for files with the same headers."
 )
-@click.option("--notice-file", type=FILE, help="Of a class list: the notice that the families were shown.")
-@click.option("--notice-hash", type=HEX32, help="The SHA-256 of the notice, in the place of its file.")
+@click.option("--notice-file", type=FILE, help="For a class list: the notice that the families were shown.")
+@click.option("--notice-hash", type=HEX32, help="The SHA-256 of the notice, instead of its file.")
 @click.option("--shown-on", type=ISO_DATE, help="The day on which the families were shown it.")
 @click.option(
     "--notice-lang", default="", help="Language of the notice. Default: ru under Russian law, else en."
@@ -59,7 +59,7 @@ from cli.terminal.options import (
 @home_option
 @passphrase_option
 def import_command(home: Path, passphrase_file: Path | None, **typed: Any) -> None:
-    """Record a file as the school's program wrote it: marks, awards, attendance, courses, or a class list.
+    """Record a file as the school's program saved it: marks, awards, attendance, courses, or a class list.
 
     The command prints how it understands the file, asks what the file does not say, and then whether to sign.
     Pupils are found by their names or local ids in the class register. What is recorded already is left

@@ -42,8 +42,8 @@ from node.protocol.messages import Unreachable
 from node.startup import is_copy
 
 DOCTOR = {
-    "settings": Sentence("the settings cannot be used as they are: {detail}"),
-    "roster": Sentence("the roster or the log's opening is not in order: {detail}"),
+    "settings": Sentence("the settings are invalid: {detail}"),
+    "roster": Sentence("the roster or the log's opening is invalid: {detail}"),
     "dropped": Sentence(
         "this agency has left the ledger, and its log takes nothing new; all that is recorded "
         "stays readable: {detail}"
@@ -53,35 +53,36 @@ DOCTOR = {
         "the content of {detail} entries is missing, or cannot be opened because keys.db is older than log.db"
     ),
     "disk": Sentence("nothing more can be recorded, and nothing recorded is lost: {detail}"),
-    "owner": Sentence("files of another user than the agency's directory, which the node may need: {detail}"),
+    "owner": Sentence(
+        "files that the node may need belong to another user than the agency's directory: {detail}"
+    ),
     "start": Sentence("the node has to be started: {detail}"),
     "restored": Sentence(
-        "this database is not the one that the node last wrote, so the node writes no more to "
-        "this era of its log: {detail}"
+        "this is not the database that the node last wrote, so the node writes no more to this era of its "
+        "log: {detail}"
     ),
     "moved": Sentence("this node was moved or copied, and records nothing yet: {detail}"),
-    "clock": Sentence("this computer's clock is off: {detail}"),
+    "clock": Sentence("this computer's clock is wrong: {detail}"),
     "busy": Sentence("another process is in the way: {detail}"),
     "forked": Sentence("the log has forked, and nothing is lost: {detail}"),
     "address": Sentence("an address does not lead to its node: {detail}"),
     "certificate": Sentence("this node's certificate has to be renewed: {detail}"),
     "waits": Sentence(
-        "the node records nothing until enough other agencies have said how much of its log "
-        "they hold; no answer from {detail}"
+        "the node records nothing until enough other agencies have said how much of its log they have; no "
+        "answer from {detail}"
     ),
-    "others": Sentence("something is missing from other agencies, and this log goes on: {detail}"),
+    "others": Sentence("something is missing from other agencies, but this node keeps recording: {detail}"),
 }
 """State of a node to the sentence that explains the problem."""
 
 DOCTOR_DO = {
     "settings": Sentence(
-        "mend node.toml as the line says (a new agency: pledger agency new NAME --dir {dir}), "
-        "then: pledger node doctor --dir {dir}"
+        "correct node.toml as described (a new agency: pledger agency new NAME --dir {dir}), then: pledger "
+        "node doctor --dir {dir}"
     ),
     "roster": Sentence(
-        "take the signed roster: pledger roster finish roster.json SIGNATURES --dir {dir}; if "
-        "its files were spoiled, copy the folder roster from another agency's node (pledger "
-        "export)"
+        "install the signed roster: pledger roster finish roster.json SIGNATURES --dir {dir}; if its files "
+        "are damaged, copy the folder roster from another agency's node (pledger export)"
     ),
     "dropped": Sentence("keep a copy for the archive: pledger export --from {url} -o archive.zip"),
     "keys": Sentence(
@@ -89,49 +90,51 @@ DOCTOR_DO = {
         "are lost and the root key is not: pledger restore --dir {dir} --root-key ROOT_KEY"
     ),
     "keys_behind": Sentence(
-        "let the node run: whoever recorded the content opens pledger office, or types pledger outbox "
-        "send, which sends it again (the grant of a clerk: the registrar's next pledger staff grant "
-        "does). If there is a newer copy of keys.db, stop the node, put that in place, then: "
-        "pledger node run --dir {dir}"
+        "keep the node running. The staff who recorded the content open pledger office or type pledger "
+        "outbox send, which sends it again. The registrar's next pledger staff grant sends the content of "
+        "grants. If there is a newer copy of keys.db, stop the node, put that in place, then: pledger node "
+        "run --dir {dir}"
     ),
-    "disk": Sentence("do what the line asks for, then: pledger node doctor --dir {dir}"),
+    "disk": Sentence("fix the problem above, then: pledger node doctor --dir {dir}"),
     "owner": Sentence("as root: chown -R --reference={dir} {dir}, then: pledger node doctor --dir {dir}"),
     "start": Sentence("stop it if it runs, then: pledger node run --dir {dir}"),
     "restored": Sentence(
-        "if there is a backup, into a new folder: pledger restore BACKUP --keys COPY_OF_KEYS --root-key "
-        "ROOT_KEY --dir NEW_FOLDER. If this is the restored one: pledger era open --dir {dir} --reason "
-        "restored --root-key ROOT_KEY. Without a backup: pledger restore --dir {dir} --root-key ROOT_KEY"
+        "if there is a backup, restore it into a new folder: pledger restore BACKUP --keys COPY_OF_KEYS "
+        "--root-key ROOT_KEY --dir NEW_FOLDER. If this is the restored folder: pledger era open --dir {dir} "
+        "--reason restored --root-key ROOT_KEY. Without a backup: pledger restore --dir {dir} --root-key "
+        "ROOT_KEY"
     ),
     "moved": Sentence(
         "stop the node, and every copy of it elsewhere; then: pledger node moved --dir {dir}, and "
         "start it again"
     ),
     "clock": Sentence(
-        "set the clock right (timedatectl set-ntp true), then: pledger node doctor --dir "
-        "{dir}; if it is right, it was wrong when the log was written, and a new era mends "
-        "that: pledger era plan --dir {dir} --reason wrong_hour -o era.draft"
+        "correct the clock (timedatectl set-ntp true), then: pledger node doctor --dir {dir}; if the clock "
+        "is right now, it was wrong when the log was written, and a new era repairs that: pledger era plan "
+        "--dir {dir} --reason wrong_hour -o era.draft"
     ),
-    "busy": Sentence("wait a moment; if it stays so, end that process, then: pledger node run --dir {dir}"),
+    "busy": Sentence(
+        "wait a moment; if nothing changes, end that process, then: pledger node run --dir {dir}"
+    ),
     "forked": Sentence(
-        "see where it parts: pledger forks list --dir {dir}; then plan a new era, to be "
-        "signed where the root key lies: pledger era plan --dir {dir} -o era.draft"
+        "see where the histories differ: pledger forks list --dir {dir}; then plan a new era, to be signed "
+        "where the root key is kept: pledger era plan --dir {dir} -o era.draft"
     ),
     "address": Sentence(
-        "correct the address in node.toml, or have the web server before that node mended; "
-        "the nodes themselves may well run. Then: "
-        "pledger node doctor --dir {dir}"
+        "correct the address in node.toml, or have the web server in front of that node fixed; the nodes "
+        "themselves may be running. Then: pledger node doctor --dir {dir}"
     ),
     "certificate": Sentence(
         "renew it and let the web server read it (certbot renew, then nginx -s reload); then: "
         "pledger node doctor --dir {dir}"
     ),
     "waits": Sentence(
-        "see that their nodes run and can be reached; this node then goes on by itself: "
-        "pledger node doctor --dir {dir}"
+        "check that their nodes run and can be reached; this node then continues automatically: pledger node "
+        "doctor --dir {dir}"
     ),
     "others": Sentence(
-        "see that their nodes run and can be reached, and tell them what the line says: "
-        "pledger node status --url {url}"
+        "check that their nodes run and can be reached, and send them the message above: pledger node status "
+        "--url {url}"
     ),
 }
 """State of a node to the sentence that says what to do."""
@@ -143,11 +146,11 @@ starting or hangs."""
 
 
 @command("doctor", "pledger node doctor --dir district-7", "pledger node doctor --url http://127.0.0.1:8700")
-@click.option("--url", help="Ask the node at this address, and look at no files.")
+@click.option("--url", help="Ask the node at this address instead of reading files.")
 @directory_option
 @passphrase_option
 def doctor(url: str | None, directory: Path, passphrase_file: Path | None) -> None:
-    """Say what is the matter with a node, in words, and what to do next. Changes nothing.
+    """Say what is wrong with a node, and what to do next. Changes nothing.
 
     Exit code 0: healthy; 3: something needs attention.
     """
@@ -231,7 +234,8 @@ def _healthy(status: Mapping[str, Any] | None, where: str, *, is_healthy: bool) 
 @click.option(
     "--alone",
     is_flag=True,
-    help="Do not ask the other agencies how much of this log they hold: use it only if it ran nowhere else.",
+    help="Do not ask the other agencies how much of this log they have. Use only if the node ran nowhere "
+    "else.",
 )
 def run(directory: Path, passphrase_file: Path | None, alone: bool) -> None:
     """Run the agency's node until Ctrl-C or SIGTERM; its events go to standard error as JSON lines."""
@@ -253,7 +257,7 @@ def run(directory: Path, passphrase_file: Path | None, alone: bool) -> None:
 @click.option("--url", help="The node's address; otherwise that of --dir.")
 @directory_option
 def status(url: str | None, directory: Path) -> None:
-    """Show what a node holds: its own log, the copies of the others', and what stands in its way."""
+    """Show a node's state: its own log, its copies of the other logs, and any problems."""
     with HttpClient(url or load_config(directory).url) as client:
         value = client.run(fetch_json("/v1/status"))
     logs: list[dict[str, Any]] = value.get("logs", [])
@@ -286,7 +290,7 @@ def moved(directory: Path, yes: bool) -> None:
         with suppress(Unreachable), HttpClient(url) as client:
             if is_copy(client.run(fetch_json("/v1/status")), config.agency):
                 raise Usage("the node of {agency} runs at {url}: stop it first", config.agency, url)
-    check_wanted(f"Does no other copy of {directory} run, and is none newer?", yes=yes)
+    check_wanted(f"Is {directory} the newest copy, and are all other copies stopped?", yes=yes)
     confirm_move(config)
     output.show(
         {"directory": str(directory)},
@@ -295,4 +299,4 @@ def moved(directory: Path, yes: bool) -> None:
     )
 
 
-COMMANDS = [group("node", "Run an agency's node, or ask one how it is.", run, status, doctor, moved)]
+COMMANDS = [group("node", "Run an agency's node, or check its state.", run, status, doctor, moved)]

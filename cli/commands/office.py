@@ -17,13 +17,13 @@ TEXT_BROWSERS = ("www-browser", "links", "elinks", "lynx", "w3m")
 
 
 @command("office", "pledger office", "pledger office --no-browser")
-@click.option("--no-browser", is_flag=True, help="Only say the address, which opens the pages once.")
+@click.option("--no-browser", is_flag=True, help="Only print the address; it opens the pages once.")
 @home_option
 def office_command(no_browser: bool, home: Path) -> None:
     """Do the work of a school office in the browser: lists, pupils, slips, and checking files.
 
-    The pages come from this computer and are for this computer alone. A second time the command opens the
-    pages that run already.
+    The pages come from this computer, and only this computer can open them. If the office runs already, the
+    command opens it again.
     """
 
     def show(address: str) -> None:

@@ -76,7 +76,7 @@ class _Try:
 @click.option(
     "--again",
     is_flag=True,
-    help="Send refused entries too (or those named), after what was in the way is mended.",
+    help="Send refused entries too (or those named), after the cause is fixed.",
 )
 @click.option("--wait", is_flag=True, help="Try again until everything is sent, or you press Ctrl-C.")
 @home_option
@@ -90,7 +90,7 @@ def send_command(
     lost.
     """
     if named and not again:
-        raise Usage("an ENTRY is named with --again: what waits is sent as a whole")
+        raise Usage("give an ENTRY only with --again: waiting entries are always sent together")
     workspace = open_workspace(home)
     workspace.target()
     signer = unlock_workspace(workspace, passphrase_file)
@@ -194,7 +194,7 @@ def _show(tries: Sequence[_Try]) -> None:
     refused = (
         [
             say(
-                "{count} refused: pledger outbox list says why; once that is mended, type: pledger "
+                "{count} refused: pledger outbox list says why; when the cause is fixed, type: pledger "
                 "outbox send --again",
                 count,
             )
@@ -237,7 +237,7 @@ def list_command(session: Session) -> None:
         f"{entry.entry_id.hex()[:16]}: {advice}" for entry in entries if (advice := advice_on(entry.reason))
     ]
     if any(entry.state == "refused" for entry in entries):
-        todo.append(say("what is not wanted any more: pledger outbox discard ENTRY"))
+        todo.append(say("to remove an entry that you no longer need: pledger outbox discard ENTRY"))
     output.show(
         {"entries": [_value(entry) for entry in entries]},
         Table(columns=headings(columns), rows=rows) if rows else say("the outbox is empty"),
@@ -250,21 +250,19 @@ def list_command(session: Session) -> None:
 @yes_option
 @with_session
 def discard_command(session: Session, entry: str, yes: bool) -> None:
-    """Throw a signed ENTRY away that the node has not accepted; it asks before."""
+    """Discard a signed ENTRY that the node has not accepted. The command asks first."""
     stored, record = session.outbox.find(entry, session.outbox.about([entry]))
     name, records = stored.entry_id.hex(), counted(signed.kind for signed in stored.records)
     if record is not None:
         raise Usage("{record} names a record: name its entry, {entry}", entry, name[:16])
     if stored.state == "accepted":
         raise Usage(
-            "entry {entry} is recorded: the log forgets nothing; a record in it can be corrected", entry
+            "entry {entry} is recorded: it cannot be discarded, but you can correct its records", entry
         )
     key = (
         Sentence("Discard entry {entry} ({records})?")
         if stored.state == "refused"
-        else Sentence(
-            "Discard entry {entry} ({records})? If it reached the node, it stands there all the same."
-        )
+        else Sentence("Discard entry {entry} ({records})? If it reached the node, it stays recorded there.")
     )
     check_wanted(say(key, entry=name[:16], records=records), yes=yes)
     session.outbox.drop(stored)
@@ -279,18 +277,18 @@ def discard_command(session: Session, entry: str, yes: bool) -> None:
 @yes_option
 @with_session
 def only_here_command(session: Session, yes: bool) -> None:
-    """Go on in this workspace, after the class register of the other one was taken over.
+    """Continue in this workspace, after you have loaded the class register of the other workspace.
 
-    A key that signs in two workspaces gives children a second pseudonym: neither knows whom the other
-    enrolled. Should the other one sign again, you are told again.
+    A key that signs in two workspaces gives children a second pseudonym: neither workspace knows whom the
+    other enrolled. If the other workspace signs again, you are warned again.
     """
     newest = session.ask(ask_newest)
     is_other = newest is not None and not session.outbox.knows(newest[0])
     if newest is not None and is_other:
         check_wanted(
             say(
-                "Is the register of the other workspace, which signed entry {entry}, taken over, and "
-                "is that workspace not used any more?",
+                "Have you loaded the class register of the other workspace, which signed entry {entry}, and "
+                "is that workspace no longer used?",
                 newest[0].hex()[:16],
             ),
             yes=yes,
@@ -299,7 +297,7 @@ def only_here_command(session: Session, yes: bool) -> None:
     output.show(
         {"entry_id": newest[0].hex() if newest else None, "noted": is_other},
         say(
-            Sentence("this workspace goes on alone")
+            Sentence("from now on, use only this workspace")
             if is_other
             else Sentence("this key signed nothing in another workspace")
         ),
@@ -350,7 +348,7 @@ def _value(stored: Stored) -> dict[str, Any]:
 COMMANDS = [
     group(
         "outbox",
-        "Signed entries: list them, send what waits, discard what cannot go.",
+        "Signed entries: list them, send waiting entries, discard refused entries.",
         list_command,
         send_command,
         discard_command,

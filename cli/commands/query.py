@@ -27,16 +27,16 @@ from node.protocol.messages import ProblemAnswer
 @click.argument("digits", metavar="[NUMBER]", nargs=-1)
 @click.option("--at", "agency", metavar="AGENCY", help="The agency where the child's records are.")
 @click.option(
-    "--destroyed", "is_destroyed", is_flag=True, help="Say that nobody here has notes of it any more."
+    "--destroyed", "is_destroyed", is_flag=True, help="Confirm that all notes of these records are destroyed."
 )
 @with_session
 def query_command(session: Session, digits: tuple[str, ...], agency: str | None, is_destroyed: bool) -> None:
     """Show what a family of another agency shares with yours, by the number that it gave you.
 
     NUMBER has 16 digits, with or without spaces. The family sees that you looked. Nothing is stored here: if
-    you write something down, you are asked to destroy it as soon as the family ends this. Without a NUMBER
-    you see what has ended. Of a number that was shown before, the last four digits are enough for
-    --destroyed.
+    you write something down, you are asked to destroy it as soon as the family ends the share. Without a
+    NUMBER you see which shares have ended. For a number that was used before, the last four digits are enough
+    for --destroyed.
     """
     number = "".join(digits)
     if not number:
@@ -46,7 +46,9 @@ def query_command(session: Session, digits: tuple[str, ...], agency: str | None,
         if faults and not ended:
             raise faults[0]
         output.remark(*(translated(str(fault)) for fault in faults))
-        lines = [line_of(share) for share in ended] or [say("Nothing that was shown here has ended.")]
+        lines = [line_of(share) for share in ended] or [
+            say("No family has ended a share that was viewed here.")
+        ]
         value = [{"number": share.ending, "agency": share.agency, "day": share.ended} for share in ended]
         output.show({"ended": value}, *lines)
         return
@@ -63,8 +65,8 @@ def query_command(session: Session, digits: tuple[str, ...], agency: str | None,
 def line_of(asked: AnsweredQuery) -> str:
     """Return the request to destroy notes, after a family has ended a share."""
     return say(
-        "The family behind number …{ending} of {agency} ended this on {day}: destroy all notes of it, then "
-        "type pledger query {ending} --destroyed",
+        "The family behind number …{ending} of {agency} ended the share on {day}: destroy all your notes, "
+        "then type pledger query {ending} --destroyed",
         asked.ending,
         asked.agency,
         asked.ended,
@@ -79,7 +81,8 @@ def _show(session: Session, number: str, agency: str) -> None:
         if problem.problem.code != "node.unreadable":
             raise
         raise Usage(
-            "{agency} shows nothing by this number: it is another agency's, or it has ended. Ask the family",
+            "{agency} shows nothing for this number: it was given to another agency, or the share has ended. "
+            "Ask the family",
             agency,
         ) from None
     if "ended" in answer:
@@ -88,7 +91,7 @@ def _show(session: Session, number: str, agency: str) -> None:
             for item in look_for_ended(session)[0]
             if item.agency == agency and number.endswith(item.ending)
         ]
-        nothing = say("The family ended this on {day}. You have no notes of it to destroy.", answer["ended"])
+        nothing = say("The family ended the share on {day}. You have no notes to destroy.", answer["ended"])
         output.show(answer, *(map(line_of, noted) if noted else [nothing]))
         return
     rows = [
@@ -97,7 +100,7 @@ def _show(session: Session, number: str, agency: str) -> None:
     ]
     purpose = say("For {purpose} only, until {day}.", spoken("purpose", answer["purpose"]), answer["until"])
     table = Table(columns=headings(["kind", "period", "fields"]), rows=rows)
-    nothing = say("There is nothing that you may see by this number now. Ask the family.")
+    nothing = say("This number shows you no records at present. Ask the family.")
     output.show(answer, table if rows else nothing, purpose)
 
 

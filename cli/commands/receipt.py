@@ -50,10 +50,10 @@ PROOF_BYTES_MAX = 1024 * 1024
 def wait(
     entry: str, target: Path, timeout_s: float, url: str | None, ledger_id: bytes | None, home: Path
 ) -> None:
-    """Wait until a quorum of the agencies has cosigned what covers an entry, and write that receipt.
+    """Wait until a quorum of the agencies has cosigned an entry, and write the certified receipt.
 
-    ENTRY is an entry id, or the first six or more digits of one in the outbox; FILE a receipt, which may be
-    the file to write.
+    ENTRY is an entry id; for an entry in the outbox, its first six digits are enough. FILE is a receipt, and
+    may also be the output file.
     """
     if url is None or ledger_id is None:
         workspace = open_workspace(home)
@@ -91,7 +91,7 @@ def _entry_id(entry: str, home: Path) -> bytes:
     if path.is_file():
         leaf = parse_proof(read_file(path, bytes_max=PROOF_BYTES_MAX)).extra
         if leaf is None:
-            raise Usage("{path} does not say of which entry it is: give the entry id", path)
+            raise Usage("{path} does not say which entry it is for: give the entry id", path)
         return parse_leaf(leaf).header.entry_id
     if len(entry) == 64:
         return HEX32.convert(entry, None, None)
@@ -136,12 +136,14 @@ def _lines(place: ProvenPlace, roster: Roster, target: Path) -> list[str]:
     missing = ", ".join(place.missing)
     return [
         say(
-            "not certified yet: {count} of {needed} have cosigned ({agencies}); not yet: "
-            "{missing}. The entry stands in the log and is not lost",
+            "not certified yet: {count} of {needed} have cosigned ({agencies}); not yet: {missing}. The "
+            "entry is in the log and is not lost",
             len(place.cosigned),
             roster.quorum,
             names,
             missing,
         ),
-        say("the receipt so far is in {path}; wait on: pledger receipt wait {path} -o {path}", target),
+        say(
+            "the receipt so far is in {path}; to keep waiting: pledger receipt wait {path} -o {path}", target
+        ),
     ]

@@ -66,8 +66,8 @@ class AgencyDirectory:
             if key.public_key in keys_on_card:
                 return key
         raise Undone(
-            "the card in force names no registrar key of {path}: take the key file of the "
-            "registrar who is on it",
+            "the current card names no registrar key from {path}: use the key file of a registrar who is on "
+            "the card",
             self.path / "keys" / "registrar.key",
         )
 

@@ -62,9 +62,14 @@ BEHIND_A_WEB_SERVER = "127.0.0.1:8700"
 @click.argument("file", type=EXISTING_FILE, required=False, metavar="[FILE]")
 @keys_option(is_required=False)
 @click.option("--dir", "directory", type=FOLDER, help="The folder of the agency; with FILE a new one.")
-@click.option("--check", "is_check", is_flag=True, help="Restore it aside, verify everything, keep nothing.")
+@click.option(
+    "--check",
+    "is_check",
+    is_flag=True,
+    help="Restore into a temporary folder, verify everything, keep nothing.",
+)
 @click.option("--root-key", type=EXISTING_FILE, help="Open the new era too: the agency's root key file.")
-@click.option("--from", "url", metavar="URL", help="Where nothing is left: the node of another agency.")
+@click.option("--from", "url", metavar="URL", help="If nothing is left: the node of another agency.")
 @click.option("--ledger", "ledger_id", type=HEX32, help="With --from: the ledger id.")
 @click.option("--listen", help="With --from: address and port to bind, if not those of the agency's card.")
 @passphrase_option
@@ -83,15 +88,15 @@ def restore_node(
     root_passphrase_file: Path | None,
     yes: bool,
 ) -> None:
-    """Bring a node back from a backup, or without one by its root key alone.
+    """Restore a node from a backup, or without a backup from its root key.
 
     Without FILE the node gets new keys and a new passphrase, its log comes back from the other agencies, and
-    staff send the contents again. With --check it is only seen whether a backup would work.
+    staff send the contents again. With --check the command only tests whether a backup would work.
     """
     if (directory is None) != is_check:
         raise Usage("give either --check, or the folder with --dir")
     if (file is None) != (keys is None):
-        raise Usage("a backup opens with the copy of its keys: give FILE and --keys, or neither")
+        raise Usage("a backup opens only with the copy of its keys: give FILE and --keys, or neither")
     if directory is None:
         if file is None or keys is None:
             raise Usage("--check is for a backup: give FILE and --keys")
@@ -152,7 +157,7 @@ def _renew_keys(
     """
     config, time = load_config(directory), now()
     suffix = f".lost-{time:%Y-%m-%d-%H%M%S}"
-    question = f"Make new keys for {config.agency}? What lies in {directory} is put aside as ...{suffix}."
+    question = f"Make new keys for {config.agency}? The old files in {directory} are renamed to ...{suffix}."
     check_wanted(question, yes=yes)
     passphrase = take_passphrase(passphrase_file, NODE_KEYS, is_new=True)
     if is_passphrase_of(root_key, passphrase):
@@ -160,7 +165,7 @@ def _renew_keys(
     is_whole = put_aside(config, suffix, int(time.timestamp() * 1000))
     make_keys(directory, config.agency, passphrase)
     return is_whole, [
-        f"{config.agency} has new keys; what lay in {directory} has {suffix} behind its names",
+        f"{config.agency} has new keys; the old files in {directory} now end in {suffix}",
         "  once it runs, grant each member of staff the rights again (pledger staff grant); then they open "
         "pledger office, which sends the contents again",
     ]
@@ -208,7 +213,7 @@ def _check(file: Path, keys: Path, passphrase: str) -> None:
         found = check_backup(file, keys, passphrase, step)
     held, missing = found.records["held"], found.records["missing"]
     is_false = found.report.verdict == "failed"
-    verdict = "holds what is false: keep it, and take another" if is_false else "can be restored"
+    verdict = "contains false data: keep it, and restore another backup" if is_false else "can be restored"
     problems = [f"{problem.log or '-'}: {problem.violation}" for problem in found.report.problems]
     output.show(
         {

@@ -136,7 +136,11 @@ def next_roster(
     """
     before = versions[-1]
     if strange := sorted({file["ledger"] for file in wish.public.values()} - {before.ledger}):
-        raise Usage("an agency.json is of ledger {strange}, this one is {ledger}", strange[0], before.ledger)
+        raise Usage(
+            "one agency.json belongs to ledger {strange}, but this ledger is {ledger}",
+            strange[0],
+            before.ledger,
+        )
     if unknown := sorted(set(leaving) - set(before.agencies)):
         raise Usage(
             "--leave {unknown}: version {version} has {agencies}",
@@ -170,7 +174,7 @@ def changes(before: Sequence[Roster], roster: Roster) -> list[str]:
         what = "gets a new root key" if name in roster.agencies else "leaves"
         lines.append(f"  {name} {what}; its log ends at size {end.head.size}, root {end.head.root.hex()}")
     if roster.record_schema != last.record_schema:
-        lines.append("  another list of kinds")
+        lines.append("  another record schema")
     if roster.sunset != last.sunset:
         lines.append("  no sunset" if roster.sunset is None else f"  sunset on {day_of(roster.sunset)}")
     return lines
@@ -206,7 +210,7 @@ def read_record_schema(source: str) -> dict[str, Any]:
         )
     value = parse_json(read_file(path, bytes_max=ROSTER_BYTES_MAX), str(path))
     if not isinstance(value, dict):
-        raise Malformed("{path}: a list of kinds is a JSON object", path)
+        raise Malformed("{path}: a record schema must be a JSON object", path)
     kinds = value.get("kinds")
     if isinstance(kinds, dict) and (missing := [name for name in NEEDED_KINDS if name not in kinds]):
         raise Malformed(
@@ -224,7 +228,7 @@ def read_all_public(paths: Sequence[Path]) -> list[dict[str, str]]:
     """
     public = [_read_public(path) for path in paths]
     if len({file["agency"] for file in public}) != len(public):
-        raise Usage("an agency stands twice")
+        raise Usage("an agency is named twice")
     return public
 
 
@@ -272,7 +276,7 @@ def _read_public(path: Path) -> dict[str, str]:
                 "agency": check_name(agency, "agency"),
                 "root_key": HEX32.convert(key, None, None).hex(),
             }
-    raise Malformed("{path}: an agency.json has ledger, agency and root_key", path)
+    raise Malformed("{path}: an agency.json must have ledger, agency and root_key", path)
 
 
 RECOVERY = "recovery"
@@ -298,7 +302,7 @@ root_key_option = click.option(
     "last_eras",
     multiple=True,
     metavar="AGENCY=ERA",
-    help="The last era of its log that counts, if whoever stole its root key opened later ones (--next).",
+    help="The last era of its log that counts, if a thief of its root key opened later eras (--next).",
 )
 @click.option(
     "--record-schema",
@@ -307,7 +311,7 @@ root_key_option = click.option(
     metavar="COUNTRY|FILE",
     help="The kinds of records: russia (the default for a new ledger), england, or a JSON file.",
 )
-@click.option("--recovery-key", type=HEX32, help="Outside key (hex), needed with one or two agencies.")
+@click.option("--recovery-key", type=HEX32, help="Recovery key (hex), needed with one or two agencies.")
 @click.option("--sunset", type=ISO_DATE, help="Last day on which staff may write.")
 @directory_option
 def draft(
@@ -361,7 +365,7 @@ def draft(
 )
 @passphrase_option
 def recovery_key_command(target: Path, passphrase_file: Path | None) -> None:
-    """Make the outside key that a ledger of one or two agencies needs: it votes on the next roster only."""
+    """Make the recovery key that a ledger of one or two agencies needs: it votes on the next roster only."""
     passphrase = take_passphrase(passphrase_file, "the recovery key", is_new=True)
     seed = os.urandom(SEED_BYTES)
     write_key_file(target, RECOVERY, {RECOVERY: seed}, passphrase, os.urandom, cost=keyfile.OFFLINE)
@@ -383,7 +387,7 @@ def recovery_key_command(target: Path, passphrase_file: Path | None) -> None:
 @click.option(
     "--recovery-key-file",
     type=EXISTING_FILE,
-    help="Sign with the outside key instead of an agency's root key.",
+    help="Sign with the recovery key instead of an agency's root key.",
 )
 @root_key_option
 @directory_option
@@ -398,7 +402,7 @@ def sign(
     passphrase_file: Path | None,
     root_passphrase_file: Path | None,
 ) -> None:
-    """Sign a drafted roster with the agency's root key, or with the outside recovery key."""
+    """Sign a drafted roster with the agency's root key, or with the recovery key."""
     roster = parse_roster(read_file(roster_file, bytes_max=ROSTER_BYTES_MAX))
     check_usable(roster)
     if recovery_key_file is not None:
@@ -436,9 +440,18 @@ def sign(
 @click.argument("signatures", nargs=-1, required=True, type=EXISTING_FILE)
 @click.option("--peer", "peers", multiple=True, metavar="AGENCY=URL", help="Where another agency's node is.")
 @click.option(
-    "--from", "place", type=ADDRESS, metavar="URL|PATH", help="Who joins: where the earlier versions are."
+    "--from",
+    "place",
+    type=ADDRESS,
+    metavar="URL|PATH",
+    help="For a joining agency: where the earlier versions are.",
 )
-@click.option("--ledger", "ledger_id", type=HEX32, help="Who joins: the ledger id, compared by another way.")
+@click.option(
+    "--ledger",
+    "ledger_id",
+    type=HEX32,
+    help="For a joining agency: the ledger id, from an independent source.",
+)
 @root_key_option
 @directory_option
 @root_passphrase_option
@@ -452,7 +465,7 @@ def finish(
     directory: Path,
     root_passphrase_file: Path | None,
 ) -> None:
-    """Take a signed roster into the agency's directory; who is new signs the opening of its log."""
+    """Install a signed roster in the agency's directory; a new agency signs the opening of its log."""
     roster = parse_roster(read_file(roster_file, bytes_max=ROSTER_BYTES_MAX))
     check_usable(roster)
     config = load_config(directory)
@@ -490,7 +503,7 @@ def finish(
 @command("show", "pledger roster show roster.json")
 @click.argument("roster_file", type=EXISTING_FILE)
 def show(roster_file: Path) -> None:
-    """Show a roster: its agencies, and what may be recorded, by whom, on which act."""
+    """Show a roster: its agencies, and what may be recorded, by whom, under which act."""
     roster = parse_roster(read_file(roster_file, bytes_max=ROSTER_BYTES_MAX))
     kinds = [
         [
@@ -541,8 +554,8 @@ def _as_agency(
         remarks = _check_ends(roster, config)
     if voting.agencies.get(config.agency) != key.public_key:
         raise Usage(
-            "version {version} of the roster does not name {agency} with this root key: {roster_file} is not "
-            "for it to sign",
+            "version {version} of the roster does not name {agency} with this root key: it cannot sign "
+            "{roster_file}",
             voting.version,
             config.agency,
             roster_file,
@@ -564,8 +577,8 @@ def _check_ends(roster: Roster, config: Config) -> list[str]:
             )
         elif root != end.head.root:
             raise Unproven(
-                "the roster ends {name} at size {size} with root {root}, the copy held here has "
-                "{other_root}: do not sign it, ask whoever drafted it",
+                "the roster ends {name} at size {size} with root {root}, but the copy here has {other_root}: "
+                "do not sign it, ask its author",
                 name,
                 end.head.size,
                 end.head.root.hex(),
@@ -667,7 +680,7 @@ def _install(directory: Path, roster: Roster, signatures: bytes) -> None:
         create_file(folder / f"{roster.version}.note", signatures)
         create_file(path, roster.raw)  # written last, because this file shows that the version is complete
     elif path.read_bytes() != roster.raw:
-        raise Usage("{path} is of another roster: this agency belongs to a ledger already", path)
+        raise Usage("{path} is for another roster: this agency belongs to a ledger already", path)
 
 
 def _finished(first: Roster, roster: Roster, directory: Path, config: Config, is_new: bool) -> list[str]:
@@ -720,7 +733,7 @@ def _merge(roster: Roster, signatures: Sequence[Path]) -> bytes:
     for path in signatures:
         signed = note.parse_note(path.read_bytes())
         if signed.text != text:
-            raise Unproven("{path} signs another roster than this one", path)
+            raise Unproven("{path} is a signature of a different roster", path)
         lines |= {note.format_line(line) for line in signed.lines}
     return note.format_note(text, sorted(lines))
 

@@ -74,8 +74,8 @@ class _Receipt:
         """The receipt as a line of text."""
         names = ", ".join(self.cosigned)
         return say(
-            "receipt   holds: index {index} of {origin}, received {hour}, proven under a signed "
-            "checkpoint of {count} entries; {certified}",
+            "receipt   valid: index {index} of {origin}, received {hour}, proven under a signed checkpoint "
+            "of {count} entries; {certified}",
             self.proof.index,
             self.origin,
             hour_text(self.hour),
@@ -135,10 +135,10 @@ def show_command(session: Session, name: str) -> None:
 )
 @with_session
 def prove_command(session: Session, name: str, path: Path, *, for_family: bool) -> None:
-    """Write what an outsider is given of one record: its shown part, path and receipt.
+    """Write a proof of one record for an outsider: its shown part, path and receipt.
 
-    Neither name nor pseudonym is in it. Whoever gets it checks it with pledger verify. The node signs it for
-    wallets too, if anybody may be shown such a record.
+    The proof contains no name and no pseudonym. The recipient checks it with pledger verify. The node signs
+    it for wallets too, if anybody may be shown such a record.
     """
     entries = session.outbox.about([name.lower()])
     stored, record = _find(session, name.lower(), entries)
@@ -160,7 +160,7 @@ def prove_command(session: Session, name: str, path: Path, *, for_family: bool) 
     if sequel:
         output.remark(
             say(
-                "warning: this record was {what}; {path} does not say so to whoever gets it",
+                "warning: this record was {what}; {path} does not tell its recipient that",
                 sequel.text,
                 path,
             )
@@ -306,8 +306,8 @@ def _earlier_line(earlier: dict[str, Any], entry: str, *, is_other_era: bool) ->
     index, size = earlier["index"], earlier["checkpoint_size"]
     if is_other_era:
         return say(
-            "before    it stood at index {index} of {origin}; a new era of the log moved it: "
-            "pledger show {entry} --json has that receipt",
+            "before    it was at index {index} of {origin}; a new era of the log moved it: pledger show "
+            "{entry} --json has that receipt",
             index,
             earlier["origin"],
             entry,
@@ -367,7 +367,7 @@ def _record_lines(value: dict[str, Any], sequel: Sequel | None) -> list[str]:
         say("  kind    {kind}, {period}, pupil {pupil}", value["kind"], value["period"], pupil),
         say("  fields  {fields}", fields)
         if fields
-        else say("  fields  erased here too: it stood with the wrong pupil"),
+        else say("  fields  erased here too: it was recorded for the wrong pupil"),
         *of,
         *([say("  since   {what}", sequel.text)] if sequel else []),
     ]

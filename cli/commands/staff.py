@@ -81,7 +81,12 @@ COLUMNS = ("school", "state", "records", "records_before")
     "pledger staff recorded --since 2026-12-14 --like 2026-10-19 -o schools.csv --agency-dir district",
 )
 @click.option("--since", type=ISO_DATE, required=True, help="First day that counts; the last is today.")
-@click.option("--like", type=ISO_DATE, required=True, help="First of as many days in an earlier term.")
+@click.option(
+    "--like",
+    type=ISO_DATE,
+    required=True,
+    help="First day of a period of the same length in an earlier term.",
+)
 @click.option("-o", "target", type=FILE, required=True, help="CSV file to write.")
 @agency_options
 @passphrase_option
@@ -96,7 +101,9 @@ def recorded_command(
     """Say which schools have recorded their marks, by the number of records that their keys have signed."""
     today = now().date()
     if not like < since <= today:
-        raise Usage("--like {earlier} must be before --since {first}, and that not after today", like, since)
+        raise Usage(
+            "--like {earlier} must be before --since {first}, which must not be after today", like, since
+        )
     agency = open_agency(agency_dir, url)
     registrar = agency.unlock(
         take_passphrase(passphrase_file, say("the registrar key in {path}", agency.path))
@@ -174,18 +181,19 @@ class _Written:
 )
 @click.option("--key", type=HEX32, help="The lost public key, if it is not that of this workspace.")
 @click.option("--since", type=ISO_DATE, help="The day since which somebody else may have used the key.")
-@click.option("--set-aside", is_flag=True, help="Put this workspace aside, so that a new key can be made.")
+@click.option("--set-aside", is_flag=True, help="Archive this workspace, so that a new key can be made.")
 @home_option
 def lost_command(key: bytes | None, since: datetime.date | None, set_aside: bool, home: Path) -> None:
     """Say what to do when a passphrase is forgotten or a computer with a key is gone.
 
-    It needs no passphrase. With --since it asks the node from where in the log the key is to be suspected.
+    It needs no passphrase. With --since it asks the node from which place in the log the key's entries are
+    suspect.
     """
     workspace = open_workspace(home)
     own_key = workspace.public_key()
     lost = key or own_key
     if set_aside and lost != own_key:
-        raise Usage("{home} holds another key than the one that is lost: it is not put aside", home)
+        raise Usage("{home} does not contain the lost key, so it was not archived", home)
     written = _written(workspace, lost, since) if since else None
     suspect = f"{written.place.era}:{written.place.index}" if written else ""
     unsent = len(entry_files(workspace.outbox_path)) if lost == own_key else None
@@ -215,15 +223,15 @@ def lost_command(key: bytes | None, since: datetime.date | None, set_aside: bool
         *(
             [
                 say(
-                    "{count} entry was not accepted yet, and open with this key only",
+                    "{count} entry was not accepted yet; only this key can open it",
                     unsent,
-                    plural="{count} entries were not accepted yet, and open with this key only",
+                    plural="{count} entries were not accepted yet; only this key can open them",
                 )
             ]
             if unsent
             else []
         ),
-        *([say("put aside in {path}", kept)] if kept else []),
+        *([say("archived in {path}", kept)] if kept else []),
         Table(
             columns=headings(["who", "what", "command"]),
             rows=[(say_word("who", who), what, typed) for who, what, typed in steps],
@@ -259,7 +267,7 @@ def _steps(settings: Settings, key: str, suspect: str) -> Sequence[tuple[str, st
     return (
         (
             "registrar",
-            say("stops the key at once"),
+            say("revokes the key at once"),
             f"pledger staff revoke {key} --suspect-from {suspect or 'ERA:INDEX'} --agency-dir DIR",
         ),
         ("you", say("make a new key, on a clean computer"), f"pledger staff key {node}"),
@@ -272,10 +280,14 @@ def _steps(settings: Settings, key: str, suspect: str) -> Sequence[tuple[str, st
             ),
             "pledger office",
         ),
-        ("you", say("name that colleague too, on the same page, and take over from her"), "pledger office"),
         (
             "you",
-            say("import what was not sent again; what is recorded already is left alone"),
+            say("add that colleague too, on the same page, and load the colleague's lists"),
+            "pledger office",
+        ),
+        (
+            "you",
+            say("import the unsent lists again; existing records do not change"),
             "pledger import LIST --again ...",
         ),
     )
@@ -326,7 +338,7 @@ def key_command(
 @click.option("--node", "url", metavar="URL", required=True, help="The agency's node.")
 @home_option
 def connect_command(url: str, home: Path) -> None:
-    """Connect the workspace to the agency's node, or take over its new keys and roster."""
+    """Connect the workspace to the agency's node, or fetch its new keys and roster."""
     workspace = open_workspace(home)
     with (
         workspace.locked(),
@@ -338,7 +350,7 @@ def connect_command(url: str, home: Path) -> None:
 
 
 @command("list", "pledger staff list", "pledger staff list --agency-dir district")
-@click.option("--agency-dir", type=FOLDER, help="Of this agency's node.")
+@click.option("--agency-dir", type=FOLDER, help="Ask this agency's node.")
 @click.option("--node", "url", metavar="URL", help="Another address of the node.")
 @home_option
 def list_command(agency_dir: Path | None, url: str | None, home: Path) -> None:
@@ -354,7 +366,7 @@ def list_command(agency_dir: Path | None, url: str | None, home: Path) -> None:
         {"agency": target.agency, "staff": [dict(zip(columns, row, strict=True)) for row in rows]},
         Table(columns=headings(["key", "valid_from", *columns[2:]]), rows=table_rows)
         if rows
-        else say("{agency} has granted nobody yet: pledger staff grant --help", target.agency),
+        else say("{agency} has not granted any keys yet: pledger staff grant --help", target.agency),
     )
 
 

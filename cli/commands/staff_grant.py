@@ -67,12 +67,12 @@ def agency_options(function: Decorated) -> Decorated:
     "--until 2027-08-31 --agency-dir district",
 )
 @click.argument("key", type=HEX32)
-@click.option("--role", required=True, help="A role of the statutory list, such as clerk.")
+@click.option("--role", required=True, help="A role in the record schema, such as clerk.")
 @unit_options
 @click.option(
     "--kinds",
     required=True,
-    help="Kinds with commas between; all that the role may write; or none: the key may only confirm.",
+    help="Kinds, separated by commas; or all, for all that the role may write; or none, to confirm only.",
 )
 @click.option("--from", "valid_from", type=ISO_DATE, required=True, help="First day.")
 @click.option("--until", "valid_until", type=ISO_DATE, required=True, help="Last day.")
@@ -93,8 +93,8 @@ def grant_command(
     """Let the staff KEY write some kinds in one role for a school or office, from one day to another.
 
     The key of a school writes in that school's portfolios. The key of an office, such as an examination
-    office or a club, adds its results to those of all schools too. The log shows key and days; all else
-    stands in it as a salted commitment only.
+    office or a club, adds its results to those of all schools too. The log shows key and days; all else is in
+    it as a salted commitment only.
     """
     if valid_from > valid_until:
         raise Usage("--from {first_day} is after --until {last_day}", valid_from, valid_until)
@@ -123,8 +123,9 @@ def grant_command(
     if len(keys_by_unit(outbox)[unit]) == 1:
         output.remark(
             say(
-                "{unit} has one key so far. Some things take two: a family's yes on paper, a further slip, "
-                "records of the wrong child. Grant a second key, such as the head teacher's (--kinds none)",
+                "{unit} has only one key so far. Some tasks need two people: entering a family's consent "
+                "from paper, making a further slip, and erasing records of the wrong child. Grant a second "
+                "key, for example to the head teacher (--kinds none)",
                 unit,
             )
         )
@@ -138,7 +139,7 @@ def grant_command(
 def revoke_command(
     key: bytes, suspect_from: Place | None, agency_dir: Path, url: str | None, passphrase_file: Path | None
 ) -> None:
-    """Stop the staff KEY for good. What it wrote before stays valid; a revoked key is never granted again."""
+    """Revoke the staff KEY. Its earlier records stay valid; a revoked key is never granted again."""
     agency = open_agency(agency_dir, url)
     suspect = None if suspect_from is None else f"{suspect_from.era}:{suspect_from.index}"
     value = {"key": key.hex(), "suspect_from": suspect}

@@ -21,12 +21,15 @@ from node.ops.store_copy import copy_stores
 @directory_option
 @click.option("--log-store", type=ADDRESS, default="", help="An empty database for logs and records.")
 @click.option(
-    "--key-store", type=ADDRESS, default="", help="Another for what opens them, best on another server."
+    "--key-store",
+    type=ADDRESS,
+    default="",
+    help="A second empty database for the keys, best on another server.",
 )
 def copy(directory: Path, log_store: str, key_store: str) -> None:
     """Move a stopped node to a PostgreSQL server, or without addresses back into files.
 
-    All is read back and compared before the node goes on there.
+    The copy is read back and compared before the node uses it.
     """
     config = load_config(directory)
     old_databases = f"{config.log_database} and {config.keys_database}"
@@ -35,7 +38,7 @@ def copy(directory: Path, log_store: str, key_store: str) -> None:
     output.show(
         {"rows": rows, "left": [str(config.log_database), str(config.keys_database)]},
         f"copied {rows} rows and compared them; start the node again: pledger node run --dir {directory}",
-        f"  once it runs, destroy what is left in {old_databases}: no erasure reaches that",
+        f"  once it runs, destroy what is left in {old_databases}: erasures do not reach those copies",
     )
 
 

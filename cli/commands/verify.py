@@ -56,18 +56,18 @@ POLICY_BYTES_MAX = 1024 * 1024
     "--dask",
     metavar="ADDRESS",
     help="Let the cluster of this Dask scheduler check signatures. It must be your own: its answers are "
-    "believed, and it can run code here.",
+    "trusted, and it can run code here.",
 )
 def verify(target: str, ledger_id: bytes, keys: str | None, level: Level, dask: str | None) -> None:
-    """Verify a dossier, a directory, a node or a single proof, from the ledger id on.
+    """Verify a dossier, a directory, a node or a single proof against a ledger id.
 
-    With - in the place of a path it reads a proof from standard input.
+    Give - instead of a path to read a proof from standard input.
     """
     is_one = target == "-" or (not is_address(target) and _is_proof(_head(Path(target))))
     if is_one and dask is not None:
         raise Usage("a proof is one signature: no cluster is needed")
     if keys is not None and not is_one:
-        raise Usage("--keys goes with a proof, and {target} is none", target)
+        raise Usage("--keys is only for a proof, and {target} is not a proof", target)
     if is_one:
         report = _verify_proof(_read_proof(target), ledger_id, keys, level)
     else:
@@ -133,7 +133,9 @@ def _is_proof(beginning: bytes) -> bool:
 def _verify_proof(proof: bytes, ledger_id: bytes, keys: str | None, level: Level) -> Report:
     """Verify a proof with the log's key from ``keys``, and return the report."""
     if keys is None:
-        raise Usage("a proof does not carry the log's key: add --keys with a dossier, a URL or a tlog-policy")
+        raise Usage(
+            "a proof does not contain the log's key: add --keys with a dossier, a URL or a tlog-policy"
+        )
     if not is_address(keys) and _is_policy(Path(keys)):
         text = Path(keys).read_text("utf-8", "replace")  # "replace", because this may be a damaged dossier
         return verify_with_key(proof, ledger_id, text, level)

@@ -53,7 +53,9 @@ def cell_fault(text: str) -> str:
     if is_formula(text):
         return Sentence("a formula: write the value itself")
     return (
-        Sentence("holds a control character or line end: type the cell anew") if _CONTROL.search(text) else ""
+        Sentence("contains a control character or a line break: retype the cell")
+        if _CONTROL.search(text)
+        else ""
     )
 
 

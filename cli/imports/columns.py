@@ -49,12 +49,12 @@ _DIGIT = re.compile(r"\d")
 
 LEFT_OUT = Sentence("left out by you")
 NO_HEADER = Sentence("no header")
-PERSONAL = Sentence("personal, and taken nowhere")
+PERSONAL = Sentence("personal data, not imported")
 SINGLE_DAY = Sentence("marks of single days")
 SINGLE_TASK = Sentence("marks of single tasks")
 NOT_FINAL = Sentence("no final marks")
 NO_MARKS = Sentence("no marks")
-COUNTER = Sentence("counts the rows")
+COUNTER = Sentence("row numbers")
 HIGHEST = Sentence("the highest possible mark")
 
 

@@ -67,7 +67,7 @@ def decode(data: bytes, file: str, encoding: str = "") -> Decoded:
         return Decoded(_decode_strictly(data, encoding, file))
     if b"\0" in data[:2000]:
         raise no_list(
-            file, Sentence("no text that can be read: try --encoding utf-16, or save it as CSV UTF-8")
+            file, Sentence("the text cannot be read: try --encoding utf-16, or save it as CSV UTF-8")
         )
     try:
         return Decoded(data.decode())
@@ -136,7 +136,9 @@ ROW_CHARS_MAX = 10_000
 """Most characters in a row. Twenty columns of 40 characters have 800. A much longer row has lost its line
 ends or a quote."""
 
-_QUOTE = Sentence('a quote never closes, or text stands behind it: write "" for each quote in a cell')
+_QUOTE = Sentence(
+    'a quotation mark is not closed, or text follows it: write "" for each quotation mark in a cell'
+)
 _SEPARATOR_LINE = re.compile(r"sep=([;,\t])(?:\r\n|\n|\r|$)", re.IGNORECASE)
 """Matches the line ``sep=;`` that some spreadsheets write above the headers and do not show."""
 

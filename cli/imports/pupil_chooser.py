@@ -58,7 +58,7 @@ class PupilChooser:
             pupils, why = self._who_may_be(number, main_class)
             is_twice = not is_long and len(pupils) == 1 and rows_of_pupil[pupils[0].local_id] > 1
             if is_twice or (not why and pupils[0].local_id in several):
-                why = Sentence("stands here twice: are these two children?")
+                why = Sentence("is listed twice: are these two children?")
             name = table.name_of(number) or " ".join(pupil.name for pupil in pupils[:1])
             row_key = plain(name) + counted.get(number, "") if is_long else number
             about = f"{self._table.number}!{row_key}"
@@ -138,7 +138,7 @@ class PupilChooser:
                 if pupil.was_in(class_name, year) or loose(pupil.class_name) == self._meant(class_name)
             )
             if not fitting:
-                return pupils, Sentence("in another class in the class register: who is it?")
+                return pupils, Sentence("the class register has this name in another class: who is it?")
             pupils = fitting
         if len(pupils) > 1:
             fitting = tuple(pupil for pupil in pupils if not pupil.has_left)
@@ -150,9 +150,9 @@ class PupilChooser:
         if len(pupils) > 1:
             return pupils, Sentence("which of {count} pupils?", len(pupils))
         if self._is_mixed and not (class_name or is_by_id):
-            return pupils, Sentence("most here are of other schools: is this pupil meant?")
+            return pupils, Sentence("most rows are from other schools: is this your pupil?")
         if pupils[0].has_left and self._context.school.kinds[self._context.kind].basis == "notice":
-            return pupils, Sentence("has left the school: is this pupil meant?")
+            return pupils, Sentence("has left the school: do you mean this pupil?")
         return pupils, ""
 
     def _own_cell(self, number: int, name: str) -> str:

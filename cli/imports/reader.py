@@ -115,7 +115,9 @@ def parse_sheets(data: bytes, file: str, *, encoding: str = "", sheet: str = "")
     book = _book(data, file)
     if book is None:
         if sheet:
-            problem = Sentence("no workbook, so it has no sheet {sheet}: leave --sheet out", repr(sheet))
+            problem = Sentence(
+                "this is not a workbook, so it has no sheet {sheet}: leave --sheet out", repr(sheet)
+            )
             raise no_list(file, problem)
         return [_text_source(data, file, encoding)]
     digest = hashlib.sha256(data).digest()
@@ -145,7 +147,7 @@ def _text_source(data: bytes, file: str, encoding: str) -> FileRows:
         return FileRows(file=file, digest=digest, lines=page.lines, remarks=remarks, merges=page.merges)
     declared, start = declared_delimiter(decoded.text)
     if not decoded.text[start:].strip():
-        raise no_list(file, Sentence("empty: the first row must hold the names of the columns"))
+        raise no_list(file, Sentence("empty: the first row must contain the names of the columns"))
     lines = _split(decoded.text, start, declared or DELIMITERS, file)
     return FileRows(file=file, digest=digest, lines=lines, remarks=remarks)
 
@@ -187,4 +189,4 @@ def _check_format(data: bytes, file: str) -> None:
         )
     other_kind = next((other_kind for mark, other_kind in _FOREIGN if data.startswith(mark)), "")
     if other_kind:
-        raise no_list(file, Sentence("{what}, no list: save it as XLSX or CSV UTF-8", other_kind))
+        raise no_list(file, Sentence("{what}, not a list: save it as XLSX or CSV UTF-8", other_kind))

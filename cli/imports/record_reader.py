@@ -62,7 +62,7 @@ class RecordReader:
             texts = self._table.grid.rows[number]
             child = self._table.name_of(number), *(texts[place] for place in personal or range(len(texts)))
             if child in seen:  # some files have a row for each language that a child learns
-                self._table.notes[number, None] = Sentence("stands here already")
+                self._table.notes[number, None] = Sentence("is in this list already")
                 continue
             seen.add(child)
             class_name = self._chooser.class_of(number)

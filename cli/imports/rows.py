@@ -76,36 +76,36 @@ class SimilarIds:
         if meant := self._known.get(_ZEROS.sub("", look_of(local_id)), ""):
             return say(
                 Sentence(
-                    "looks like {meant}, which the class register or this list has: write it the "
-                    "same, or give another child another number"
+                    "looks like {meant} in the class register or this list: spell it the same way, or use a "
+                    "different number if it is a different child"
                 )
                 if look_of(meant) == look_of(local_id)
                 else Sentence(
-                    "differs from {meant} of the class register or this list by zeros in front, which "
-                    "spreadsheets drop: format the column as text and type {meant}, or give another "
-                    "child another number"
+                    "differs from {meant} in the class register or this list by leading zeros, which "
+                    "spreadsheets drop: format the column as text and type {meant}, or use a different "
+                    "number if it is a different child"
                 ),
                 meant=meant,
             )
         if _ERROR.fullmatch(local_id):
             return say(
-                "an error of the spreadsheet in the place of the number: widen the column or mend the "
-                "formula, and save the list again"
+                "a spreadsheet error instead of the number: widen the column or correct the formula, and "
+                "save the list again"
             )
         if addition := _BESIDE.fullmatch(local_id):
             return say(
-                "{plain} with what a spreadsheet put beside it: format the column as text and type {plain}",
+                "the spreadsheet has added characters to {plain}: format the column as text and type {plain}",
                 "".join(addition[addition.lastindex or 0].replace(",", " ").split()),
             )
         if _DATE.fullmatch(local_id) or MADE_A_DATE.fullmatch(local_id):
             return say(
-                "a date, which spreadsheets make of numbers such as 7-01: format the column as "
-                "text, and type the numbers anew"
+                "the spreadsheet has turned a number such as 7-01 into a date: format the column as text, "
+                "and type the numbers again"
             )
         if _SHORTENED.fullmatch(local_id) or _ROUNDED.fullmatch(local_id):
             return say(
-                "a long number, of which a spreadsheet kept only the first digits: format the "
-                "column as text, and type the numbers anew"
+                "the spreadsheet kept only the first digits of this long number: format the column as text, "
+                "and type the numbers again"
             )
         return ""
 
@@ -208,7 +208,7 @@ class Writer:
         if not local_id:
             return say("missing; it must be the pupil's local id")
         if local_ids := self.called.get(plain_name(local_id)):
-            return say("a name; in the class register its local id is {named}", local_ids)
+            return say("this is a name; the pupil's local id in the class register is {named}", local_ids)
         return self.similar.fault(local_id) or say("not in the class register: import the class list first")
 
 
@@ -304,7 +304,7 @@ def _contradictions(drafts: Iterable[Draft], kind: Kind) -> list[CellProblem]:
         CellProblem(
             file=draft.file,
             row=draft.row,
-            text=Sentence("another row says something else of the same: keep one"),
+            text=Sentence("another row has a different value for the same thing: keep one row"),
             cell=draft.cell,
         )
         for same_fact in facts.values()

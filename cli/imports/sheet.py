@@ -37,7 +37,7 @@ _DAMAGES = (
     *(NotImplementedError, RuntimeError, EOFError, LookupError, ValueError, OverflowError),
 )
 """Exceptions that the readers of workbooks raise if the bytes are not a workbook, or are locked."""
-_TIME = Sentence("a time of a spreadsheet: type the text, or format the column as text")
+_TIME = Sentence("the cell is formatted as a time: type the text, or format the column as text")
 _NO_FORMAT = re.compile(r'"[^"]*"|\\.|[_*].|\[(?![hms]+\])[^\]]*\]|;.*', re.DOTALL)
 """Parts of a number format that do not change the number: texts, spaces, colours, and formats for other signs
 of the number."""
@@ -97,8 +97,8 @@ class SheetCells:
         """
         if row > SHEET_ROWS_MAX or place >= COLUMNS_MAX:
             outside = Sentence(
-                "a value in column {column} of this row, outside what a list may be: delete it, or cut "
-                "the list into parts of {columns} columns and {rows} rows at most",
+                "a value in column {column} of this row, beyond the largest size of a list: delete it, or "
+                "cut the list into parts of {columns} columns and {rows} rows at most",
                 place + 1,
                 COLUMNS_MAX,
                 SHEET_ROWS_MAX,
@@ -136,7 +136,7 @@ def damage_told(file: str) -> Iterator[None]:
         yield
     except _DAMAGES as error:
         raise no_list(
-            file, Sentence("a damaged or protected workbook ({problem}): save it anew as XLSX", error)
+            file, Sentence("a damaged or protected workbook ({problem}): save it again as XLSX", error)
         ) from None
 
 
@@ -153,13 +153,13 @@ def shown_format(code: str) -> str:
 
 def yes_or_no(is_yes: bool) -> Value:
     """Return a logical value, with a fault."""
-    text = Sentence("yes or no of a spreadsheet: type the word or number that is meant")
+    text = Sentence("the cell contains TRUE or FALSE: type the word or number that you mean")
     return Value("TRUE" if is_yes else "FALSE", text)
 
 
 def error_value(text: str) -> Value:
     """Return an error of the sheet like ``#N/A``, with a fault."""
-    return Value(text, Sentence("an error of the sheet, {text}: write the value itself", text))
+    return Value(text, Sentence("a spreadsheet error, {text}: write the value itself", text))
 
 
 def date_value(text: str) -> Value:
@@ -175,7 +175,10 @@ def number_value(number: float, form: str, first_day: datetime.date) -> Value:
     text = f"{number:.15g}"
     if not abs(number) < NUMBER_BELOW:
         return Value(
-            text, Sentence("a number too large for a sheet to keep: format the column as text, type it anew")
+            text,
+            Sentence(
+                "the number is too large for a spreadsheet: format the column as text, and type it again"
+            ),
         )
     if form in _DATE_FORMATS or _DATE_LETTERS.search(form):
         if not 1 <= number < DAYS_BELOW:
@@ -185,6 +188,6 @@ def number_value(number: float, form: str, first_day: datetime.date) -> Value:
         return Value(day.isoformat())
     if form in _PERCENT_FORMATS or "%" in form:
         return Value(
-            f"{number * 100:.15g}%", Sentence("a percentage of a spreadsheet: type the number alone")
+            f"{number * 100:.15g}%", Sentence("the cell is formatted as a percentage: type only the number")
         )
     return Value(text.zfill(len(form)) if set(form) == {"0"} else text)

@@ -32,11 +32,11 @@ _AMBIGUOUS = (
         r"\d{1,2}/\d{1,2}/\d{2,4}",
         Sentence("which is the day, which the month? {how}", _WRITE),
     ),
-    (r"\d{1,2}[.-]\d{1,2}[.-]\d{2}", Sentence("a year of two digits: {how}", _WRITE)),
-    (r"\d{5}", Sentence("a spreadsheet's count of days: format the column as a date, or {how}", _WRITE)),
+    (r"\d{1,2}[.-]\d{1,2}[.-]\d{2}", Sentence("the year has only two digits: {how}", _WRITE)),
+    (r"\d{5}", Sentence("a number instead of a date: format the column as a date, or {how}", _WRITE)),
     (
         r"(?:\d{4}-\d\d-\d\d|\d\d?\.\d\d?\.\d{4})[ T]\d.*",
-        Sentence("a time stands beside the date: {how}", _WRITE),
+        Sentence("the cell has a time as well as a date: {how}", _WRITE),
     ),
     (r"\d{1,2}[.-]\d{1,2}", Sentence("without a year: {how}", _WRITE)),
 )
@@ -52,7 +52,7 @@ MADE_A_DATE = re.compile(
 """Matches what spreadsheets show after they changed 7-01 or 1/26 into a date."""
 _LETTERS = re.compile("[A-Za-zА-Яа-яЁё]+")
 _RUSSIAN = re.compile("[А-Яа-яЁё]")
-_AS_TEXT = Sentence("format the column as text, and type the cell anew")
+_AS_TEXT = Sentence("format the column as text, and type the cell again")
 
 Part = Mapping[str, Any]
 Value = tuple[Any, str]
@@ -76,7 +76,7 @@ def value_of(text: str, part: Part, name: str = "") -> Value:
 def _text_fault(text: str) -> str:
     """Return the fault of a code or word that the schema might accept, or ""."""
     if MADE_A_DATE.fullmatch(text):
-        return Sentence("a spreadsheet has made a date of it: {how}", _AS_TEXT)
+        return Sentence("the spreadsheet has turned this into a date: {how}", _AS_TEXT)
     for word in () if text.isascii() else _LETTERS.findall(text):
         russian = _RUSSIAN.findall(word)
         if 0 < len(russian) < len(word):
@@ -110,12 +110,12 @@ def _date(text: str) -> Value:
         return text, _why_no_date(text)
     if int(match["y"]) < FIRST_YEAR:
         return text, Sentence(
-            "a date of {y}, such as a spreadsheet makes of a number or nothing: {how}", match["y"], _WRITE
+            "a date in {y}, probably made from a number or an empty cell: {how}", match["y"], _WRITE
         )
     try:
         day = datetime.date(int(match["y"]), int(match["m"]), int(match["d"]))
     except ValueError:
-        return text, Sentence("no day of the calendar")
+        return text, Sentence("there is no such date")
     return day.isoformat(), ""
 
 
@@ -123,7 +123,7 @@ def _why_no_date(text: str) -> str:
     """Return why a text is not accepted as a date, with the correct form."""
     return next(
         (why for pattern, why in _AMBIGUOUS if re.fullmatch(pattern, text, re.ASCII)),
-        Sentence("no date: {how}", _WRITE),
+        Sentence("not a date: {how}", _WRITE),
     )
 
 

@@ -70,7 +70,7 @@ class Package:
         if len(archive.infolist()) > PARTS_MAX or len(self._parts) < len(archive.infolist()):
             raise no_list(
                 file,
-                Sentence("an archive of too many or doubled parts, no workbook that a spreadsheet wrote"),
+                Sentence("an archive with too many or repeated parts, not a workbook"),
             )
 
     def __contains__(self, path: str) -> bool:
@@ -183,7 +183,7 @@ class Workbook:
             )
             other_kind = next((other_kind for name, other_kind in _OTHERS if name in self._package), "")
             if other_kind or path not in self._package:
-                other_kind = other_kind or Sentence("a ZIP archive and no workbook")
+                other_kind = other_kind or Sentence("a ZIP archive, not a workbook")
                 raise no_list(
                     file,
                     Sentence("{what}: save the list as XLSX or CSV UTF-8, and import that", other_kind),

@@ -81,7 +81,8 @@ def import_file(session: Session, options: ImportOptions) -> None:
     file, preview = _answered(session, options, file)
     if saved.headers and saved.headers != headers_of(preview.reading):
         raise Usage(
-            "{file} has other headers than the file of {reading}: import it without",
+            "{file} has different headers from the file that {reading} was saved for: import it without "
+            "--reading",
             options.file,
             options.reading,
         )
@@ -103,7 +104,8 @@ def _answered(session: Session, options: ImportOptions, file: ImportedFile) -> t
         )
         if preview.reading.kind == CLASS_LIST and file.notice is None:
             raise Usage(
-                "{file} is a class list: families are told first. Add --notice-file FILE --shown-on DATE",
+                "{file} is a class list: the families must get a notice first. Add --notice-file FILE "
+                "--shown-on DATE",
                 options.file.name,
             )
         kind = preview.school.kinds[preview.reading.kind or MARKS]
@@ -163,7 +165,7 @@ def _finish(session: Session, options: ImportOptions, file: ImportedFile, previe
         output.show_problems([*open_problems, *(plan.own if plan else ())])
         output.finish(code)
     if plan is None and not problems:
-        why = say("Nothing in this file is for the ledger, as far as the program can see.")
+        why = say("The program found nothing to record in this file.")
         advice = say(
             "It looks for pupils with final marks, awards, days missed or a class. If they are in the file, "
             "import it in pledger office: there you see how each column is understood, and can change that."
@@ -289,7 +291,7 @@ def _read_saved(path: Path) -> SavedReading:
             case {"headers": str(headers), "answers": list(answers)}:
                 saved_answers = {(str(name), str(about)): str(value) for name, about, value in answers}
                 return SavedReading(headers=headers, answers=saved_answers)
-    raise Usage("{path} has no reading: write one with --save-reading", path)
+    raise Usage("{path} does not say how to read the file: write it with --save-reading", path)
 
 
 def _write_saved(path: Path, headers: str, answers: Answers) -> None:

@@ -81,7 +81,7 @@ class IsoDate(click.ParamType[datetime.date]):
         except ValueError:
             day = None
         if day is None:
-            self.fail(say("{value} is no date such as 2026-09-01 or 01.09.2026", repr(value)), param, ctx)
+            self.fail(say("{value} is not a date such as 2026-09-01 or 01.09.2026", repr(value)), param, ctx)
         return day
 
 
@@ -96,7 +96,9 @@ class LogPlace(click.ParamType[Place]):
             return value
         era, _, index = plain_digits(str(value)).partition(":")
         if not is_era(era) or not re.fullmatch("[0-9]{1,15}", index):
-            self.fail(say("{value} is no place in a log such as 1:250 (era:index)", repr(value)), param, ctx)
+            self.fail(
+                say("{value} is not a place in a log such as 1:250 (era:index)", repr(value)), param, ctx
+            )
         return Place(int(era), int(index))
 
 
@@ -159,11 +161,11 @@ def unit_of(school: str | None, office: str | None) -> tuple[str, bool]:
 
 
 offline_option = click.option(
-    "--offline", is_flag=True, help="Sign and keep without asking the node; pledger outbox send sends."
+    "--offline", is_flag=True, help="Sign without the node; send later with pledger outbox send."
 )
 
 encoding_option = click.option(
-    "--encoding", type=click.Choice(ENCODINGS), help="The encoding of CSV, if it is not found out."
+    "--encoding", type=click.Choice(ENCODINGS), help="The encoding of CSV, if it is not detected."
 )
 
 
@@ -307,7 +309,7 @@ def left_option(function: Decorated) -> Decorated:
         "--left",
         metavar="LOCAL_ID",
         multiple=True,
-        help="Record it of this pupil, who has left; may be repeated.",
+        help="Record it for this pupil, although the pupil has left; may be repeated.",
     )
     return option(function)
 

@@ -102,18 +102,18 @@ _FAILURES: tuple[tuple[type[BaseException], int, str], ...] = (
         OtherAnswer,
         UNREACHABLE,
         Sentence(
-            "open any page in the browser: if this network asks to log in, do that, then type the "
-            "command again; if not, tell the node's operator what the line above says. Nothing signed "
-            "is lost (pledger outbox list)"
+            "open any page in the browser: if this network asks to log in, do that, then type the command "
+            "again; if not, tell the node's operator the message above. Nothing signed is lost (pledger "
+            "outbox list)"
         ),
     ),
     (
         WrongCertificate,
         UNREACHABLE,
         Sentence(
-            "tell the node's operator what the line above says, and type the command again once it is "
-            "mended. Do not go round it: somebody else may be answering there. Nothing signed is lost "
-            "(pledger outbox list)"
+            "tell the node's operator the message above, and type the command again once it is fixed. Do not "
+            "bypass this check: somebody else may be answering there. Nothing signed is lost (pledger outbox "
+            "list)"
         ),
     ),
     (
@@ -125,12 +125,12 @@ _FAILURES: tuple[tuple[type[BaseException], int, str], ...] = (
         ),
     ),
     (StoreError, UNREACHABLE, ""),
-    (ListMalformed, USAGE, Sentence("mend the file as the lines above say, then type the command again")),
-    (ListRefused, REFUSED, Sentence("mend what the lines above name, then type the command again")),
+    (ListMalformed, USAGE, Sentence("correct the file as the lines above say, then type the command again")),
+    (ListRefused, REFUSED, Sentence("correct the problems above, then type the command again")),
     (
         RowsLeftOut,
         INCOMPLETE,
-        Sentence("answer or mend what the lines above name, then import the same file again"),
+        Sentence("answer the questions or correct the problems above, then import the same file again"),
     ),
     (Undone, USAGE, ""),
     (Usage, USAGE, ""),
@@ -138,7 +138,7 @@ _FAILURES: tuple[tuple[type[BaseException], int, str], ...] = (
     (
         Refused,
         REFUSED,
-        Sentence("nothing was written; mend what the rule names, then type the command again"),
+        Sentence("nothing was written; correct what breaks the rule, then type the command again"),
     ),
     (Conflict, REFUSED, ""),
     (WrongPassphrase, FAILED, ""),
@@ -146,8 +146,8 @@ _FAILURES: tuple[tuple[type[BaseException], int, str], ...] = (
         Unproven,
         FAILED,
         Sentence(
-            "do not rely on these bytes: they are damaged, false, or another's; get them again from "
-            "where they came, and tell the agency if that does not help"
+            "do not rely on this data: it is damaged, forged, or from another ledger; get it again from its "
+            "source, and tell the agency if that does not help"
         ),
     ),
     (Undecided, INCOMPLETE, Sentence("get what is missing and ask again")),
@@ -227,7 +227,7 @@ def ask_passphrase(text: str, *, is_new: bool) -> str:
         answer: str = click.prompt(plain(text), hide_input=True, err=True)
         if not is_new or answer == click.prompt(say("Repeat for confirmation"), hide_input=True, err=True):
             return answer
-        remark(say("the two are not the same: type both again"))
+        remark(say("the two passphrases are not the same: type both again"))
 
 
 def ask_yes(question: str, *parts: Part) -> bool:
@@ -238,7 +238,7 @@ def ask_yes(question: str, *parts: Part) -> bool:
     """
     _print(sys.stderr, *parts)
     if not is_attended():
-        raise Usage("nobody is there to answer: type the command again with --yes")
+        raise Usage("there is no terminal to ask for confirmation: type the command again with --yes")
     while True:  # click's own confirmation does not accept "да"
         answer = click.prompt(plain(question) + " " + say("[y/N]"), "", show_default=False, err=True)
         if answer.strip().casefold() in ANSWERS:
@@ -338,7 +338,7 @@ def judge_error(error: BaseException) -> tuple[int, str]:
     """Return the exit code of an error, and advice for the user ("" if the message is enough)."""
     if isinstance(error, ProblemAnswer):
         if is_refusal(error.problem.status):
-            return REFUSED, say("nothing was written; mend what is named, then type the command again")
+            return REFUSED, say("nothing was written; correct the problem above, then type the command again")
         return UNREACHABLE, say(
             "the node answered, but cannot do it now: check its address, and try again later"
         )
@@ -346,9 +346,9 @@ def judge_error(error: BaseException) -> tuple[int, str]:
         from node.protocol.submission import SUBMISSION_BYTES_MAX
 
         return UNREACHABLE, say(
-            "there is nothing to correct here: what was signed waits and goes again by itself. "
-            "The web server before the node lets no request of this size through; its "
-            "administrator has to allow {size} MB (nginx: client_max_body_size {size}m)",
+            "there is nothing to correct here: signed entries will be sent again automatically. The web "
+            "server in front of the node refuses requests of this size; its administrator has to allow "
+            "{size} MB (nginx: client_max_body_size {size}m)",
             SUBMISSION_BYTES_MAX >> 20,
         )
     if isinstance(error, click.UsageError):

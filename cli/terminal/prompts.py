@@ -75,9 +75,8 @@ def ask_new_passphrase(question: str) -> str:
     while len(typed) < PASSPHRASE_CHARS_MIN:
         output.remark(
             say(
-                "Whoever copies the key file can try passphrases on it day and night. So take at "
-                "least {count} characters, such as four words that have nothing to do with each "
-                "other.",
+                "Anybody who copies the key file can try to guess the passphrase. Use at least {count} "
+                "characters, such as four words that have nothing to do with each other.",
                 PASSPHRASE_CHARS_MIN,
             )
         )
@@ -122,7 +121,7 @@ def open_session(home: Path, passphrase_file: Path | None) -> Iterator[Session]:
     signer = unlock_workspace(workspace, passphrase_file)
     if foreign_paths := foreign_files(workspace.outbox_path):
         files = ", ".join(map(str, foreign_paths))
-        output.remark(say("left alone, because these are not the names of signed entries: {files}", files))
+        output.remark(say("ignored, because these files are not named like signed entries: {files}", files))
     with hold_session(workspace, signer, output, now, patience_s=PATIENCE_S) as session:
         yield session
 

@@ -54,7 +54,8 @@ class PageRequest:
         typed = "".join(self.text(name).split()).lower()
         if not _DIGITS.fullmatch(typed):
             raise Usage(
-                "It has 64 digits, 0 to 9 and a to f; {digits} of them are here. Compare it with the paper.",
+                "The ledger id has 64 digits, 0 to 9 and a to f. You typed {digits}. Compare them with the "
+                "paper.",
                 sum(character in "0123456789abcdef" for character in typed),
             )
         return bytes.fromhex(typed)

@@ -150,9 +150,7 @@ def _dossier(file: Upload) -> bytes:
 
 def _too_large(file: Upload) -> Usage:
     """Return the error for a file that is larger than this page accepts."""
-    return Usage(
-        "{name} is too large for this page: whoever looks after this program can check it.", file.name
-    )
+    return Usage("{name} is too large for this page. Ask your IT support to check it.", file.name)
 
 
 def _checked(wanted: _Wanted, day: date, shown: Work) -> Page:
@@ -216,7 +214,7 @@ def _run(words: Sequence[str], given: bytes, shown: Work) -> Mapping[str, Any]:
     with process, shown.line.ending(process.kill):
         answer, _ = process.communicate(given)
     if not answer:
-        raise Usage("The check was broken off. Begin it again.")
+        raise Usage("The check was interrupted. Start it again.")
     report: Mapping[str, Any] = json.loads(answer)
     return report
 

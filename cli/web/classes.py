@@ -70,7 +70,7 @@ class ClassRow:
         """The missing marks, in words."""
         marks = self.marks
         if marks is None:
-            return say("its terms end on other days")
+            return say("its terms have other dates")
         gaps = [say("{count} mark", self.gaps, plural="{count} marks")] if self.gaps else []
         if marks.is_first and marks.begun:
             so_far = say(

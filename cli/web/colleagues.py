@@ -90,7 +90,7 @@ def end(office: Office, sent: PageRequest) -> Answer:
         write_colleagues(office.home, existing.without(key), session.signer)
         return GoTo("colleagues")
 
-    return office.begin(say("Ending it"), do)
+    return office.begin(say("Removing the colleague"), do)
 
 
 def set_folder(office: Office, sent: PageRequest) -> Answer:
@@ -100,20 +100,24 @@ def set_folder(office: Office, sent: PageRequest) -> Answer:
     def do(session: Session) -> Answer:
         """Check and store the path, then read and write files in the folder."""
         if folder and not Path(folder).is_dir():
-            raise Usage("there is no folder {path}: make it first, or copy its name from its window", folder)
+            raise Usage(
+                "there is no folder {path}: create it first, or copy its path from the file manager", folder
+            )
         existing = read_colleagues(office.home, session.signer)
         write_colleagues(office.home, replace(existing, folder=folder), session.signer)
         count = exchange(session)
         works = say("The folder works.") if folder else say("No folder is used now.")
         return _told(office, f"{works} {_taken_text(count)}")
 
-    return office.begin(say("Looking into the folder"), do)
+    return office.begin(say("Checking the folder"), do)
 
 
 def save_file(office: Office, sent: PageRequest) -> Answer:
     """Save a file with all entries and names for a colleague, or for the user's second computer."""
     key = sent.digits("key")
-    return office.begin(say("Sealing the file"), lambda session: _download(session, file_for(session, key)))
+    return office.begin(
+        say("Encrypting the file"), lambda session: _download(session, file_for(session, key))
+    )
 
 
 def save_names(office: Office, sent: PageRequest) -> Answer:
@@ -130,7 +134,7 @@ def save_names(office: Office, sent: PageRequest) -> Answer:
         return _page(office, trouble=trouble_of(error))
     names = "-".join(school_class.name for school_class in classes)
     return office.begin(
-        say("Sealing the file"),
+        say("Encrypting the file"),
         lambda session: _download(session, names_for(session, key, classes), f"names-{names}"),
     )
 
@@ -159,7 +163,7 @@ def take(office: Office, sent: PageRequest) -> Answer:
         pupils = say("{count} pupil is new here.", len(taken.pupils), plural="{count} pupils are new here.")
         return _told(office, f"{_taken_text(taken.entries)} {pupils}")
 
-    return office.begin(say("Taking the file"), do)
+    return office.begin(say("Loading the file"), do)
 
 
 def _taken_text(count: int) -> str:

@@ -23,7 +23,7 @@ from ledger.sentence import Sentence
 from node.keyfile import check_new_passphrase
 from node.protocol.messages import Unreachable
 
-ASIDE = Sentence("put the folder aside")
+ASIDE = Sentence("archive the folder")
 """The words that a user types to put the folder aside. A wrong click alone must not do that."""
 
 
@@ -158,7 +158,7 @@ def lost(office: Office, sent: PageRequest, trouble: Trouble | None = None) -> A
 def begin_anew(office: Office, sent: PageRequest) -> Answer:
     """End the program and rename its folder. The content can only be opened with the old passphrase."""
     if " ".join(sent.text("words").casefold().split()) != translated(ASIDE):
-        wrong = Trouble(text=say("Nothing was done: these are not the words."))
+        wrong = Trouble(text=say("Nothing was done: you typed other words."))
         return lost(office, sent, wrong)
     workspace = open_workspace(office.home)
     office.at_end = lambda: put_aside(workspace)
@@ -201,7 +201,7 @@ def _passphrase(sent: PageRequest) -> str:
 def _address(typed: str) -> str:
     """Return the node's address. People mostly copy the address from the paper without ``https://``."""
     if not typed:
-        raise Malformed("The node's address is missing: it stands on the registrar's paper.")
+        raise Malformed("The node's address is missing. You find it on the registrar's paper.")
     return typed if "://" in typed else f"https://{typed}"
 
 

@@ -390,9 +390,9 @@ def _told_of(preview: Preview, done: Done) -> ResultMessage:
     if waiting:
         texts.append(
             say(
-                "{count} signed record waits on this computer, and goes by itself.",
+                "{count} signed record waits on this computer, and will be sent automatically.",
                 waiting,
-                plural="{count} signed records wait on this computer, and go by themselves.",
+                plural="{count} signed records wait on this computer, and will be sent automatically.",
             )
         )
     elif enrolled:
@@ -400,7 +400,9 @@ def _told_of(preview: Preview, done: Done) -> ResultMessage:
     else:
         count = done.value["recorded"]
         texts.append(
-            say("{count} record stands in the ledger.", count, plural="{count} records stand in the ledger.")
+            say(
+                "{count} record is now in the ledger.", count, plural="{count} records are now in the ledger."
+            )
         )
     if done.value["already_recorded"]:
         texts.append(say("{count} recorded before", done.value["already_recorded"]) + ".")
@@ -449,7 +451,7 @@ def _with_file(
         """Find the stored file, and run the step; ask for the file again if it is forgotten."""
         chosen = office.kept(sent.text("list"), Chosen)
         if chosen is None:
-            forgotten = Usage("the file is not at hand any more: choose it again. Nothing of it was signed")
+            forgotten = Usage("the file is no longer open: choose it again. Nothing from it was signed")
             return _choosing(office, trouble=trouble_of(forgotten))
         return step(office, sent, replace(chosen))
 

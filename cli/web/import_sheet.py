@@ -104,7 +104,7 @@ def cells_of(preview: Preview) -> Cells:
         wrong.setdefault(problem.where, []).append(translated(problem.text))
     pairs = list(plan.foreseen.pairs()) if plan.foreseen else []
     wrong |= {
-        draft.where: [say("recorded otherwise")] for draft, verdict in pairs if verdict.word == "conflict"
+        draft.where: [say("recorded differently")] for draft, verdict in pairs if verdict.word == "conflict"
     }
     children = preview.enrolment.children if preview.enrolment else ()
     return Cells(

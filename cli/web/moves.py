@@ -230,7 +230,7 @@ def _propose_move(
             (draft, verdict) for draft, verdict in plan.foreseen.pairs() if plan.foreseen.is_wrong(verdict)
         ]
         if all(verdict.word == "conflict" for _, verdict in wrong):
-            return refuse(shown, say("They are in their class from this very day. Choose a later one."))
+            return refuse(shown, say("They joined their present class on that day. Choose a later day."))
         return refuse(
             shown, *(f"{pupils[draft.local_id].name}: {against(verdict)}" for draft, verdict in wrong)
         )
@@ -315,7 +315,7 @@ def check_still_there(session: Session, move: Move) -> None:
     ]
     if changed:
         text = say(
-            "somebody else has changed the enrolment since: {names}. Take over from that colleague "
+            "somebody else has changed the enrolment since: {names}. Take over that colleague's lists "
             "(Settings, Colleagues), then move the pupils up again",
             some_of(changed),
         )
@@ -337,15 +337,15 @@ def doubts_about(session: Session, move: Move) -> list[str]:
             odd.setdefault((pupil.level, str(level)), []).append(draft)
     return [
         say(
-            "{count} pupil would go from year {old} to year {new}, not on by one year as once in a "
-            "school year ({year}): {names}. Is that meant?",
+            "{count} pupil would go from year {old} to year {new}. Pupils normally move up by one year, once "
+            "in a school year ({year}): {names}. Is that what you want?",
             len(drafts),
             old,
             new,
             drafts[0].period,
             some_of([draft.local_id for draft in drafts]),
-            plural="{count} pupils would go from year {old} to year {new}, not on by one year as once in a "
-            "school year ({year}): {names}. Is that meant?",
+            plural="{count} pupils would go from year {old} to year {new}. Pupils normally move up by one "
+            "year, once in a school year ({year}): {names}. Is that what you want?",
         )
         for (old, new), drafts in odd.items()
     ]

@@ -75,7 +75,7 @@ def read_preferences(path: Path) -> Preferences:
                 school_name=name,
                 telephone=str(rest.get("telephone", "")),
             )
-    raise Malformed("{path}: not made by these pages; delete it", path)
+    raise Malformed("{path}: this program did not make this file; delete it", path)
 
 
 def format_preferences(preferences: Preferences) -> bytes:

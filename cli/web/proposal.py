@@ -131,11 +131,13 @@ def propose_draft(
         )
     if verdict and verdict.word in ("refused", "conflict"):
         return refuse(shown, against(verdict))
-    notes = [] if plan.foreseen else [say("The node does not answer. It judges once it does.")]
+    notes = [] if plan.foreseen else [say("The node does not answer. It will check the record later.")]
     if who_left([draft], session, ()):
-        notes.append(say("This pupil has left. Sign only if this pupil is meant."))
+        notes.append(say("This pupil has left. Sign only if the record is really about this pupil."))
     if (verdict and verdict.word == "withdrawn") or taken_back(session, [draft]):
-        notes.append(say("This was withdrawn from the pupil before. Sign only if it is right after all."))
+        notes.append(
+            say("This record of the pupil was withdrawn earlier. Sign only if it is right after all.")
+        )
     field_rows = [
         (spoken("label", name), "", value_said(name, draft.fields))
         for name in session.record_schema.kinds[draft.kind].fields
@@ -245,7 +247,7 @@ def told_of(done: Done, more: str) -> ResultMessage:
     if done.is_refused:
         return _refused([problem for error in done.errors for problem in getattr(error, "problems", ())])
     if done.value["waiting"]:
-        text = say("Signed. It waits on this computer, and goes by itself once the node answers.")
+        text = say("Signed. It is kept on this computer, and will be sent when the node answers.")
         return ResultMessage(sort="wait", text=text)
     return ResultMessage(sort="good", text=f"{say('Recorded.')} {more}".strip())
 

@@ -208,12 +208,12 @@ def _move(
     theirs = _same_fact(seen, old, other)
     if theirs is None:
         mend = mender.refile(old, other.pseudonym, shown.title)
-        done = [say("It stands with {name} now.", other.name)]
+        done = [say("The record now belongs to {name}.", other.name)]
         if mend.new:
             done.append(
                 say(
-                    "Its content is erased where it stood once a colleague has confirmed that within a week: "
-                    "under Classes, number {number}.",
+                    "It is erased from the wrong pupil's records when a colleague confirms that within a "
+                    "week: under Classes, number {number}.",
                     mend.new[0].hash.hex()[:NUMBER_DIGITS],
                 )
             )
@@ -327,7 +327,7 @@ def gap(office: Office, sent: PageRequest, pupil: Pupil) -> Answer:
             say_no_marks(session.workspace.home, session.signer, no_marks, now_ms, is_noted=choice != "undo")
             return GoTo(class_page)
 
-        return office.begin(say("Noting it"), note)
+        return office.begin(say("Saving the note"), note)
     if choice != "mark":
         values = {
             "is_hidden": noted[0] in seen.hidden_marks,

@@ -47,15 +47,15 @@ SECRET = Sentence("Tell these 16 digits to nobody")
 CAREFUL = (
     Sentence("Nobody may ask for the digits"),
     Sentence(
-        "Not the school, no teacher, no caller. Take no photo of this slip. The page says that the slip was "
-        "opened, and it was not you? Ring the school at once."
+        "Not the school, not a teacher, not a caller. Do not photograph this slip. If the page says that "
+        "somebody else has opened the slip, call the school at once."
     ),
 )
 
 HEADING = Sentence("What you asked for on paper")
 TO_KEEP = Sentence(
-    "Keep this page. You can take this back: sign a form at the school, or use your slip if you have one. "
-    "Nothing changes at school because of it."
+    "Keep this page. You can take this back: sign a form at the school, or use your slip if you have one. It "
+    "does not affect your child at school."
 )
 IN_FORCE = Sentence("In force since {day}; entered by {unit}.")
 NOT_YET = Sentence("Not in force yet: a second member of staff has to confirm it by {until}.")
@@ -76,8 +76,8 @@ SIGNED = (
 KNOW = (
     Sentence("You need not sign anything: then nothing changes at school"),
     Sentence(
-        "A form is for one child and one wish, and good for 30 days. You get a page that says what was "
-        "recorded."
+        "Use one form for each child and each request. It is valid for 30 days. You get a page that says "
+        "what was recorded."
     ),
 )
 

@@ -35,37 +35,41 @@ class Refusal:
 
 
 _AT_THE_NODE = Refusal(
-    why=Sentence("The node does not have what this rests on."),
+    why=Sentence("The node lacks an earlier record that this list needs."),
     todo=Sentence("Send it again. If it is refused again, tell the agency's operator."),
 )
 _REFUSALS: Mapping[str, Refusal] = {
     WITHDRAWN: Refusal(
-        why=Sentence("Something in it was taken back from its pupil since, so it was not sent."),
+        why=Sentence(
+            "This list was not sent, because one of its records has been withdrawn in the meantime."
+        ),
         todo=Sentence("If it is right after all, send it again."),
     ),
     "author.unknown": Refusal(
         why=Sentence("Your key has no rights yet."),
-        todo=Sentence("Ask the registrar to grant them. Then it goes by itself."),
+        todo=Sentence("Ask the registrar to grant them. The list is then sent automatically."),
     ),
     "author.early": Refusal(
         why=Sentence("Your rights begin on a later day."),
-        todo=Sentence("It goes by itself on that day."),
+        todo=Sentence("The list is sent automatically on that day."),
     ),
     "author.late": Refusal(
         why=Sentence("Your rights have ended."),
-        todo=Sentence("Ask the registrar to renew them. Then it goes by itself."),
+        todo=Sentence("Ask the registrar to renew them. The list is then sent automatically."),
     ),
     "author.revoked": Refusal(
-        why=Sentence("Your key was stopped for good."),
-        todo=Sentence("Ask the registrar for what comes next. A colleague can import the list."),
+        why=Sentence("Your key has been revoked."),
+        todo=Sentence("Ask the registrar what to do next. A colleague can import the list."),
         is_worth_again=False,
     ),
     "record.scope": Refusal(
         why=Sentence("Your rights do not cover this."),
-        todo=Sentence("Let a colleague import it whose rights do, or ask the registrar to widen yours."),
+        todo=Sentence(
+            "Ask a colleague who has these rights to import it, or ask the registrar for more rights."
+        ),
     ),
     "record.declined": Refusal(
-        why=Sentence("The family of a pupil wants this not recorded, and no law requires it."),
+        why=Sentence("A pupil's family does not want this recorded, and no law requires it."),
         todo=Sentence("Take the pupil out of the file, and import it again."),
         is_worth_again=False,
     ),
@@ -160,7 +164,7 @@ def refusal_of(reason: str) -> Refusal:
         why=translated(refusal.why) if refusal else translated(reason).removeprefix(f"{code}: "),
         todo=translated(refusal.todo)
         if refusal
-        else say("Put the file right, and import it again: what is recorded already is left alone."),
+        else say("Correct the file and import it again. Existing records do not change."),
         is_worth_again=refusal is not None and refusal.is_worth_again,
     )
 

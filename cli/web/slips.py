@@ -83,7 +83,7 @@ def make_for_pupil(office: Office, sent: PageRequest, pupil: Pupil) -> Answer:
                 )
             rights = [(slip["holder"], slip["scope"]) for slip in ended]
             sort = next((name for name, right in SORTS.items() if right in rights), "second")
-            stopped = [say("The old slip {number} has stopped.", slip["number"]) for slip in ended]
+            stopped = [say("The old slip {number} no longer works.", slip["number"]) for slip in ended]
         return _make(office, session, [pupil], say("A slip for {name}", pupil.name), own, sort, stopped)
 
     return office.begin(say("Making slips"), do)
@@ -126,7 +126,9 @@ def _make(
     if answer.errors:
         raise answer.errors[0]
     if not made:
-        text = say("These families have opened a slip already. A further one is made on the pupil's page.")
+        text = say(
+            "These families have opened a slip already. You can make another slip on the pupil's page."
+        )
         return GoTo(f"{back}/after/{office.keep(ResultMessage(sort='wait', text=text))}")
     notes = [*stopped] + [
         say(
@@ -171,7 +173,7 @@ def came_out(office: Office, sent: PageRequest) -> Answer:
         told = ResultMessage(sort="good", text=say("Hand out each sheet folded, to the family only."))
         return GoTo(f"{printing.back}/after/{office.keep(told)}")
 
-    return office.begin(say("Noting what is printed"), do)
+    return office.begin(say("Noting which slips are printed"), do)
 
 
 # Requests that need a second member of staff

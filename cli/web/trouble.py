@@ -18,24 +18,27 @@ _TODO: tuple[tuple[type[BaseException], Sentence], ...] = (
     (
         OtherAnswer,
         Sentence(
-            "Something else answered than the agency's node. If this network asks to log in, do that in "
-            "another tab, then try again. What is signed is kept, and goes by itself."
+            "The answer did not come from the agency's node. If this network asks you to log in, do that in "
+            "another tab, then try again. Signed lists are kept, and will be sent automatically."
         ),
     ),
     (
         WrongCertificate,
-        Sentence("Tell the agency's operator what stands here. What is signed is kept, and goes by itself."),
+        Sentence(
+            "Show this message to the agency's operator. Signed lists are kept, and will be sent "
+            "automatically."
+        ),
     ),
-    (Unreachable, Sentence("What is signed is kept, and goes by itself once the node answers.")),
+    (Unreachable, Sentence("Signed lists are kept, and will be sent when the node answers.")),
     (
         OtherWorkspace,
         Sentence(
-            "On the other computer open Settings, Colleagues, and save a file for your other computer. Take "
+            "On the other computer open Settings, Colleagues, and save a file for your other computer. Load "
             "it here on the same page, and work on this computer only. If there is no other computer, call "
             "the registrar."
         ),
     ),
-    (WrongPassphrase, Sentence("Mind capital letters and the language of the keyboard.")),
+    (WrongPassphrase, Sentence("Check capital letters and the keyboard language.")),
     (Conflict, Sentence("Wait a moment, then try again.")),
     (StoreError, Sentence("Free some space or have the disk looked at, then try again. Nothing was lost.")),
 )
@@ -50,7 +53,7 @@ _SAID: tuple[tuple[type[BaseException], Sentence], ...] = (
             "enrolled there would be entered twice, so nothing was signed or sent."
         ),
     ),
-    (WrongPassphrase, Sentence("The passphrase does not fit.")),
+    (WrongPassphrase, Sentence("The passphrase is wrong.")),
     (Undone, Sentence("This computer is not connected to the agency's node yet.")),
 )
 """Texts by class of error. They replace an error's own text, which names a command."""
@@ -78,8 +81,8 @@ def trouble_of(error: BaseException) -> Trouble:
         trace = trace.tb_next
     where = f"{Path(trace.tb_frame.f_code.co_filename).name}:{trace.tb_lineno}" if trace else ""
     return Trouble(
-        text=say("The program itself has failed ({error}, {where})", type(error).__name__, where),
-        todo=say("Nothing signed is lost. Tell whoever looks after pledger what stands here."),
+        text=say("The program has failed ({error}, {where})", type(error).__name__, where),
+        todo=say("Nothing that you signed is lost. Show this message to your IT support."),
     )
 
 

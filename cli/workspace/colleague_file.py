@@ -95,9 +95,9 @@ def _parse_signed(data: bytes) -> tuple[bytes, bytes, bytes]:
     """Check the signature of a file; return the writer's key, the reader's key and the encrypted content."""
     value = codec.decode(data, bytes_max=BYTES_MAX)
     if not codec.is_array(value, bytes, bytes):
-        raise Malformed("this is no file of a colleague")
+        raise Malformed("this is not a colleague's file")
     signed = codec.decode(value[0], bytes_max=BYTES_MAX)
     if not codec.is_array(signed, int, bytes, bytes, bytes) or signed[0] != VERSION:
-        raise Malformed("this is no file of a colleague, or one of another pledger")
+        raise Malformed("this is not a colleague's file, or it is from another version of pledger")
     crypto.check_signature(signed[1], _DOMAIN + value[0], value[1])
     return signed[1], signed[2], signed[3]

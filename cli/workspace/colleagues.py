@@ -49,8 +49,7 @@ _NAMES = "names"
 """Prefix of the file with the pupils' names. The names of all other files begin with the id of an entry."""
 _DAY_S = 86_400
 _NO_RIGHT = Sentence(
-    "the registrar has granted this key nothing at your school, or only to confirm: its owner may get names "
-    "alone"
+    "this key has no rights at your school, or may only confirm: you can send its owner only names"
 )
 
 
@@ -115,7 +114,7 @@ def read_colleagues(home: Path, signer: SigningKey) -> Colleagues:
             return Colleagues()
         case [str(folder), list(rows)]:
             return Colleagues(folder=folder, all=tuple(map(_parse_row, rows)))
-    raise Malformed("{path} is not made by pledger", home / FILE)
+    raise Malformed("{path} was not made by pledger", home / FILE)
 
 
 def write_colleagues(home: Path, colleagues: Colleagues, signer: SigningKey) -> None:
@@ -165,7 +164,7 @@ def _parse_row(row: object) -> Colleague:
                 names_ms=names_ms,
                 taken=taken,
             )
-    raise Malformed("{path} is not made by pledger", FILE)
+    raise Malformed("{path} was not made by pledger", FILE)
 
 
 def add_colleague(session: Session, key: bytes, name: str, until: str = "") -> Colleagues:
@@ -177,14 +176,14 @@ def add_colleague(session: Session, key: bytes, name: str, until: str = "") -> C
     try:
         until = until and date.fromisoformat(until).isoformat()
     except ValueError:  # typed in a browser without a calendar; text would compare as later than every date
-        raise Usage("{text} is no day: type it like {example}", repr(until), "2027-05-31") from None
+        raise Usage("{text} is not a date: type it like {example}", repr(until), "2027-05-31") from None
     existing = read_colleagues(session.workspace.home, session.signer)
     if key == session.signer.public_key:
-        raise Usage("this is your own key: type your colleague's, from her settings")
+        raise Usage("this is your own key: type the key from your colleague's settings")
     if key not in _keys_of_school(session):
         raise Usage(_NO_RIGHT)
     if len(existing.all) >= COLLEAGUES_MAX:
-        raise Usage("{count} colleagues are named already: end one of them first", COLLEAGUES_MAX)
+        raise Usage("you have {count} colleagues already: remove one of them first", COLLEAGUES_MAX)
     colleague = Colleague(key=key, name=name, until=until, since_s=int(session.now().timestamp()))
     colleagues = existing.with_colleague(colleague)
     write_colleagues(session.workspace.home, colleagues, session.signer)
@@ -213,7 +212,7 @@ def file_for(session: Session, reader: bytes) -> bytes:
     if colleague_keys and reader not in _keys_of_school(session):
         raise Usage(_NO_RIGHT)
     if colleague and not _is_in_time(session, colleague):
-        raise Usage("the last day of {name} is over: add this colleague again", colleague.name)
+        raise Usage("access for {name} has expired: add this colleague again", colleague.name)
     entries = [
         stored for stored in _accepted(session) if stored.submission.entry.header.author not in colleague_keys
     ]
@@ -318,7 +317,7 @@ def take_file(
     colleague, is_own = colleagues.called(writer), writer == session.signer.public_key
     if not (colleague or is_own or writer == named):
         raise Unproven(
-            "the file was made by a key that you have not named: type the key of the colleague who made it"
+            "the file was made by a key that you have not added: type the key of the colleague who made it"
         )
     file = open_colleague_file(
         data, session.signer
@@ -359,7 +358,7 @@ def _check_entry(session: Session, stored: Stored) -> None:
         raise Unproven("a colleague's entry has other records than the agency's log")
     unit = session.workspace.settings.unit
     if not all(is_kept_by(record.subject, unit) or record.office == unit for record in stored.records):
-        raise Unproven("a colleague's entry is of another school")
+        raise Unproven("a colleague's entry is from another school")
 
 
 def _lines_of(pupils: Iterable[Pupil]) -> dict[bytes, bytes]:

@@ -200,10 +200,11 @@ class Mender:
         child's family.
         """
         if old.subject == right_subject:
-            raise Usage("{label}: the record is about this very pupil already", label)
+            raise Usage("{label}: the record is about this pupil already", label)
         if old.basis.consent is not None:
             raise Usage(
-                "{label}: it rests on a consent of the wrong pupil's family: withdraw it, enter it anew",
+                "{label}: it is based on a consent of the wrong pupil's family: withdraw it and enter it "
+                "again",
                 label,
             )
         taken_back = self.withdraw(old, MISFILED, label, "misfiled")
@@ -225,7 +226,8 @@ class Mender:
             refuse_dead(
                 old.hash,
                 say(
-                    "{record} was moved to another pupil already, where it is {new}: move that one on",
+                    "{record} was moved to another pupil already, where it is {new}: move that record "
+                    "instead",
                     old.hash.hex()[:16],
                     latest.hash.hex()[:16],
                 ),
@@ -372,7 +374,7 @@ def open_tools(
             raise Usage(_not_found(name, len(matches)))
         if is_withdrawal(matches[0].fields):
             refuse_dead(
-                matches[0].hash, say("{record} is itself a withdrawal: record the fact anew", name[:16])
+                matches[0].hash, say("{record} is itself a withdrawal: record the fact again", name[:16])
             )
         return matches[0]
 
@@ -413,9 +415,9 @@ def _not_found(name: str, count: int) -> str:
     if count:
         return say("{count} records signed here start with {name}: type more digits", count, name)
     if _HASH.fullmatch(name):
-        return say("no record {record} was signed here: without a network its content is not at hand", name)
+        return say("record {record} was not signed here: its content is not available offline", name)
     return say(
-        "no record signed here starts with {name}; one signed elsewhere is named by its whole hash", name
+        "no record signed here starts with {name}; for a record signed elsewhere, give the whole hash", name
     )
 
 
@@ -464,7 +466,7 @@ def record_mends(session: Session, mends: Sequence[Mend], *, offline: bool) -> A
     if entries:
         return deliver(session, entries, offline=offline)
     nothing_sent = tell([], None)
-    parts = (say("nothing to do: {count} as they should be already", len(mends)),)
+    parts = (say("nothing to do: {count} already correct", len(mends)),)
     return replace(nothing_sent, value={**nothing_sent.value, "already_recorded": len(mends)}, parts=parts)
 
 
@@ -490,7 +492,7 @@ def _taken_back(session: Session, mends: Sequence[Mend], stored: Stored) -> froz
 def preview(session: Session, mends: Sequence[Mend]) -> Table:
     """Return a table with old and new values."""
     rows = [row for mend in mends if mend.new for row in _preview_rows(session, mend)]
-    title = say("{count} to mend", len(mends))
+    title = say("{count} to correct", len(mends))
     if len(rows) > ROWS_SHOWN:
         title += " (" + say("… and {count} more", len(rows) - ROWS_SHOWN) + ")"
     columns = headings(["from", "pupil", "kind", "field", "old", "new"])

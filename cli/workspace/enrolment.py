@@ -128,7 +128,11 @@ class Enrolment:
         )
         parts = [
             plan,
-            *([say("{count} stood in it already and were left alone", self.here)] if self.here else []),
+            *(
+                [say("{count} were in the class register already and were not changed", self.here)]
+                if self.here
+                else []
+            ),
         ]
         rows = [
             [child.row.cell, child.row.cells.get("name", ""), child.row.cells["class"], child.text]
@@ -282,7 +286,7 @@ class _ChildFinder:
         text = ""
         if known.class_name and loose(row.cells["class"]) != loose(known.class_name):
             text = say(
-                "in {class_name} in the class register, and stays there: move the class up there",
+                "is in {class_name} in the class register, and stays there: move the class up in the office",
                 known.class_name,
             )
         return ListedChild(row=row, state="here", pupil=known, text=text, is_chosen=self._again)
@@ -304,7 +308,7 @@ class _ChildFinder:
         local_id = local_id or self._next_id(row.cells["class"])
         nobody = Pupil(local_id=local_id, pseudonym=bytes(SUBJECT_BYTES), name="?")
         if local_id in self._seen:
-            fault = say("stands twice in this list: one line for each pupil")
+            fault = say("is in this list twice: keep one row for each pupil")
         elif re.search(r"\d", name) and not re.search(r"\d", local_id):
             fault = say("a number, not a name: are the columns of names and local ids swapped?")
         if fault:
@@ -380,7 +384,9 @@ def draft_same_child(session: Session, pupil: Pupil, other: Pupil) -> Draft:
         raise Usage("{local_id} is named twice: give the two local ids of the child", pupil.local_id)
     if pupil.alias_of:
         raise Usage(
-            "{local_id} is itself another of {other}: name that one first", pupil.local_id, pupil.alias_of
+            "{local_id} is already a second local id of {other}: give that id first",
+            pupil.local_id,
+            pupil.alias_of,
         )
     return _draft(session, "alias", pupil, {"other_subject": other.pseudonym.hex()})
 

@@ -91,7 +91,7 @@ def read_import_memory(path: Path, signer: SigningKey) -> ImportMemory:
             return ImportMemory(
                 words=words, used={name: tuple(values) for name, values in used.items()}, columns=columns
             )
-    raise Malformed("{path} is no file of answers: delete it to be asked anew", path)
+    raise Malformed("{path} is not a file of answers: delete it, and the questions are asked again", path)
 
 
 def write_import_memory(path: Path, memory: ImportMemory, signer: SigningKey) -> None:

@@ -39,7 +39,7 @@ _OF_FILE: Mapping[str, Sentence] = {
     "level": Sentence("At which level was it held?"),
     "scale": Sentence("Which marks does the school give here?"),
     "class": Sentence("Which class is it?"),
-    "days_possible": Sentence("How many school days had the term?"),
+    "days_possible": Sentence("How many school days did the term have?"),
     "kind": Sentence("What is in this file?"),
     "school": Sentence("Which of these is your school?"),
 }
@@ -91,7 +91,7 @@ def _asked(
     name = question.field
     if name == "mark":
         text = say(
-            "{name} has two marks for one subject and term. Which one holds?", _name(school, question.word)
+            "{name} has two marks for one subject and term. Which is right?", _name(school, question.word)
         )
         marks = {choice: choice.replace("=", ": ") for choice in question.choices}
         return AskedQuestion(question=question, text=text, choices={**marks, NOTHING: say("no")})
@@ -101,7 +101,7 @@ def _asked(
         return AskedQuestion(question=question, text=_whether(question), choices=choices)
     choices = _choices(question, school, kind, today)
     if name == VALUE or (choices and (question.about or name == "subject_code")):
-        choices = {**choices, NOTHING: say("nothing is taken of it")}
+        choices = {**choices, NOTHING: say("do not import it")}
     part = kind.schema["properties"].get(name, {})
     typed: Sort = "number" if part.get("type") == "integer" else "text"
     if part.get("format") == "date":
@@ -149,7 +149,7 @@ def _which(question: Question, reading: Reading) -> str:
         return say("Which subject is «{word}»?", word)
     if question.about:
         return say("What does «{word}» mean?", word)
-    general = Sentence("What is {field} of all records?", spoken("label", name))
+    general = Sentence("What is the {field} for all records?", spoken("label", name))
     return translated(_OF_FILE.get(name, general))
 
 
@@ -191,7 +191,7 @@ def subject_choices(word: str, school: SchoolData) -> dict[str, str]:
     own_first = sorted(curricula(), key=lambda language: language != current())
     languages = spoken_here if word or used else own_first
     further = (names[0] for language in languages for names in curricula()[language])
-    own_subject = {OWN_WORD: say("a subject of its own: {word}", word)} if word and code_of(word) else {}
+    own_subject = {OWN_WORD: say("a separate subject: {word}", word)} if word and code_of(word) else {}
     return {**own_subject, **{name: name for name in used}, **{name: name for name in further}}
 
 

@@ -532,7 +532,7 @@ class Outbox:
         except Malformed as error:
             raise StoreError("{path}: made by another version of pledger? {problem}", path, error) from None
         if path.name != self._name(stored.entry_id):
-            raise Unproven("{path}: holds another entry than its name says", path)
+            raise Unproven("{path}: the entry in it does not match the file's name", path)
         is_open = path.parent == self._accepted  # `follow` may have moved a certified entry back
         return replace(stored, cosigned=()) if is_open else stored
 

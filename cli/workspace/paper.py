@@ -109,7 +109,7 @@ def pupil_of(session: Session, waiting: Waiting) -> Pupil:
     pupil = session.register.with_pupil(waiting.subject)
     if pupil is None:
         raise Usage(
-            "your class register does not say which child this is about. Name the colleague who entered it, "
+            "your class register does not say which child this is about. Add the colleague who entered it, "
             "in pledger office under Settings, Colleagues"
         )
     return pupil
@@ -153,9 +153,9 @@ def told_of(request: Envelope) -> Sentence:
     if request.name == PAPER:
         return told(arguments["action"], arguments["arguments"])
     if arguments["scope"] != "full":
-        return Sentence("a further slip that only sees")
+        return Sentence("a further slip for viewing only")
     if arguments["holder"] == "pupil":
-        return Sentence("a slip of the pupil, who is eighteen; those of the parents end")
+        return Sentence("a slip for the pupil, who is eighteen; the parents' slips end")
     return Sentence("a further slip for a parent")
 
 

@@ -42,8 +42,8 @@ ROWS_SHOWN = 20
 """Most rows to show on the screen; ``--json`` contains all rows."""
 ERASED = "record.erased"
 """The rule that refuses records which a family had erased."""
-NOTHING_DIFFERS = Sentence("the record says this already: nothing is to be corrected")
-_WITHDRAWN = Sentence("withdrawn from this pupil since ({reason})")
+NOTHING_DIFFERS = Sentence("the record says this already: there is nothing to correct")
+_WITHDRAWN = Sentence("withdrawn from this pupil earlier ({reason})")
 _AGAIN = Sentence("if it is right after all, add --again, else delete the row")
 WORDS: tuple[Word, ...] = ("new", "recorded", "conflict", "refused", "withdrawn")
 
@@ -143,18 +143,18 @@ class CheckedDrafts:
             labels = ", ".join(say_label(draft.label) for draft in erased[:KNOWN_SHOWN])
             parts.append(
                 say(
-                    "{count} record is passed over, because the family had it erased: {labels}",
+                    "{count} record is skipped, because the family had it erased: {labels}",
                     len(erased),
                     labels=labels,
-                    plural="{count} records are passed over, because the families had them erased: {labels}",
+                    plural="{count} records are skipped, because the families had them erased: {labels}",
                 )
             )
         if self.again and counts["withdrawn"]:
             parts.append(
                 say(
-                    "{count} of them was withdrawn from the pupil before, and is recorded anew.",
+                    "{count} of them was withdrawn from the pupil before, and is recorded again.",
                     counts["withdrawn"],
-                    plural="{count} of them were withdrawn from the pupils before, and are recorded anew.",
+                    plural="{count} of them were withdrawn from the pupils before, and are recorded again.",
                 )
             )
         known_pairs = [pair for pair in self.pairs() if pair[1].word == "recorded"]
@@ -360,7 +360,7 @@ def _not_waiting(session: Session, drafts: Sequence[Draft]) -> tuple[list[Draft]
         if waiting_record is None:
             new_drafts.append(draft)
         elif waiting_record.fields != draft.fields:
-            text = say("waits here with other content: correct it instead")
+            text = say("is in the outbox with other content: correct it instead")
             command = _correction(draft, waiting_record.hash, session.record_schema) or say(NOTHING_DIFFERS)
             clashes.append(row_problem(draft, "", f"{text}; {command}"))
     return new_drafts, clashes
@@ -490,7 +490,7 @@ def who_left(drafts: Iterable[Draft], session: Session, left: Collection[str]) -
             and session.record_schema.kinds[draft.kind].basis == "notice"
         ):
             text = say(
-                "{local_id} has left ({left}). If this pupil is meant, add --left {local_id}",
+                "{local_id} has left ({left}). If you mean this pupil, add --left {local_id}",
                 pupil.local_id,
                 pupil.left,
             )

@@ -35,7 +35,7 @@ def ask_agency(client: HttpClient) -> str:
     status = client.run(fetch_json("/v1/status"))
     agency = status.get("agency")
     if not isinstance(agency, str):
-        raise Malformed("{url} answers, but is no node of this kind of ledger", client.base_url)
+        raise Malformed("{url} answers, but is not a pledger node", client.base_url)
     return agency
 
 
@@ -90,7 +90,7 @@ def read_log(
     agencies = open_agencies(source, ledger_id, rosters, verify_many, progress)
     verifier = next((candidate for candidate in agencies if candidate.agency == agency), None)
     if verifier is None:
-        raise Unproven("no roster in hand names a log {origin}", Origin(rosters[0].ledger, agency))
+        raise Unproven("no known roster names a log {origin}", Origin(rosters[0].ledger, agency))
     verifier.run()
     newest = verifier.newest()
     if newest is None:
@@ -99,8 +99,8 @@ def read_log(
         ]
         if broken[0].rule.name == "log.missing" and all(log.checkpoint is None for log in verifier.logs):
             raise Undecided(
-                "no log of {agency} is here yet: `pledger node doctor` says at that agency why its node "
-                "waits",
+                "the log of {agency} is not here yet: that agency can find out why with `pledger node "
+                "doctor`",
                 agency,
             )
         raise broken[0].rule.error(str(broken[0]))

@@ -65,39 +65,38 @@ from node.protocol.submission import format_submission
 
 RENEWING = {
     "moved": Sentence(
-        "the agency's log goes on in a new era: {count} entry got a new place and receipt "
-        "there; nothing is to be done",
-        plural="the agency's log goes on in a new era: {count} entries got a new place and receipt "
-        "there; nothing is to be done",
+        "the agency's log continues in a new era: {count} entry got a new place and receipt there; you need "
+        "not do anything",
+        plural="the agency's log continues in a new era: {count} entries got a new place and receipt there; "
+        "you need not do anything",
     ),
     "bodies_sent": Sentence(
-        "the node had lost the content of {count} entry and has it again from here; nothing is to be done",
-        plural="the node had lost the content of {count} entries and has it again from here; nothing "
-        "is to be done",
+        "the node had lost the content of {count} entry, and it was sent again; you need not do anything",
+        plural="the node had lost the content of {count} entries, and it was sent again; you need not do "
+        "anything",
     ),
     "bodies_refused": Sentence(
-        "the node lost the content of entry {entry} and does not take it again now "
-        "({detail}); it is kept here: type pledger outbox send again later"
+        "the node lost the content of entry {entry} and cannot accept it now ({detail}); it is kept here: "
+        "type pledger outbox send again later"
     ),
     "of_another": Sentence("it is of the log {origin}"),
     "sent_again": Sentence(
-        "the node no longer knew entry {entry} (an older copy of it was restored?): sent "
-        "again as it was signed, and recorded"
+        "the node had lost entry {entry} (was an older backup restored?): it was sent again and is recorded"
     ),
     "lost": Sentence(
-        "the node no longer knows entry {entry}, and takes nothing now ({detail}); it is kept "
-        "here: type pledger outbox send again later"
+        "the node has lost entry {entry}, and accepts nothing now ({detail}); it is kept here: type pledger "
+        "outbox send again later"
     ),
     "refused": Sentence(
-        "the node no longer knew entry {entry}, and refuses it now: {detail}. See pledger outbox list"
+        "the node had lost entry {entry}, and refuses it now: {detail}. See pledger outbox list"
     ),
     "contradicts": Sentence(
         "the node shows entry {entry} in another history than it did before: both receipts "
         "are kept as evidence (pledger show {entry}); tell the agency's operator"
     ),
     "false": Sentence(
-        "the node's new receipt of entry {entry} proves nothing ({detail}); the one in hand "
-        "stays. Tell the agency's operator"
+        "the node's new receipt of entry {entry} proves nothing ({detail}); the old receipt is kept. Tell "
+        "the agency's operator"
     ),
 }
 

@@ -109,7 +109,9 @@ def write_register(path: Path, register: Register, signer: SigningKey) -> Regist
     on_disk = read_register(path, signer)
     if on_disk.version != register.version:
         raise Conflict(
-            "{path}: version {version} was written meanwhile; type the command again", path, on_disk.version
+            "{path}: another command has written version {version} in the meantime; type the command again",
+            path,
+            on_disk.version,
         )
     if len(register.pupils) > PUPILS_MAX:
         raise Malformed("a register has at most {pupils} pupils", PUPILS_MAX)
@@ -193,7 +195,7 @@ def _parse_content(content: object) -> Register:
                 pupils={line.local_id: line for line in lines if line.is_enrolled},
                 withdrawn=tuple(line for line in lines if not line.is_enrolled),
             )
-    raise Malformed("not a class register, or one of another pledger")
+    raise Malformed("not a class register, or from another version of pledger")
 
 
 def _parse_pupils(content: list[object]) -> list[Pupil]:

@@ -148,16 +148,17 @@ def _newer_rosters(workspace: Workspace, source: HttpSource) -> list[Roster]:
 Result = TypeVar("Result")
 SHARED = "shared"
 """The folder with the entries that colleagues have signed."""
-_TAKEN_BACK = Sentence("something in it was withdrawn from its pupil since, so it was not sent")
+_TAKEN_BACK = Sentence("not sent, because one of its records has been withdrawn in the meantime")
 DESTROYED = Sentence(
-    "{count} record was destroyed in the outbox too: its family had it erased, or its last day is over",
-    plural="{count} records were destroyed in the outbox too: their families had them erased, or their last "
-    "day is over",
+    "{count} record was destroyed in the outbox too: its family had it erased, or the retention period has "
+    "ended",
+    plural="{count} records were destroyed in the outbox too: their families had them erased, or the "
+    "retention period has ended",
 )
 
 DISPUTED = Sentence(
-    "{count} record signed here is wrong, its family says. The pupil's page in pledger office shows which",
-    plural="{count} records signed here are wrong, their families say. The pupils' pages in pledger office "
+    "{count} record signed here is disputed by its family. The pupil's page in pledger office shows which",
+    plural="{count} records signed here are disputed by their families. The pupils' pages in pledger office "
     "show which",
 )
 DECLINED = Sentence("these families want nothing recorded but what a law requires: {names}")
@@ -268,8 +269,8 @@ class Session:
             if self.followed.era:
                 self.screen.remark(
                     say(
-                        "the agency's log goes on in {origin}, by its root key; this workspace "
-                        "follows it. Nothing is to be done",
+                        "the agency's log continues in {origin}, signed by its root key; this workspace "
+                        "follows it. You need not do anything",
                         self.followed.era,
                     )
                 )
@@ -277,8 +278,8 @@ class Session:
                 known_origin = self.workspace.target().log.name
                 self.screen.remark(
                     say(
-                        "the node shows {shown}, and the log was in {known} already: it may be an old copy, "
-                        "or not the agency's node. Nothing of it is believed; tell the agency's operator",
+                        "the node shows {shown}, but the log was in {known} already: it may be an old copy, "
+                        "or not the agency's node. Its answer is ignored; tell the agency's operator",
                         self.followed.behind,
                         known_origin,
                     )
@@ -397,12 +398,11 @@ class Session:
             if newest is not None and not (self.outbox.knows(newest[0]) or self.shared.knows(newest[0])):
                 entry, hour = newest[0].hex()[:16], time_text(newest[1] * HOUR_MS)
                 raise OtherWorkspace(
-                    "your key signed entry {entry} in another workspace ({hour} UTC): there is a "
-                    "copy of this one, or this is an older copy. Children who were enrolled there "
-                    "would get a second pseudonym here, so nothing was signed. To keep this "
-                    "workspace, open pledger office there, save a file for your other computer (Settings, "
-                    "Colleagues), and take it here. To keep both, let one have a key of its own: pledger "
-                    "staff key --home FOLDER",
+                    "your key signed entry {entry} in another workspace ({hour} UTC): this workspace was "
+                    "copied, or is an older copy. Children who were enrolled there would get a second "
+                    "pseudonym here, so nothing was signed. To keep this workspace, open pledger office "
+                    "there, save a file for your other computer (Settings, Colleagues), and load it here. To "
+                    "keep both, give one of them its own key: pledger staff key --home FOLDER",
                     entry,
                     hour,
                 )

@@ -267,7 +267,7 @@ def put_aside(workspace: Workspace) -> Path:
     """
     target = workspace.home.with_name(f"{workspace.home.name}.lost-{workspace.public_key().hex()[:16]}")
     if target.exists():
-        raise Conflict("{path} exists already: put it elsewhere first", target)
+        raise Conflict("{path} exists already: move it away first", target)
     with workspace.locked():
         pass  # fails if a command works there; unlocked again, or Windows could not rename the folder
     with disk_errors(target):
@@ -294,7 +294,10 @@ def connect_workspace(workspace: Workspace, source: Source, target: Target, vers
     if target.agency != workspace.settings.agency:
         own_agency = workspace.settings.agency
         raise Usage(
-            "{url} is the node of {agency}, this workspace of {own}", target.url, target.agency, own_agency
+            "{url} is the node of {agency}, but this workspace belongs to {own}",
+            target.url,
+            target.agency,
+            own_agency,
         )
     keep_rosters(workspace, source, versions)
     return keep_target(workspace, target)

@@ -142,7 +142,8 @@ def tell_destroyed(session: Session, ending: str) -> AnsweredQuery:
     for ended in matches:
         if not _ask(session, ended.agency, bytes.fromhex(ended.share), "destroyed").get("ended"):
             raise Usage(
-                "the family still shows this, and you may look again: type it once the family has ended this"
+                "the family still shares these records: type this command after the family has ended the "
+                "share"
             )
     _keep(session, [asked for asked in asked_before(session) if asked not in matches])
     return matches[0]

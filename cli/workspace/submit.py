@@ -195,7 +195,7 @@ def _taken_line(stored: Stored, index: int | None) -> str:
 def _waiting_line(left: Sequence[Stored], *, is_stopped: bool) -> str:
     """Return the message for entries that are still in the outbox."""
     count = sum(len(stored.records) for stored in left)
-    why = say("the node has not taken them") if is_stopped else say("nothing was sent")
+    why = say("the node has not accepted them") if is_stopped else say("nothing was sent")
     names = ", ".join(stored.entry_id.hex()[:16] for stored in left[:IDS_SHOWN])
     names += ", …" if len(left) > IDS_SHOWN else ""
     return say(

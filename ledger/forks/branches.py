@@ -98,7 +98,7 @@ class Branches:
         while head.era > 1:
             branch = self.holding(head)
             if branch is None or branch.kept is None:
-                raise Undecided("the {size} leaves of era {era} are not in hand", head.size, head.era)
+                raise Undecided("the {size} leaves of era {era} are missing", head.size, head.era)
             head = branch.kept
             history.append(head)
         return tuple(reversed(history))
@@ -170,7 +170,7 @@ class Branches:
         """Return the branch that contains the state ``head``; raise `Undecided` if it is missing."""
         branch = self.holding(head)
         if branch is None:
-            raise Undecided("the {size} leaves of era {era} are not in hand", head.size, head.era)
+            raise Undecided("the {size} leaves of era {era} are missing", head.size, head.era)
         return branch
 
     def _root(self, own: Head, size: int) -> bytes:
@@ -186,7 +186,7 @@ class Branches:
         """Return the root of the first ``size`` leaves of a branch; raise `Undecided` if it is not known."""
         root = branch.head.root if size == branch.head.size else branch.root_at(size)
         if root is None:
-            raise Undecided("the root of {size} leaves of era {era} is not in hand", size, branch.head.era)
+            raise Undecided("the root of {size} leaves of era {era} is missing", size, branch.head.era)
         return root
 
 

@@ -110,7 +110,7 @@ def prove_fork(ours: History, theirs: History, log_key: bytes) -> bytes | None:
     small, large = _checkpoint(small_note), _checkpoint(large_note)
     if small.origin != large.origin:
         raise Malformed(
-            "checkpoints of {origin} and {other_origin} are no two histories of one log",
+            "checkpoints of {origin} and {other_origin} are not two histories of one log",
             repr(small.origin),
             repr(large.origin),
         )
@@ -160,7 +160,7 @@ def parse_evidence(raw: bytes) -> Fork:
         case [int(version), "opening", list(one), list(two)] if version == VERSION:
             origins = {parse_origin(_read_card(side).origin) for side in (one, two)}
             if len(origins) != 1 or not one < two:
-                raise Malformed("two openings of one era stand in ascending order")
+                raise Malformed("two openings of one era must be in ascending order")
             return Fork(origin=origins.pop(), kind="opening", index=0, evidence=raw)
     raise Malformed("evidence is two notes, two notes with two leaves, or two openings")
 
@@ -248,7 +248,7 @@ def _bounded(value: list[Any]) -> bytes:
     """Return the bytes of a piece of evidence; raise `Malformed` if there are too many."""
     raw = codec.encode(value)
     if len(raw) > EVIDENCE_BYTES_MAX:
-        raise Malformed("evidence of {size} bytes, at most {most} are taken", len(raw), EVIDENCE_BYTES_MAX)
+        raise Malformed("evidence of {size} bytes, at most {most} are accepted", len(raw), EVIDENCE_BYTES_MAX)
     return raw
 
 
@@ -258,11 +258,11 @@ def _claimed_by_notes(raw: bytes, one: bytes, two: bytes, index: int | None) -> 
         raise Malformed("a note in evidence bears the log's signature alone")
     left, right = _checkpoint(one), _checkpoint(two)
     if left.origin != right.origin or not (left.size, one) < (right.size, two):
-        raise Malformed("two notes of one origin stand in ascending order of size and bytes")
+        raise Malformed("two notes of one origin must be in ascending order of size and bytes")
     if (index is None) != (left.size == right.size) or (index is not None and index >= left.size):
         raise Malformed("two notes of one size, or an index below the smaller of two sizes")
     if index is None and left.root == right.root:
-        raise Malformed("two notes of one size and root are no fork")
+        raise Malformed("two notes of one size and root are not a fork")
     kind: Kind = "size" if index is None else "leaf"
     at = left.size if index is None else index
     return Fork(origin=parse_origin(left.origin), kind=kind, index=at, evidence=raw)

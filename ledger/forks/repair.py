@@ -208,8 +208,8 @@ def check_lists(
         return [], lists
     (moved, _), (aside, _) = expected
     text = Sentence(
-        "the closed branches give {moved} entries moved and {aside} rejected, the "
-        "opening states {given} and {other_given}, or others",
+        "the closed branches give {moved} entries moved and {aside} rejected, the opening states {given} and "
+        "{other_given}, or other entries",
         moved,
         aside,
         given[0][0],
@@ -386,9 +386,7 @@ def _closed(branches: Branches, closes: Iterable[Head]) -> list[tuple[BranchRead
     for head in sorted(closes, key=_by_root):
         branch = branches.holding(head)
         if branch is None:
-            raise Undecided(
-                "the closed branch of {size} leaves of era {era} is not in hand", head.size, head.era
-            )
+            raise Undecided("the closed branch of {size} leaves of era {era} is missing", head.size, head.era)
         closed.append((branch, head.size))
     return closed
 
@@ -606,7 +604,7 @@ def is_displaced(found: list[Violation]) -> bool:
 
 def _displaced(breach: Violation) -> Violation:
     """Return the violation ``record.displaced`` for a rule that the record breaks at the new place."""
-    text = Sentence("stood at its first place, and only by the move: {value}", breach)
+    text = Sentence("valid in its first place, and broken only by the move: {value}", breach)
     return replace(
         violation("record.displaced", text, record=breach.record),
         existing=breach.existing,

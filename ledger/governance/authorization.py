@@ -288,10 +288,12 @@ def _judge_card(authority: Authority, card: Card, place: Place) -> list[Violatio
         )
     dropped = set(before.card.registrar_keys) - set(card.registrar_keys) if before else set()
     if set(card.void_from) - dropped:
-        findings.append(("card.chain", "void_from names a key that is no registrar's whom this card drops"))
+        findings.append(("card.chain", "void_from names a key that is not a registrar dropped by this card"))
     current = before.card.log_key if before and before.place.era == place.era else None
     if card.log_key != current and (current or authority.uses.get(card.log_key) == "log"):
-        findings.append(("card.keys", "an era has one log key for ever, and no later era has it again"))
+        findings.append(
+            ("card.keys", "the log key cannot change within an era, and a later era cannot reuse it")
+        )
     taken = (authority.grants, authority.revoked, (authority.root_key,))
     if any(key in keys for key in card.signing_keys for keys in taken):
         findings.append(("card.keys", "a key of the card is the root key, or was granted or revoked before"))
@@ -303,9 +305,7 @@ def _judge_card(authority: Authority, card: Card, place: Place) -> list[Violatio
 def _judge_adopt(authority: Authority, adopt: Adopt, place: Place) -> list[Violation]:
     roster = authority.rosters.get(adopt.hash)
     if roster is None:
-        text = Sentence(
-            "roster version {version} ({hash}…) is not in hand", adopt.version, adopt.hash.hex()[:16]
-        )
+        text = Sentence("roster version {version} ({hash}…) is missing", adopt.version, adopt.hash.hex()[:16])
         return [violation("adopt.undecided", text, index=place.index)]
     findings: list[tuple[str, str]] = []
     last = authority.roster
@@ -378,7 +378,12 @@ def _judge_revoke(authority: Authority, revoke: Revoke, place: Place) -> list[Vi
     findings = []
     card = authority.card
     if revoke.key == authority.root_key or (card is not None and revoke.key in card.card.signing_keys):
-        findings.append(("revoke.key", "the key has its office by the roster or the card, which end it"))
+        findings.append(
+            (
+                "revoke.key",
+                "this key is named by the roster or the card, and only a new roster or card can end it",
+            )
+        )
     if revoke.suspect_from is not None and revoke.suspect_from > place:
         findings.append(("revoke.position", "suspect_from is not yet written"))
     return [violation(rule, text, index=place.index) for rule, text in findings]

@@ -206,7 +206,7 @@ def parse_governance(body: bytes) -> Governance:
     record = codec.typed(PUBLIC[kind], value, kind)
     _check(record)
     if encode_governance(record) != body:
-        raise Malformed("{kind} has other keys than its own, or a list out of order", kind)
+        raise Malformed("{kind} has wrong keys, or a list out of order", kind)
     return record
 
 

@@ -278,14 +278,14 @@ def check_chain(before: Roster, after: Roster, former: Collection[str]) -> None:
     """
     if after.version != before.version + 1 or after.before != before.hash or after.ledger != before.ledger:
         raise Unproven(
-            "version {version} does not follow version {other_version} that is in hand",
+            "version {version} does not follow the known version {other_version}",
             after.version,
             before.version,
         )
     _check_ends(before, after)
     new = after.agencies.keys() - before.agencies.keys()
     if back := sorted(name for name in new if name in former):
-        raise Unproven("version {version} gives out the id {back} again", after.version, back[0])
+        raise Unproven("version {version} reuses the id {back}", after.version, back[0])
 
 
 def check_successor(versions: Sequence[Roster], after: Roster) -> None:

@@ -138,7 +138,7 @@ def parse_tree_path(path: str) -> RosterPath | LogPath:
             return _log_path(path, agency, era, branch, "/".join(rest))
         case ["log", agency, era, *rest]:
             return _log_path(path, agency, era, "", "/".join(rest))
-    raise Malformed("{path} is no path of a ledger's static tree", repr(path[:120]))
+    raise Malformed("{path} is not a path of a ledger's static tree", repr(path[:120]))
 
 
 def format_tree_path(path: RosterPath | LogPath) -> str:

@@ -74,7 +74,7 @@ def parse_leaf(raw: bytes) -> Leaf:
 def _checked(raw: bytes, prev: bytes, hour: int, entry: Entry) -> Leaf:
     """Return the leaf with the given parts; raise `Malformed` if a part exceeds the limits."""
     if len(prev) != 32 or hour > HOUR_MAX:
-        raise Malformed("prev has 32 bytes, and received_hour is an hour of this age")
+        raise Malformed("prev has 32 bytes, and received_hour must be a plausible hour")
     header, bodies = entry.header, entry.bodies
     if len(bodies) != (header.records_count if header.is_public else 0):
         raise Malformed("a public entry carries each of its bodies, a private one none")

@@ -205,7 +205,7 @@ def append(state: ChainState, leaf: Leaf, seen: Seen, *, is_signed: bool) -> tup
 
 def repeated_text(entry_id: bytes) -> str:
     """Return the error message for an entry that stands in the log for the second time."""
-    return Sentence("entry {entry_id}… stands here already", entry_id.hex()[:16])
+    return Sentence("entry {entry_id}… is in this log already", entry_id.hex()[:16])
 
 
 def _parse(raw: bytes, index: int) -> Leaf | Violation:
@@ -286,7 +286,7 @@ class _NextState:
             )
             violations.append(violation("opening.form", text, index=index))
         if Reconcile.kind in kinds and (index > 0 or not is_later):
-            text = Sentence("log.reconcile stands only at index 0 of era 2 or later")
+            text = Sentence("log.reconcile is allowed only at index 0 of era 2 or later")
             violations.append(violation("reconcile.era", text, index=index))
         for kind in (Card.kind, Adopt.kind):
             if kinds.count(kind) > 1:  # their hashes would decide which of the two counts
@@ -437,7 +437,9 @@ class _NextState:
                 )
             )
         if record.moved[0] == 0 and record.moved[1] != EMPTY_ROOT:
-            breaches.append(("reconcile.moved", "nothing is moved, so its root is that of nothing"))
+            breaches.append(
+                ("reconcile.moved", "nothing is moved, so the root must be that of an empty tree")
+            )
         return [violation(rule, text, index=0) for rule, text in breaches]
 
     def _undecided(self, unknown: list[Adopt], index: int) -> Violation:
@@ -448,13 +450,13 @@ class _NextState:
         if self._undecided_at is None:
             self._undecided_at = index
             text = Sentence(
-                "roster version {version} ({hash}…) is not in hand",
+                "roster version {version} ({hash}…) is missing",
                 unknown[0].version,
                 unknown[0].hash.hex()[:16],
             )
         else:
             text = Sentence(
-                "rests on the roster version adopted at index {index}, which is not in hand",
+                "depends on the roster version adopted at index {index}, which is missing",
                 self._undecided_at,
             )
         return violation("adopt.undecided", text, index=index)

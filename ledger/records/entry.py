@@ -110,7 +110,7 @@ def parse_header(raw: bytes) -> Header:
     if (len(ledger_id), len(author), len(root)) != (32, KEY_BYTES, 32):
         raise Malformed("ledger id, author key and root have 32 bytes each")
     if day > DAY_MAX:
-        raise Malformed("created_day {day} is no day of this age", day)
+        raise Malformed("created_day {day} is not a plausible day", day)
     _check_count(audience, count)
     return Header(
         raw=raw,

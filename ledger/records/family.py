@@ -104,9 +104,9 @@ def act_fault(record: Record, held: PortfolioRecords) -> str:
     because the node writes acts only once an hour.
     """
     if record.request is None:
-        return Sentence("a family's will is written by its own signed request") if is_act(record) else ""
+        return Sentence("a family's wish needs the family's own signed request") if is_act(record) else ""
     if not is_act(record):
-        return Sentence("only what a family asks for has a request beside it")
+        return Sentence("only a family's wish may have a request attached")
     try:
         asked = envelope_of(record)
         asked.check()
@@ -116,7 +116,7 @@ def act_fault(record: Record, held: PortfolioRecords) -> str:
     if act != (record.kind, record.fields, record.supersedes) or record.request != request_value(asked):
         return Sentence("the family's request does not say this")
     if any(request.id == asked.id for act_record, request in held.acts() if act_record.hash != record.hash):
-        return Sentence("the family's request stands in another record already")
+        return Sentence("the family's request is in another record already")
     return ""
 
 

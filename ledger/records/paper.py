@@ -50,7 +50,7 @@ DAYS_TO_CONFIRM = 7
 """Days in which the second member of staff can confirm a request: a week at school."""
 NUMBER_DIGITS = 8
 """Number of hex digits of a request's id that one member of staff tells the other."""
-TAKES_TWO = Sentence("this takes a second member of staff")
+TAKES_TWO = Sentence("this needs a second member of staff")
 _REASONS = ("decision_changed", "court")
 """Reasons for which staff can end a slip. "Misfiled" is no such reason, because the content of misfiled
 records is destroyed."""
@@ -81,9 +81,9 @@ def request_fault(record: Record, held: PortfolioRecords) -> str:
         return Sentence("the request of the staff does not say this")
     others = [(other, asked) for other, asked in held.acts() if other.hash != record.hash]
     if any(asked.id == first.id for _, asked in others):
-        return Sentence("this request of the staff stands in another record already")
+        return Sentence("this request of the staff is in another record already")
     if first.name == PAPER and any(scan_of(other) == scan_of(record) for other, _ in others):
-        return Sentence("this form is recorded already: the family signs a new one")
+        return Sentence("this form is recorded already: the family must sign a new one")
     return TAKES_TWO if second is None and takes_two(first, act.kind, act.fields) else ""
 
 
@@ -125,9 +125,9 @@ def _check_second(first: Envelope, second: Envelope) -> None:
     if (second.name, dict(second.arguments)) != (CONFIRM, {"request": first.id}):
         raise Malformed("the second member of staff confirmed something else")
     if second.key == first.key:
-        raise Malformed("whoever entered this cannot confirm it too: ask a colleague")
+        raise Malformed("you entered this, so you cannot confirm it: ask a colleague")
     if (second.day - first.day).days > DAYS_TO_CONFIRM:
-        raise Malformed("it was to be confirmed within {count} days: enter it again", DAYS_TO_CONFIRM)
+        raise Malformed("it had to be confirmed within {count} days: enter it again", DAYS_TO_CONFIRM)
 
 
 def _paper(first: Envelope, held: PortfolioRecords, last: Envelope) -> RequestedRecord:
@@ -149,7 +149,8 @@ def _paper(first: Envelope, held: PortfolioRecords, last: Envelope) -> Requested
     act = ACTIONS[name](asked, held, None)
     if act is None:
         raise Malformed(
-            "the family cannot have this: a law requires the record, it stands no more, or a word is wrong"
+            "this is not possible: a law requires the record, the record is no longer live, or a value is "
+            "wrong"
         )
     return act
 
@@ -159,10 +160,10 @@ def _check_signed_on(text: str, first: Envelope) -> None:
     try:
         signed_on = datetime.date.fromisoformat(text)
     except ValueError:
-        raise Malformed("the day on the form is a date such as 2026-09-01") from None
+        raise Malformed("the day on the form must be a date such as 2026-09-01") from None
     if not -1 <= (first.day - signed_on).days <= DAYS_ON_PAPER:  # the local date can be a day ahead of UTC
         raise Malformed(
-            "the form was signed on {day}, and is taken for {count} days: the family signs a new one",
+            "the form was signed on {day}, and is valid for {count} days: the family must sign a new one",
             text,
             DAYS_ON_PAPER,
         )

@@ -338,21 +338,21 @@ def _judge_unread(
     """
     kind = record_schema.kinds.get(record.kind)
     if kind is None:
-        return [("record.kind", Sentence("{kind} is not on the list", repr(record.kind)))], True
+        return [("record.kind", Sentence("{kind} is not in the record schema", repr(record.kind)))], True
     findings = _judge_fields(kind, record, day)
     if any(rule == "record.fields" for rule, _ in findings):
         return findings, True
     if author.office == "staff" and not any(is_own(scope, record) for scope in author.scopes):
         held = ", ".join(sorted({scope.unit for scope in author.scopes})) or "no school"
         text = Sentence(
-            "this portfolio is not one of {held}: each school begins a portfolio of its own", held
+            "this portfolio is not kept by {held}: each school begins a portfolio of its own", held
         )
         if record.office is not None:
             text = Sentence("only {office} records and corrects this", record.office)
         return [("record.scope", text)], True
     schools = (record.fields[name] for name in _SCHOOL_FIELDS if name in record.fields)
     if not all(is_kept_by(record.subject, school) for school in schools):
-        text = Sentence("the record names another school than the school that keeps the portfolio")
+        text = Sentence("the record names a school that does not keep the portfolio")
         return [("record.scope", text)], True
     try:
         if record.request is not None:
@@ -380,14 +380,17 @@ def _judge_period(kind: Kind, record: Record) -> list[Finding]:
     years = _PERIOD.fullmatch(record.period)
     if years is None or int(years[1]) + 1 != int(years[2]):
         return [
-            ("record.period", Sentence("{period} is no school year, such as 2026/2027", repr(record.period)))
+            (
+                "record.period",
+                Sentence("{period} is not a school year such as 2026/2027", repr(record.period)),
+            )
         ]
     expected = expected_period(kind, record.fields)
     if expected is not None and record.period != expected:
         return [
             (
                 "record.period",
-                Sentence("period {period}, but its fields are of {expected}", record.period, expected),
+                Sentence("period {period}, but its fields belong to {expected}", record.period, expected),
             )
         ]
     return []
@@ -403,7 +406,9 @@ def _judge_last_day(kind: Kind, record: Record, day: int) -> list[Finding]:
     months = applied_kind(kind, record.fields).retention_months
     if day_of(day) <= _last_day(months, record.period):
         return []
-    text = Sentence("{kind} of {period} is no longer kept: its last day is over", kind.name, record.period)
+    text = Sentence(
+        "{kind} of {period} is no longer kept: its retention period has ended", kind.name, record.period
+    )
     return [("record.period", text)]
 
 
@@ -487,7 +492,7 @@ def _judge_pupil(summary: PortfolioSummary, kind: Kind, record: Record) -> list[
         return []
     findings: list[Finding] = []
     if not summary.has_notice:
-        findings.append(("record.notice", "no notice to the family stands before this record"))
+        findings.append(("record.notice", "no notice to the family was recorded before this record"))
     if kind.name == "enrolment":
         return findings
     if kind.unit_bound and not summary.is_enrolled:
@@ -522,7 +527,9 @@ def _judge_return(portfolio: Portfolio, record: Record) -> list[Finding]:
     """
     if record.kind != "enrolment" or record.supersedes is not None or not portfolio.left_on:
         return []
-    text = Sentence("left on {day}: who comes back gets a new portfolio and a new slip", portfolio.left_on)
+    text = Sentence(
+        "left on {day}: a pupil who comes back gets a new portfolio and a new slip", portfolio.left_on
+    )
     return [("record.enrolment", text)]
 
 
@@ -547,7 +554,9 @@ def _judge_scope(kind: Kind, record: Record, author: RecordAuthor) -> list[Findi
         return []
     scopes = [Sentence("{role} of {unit}", scope.role, scope.unit) for scope in author.scopes]
     held = joined("; ", scopes)
-    return [("record.scope", Sentence("{kind} for this pupil is not within: {held}", kind.name, held))]
+    return [
+        ("record.scope", Sentence("{kind} for this pupil is outside your rights: {held}", kind.name, held))
+    ]
 
 
 def _judge_basis(
@@ -564,7 +573,7 @@ def _judge_basis(
             return [
                 (
                     "record.basis",
-                    Sentence("{kind} rests on {act}; a consent cannot support it", kind.name, kind.act),
+                    Sentence("{kind} is based on {act}; a consent cannot support it", kind.name, kind.act),
                 )
             ]
         return _judge_consent(portfolio, kind, record.basis.consent, day)
@@ -580,7 +589,10 @@ def _judge_act(kind: Kind, record: Record) -> list[Finding]:
             (
                 "record.basis",
                 Sentence(
-                    "{kind} rests on {act}, not on {other_act}", kind.name, kind.act, repr(record.basis.act)
+                    "{kind} is based on {act}, not on {other_act}",
+                    kind.name,
+                    kind.act,
+                    repr(record.basis.act),
                 ),
             )
         ]
@@ -596,7 +608,7 @@ def _judge_act_of_family(portfolio: Portfolio, record: Record, author: RecordAut
     if record.request is None and not is_act(record):
         return []
     if record.kind == KEY_KIND and author.office != "desk":
-        return [("record.request", "only the node's desk writes what a family asks for")]
+        return [("record.request", "only the node itself records what a family asks for")]
     fault = request_fault(record, portfolio_records(portfolio))
     return [("record.request", fault)] if fault else []
 
@@ -632,7 +644,7 @@ def consent_fault(portfolio: Portfolio, consent_hash: bytes, day: int) -> str:
     if withdrawn or not holds(consent, portfolio_records(portfolio)):
         return Sentence("the consent was withdrawn")
     if not first <= _date_of(day) <= last:
-        return Sentence("the consent holds from {valid_from} to {valid_until}", first, last)
+        return Sentence("the consent is valid from {valid_from} to {valid_until}", first, last)
     return ""
 
 

@@ -177,7 +177,7 @@ def _parse_owner(owner_part: bytes) -> record_codec.Owner:
     if (owner.basis.act is None) == (owner.basis.consent is None):
         raise Malformed("basis must be {act: <id of a legal act>} or {consent: <record hash>}")
     if not record_codec.is_written_so(owner, owner_part):
-        raise Malformed("owner part: what is left out has no key")
+        raise Malformed("owner part: an absent value must have no key")
     optional = owner.source, owner.supersedes, owner.office, owner.proof, owner.request
     return owner.subject, owner.basis, *optional
 

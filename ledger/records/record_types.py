@@ -409,7 +409,7 @@ def _day(value: Json, path: str) -> str:
     try:
         return date.fromisoformat(text).isoformat()
     except ValueError:
-        raise Malformed("{path}: {text} is no day of the calendar", path, text) from None
+        raise Malformed("{path}: {text} is not a valid date", path, text) from None
 
 
 def _parse_kind(name: str, value: Json, frame: RecordSchema) -> Kind:
@@ -447,7 +447,7 @@ def _parse_terms(members: dict[str, Json], path: str, frame: RecordSchema) -> di
         raise Malformed("{path}.act: {act} is not in the table of acts", path, shown(act))
     if frame.acts[act].ended_on is not None:
         raise Malformed(
-            "{path}.act: {act} ended on {ended_on}, no kind may rest on it",
+            "{path}.act: {act} ended on {ended_on}, no kind may be based on it",
             path,
             act,
             frame.acts[act].ended_on,
@@ -508,7 +508,7 @@ def _check_vocabularies(kinds: Mapping[str, Kind], frame: RecordSchema) -> None:
             for word in part.get("items", part).get("enum", ()):
                 if word not in vocabulary:
                     raise Malformed(
-                        "kinds.{kind}.schema.properties.{name}: {word} is not on the list",
+                        "kinds.{kind}.schema.properties.{name}: {word} is not in the record schema",
                         kind.name,
                         name,
                         word,

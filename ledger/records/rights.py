@@ -204,16 +204,16 @@ def slip_fault(slip: Record, held: PortfolioRecords, day: int) -> str:
     ``day`` is the day of the record, in days since 1970.
     """
     if slip.supersedes is not None:
-        return "" if slip.request else Sentence("a slip is neither corrected nor withdrawn: end it")
+        return "" if slip.request else Sentence("a slip cannot be corrected or withdrawn: end it instead")
     if slip.period > school_year(day_of(day + 1)):
-        return Sentence("a slip is good for the school year in which it is printed")
+        return Sentence("a slip is valid in the school year in which it is printed")
     printed, others = str(slip.fields["key"]), [key for key in _keys_ever(held) if key.hash != slip.hash]
     # A number has only 32 bits, so the clerk who prints a slip could find two keys with the same number.
     if any(held.number_of_key(key) == held.number_of_key(slip) for key in others):
-        return Sentence("this key stood on a slip before: print a new slip")
+        return Sentence("this key was on a slip before: print a new slip")
     if slip.fields["holder"] == "guardian" and _has_come_of_age(held, day):
         return Sentence(
-            "the pupil is of age, and alone gets a slip: if that is wrong, end the pupil's slip first"
+            "the pupil is of age, so only the pupil gets a slip: if that is wrong, end the pupil's slip first"
         )
     if slip.request is not None:
         return ""
@@ -221,7 +221,7 @@ def slip_fault(slip: Record, held: PortfolioRecords, day: int) -> str:
     if slip.proof is None or not is_signature(bytes.fromhex(printed), signed, slip.proof):
         return Sentence("the slip's key has not signed the portfolio's name")
     if other_opened_on(slip, held) or is_of_age(slip) or any(map(hands_over, others)):
-        return Sentence("the family has opened a slip: a further slip takes a second member of the staff")
+        return Sentence("the family has opened a slip: a further slip needs a second member of staff")
     return ""
 
 

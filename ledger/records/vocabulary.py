@@ -117,7 +117,7 @@ def check_words(name: str, path: str) -> None:
     words = FORBIDDEN_WORDS.intersection(name.split("_"))
     if words:
         found = ", ".join(sorted(words))
-        raise Malformed("{path}: {found} can be neither a kind nor a field, whoever signs it", path, found)
+        raise Malformed("{path}: {found} is never allowed as a kind or a field", path, found)
 
 
 def take_purposes(value: Json, path: str) -> tuple[str, ...]:
@@ -131,7 +131,7 @@ def take_purposes(value: Json, path: str) -> tuple[str, ...]:
 def take_purpose(value: Json, path: str, known: Sequence[str]) -> str:
     """Return a purpose from JSON; raise `Malformed` unless ``known`` contains the purpose."""
     if type(value) is str and any(word in value for word in FORBIDDEN_PURPOSES):
-        raise Malformed("{path}: purpose {value} is refused, whoever signs it", path, shown(value))
+        raise Malformed("{path}: purpose {value} is never allowed", path, shown(value))
     if type(value) is not str or value not in known:
         raise Malformed(
             "{path}: unknown purpose {value}; known are {known}", path, shown(value), ", ".join(known)

@@ -68,7 +68,7 @@ def check_cosignature(checkpoint_text: str, line: SignatureLine, verifier: NoteV
     timestamp = cosignature_time(line)
     signature = line.signature[TIMESTAMP_BYTES:]
     if not line.is_canonical or len(signature) != SIGNATURE_BYTES or timestamp > TIMESTAMP_MAX:
-        raise Unproven("cosignature of {line} has not the form of one", repr(line.name))
+        raise Unproven("cosignature of {line} is malformed", repr(line.name))
     if not _is_signature(verifier.public_key, _message(checkpoint_text, timestamp), signature):
         raise Unproven("cosignature of {line} is bad", repr(line.name))
     return timestamp

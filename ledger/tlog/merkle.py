@@ -161,7 +161,7 @@ def subtree_root(reader: HashReader, start: int, end: int) -> bytes:
     power of two that is at least ``end - start``.
     """
     if not 0 <= start < end <= SIZE_MAX or start % (1 << (end - start - 1).bit_length()):
-        raise Malformed("leaves [{start}, {end}) are no subtree", start, end)
+        raise Malformed("leaves [{start}, {end}) are not a subtree", start, end)
     return _fold(_peaks(reader, start, end))
 
 

@@ -96,7 +96,7 @@ class _Reader:
                 self._define(name)
                 verifier = self._new_key(vkey)
                 if verifier.type != TYPE_COSIGNATURE:
-                    raise Malformed("the key of witness {name} is no cosignature key", name)
+                    raise Malformed("the key of witness {name} is not a cosignature key", name)
                 self.witnesses[name] = verifier
             case ["group", name, needed, *members] if members:
                 self._take_members(members)
@@ -108,7 +108,7 @@ class _Reader:
                 self.quorum = name
             case _:
                 raise Malformed(
-                    "{words} is no line of a policy, or a second quorum", repr(" ".join(words)[:80])
+                    "{words} is not a line of a policy, or a second quorum", repr(" ".join(words)[:80])
                 )
 
     def _new_key(self, vkey: str) -> NoteVerifier:
@@ -116,7 +116,7 @@ class _Reader:
         verifier = parse_vkey(vkey)
         both: set[bytes | KeyName] = {verifier.public_key, (verifier.name, verifier.key_id)}
         if both & self._keys or verifier.name in self.logs:
-            raise Malformed("the key or log {verifier} stands twice", verifier.name)
+            raise Malformed("the key or log {verifier} occurs twice", verifier.name)
         self._keys |= both
         return verifier
 

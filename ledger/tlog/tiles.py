@@ -119,7 +119,7 @@ def decode_bundle(data: bytes, count: int) -> list[bytes]:
             break
         entries.append(data[start:at])
     if len(entries) < count or at != len(data):
-        raise Malformed("{size} bytes are no bundle of exactly {other_size} entries", len(data), count)
+        raise Malformed("{size} bytes are not a bundle of exactly {other_size} entries", len(data), count)
     return entries
 
 

@@ -424,7 +424,7 @@ class AgencyVerifier:
             # Judge the branch after the last proven era: this reports that there is no opening.
             last = next((log for log in reversed(self._proven) if log.origin.era < peek.era), None)
             if last is None:
-                raise Undecided("no era before {era} is in hand", peek.era)
+                raise Undecided("no era before {era} is available", peek.era)
             return open_era(last.state, peek.era), last.earlier(last.state.size)
         kept = peek.reconcile.kept
         if kept == START:
@@ -512,7 +512,9 @@ class _Judgement:
             self._closes += reconcile.closes
         closed = sum(head.size for head in reconcile.closes if self._branches.holding(head))
         if closed > self._leaves_left:
-            text = Sentence("the openings close more than {most} times all leaves in hand", CLOSED_TIMES_MAX)
+            text = Sentence(
+                "the openings close more than {most} times all available leaves", CLOSED_TIMES_MAX
+            )
             log.add("reconcile.limit", text, 0)
             return
         self._leaves_left -= closed
@@ -546,7 +548,8 @@ class _Judgement:
                 if not size:
                     log.warn(
                         Sentence(
-                            "{origin}: a roster version ends the log before this era: no part of the log",
+                            "{origin}: a roster version ends the log before this era: it is not part of the "
+                            "log",
                             log.origin,
                         )
                     )
@@ -561,7 +564,7 @@ class _Judgement:
         log.demote(part, status)
         log.warn(
             Sentence(
-                "{origin}: {text} from index {part} on are {word}, no part of the log",
+                "{origin}: {text} from index {part} on are {word}, not part of the log",
                 log.origin,
                 text,
                 part,
@@ -659,7 +662,7 @@ class _Judgement:
                 self._log.warn(f"{file} is no checkpoint of this era's log key")
             elif head.root != EMPTY_ROOT and self._branches.holding(head) is None:
                 text = Sentence(
-                    "{file}: nobody shows the leaves of a checkpoint of {count} entries", file, head.size
+                    "{file}: no node has the leaves of a checkpoint of {count} entries", file, head.size
                 )
                 if self._is_repaired(era):
                     self._log.warn(text)

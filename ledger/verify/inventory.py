@@ -165,7 +165,7 @@ def parse_saved(data: bytes) -> Saved:
                 raise Malformed("it has no proofs")
     except (ValueError, TypeError, LedgerError) as error:
         raise Malformed(
-            "this is no file that a family saved with proofs, or it was changed: {problem}", error
+            "this is not a file that a family saved with proofs, or it was changed: {problem}", error
         ) from None
     records = {record.hash: record for record, _ in pairs}
     if len({record.subject for record in records.values()}) != 1:
@@ -180,7 +180,7 @@ def _read_row(row: Sequence[str]) -> tuple[Record, RecordProof]:
     record = parse_record(bytes.fromhex(owner), bytes.fromhex(shown))
     record_proof = parse_record_proof(str(proof).encode())
     if record_proof.record_hash != record.hash:
-        raise Malformed("a proof stands beside another record than its own")
+        raise Malformed("a proof is attached to the wrong record")
     return record, record_proof
 
 
@@ -220,14 +220,14 @@ def check_saved(saved: Saved, desk_keys: Set[bytes], notes: LogNotes) -> None:
     for proof in saved.proofs.values():
         check_among(proof)
         if proof.leaf.header.entry_id not in notes.places:
-            raise Unproven("record {hash}… does not stand in the log", proof.record_hash.hex()[:16])
+            raise Unproven("record {hash}… is not in the log", proof.record_hash.hex()[:16])
     inventory = saved.inventory
     if inventory is None:
         return
     if not any(is_signature(key, DOMAIN + inventory.raw, inventory.signature) for key in desk_keys):
         raise Unproven("the inventory is not signed by a desk key of {agency}", inventory.agency)
     if (inventory.count, inventory.records_root) != (len(saved.hashes), records_root(sorted(saved.hashes))):
-        raise Unproven("the inventory is of other records than those in the file")
+        raise Unproven("the inventory does not match the records in the file")
 
 
 def contradiction(one: Saved, other: Saved) -> set[bytes]:

@@ -183,7 +183,8 @@ def _later_versions(names: list[str], rosters: list[Roster]) -> list[Violation]:
         return []
     return [
         violation(
-            "roster.missing", Sentence("roster/{size}.json is not in hand, later ones are", len(rosters) + 1)
+            "roster.missing",
+            Sentence("roster/{size}.json is missing, but later versions are there", len(rosters) + 1),
         )
     ]
 

@@ -331,7 +331,7 @@ class LogVerifier:
             width = min(TILE_WIDTH, self.state.size - tile.index * TILE_WIDTH)
             raws = self._read_bundle(replace(tile, width=width))
             if raws is None:
-                raise Undecided("{path} was there, and is no more", self._path(tile))
+                raise Undecided("{path} was there, and is gone now", self._path(tile))
             first = tile.index * TILE_WIDTH
             yield from raws[max(0, start - first) : end - first]
 
@@ -361,7 +361,7 @@ class LogVerifier:
             for name in quorum.uncounted(signed, self.state.authority, cards, certified.transitions):
                 self.warn(
                     Sentence(
-                        "{path}: the line of {name} is no cosignature that counts",
+                        "{path}: the line of {name} is not a valid cosignature",
                         self._path(file),
                         repr(name),
                     )
@@ -678,7 +678,7 @@ class LogVerifier:
         """Report that the key of a checkpoint is not known, because only a valid opening names the key."""
         if self.state.undecided_at is not None:
             text = Sentence(
-                "{path}: the roster version under which its key was named is not in hand", self._path(file)
+                "{path}: the roster version under which its key was named is missing", self._path(file)
             )
             self.add("adopt.undecided", text)
         elif self.state.size or is_whole:

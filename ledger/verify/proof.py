@@ -171,14 +171,18 @@ def _judge(data: bytes, ledger_id: bytes, key: NoteVerifier, log: LogVerifier | 
     if log is None:
         unchecked.append(GRANTED)
     elif log.wanted_leaf is None:
-        text = Sentence("the log in hand ends before this entry: whether its author was granted is not known")
+        text = Sentence(
+            "your copy of the log ends before this entry: whether its author was granted is not known"
+        )
         violations.append(violation("log.missing", text))
     elif log.wanted_leaf.hash != leaf.hash:
         index = log.wanted_leaf.index
-        violations.append(violation("record.proof", "the log in hand has another leaf there", index=index))
+        violations.append(
+            violation("record.proof", "your copy of the log has another leaf there", index=index)
+        )
     if log is not None and log.root_at(checkpoint.size) not in (None, checkpoint.root):
         text = Sentence(
-            "the log in hand has another root at {size} entries: its key signed two histories",
+            "your copy of the log has another root at {size} entries: its key signed two histories",
             checkpoint.size,
         )
         violations.append(violation("checkpoint.root", text))
@@ -232,6 +236,6 @@ def _with(report: Report, own: AgencyVerifier, shown: Judged | None = None) -> R
     is_decided = all(problem.violation.rule.error is not Undecided for problem in problems)
     if is_decided and shown and shown.leaf and not own.has_entry(shown.leaf.header.entry_id):
         report = with_problem(
-            report, "record.proof", Sentence("the entry was left behind: it is no part of the log")
+            report, "record.proof", Sentence("the entry is in a closed branch: it is not part of the log")
         )
     return replace(report, problems=(*problems, *report.problems), warnings=warnings)

@@ -81,7 +81,7 @@ def make_record_proof(
     if receipt.extra is None:
         raise Malformed("the receipt does not carry its leaf")
     if record.hash not in hashes:
-        raise Malformed("record {hash}… is not of this entry", record.hash.hex()[:16])
+        raise Malformed("record {hash}… is not in this entry", record.hash.hex()[:16])
     position = list(hashes).index(record.hash)
     owner = {"owner": record.owner_part}
     extra = {

@@ -46,9 +46,7 @@ def read_rosters(source: Source, ledger_id: bytes) -> tuple[list[Roster], list[V
         if raw is None or signatures is None:
             suffix = "json" if raw is None else "note"
             return rosters, [
-                violation(
-                    "roster.missing", Sentence("roster/{version}.{suffix} is not in hand", version, suffix)
-                )
+                violation("roster.missing", Sentence("roster/{version}.{suffix} is missing", version, suffix))
             ]
         judged = _judge_roster(rosters, former, raw, signatures, ledger_id)
         if isinstance(judged, Violation):
@@ -68,7 +66,7 @@ def _judge_roster(
     name = f"roster/{len(rosters) + 1}"
     if not rosters and roster_hash(raw) != ledger_id:
         text = Sentence(
-            "{name}.json is of ledger {ledger}; you asked for {ledger_id}",
+            "{name}.json belongs to ledger {ledger}; you asked for {ledger_id}",
             name,
             roster_hash(raw).hex(),
             ledger_id.hex(),

@@ -167,7 +167,7 @@ class Links:
         if row is None or link is None:
             return ENDED
         if not self.release.knows_all_of(link.subject):
-            raise Undecided("some of what this family asked for is not at hand here: ask later")
+            raise Undecided("some of this family's requests are not available now: try again later")
         portfolio = self.release.portfolio(link.subject)
         held = portfolio_records(portfolio)
         if is_barred(portfolio) or not self._holds(link, held):

@@ -65,9 +65,9 @@ class PaperRequests:
         except Malformed as error:
             raise _refused(Sentence("{problem}", error)) from None
         if act.kind not in portfolio.record_schema.kinds:
-            raise _refused(Sentence("{kind} is no longer on the list", act.kind))
+            raise _refused(Sentence("{kind} is no longer in the record schema", act.kind))
         if not is_about_live(act, held):
-            raise _refused(Sentence("the record that this is about stands no more"))
+            raise _refused(Sentence("the record that this is about is no longer live"))
         random = self.release.random
         record = record_of(act, subject, portfolio, request_value(first, second), hour, random)
         records = [record]
@@ -89,7 +89,7 @@ class PaperRequests:
             raise Refused(tuple(violations))
         if is_waiting and self._count_waiting(first.key, hour) >= WAITING_MAX:
             text = Sentence(
-                "{most} of your requests wait already: a colleague confirms some first", WAITING_MAX
+                "{most} of your requests wait already: ask a colleague to confirm some first", WAITING_MAX
             )
             raise _refused(text)
         with self.release.database.transaction():
@@ -165,7 +165,7 @@ class PaperRequests:
         if leaf is None or withdrawal.hash != record_hash:
             raise _refused(_NOTHING_WAITS)
         if leaf.header.author == asked.key:
-            raise _refused(Sentence("whoever withdrew this cannot confirm it too: ask a colleague"))
+            raise _refused(Sentence("you withdrew this, so you cannot confirm it: ask a colleague"))
         if self.release.sequencer.stolen_among([withdrawal]):
             raise _refused(Sentence("this was withdrawn with a stolen key: nothing is destroyed for it"))
         self.release.bodies.erase(misfiled_chain(withdrawal, self.release.bodies), is_misfiled=True)
@@ -203,7 +203,7 @@ class PaperRequests:
         self._portfolio(subject, author, is_clerk=True)
         records = Links(release=self.release).add(asked, subject, "", hour // _HOURS_A_DAY)
         if records is None:
-            raise _refused(Sentence("one of these records cannot be shown to others now: load the page anew"))
+            raise _refused(Sentence("one of these records cannot be shown to others now: reload the page"))
         self.release.note_confirmed(asked, author, records, hour)
         return {}
 
@@ -223,7 +223,7 @@ class PaperRequests:
         )
         if is_own:
             return self.release.portfolio(subject)
-        text = Sentence("what a family signs is entered by a clerk of the pupil's school")
+        text = Sentence("only a clerk of the pupil's school can enter a family's form")
         raise Refused((violation("record.scope", text),))
 
 
@@ -232,7 +232,7 @@ def is_consent_of_slip(act: Record) -> bool:
     return act.kind == "consent" and envelope_of(act).name != PAPER
 
 
-_NOTHING_WAITS = Sentence("nothing with this number waits: it was confirmed, or not within a week")
+_NOTHING_WAITS = Sentence("nothing waits under this number: it was confirmed already, or the week has passed")
 
 
 def _refused(text: str) -> Refused:

@@ -197,7 +197,11 @@ class RequestRouter:
             raise Refused((author,))
         if author.office != "staff":
             raise Refused(
-                (violation("author.office", Sentence("a {office} key asks nothing here", author.office)),)
+                (
+                    violation(
+                        "author.office", Sentence("a {office} key cannot make requests here", author.office)
+                    ),
+                )
             )
         return author
 
@@ -369,7 +373,5 @@ def _reason(ended: Record | None) -> str:
 
 def _stale(now_ms: int) -> ProblemDocument:
     """Return the refusal of a request whose time stamp is too far from this node's clock."""
-    text = Sentence(
-        "the time in this request is not now by this node's clock: set this computer's clock right"
-    )
+    text = Sentence("the time in this request differs from the node's clock: correct this computer's clock")
     return ProblemDocument(status=403, code="node.stale", detail=text, now_ms=now_ms)

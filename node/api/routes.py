@@ -342,7 +342,7 @@ def log_of(path: str) -> str | None:
 def too_many(pause_s: float) -> Response:
     """Return the answer to a client that must wait ``pause_s`` seconds because of a rate limit."""
     headers = {"Retry-After": str(math.ceil(pause_s))}
-    text = Sentence("more is asked than this node answers: come back later")
+    text = Sentence("too many requests: try again later")
     return format_problem(ProblemDocument(status=429, code="node.busy", detail=text, headers=headers))
 
 

@@ -117,7 +117,7 @@ class Bodies:
         if before + size > sender.bytes_max:
             raise Unread(too_large(sender))
         if not self._has_room(sender, before, size):
-            text = Sentence("too much is being read: send again in a moment")
+            text = Sentence("the node is busy with other uploads: send again in a moment")
             raise Unread(ProblemDocument(status=503, code="node.store", detail=text))
         self._held[sender] += size
 
@@ -393,7 +393,9 @@ async def _answer(
 ) -> Response:
     """Read a request within the limits, and return the answer."""
     if any(name in request.headers for name in ENCODINGS):
-        text = Sentence("a request's body comes as it is, without any {encodings}", " or ".join(ENCODINGS))
+        text = Sentence(
+            "a request's body must come as it is, without any {encodings}", " or ".join(ENCODINGS)
+        )
         return _refusal(
             ProblemDocument(status=HTTPStatus.UNSUPPORTED_MEDIA_TYPE, code="node.encoding", detail=text)
         )

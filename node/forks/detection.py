@@ -136,7 +136,7 @@ class Forks:
         if notes := self.evidence.unproven(str(origin)):
             size = parse_checkpoint(parse_note(notes[0]).text).size
             return Sentence(
-                "a checkpoint of {size} entries of {origin} is about that this node never made", size, origin
+                "a checkpoint of {size} entries of {origin} exists, but this node never made it", size, origin
             )
         return None
 

@@ -342,7 +342,7 @@ def sign_draft(raw: bytes, root: Signer) -> Entry:
         ):
             origin = parse_origin(name)
         case _:
-            raise Malformed("no draft of an opening: make one with `pledger era plan`")
+            raise Malformed("not a draft of an opening: make one with `pledger era plan`")
     records = [parse_governance(body) for body in bodies]
     required = {Card, Adopt, Reconcile}
     if not required <= {type(record) for record in records} <= required | {Revoke}:
@@ -543,7 +543,7 @@ def reconcile_in(entry: Entry) -> Reconcile:
         record = parse_governance(body)
         if isinstance(record, Reconcile):
             return record
-    raise Malformed("an opening of a later era says what it keeps")
+    raise Malformed("an opening of a later era must say what it keeps")
 
 
 def _head(origin: Origin, raw: bytes) -> Head:

@@ -86,7 +86,9 @@ def back_up(config: Config, passphrase: str, target: Path, keys: Path, now_s: in
     own = config.directory / NODE_KEY_FILE
     master = read_key_file(own, passphrase)["master"]
     if (keys / own.name).exists() and read_public_keys(keys / own.name).name != read_public_keys(own).name:
-        raise Conflict("{path} is another node's: choose a folder of its own for these keys", keys / own.name)
+        raise Conflict(
+            "{path} belongs to another node: choose a separate folder for these keys", keys / own.name
+        )
     if target.exists():
         raise Conflict("{path} exists already and is not overwritten: choose another name", target)
     _clear(config.data, now_s)
@@ -243,8 +245,8 @@ def _check_apart(target: Path, keys: Path) -> None:
     folder, keys_folder = target.parent.resolve(), keys.resolve()
     if folder == keys_folder or folder in keys_folder.parents or keys_folder in folder.parents:
         raise Malformed(
-            "{target} and the keys in {keys} would lie together, and whoever finds them reads everything: "
-            "give the keys a place apart",
+            "{target} and the keys in {keys} would be stored together, so anybody who finds them could read "
+            "everything: keep the keys elsewhere",
             target,
             keys,
         )
@@ -270,7 +272,7 @@ def _wrapping_keys(keys: Path, master: bytes) -> WrappingKeys:
     wrapping.load()
     if not wrapping.newest:
         raise StoreError(
-            "{path} is not there: start the node once, or take a copy of its whole folder keys", wrapping.path
+            "{path} is not there: start the node once, or take a copy of its whole keys folder", wrapping.path
         )
     return wrapping
 
@@ -364,14 +366,16 @@ class _Opened:
     def __init__(self, stream: BinaryIO, name: Path, wrapping: WrappingKeys) -> None:
         """Read a backup's header; raise `Malformed` for another file, `StoreError` if the keys do not fit."""
         if stream.read(len(_MAGIC)) != _MAGIC:
-            raise Malformed("{path} is no backup of this version of pledger", name)
+            raise Malformed("{path} is not a backup of this version of pledger", name)
         number = int.from_bytes(stream.read(_NUMBER_BYTES))
         key = wrapping.key(number)
         if number > wrapping.newest:
             raise StoreError("{path} is older than this backup: take its newest copy", wrapping.path)
         if key is None:
             raise StoreError(
-                "{path} opens no more, because what families had erased is in it: take a newer backup", name
+                "{path} no longer opens, because it contains records that families had erased: take a newer "
+                "backup",
+                name,
             )
         own = crypto.unlock(key, stream.read(_LOCKED_KEY_BYTES))
         self._stream, self._is_over = stream, False

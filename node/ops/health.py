@@ -180,8 +180,8 @@ def root_key_warnings(*folders: Path) -> list[str]:
     """Return a warning for each root key in these folders of the server."""
     return [
         Sentence(
-            "the root key lies on this server: move {path} to a stick, and keep that in a safe. "
-            "The node does not need it, and no backup has it",
+            "the root key is on this server: move {path} to a stick, and keep that in a safe. The node does "
+            "not need it, and no backup has it",
             path,
         )
         for folder in folders
@@ -199,7 +199,7 @@ def of_certificate(url: str, now_s: int) -> list[HealthFinding]:
     end_s = certificate_end_s(url)
     if end_s is None or end_s > now_s + CERTIFICATE_DAYS * SECONDS_IN_DAY:
         return []
-    return [found("certificate", f"{url}: its certificate ends on {day_of(end_s // SECONDS_IN_DAY)}")]
+    return [found("certificate", f"{url}: its certificate expires on {day_of(end_s // SECONDS_IN_DAY)}")]
 
 
 def of_address(config: Config, failed: LedgerError) -> list[HealthFinding]:
@@ -235,7 +235,7 @@ def of_status(status: Mapping[str, Any], agency: str | None = None) -> list[Heal
     ``agency`` is the agency whose node should answer.
     """
     if agency is not None and status.get("agency") != agency:
-        return [found("settings", f"at the address of this node answers the node of {status.get('agency')}")]
+        return [found("settings", f"the node of {status.get('agency')} answers at this node's address")]
     return [*_era(status), *_condition(status.get("condition") or {}), *_logs(status)]
 
 
@@ -307,7 +307,7 @@ def _dropped(version: int) -> HealthFinding:
 
 def _clock_behind(hours: int) -> HealthFinding:
     """Return the finding that the clock is ``hours`` behind the node's own log."""
-    return found("clock", f"it stands {hours} hours behind the node's own log")
+    return found("clock", f"it is {hours} hours behind the node's own log")
 
 
 def _peers(condition: Mapping[str, Any]) -> Iterator[HealthFinding]:
@@ -324,7 +324,7 @@ def _logs(status: Mapping[str, Any]) -> Iterator[HealthFinding]:
     """Yield a finding for each log that cannot be copied, and for missing cosignatures."""
     for log in status.get("logs", ()):
         if log.get("fault"):
-            yield found("others", f"the copy of {log['origin']} does not go on: {log['fault']}")
+            yield found("others", f"the copy of {log['origin']} is not being updated: {log['fault']}")
     if late := status.get("lagging"):
         since = hour_text(late["since_hour"])
         certified = f"{late['certified']} of {late['size']} entries are certified"
@@ -381,7 +381,7 @@ def _roster(config: Config) -> Iterator[HealthFinding]:
             return
         for agency, near in unknown_peers(config, rosters).items():
             hint = Sentence("; is {near} meant?", near) if near else ""
-            yield found("settings", f"[peers] names {agency}, which no version of the roster does{hint}")
+            yield found("settings", f"[peers] names {agency}, which is in no version of the roster{hint}")
     except LedgerError as error:
         yield found("roster", str(error))
 

@@ -37,7 +37,7 @@ def copy_stores(config: Config, log_store: str, key_store: str, step: Progress) 
     moved = parse_config(text.encode(), config.directory)
     record, host = lease.read_instance(instance), socket.gethostname()
     if record is None or (record.host, record.path) != config.whereabouts(host):
-        raise StoreError("{path}: this node did not run there last", config.log_database)
+        raise StoreError("{path}: this is not where the node last ran", config.log_database)
     if config.log_database == moved.log_database or config.keys_database == moved.keys_database:
         raise Conflict("{path}: this node's data is there already", config.log_database)
     with bind(config.host, config.port), ExitStack() as stack:
@@ -104,7 +104,7 @@ def copy_rows(old: Database, new: Database, step: Progress) -> int:
             read_back += _sum(page)
             step(table, total, total)
         if read_back != written:
-            raise StoreError("{path}: {table} is not there as it was written", new.path, table)
+            raise StoreError("{path}: {table} differs from what was written", new.path, table)
         copied += total
     lease.begin_copy(new)
     return copied

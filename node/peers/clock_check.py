@@ -76,7 +76,7 @@ class Clocks:
         names = [f"{name} by {_hours(offset)}" for name, offset in list(astray.items())[:NAMED_MAX]]
         more = f" and {len(astray) - NAMED_MAX} more" if len(astray) > NAMED_MAX else ""
         return Sentence(
-            "this node's clock differs from those of {named}{more}: set it right", ", ".join(names), more
+            "this node's clock differs from those of {named}{more}: correct it", ", ".join(names), more
         )
 
     def confirm(self, now_ms: int) -> None:
@@ -120,13 +120,13 @@ def check_sender(sent_s: float | None, now_ms: int) -> None:
     here = _time_text(now_ms / 1000)
     if sent_s is None:
         raise StoreError(
-            "this node's clock shows {here} (UTC), and no other clock confirms it: say in the header Date "
-            "what yours shows",
+            "this node's clock shows {here} (UTC), and no other clock confirms it: send your time in the "
+            "Date header",
             here,
         )
     raise StoreError(
         "this node's clock shows {here} (UTC), the sender's {there}, and no other clock confirms either: "
-        "set the wrong one right",
+        "correct the wrong clock",
         here,
         _time_text(sent_s),
     )

@@ -247,7 +247,7 @@ class Pulls:
             self._fail(
                 pair,
                 Unreachable(
-                    "{agency} did not give {origin} within {seconds} s",
+                    "{agency} did not send {origin} within {seconds} s",
                     agency,
                     origin,
                     f"{PULL_TIMEOUT_S:.0f}",

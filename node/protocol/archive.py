@@ -67,7 +67,7 @@ def members_of(
     first = _need(source, RosterPath(1, is_note=False))
     if parse_roster(first).hash != ledger_id:
         raise Undecided(
-            "this source is of ledger {hash}, not {ledger_id}",
+            "this source belongs to ledger {hash}, not {ledger_id}",
             parse_roster(first).hash.hex(),
             ledger_id.hex(),
         )

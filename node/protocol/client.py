@@ -131,7 +131,7 @@ def fetch_json(path: str) -> Procedure[dict[str, Any]]:
     check_answer(response)
     value = parse_json(response.body, path)
     if not isinstance(value, dict):
-        raise Malformed("{path} is no JSON object", path)
+        raise Malformed("{path} is not a JSON object", path)
     return value
 
 
@@ -170,7 +170,7 @@ def fetch_file(path: str, offset: int = 0) -> Procedure[bytes | None]:
         raise Unproven("{path} has fewer bytes than the {offset} that are here", path, offset)
     check_answer(response)
     if len(response.body) > bytes_max:
-        raise Malformed("{path} is larger than its kind can be", path)
+        raise Malformed("{path} is too large", path)
     is_whole = response.status == 200  # a plain web server may answer a range with the whole file
     return response.body[offset:] if is_whole else response.body
 
@@ -188,7 +188,7 @@ def check_receipt(
         raise Malformed("the receipt does not carry its leaf")
     leaf = parse_leaf(proof.extra)
     if leaf.header.entry_id != entry_id:
-        raise Unproven("the receipt is of another entry")
+        raise Unproven("the receipt is for another entry")
     return proof, leaf, check_proof(proof, leaf.hash, verifier)
 
 
@@ -222,7 +222,7 @@ def fetch_leaves(
     path = format_tree_path(LogPath(origin.agency, origin.era, branch, tile))
     raw = yield from fetch_file(path, held_bytes)
     if raw is None:
-        raise Unproven("{path} is behind a published checkpoint, but not there", path)
+        raise Unproven("{path} is needed for a published checkpoint, but is missing", path)
     return decode_bundle(raw, tile.width - held)
 
 
@@ -246,7 +246,7 @@ def fetch_tile(origin: Origin, tile: Tile, tiles: FetchedTiles, branch: str = ""
     path = format_tree_path(LogPath(origin.agency, origin.era, branch, tile))
     raw = yield from fetch_file(path)
     if raw is None:
-        raise Unproven("{path} is behind a published checkpoint, but not there", path)
+        raise Unproven("{path} is needed for a published checkpoint, but is missing", path)
     tiles.add(tile, raw)
 
 

@@ -177,7 +177,7 @@ def _reason(error: BaseException) -> str:
     if isinstance(error, aiohttp.ClientConnectorDNSError):
         return Sentence("no such host")
     if isinstance(error, aiohttp.ServerTimeoutError):
-        return Sentence("nothing there takes a connection")
+        return Sentence("nothing accepts connections there")
     if isinstance(error, TimeoutError):
         return Sentence("it took too long")
     if (fault := _tls_fault(error)) is not None:
@@ -191,14 +191,14 @@ def _reason(error: BaseException) -> str:
 
 _SELF_SIGNED = Sentence("its certificate is self-signed: have one issued, or name its file in SSL_CERT_FILE")
 _UNKNOWN_ISSUER = Sentence(
-    "nobody trusted here has issued its certificate: have the server send the whole chain, or "
+    "this computer does not trust the issuer of its certificate: have the server send the whole chain, or "
     "name the issuer's file in SSL_CERT_FILE"
 )
 _OTHER_NAME = Sentence(
     "its certificate is for another name: use the address that the certificate names, or have it changed"
 )
 _REASONS = {
-    9: Sentence("its certificate is not valid yet: set this computer's date right, or have another issued"),
+    9: Sentence("its certificate is not valid yet: correct this computer's date, or have another issued"),
     EXPIRED: Sentence("its certificate has expired: have it renewed, if this computer's date is right"),
     18: _SELF_SIGNED,
     19: _UNKNOWN_ISSUER,
@@ -262,7 +262,7 @@ async def _until_cut(asking: Coroutine[Any, Any, Response], url: str, line: Canc
             return await task
     except asyncio.CancelledError:
         if line.is_cut:
-            raise NoConnection("{url} is not asked any more: you went on offline", url) from None
+            raise NoConnection("{url} is not asked any more: you chose to work offline", url) from None
         raise
 
 

@@ -146,7 +146,7 @@ class OtherAnswer(Unreachable):
 
     def __init__(self, url: str, response: Response) -> None:
         """Keep HTTP status and headers; the message names the address and describes the answer."""
-        super().__init__("something else than the node answers at {url}: {what}", url, _describe(response))
+        super().__init__("something other than the node answers at {url}: {what}", url, _describe(response))
         self.status = response.status
         self.headers = response.headers
 
@@ -242,7 +242,7 @@ def _describe(response: Response) -> str:
     if response.is_success:
         return Sentence("a web page, perhaps the login page of this network")
     if location := response.headers.get("Location"):
-        return Sentence("it sends on to {location}", _text(location[:200]))
+        return Sentence("it redirects to {location}", _text(location[:200]))
     with suppress(ValueError):
         return f"HTTP {response.status} {HTTPStatus(response.status).phrase}"
     return f"HTTP {response.status}"

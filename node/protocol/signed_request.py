@@ -500,7 +500,7 @@ def ask_read(record_hash: bytes, asker: Asker) -> Procedure[Record]:
         case _:
             raise Malformed("the answer to a reading is {parts: [owner part, shown part]}")
     if record.hash != record_hash:
-        raise Unproven("the node answered with another record than was asked for")
+        raise Unproven("the node answered with a different record from the requested record")
     return record
 
 
@@ -686,7 +686,7 @@ def _parse_since(value: object) -> tuple[bytes | None, int | None]:
             return None, None
         case [bytes(signer), int(hour)] if 0 <= hour <= HOUR_MAX:
             return signer, hour
-    raise Malformed("who recorded what stands is [key, hour]")
+    raise Malformed("the author of the existing record is [key, hour]")
 
 
 HEADER = "Pledger-Node"

@@ -105,7 +105,7 @@ def parse_entry_file(data: bytes, name: str) -> Entry:
     try:
         return entry_of(codec.decode(data, bytes_max=ENTRY_FILE_BYTES_MAX))
     except Malformed as error:
-        raise Malformed("{name}: no signed entry: {problem}", name, error) from None
+        raise Malformed("{name}: not a signed entry: {problem}", name, error) from None
 
 
 def open_submission(data: bytes, *sealing_seeds: bytes) -> Submission:

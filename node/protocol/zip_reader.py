@@ -66,7 +66,7 @@ def read_directory(stream: BinaryIO) -> list[Member]:
     if stream.tell() != end or any(member.offset >= start for member in members):
         raise _damaged()
     if sum(member.packed for member in members) > start:
-        raise Malformed("members that lie in each other")
+        raise Malformed("members overlap")
     return members
 
 
@@ -124,7 +124,7 @@ def _read_entry(stream: BinaryIO) -> Member:
     while len(extra) >= _FIELD.size:
         kind, length = _FIELD.unpack_from(extra)
         if kind == _SECOND_NAME or (kind == _ZIP64 and wide):
-            raise Malformed("members that other tools read otherwise")
+            raise Malformed("other tools would read different members")
         end = _FIELD.size + length
         wide = extra[_FIELD.size : end] if kind == _ZIP64 else wide
         extra = extra[end:]
@@ -150,4 +150,4 @@ def _read_record(stream: BinaryIO, place: int, signature: bytes, form: struct.St
 
 def _damaged() -> Malformed:
     """Return the error for a damaged ZIP."""
-    return Malformed("no ZIP, or a damaged one")
+    return Malformed("not a ZIP, or damaged")

@@ -297,7 +297,7 @@ class Admission:
             if {existing and existing.subject, owners.get(alias)} <= {None, record.subject}:
                 continue
             if alias.startswith(_FORM):
-                text = Sentence("this form is recorded of another pupil: each child has a form of its own")
+                text = Sentence("this form is recorded for another pupil: each child needs a separate form")
                 return [violation("record.request", text, record=record.hash)]
             return [violation("record.family_key", "the key is another family's", record=record.hash)]
         return _NONE
@@ -489,9 +489,7 @@ def check_scopes(openings: Sequence[bytes], judged: Judged, record_schema: Recor
         unknown = [kind for kind in scope.kinds if kind not in record_schema.kinds]
         if unknown or scope.role not in record_schema.roles:
             names = ", ".join(unknown) or Sentence("role {role}", scope.role)
-            violations.append(
-                violation("scope.opening", Sentence("not on the statutory list: {what}", names))
-            )
+            violations.append(violation("scope.opening", Sentence("not in the record schema: {what}", names)))
     return violations
 
 

@@ -62,8 +62,8 @@ class Keyring:
         """Raise `Conflict` if the node lacks the secret of this public key."""
         if not self.holds(use, public_key):
             raise Conflict(
-                "the {use} key {public_key}… of the agency's card is not among the keys in hand: "
-                "put the key file that has it in keys/node.key and start the node again",
+                "the {use} key {public_key}… of the agency's card is not among the node's keys: put the key "
+                "file that has it in keys/node.key and start the node again",
                 use,
                 public_key.hex()[:16],
             )
@@ -75,8 +75,8 @@ class Keyring:
         """
         if lacking := self.lacking(card):
             raise Conflict(
-                "card {number} names a new {lacking} key, which this node has not in hand: start "
-                "it again, so that it reads its key file, then send the card again",
+                "card {number} names a new {lacking} key, which this node does not have: start it again, so "
+                "that it reads its key file, then send the card again",
                 card.number,
                 ", ".join(lacking),
             )

@@ -67,4 +67,4 @@ def card_of(opening: Entry) -> Card:
         record = parse_governance(body)
         if isinstance(record, Card):
             return record
-    raise Malformed("an opening brings the agency's card")
+    raise Malformed("an opening must contain the agency's card")

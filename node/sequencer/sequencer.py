@@ -69,9 +69,7 @@ def clock_fault(hour: int, own_hour: int) -> str | None:
     """
     if hour >= own_hour - CLOCK_BEHIND_MAX_HOURS:
         return None
-    return Sentence(
-        "this node's clock stands {hours} hours behind its own log: set it right", own_hour - hour
-    )
+    return Sentence("this node's clock is {hours} hours behind its own log: correct it", own_hour - hour)
 
 
 class Sequencer:

@@ -284,10 +284,10 @@ class Gossip:
         if answer is None:
             return False
         if answer.ledger_id != self._node.ledger_id:
-            raise Unproven("{agency} is of another ledger", agency)
+            raise Unproven("{agency} belongs to another ledger", agency)
         after = merge(before, answer)
         if after.digest == since:  # without news the right answer is 304, after a wait
-            raise Malformed("{agency} gives as news what it gave before", agency)
+            raise Malformed("{agency} reports old data as new", agency)
         self.clocks.hear(agency, after.now_s)
         # if the known heads were forgotten meanwhile, all heads are checked again
         known_rows = set(before.rows if before and agency in self._known else ())

@@ -127,8 +127,8 @@ class Standby:
     def elsewhere(self) -> StoreError:
         """Return the error for a request that needs the node. The text hides where the databases are."""
         if self._fault:
-            return StoreError("this process stands by, and cannot reach its databases now")
-        return StoreError("this process stands by: {holder} is the node now", self._holder)
+            return StoreError("this process is on standby, and cannot reach its databases now")
+        return StoreError("this process is on standby: {holder} is the node now", self._holder)
 
     def _look(self, now_s: float) -> bool:
         """Connect, refresh the served logs, and return whether the active node is silent or has left.
@@ -190,7 +190,7 @@ class Standby:
             "ledger_id": self._rosters[0].hash.hex(),
             "agency": self.config.agency,
             "is_sequencing": False,
-            "waiting": Sentence("this process stands by: {holder} is the node now", self._holder),
+            "waiting": Sentence("this process is on standby: {holder} is the node now", self._holder),
         }
         return {**value, "sentences": sentences_in(value)}
 
@@ -314,7 +314,7 @@ async def _watched(listening: socket.socket | None, answer: server.Answer) -> As
 
     def find_author(header: str) -> Announced:
         """Refuse large bodies, because this address takes none."""
-        raise Malformed("nothing is taken in at this address")
+        raise Malformed("this address accepts no entries")
 
     if listening is None:
         yield

@@ -69,7 +69,9 @@ def fetch_back(config: Config, passphrase: str) -> None:
             if size != last_size:
                 end, last_size = time.monotonic() + PATIENCE_S, size
             if time.monotonic() > end:
-                raise Undecided("the log of {agency} does not come back: try again later", config.agency)
+                raise Undecided(
+                    "the log of {agency} could not be fetched back: try again later", config.agency
+                )
             time.sleep(PAUSE_S)
 
 
@@ -135,8 +137,8 @@ def _ask_others(config: Config) -> list[HeadRow]:
                 break
     if heard < _needed(config):
         raise Undecided(
-            "too few of the agencies under [peers] answer what they hold of this log: {heard} of {needed}; "
-            "see that their nodes run",
+            "too few of the agencies under [peers] have said how much of this log they have: {heard} of "
+            "{needed}; check that their nodes run",
             heard,
             _needed(config),
         )

@@ -221,7 +221,9 @@ class Database(ABC):
         A process that only reads applies no steps.
         """
         if any(self._version(schema) != schema.version for schema in schemas):
-            raise StoreError("{path}: written by another pledger: start the node with this one", self.path)
+            raise StoreError(
+                "{path}: written by another version of pledger: start the node with this version", self.path
+            )
 
     def _version(self, schema: Schema) -> int:
         """Return the version of a store's tables, 0 if there are none.
@@ -241,8 +243,8 @@ class Database(ABC):
             )
         if 0 < version <= schema.dropped:
             raise StoreError(
-                "{path}: written by an older pledger ({part} version {version}, this one reads "
-                "{dropped} and later): run it with that version, or found the ledger anew",
+                "{path}: written by an older pledger ({part} version {version}, this one reads {dropped} and "
+                "later): run it with that version, or found the ledger again",
                 self.path,
                 schema.part,
                 version,

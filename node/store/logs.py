@@ -175,7 +175,7 @@ class LogStore:
         parent_row = self._find_branch(origin, parent)
         if parent_row is None or not 0 <= start <= self.size(origin, parent):
             raise Undecided(
-                "{origin} has no leaf {start} on branch {parent} to part from", origin, start, repr(parent)
+                "{origin} has no leaf {start} on branch {parent} to branch from", origin, start, repr(parent)
             )
         self._database.write(
             "INSERT INTO branch (id, origin, name, parent, start) "

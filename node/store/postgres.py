@@ -231,7 +231,7 @@ class PostgresDatabase(Database):
         """Commit the transaction; raise `StoreError` if the server rolled it back instead."""
         self._run("COMMIT")
         if self._cursor.statusmessage != "COMMIT":
-            raise StoreError("{path}: a statement before was refused; nothing was changed", self.path)
+            raise StoreError("{path}: an earlier statement was refused; nothing was changed", self.path)
 
     def _run(self, sql: str) -> None:
         """Run a statement that has no values and returns no rows."""
@@ -276,7 +276,7 @@ class PostgresDatabase(Database):
             if other.rows(sql) != [(own,)] and self.rows(sql) == [(own,)]:
                 return
         raise StoreError(
-            "{path}: a pool before this server exchanges its connections between two transactions: set "
+            "{path}: a pool in front of this server switches connections between two transactions: set "
             "pool_mode = session there (PgBouncer), or give the address of the server itself",
             self.path,
         )

@@ -556,7 +556,7 @@ class BodyStore:
                 f"SELECT place FROM body_entry WHERE place IN ({marks})", places
             ):
                 taken = entries[place].place
-                raise Conflict("another entry stands at index {index} of era {era}", taken.index, taken.era)
+                raise Conflict("another entry is at index {index} of era {era}", taken.index, taken.era)
 
     def _put_entries(self, entries: Mapping[int, StoredEntry]) -> None:
         """Insert entries that are not stored yet, by place."""

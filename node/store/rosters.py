@@ -100,7 +100,7 @@ def save_roster(directory: Path, version: int, pair: Pair) -> None:
     roster = folder / f"{version}.json"
     if roster.exists() and read_file(roster, bytes_max=ROSTER_BYTES_MAX) != pair[0]:
         raise Conflict(
-            "{roster} is another version {version} than the one that peers have: compare the two",
+            "{roster} differs from the version {version} that other agencies have: compare the two",
             roster,
             version,
         )
@@ -134,7 +134,7 @@ def _check_config(config: Config, rosters: Sequence[Roster]) -> None:
     named = {name for roster in rosters for name in roster.agencies}
     if config.ledger != latest.ledger or config.agency not in named:
         raise Malformed(
-            "{directory}/{file_name} is of agency {agency} in ledger {ledger}; the roster is of "
+            "{directory}/{file_name} belongs to agency {agency} in ledger {ledger}; the roster belongs to "
             "ledger {other_ledger} with {agencies}",
             config.directory,
             FILE_NAME,

@@ -31,17 +31,17 @@ async function check(secret) {
   try {
     const shown = await askLink(secret);
     if (shown.name) show(() => verdict(shown).concat(certificate(shown, secret)));
-    else told(n("Not genuine"), n("The school recorded this for somebody with another name."));
+    else told(n("Not genuine"), n("The school recorded this for somebody with a different name."));
   } catch (problem) {
     if (problem.code === "ended") {
       told(
         n("No longer checkable"),
-        n("The time of this code is over, or it was ended earlier. That says nothing against the paper: ask for a new one.")
+        n("This code has expired, or was ended earlier. The paper may still be true: ask for a new one.")
       );
     } else if (problem.code === "node.unreadable") {
       told(
         n("Not genuine, or mistyped"),
-        n("Nothing stands under this code. Compare the address and each digit with what you were given.")
+        n("Nothing was found for this code. Compare the address and each digit with what you were given.")
       );
     } else throw problem;
   }
@@ -56,14 +56,14 @@ function verdict({school, agency, today, records, missing}) {
       el("strong", {}, missing ? all : t("Genuine, and in force")),
       t("Recorded by {school} ({agency}). Checked on {day}.", {school, agency, day: dayText(today)}),
       missing > 0 &&
-        el("p", {}, t("Not in force any more: {missing}. What stands on the paper and not here was corrected or taken back.", {missing}))
+        el("p", {}, t("Not in force any more: {missing}. Anything that is on the paper but not here was corrected or taken back.", {missing}))
     )
   ];
 }
 
 function typeCode() {
   return [
-    heading(t("What stands beside the code?")),
+    heading(t("What is printed beside the code?")),
     formOf(
       [field("code", t("8 groups of 6 digits"), t("With or without spaces."), {rows: 3, inputmode: "numeric"})],
       t("Check"),

@@ -86,7 +86,7 @@ function start() {
 function tooOld() {
   return [
     heading(t("This phone is too old for this page")),
-    ...paragraphs(t("Open the slip on a newer phone or a computer. At the school it can be done on paper too."))
+    ...paragraphs(t("Open the slip on a newer phone or a computer. You can also do everything on paper at the school."))
   ];
 }
 
@@ -95,7 +95,7 @@ function needsHttps() {
     heading(t("This address is not safe")),
     ...paragraphs(
       t("This page works only at an address that begins with https://, or saved as a file and opened from there."),
-      t("Type the address as it stands on the slip. If it is this one, tell the school.")
+      t("Type the address exactly as on the slip. If the slip has this address, tell the school.")
     )
   ];
 }
@@ -116,7 +116,7 @@ function whichSlip() {
   ];
   const form = formOf(content, t("Go on"), takeSlip);
   form.elements.slip.value = slips.some((slip) => slip.seed) ? "" : location.hash.slice(1);
-  return [heading(t("What stands on your slip?")), form, ...refusal()];
+  return [heading(t("What is printed on your slip?")), form, ...refusal()];
 }
 
 async function takeSlip(form) {
@@ -127,7 +127,7 @@ async function takeSlip(form) {
     .replace(/[?#].*/, "")
     .replace(/\/*(family)?$/, "");
   if (!/^(https?:\/\/)?[^\s:\/]+(:\d+)?(\/\S*)?$/i.test(address)) {
-    throw new Wrong(t("Type the address that stands on the slip."), form.elements.node);
+    throw new Wrong(t("Type the address that is printed on the slip."), form.elements.node);
   }
   tab.node = (/^https?:\/\//i.test(address) ? "" : "https://") + address + "/";
   tab.status = null;
@@ -232,7 +232,7 @@ function slipPage() {
         ),
         ...(digitsOfOthers()
           ? [
-              ...paragraphs(t("The digits of your other slip open this one too: write them on it. If somebody else may know them, take new ones.")),
+              ...paragraphs(t("The digits of your other slip open this one too: write them on it. If somebody else may know them, get new digits.")),
               buttons(button(t("Open it with the same digits"), () => openWith(digitsOfOthers())), button(t("Take new digits"), () => go(firstTime)))
             ]
           : [buttons(button(t("Open it"), () => go(firstTime)))]),
@@ -249,13 +249,13 @@ function slipPage() {
     case "ended":
       return said(
         t("This slip no longer works"),
-        t("The school ended it on {day}. The office tells you why, and what comes next. The child's records are still there.", {day})
+        t("The school ended it on {day}. The school office can tell you why, and what to do. The child's records are still there.", {day})
       );
     case "of_age":
       return said(
         t("Your child is eighteen"),
-        t("From eighteen on parents do not decide about the records, so your slip ended on {day}. Nothing was wrong with it.", {day}),
-        t("Your child is younger? Ring the school.")
+        t("From eighteen, your child decides about the records, so your slip ended on {day}. Nothing was wrong with it.", {day}),
+        t("Is your child younger? Call the school.")
       );
     case "lapsed":
       return said(t("This slip no longer works"), t("It could be opened until {day}. Ask the school for a new one.", {day}));
@@ -263,12 +263,12 @@ function slipPage() {
       return said(
         t("Another slip of this child was opened on {day}", {day}),
         t("If it was not your family, tell the school today. It ends that slip and gives you a new one."),
-        t("If it was, and you want a second slip: two of the staff make it.")
+        t("If it was your family and you want a second slip, ask the school. Two members of staff make it.")
       );
     case "unknown":
       return said(t("The school does not know this slip"), t("Compare the number with your slip: {number}. If it is the same, ask the school for a new slip.", {number: tab.slipNumber}));
     default:
-      return said(t("This slip no longer works"), t("It is not your fault: the school gives you a new one."));
+      return said(t("This slip no longer works"), t("It is not your fault: the school will give you a new one."));
   }
 }
 
@@ -295,7 +295,7 @@ function typedDigits(form) {
   if (digits.length !== DIGITS) {
     throw new Wrong(t("There must be 16 digits. You typed {size}.", {size: digits.length}), input);
   }
-  if (luhn(digits)) throw new Wrong(t("One of the digits is not as on the slip. Compare them."), input);
+  if (luhn(digits)) throw new Wrong(t("One digit differs from the slip. Compare them."), input);
   return digits;
 }
 
@@ -374,10 +374,10 @@ function firstTime() {
     secret(tab.drawn),
     ...paragraphs(
       t(
-        "This is your key. Type it on this page only. Nobody else will ask for it: not the school, no teacher, no office. Whoever does is a fraud."
+        "This is your key. Type it on this page only. Nobody else will ask for it: not the school, a teacher or an office. Anybody who asks is a fraud."
       ),
       tab.key
-        ? t("Cross out the old ones: they end as soon as you have typed the new ones.")
+        ? t("Cross out the old digits: they stop working when you have typed the new digits.")
         : t("Do not send a photo of the slip.")
     ),
     buttons(
@@ -393,7 +393,7 @@ function firstTime() {
 function typeOnce() {
   return question(
     t("Read the digits from your slip and type them"),
-    digitsField(t("The 16 digits that you wrote down"), t("So you know that they stand there as they should.")),
+    digitsField(t("The 16 digits that you wrote down"), t("This checks that you wrote them down correctly.")),
     t("Open the slip"),
     openSlip,
     t("Show me the digits again"),
@@ -405,7 +405,7 @@ async function openSlip(form) {
   const digits = typedDigits(form);
   if (digits !== tab.drawn)
     throw new Wrong(
-      t("These are other digits than the page showed. Correct them on the slip too."),
+      t("The page showed different digits. Correct them on the slip too."),
       form.elements.digits
     );
   await openWith(digits);
@@ -424,7 +424,7 @@ async function openWith(digits) {
   } catch (problem) {
     Object.assign(tab, before);
     if (problem.code !== "node.unreadable") throw problem;
-    throw new Wrong(t("The school does not know this slip, or it holds no more. Ask for a new one."));
+    throw new Wrong(t("The school does not know this slip, or it no longer works. Ask for a new one."));
   }
   tab.drawn = "";
   if (tab.seen) return goHome();
@@ -554,7 +554,7 @@ function recordOf(name) {
 // What the school answered or corrected is said in words.
 function newLine(record) {
   const about = record.kind === "reply" && recordOf(record.fields.target);
-  if (about) return t("{record}: the school says that it is right. You do not agree? Ask to see the class register.", {record: lineOf(about)});
+  if (about) return t("{record}: the school says that it is right. If you disagree, ask to see the teacher's mark book.", {record: lineOf(about)});
   const old = recordOf(hex(record.replaces));
   return old ? t("{record}: the school has corrected it. Before: {old}", {record: lineOf(record), old: lineOf(old)}) : lineOf(record);
 }
@@ -700,7 +700,7 @@ function schools() {
     heading(t("Another child, or another school")),
     ...others.map((one) => buttons(button(one.child || t("slip {number}", {number: one.slipNumber}), () => turnTo(one)))),
     ...paragraphs(
-      t("Always open the slip of the present school, and add older ones there."),
+      t("Always open the slip of the present school first, and add older slips there."),
       t("Never the other way round: the earlier school's computer would learn where your child is."),
       t("The address of this page then has all these slips: keep it as a bookmark.")
     ),
@@ -834,7 +834,7 @@ function dispute(record) {
   const others = otherResults(record);
   const isTyped = record.fields[name] !== undefined && !others.length;
   const inputmode = /^\d/.test(record.fields[name]) ? "decimal" : "text";
-  const right = (one) => ["right " + one, t("right is {value}", {value: valueText(name, one, record.fields)})];
+  const right = (one) => ["right " + one, t("should be {value}", {value: valueText(name, one, record.fields)})];
   return question(
     t("What is wrong with this record?"),
     [
@@ -845,7 +845,7 @@ function dispute(record) {
         )
       ),
       choices("radio", t("Reason"), [...others.map(right), ...REASONS.map((reason) => [reason, titleOf("reason_code", reason)])]),
-      ...(isTyped ? [field("right", t("What is right, if you know it"), "", {inputmode, maxlength: 6})] : [])
+      ...(isTyped ? [field("right", t("The correct value, if you know it"), "", {inputmode, maxlength: 6})] : [])
     ],
     t("Say that it is wrong"),
     async (form) => {
@@ -853,7 +853,7 @@ function dispute(record) {
       const value = named || (isTyped && reason === "wrong_fact" && form.querySelector("[name=right]").value.trim());
       const details = {record: record.record, reason: named ? "wrong_fact" : reason};
       await act("dispute", value ? Object.assign(details, {right: value}) : details);
-      done(() => [t("It is marked as disputed"), t("The school's answer will stand on the first page. You can undo this there.")]);
+      done(() => [t("It is marked as disputed"), t("The school's answer will appear on the first page. You can undo this there.")]);
     },
     t("Leave it as it is"),
     () => visit(home)
@@ -888,8 +888,8 @@ function looked() {
   return [
     heading(t("Who looked")),
     ...paragraphs(
-      t("The school works with copies of its own records. Who looks at those is not listed here."),
-      looks.length ? t("To ask why, name the number to the school. It has to answer.") : t("Nobody else has looked yet.")
+      t("The school works with copies of its own records. This list does not show who looks at the copies."),
+      looks.length ? t("To ask why, give the school this number. The school has to answer.") : t("Nobody else has looked yet.")
     ),
     el(
       "ul",
@@ -911,11 +911,11 @@ function looked() {
       )
     ),
     el("h2", {}, t("Slips of the family")),
-    ...paragraphs(t("Whoever has one of these slips and its digits sees this page too.")),
+    ...paragraphs(t("Anybody who has one of these slips and its digits sees this page too.")),
     el("ul", {}, ...keys),
     el("h2", {}, t("When this slip was used")),
     el("ul", {}, ...tab.seen.visits.map((hour) => el("li", {}, t("{hour}, within the hour", {hour: hourText(hour)}))).reverse()),
-    ...paragraphs(t("Was it not you? Then somebody has seen your digits: take new ones.")),
+    ...paragraphs(t("If it was not you, somebody has seen your digits. Get new digits.")),
     buttons(button(t("New digits"), () => visit(firstTime)), button(t("Back"), () => visit(home)))
   ];
 }
@@ -941,7 +941,7 @@ function shareStep(at, said) {
         ? []
         : paragraphs(
             t("Choose the office that asked you. If you share nothing, nothing changes."),
-            t("Other slips see that you share, not with whom. A file that you take along tells nobody.")
+            t("Holders of other slips see that you share, but not with whom. Nobody is told if you save a file.")
           )),
       choices(at === 2 ? "checkbox" : "radio", legend, options),
       ...(at ? [] : tab.seen.shares.map(shared))
@@ -1011,7 +1011,7 @@ function restrict() {
         sure(
           t("Forbid this?"),
           [[t("From now on"), scopes().find((one) => one[0] === scope)[1]]],
-          t("It holds until you undo it."),
+          t("It applies until you undo it."),
           t("Forbid it"),
           async () => {
             await act("restrict", {scope});
@@ -1053,7 +1053,7 @@ function erase() {
         t("Kinds of record"),
         kinds
           .map((kind) => [kind, titleOf("kind", kind)])
-          .concat([[ALL, t("Everything that no law requires, also what would be recorded later")]])
+          .concat([[ALL, t("Everything that no law requires, including future records")]])
       )
     ],
     t("Go on"),
@@ -1073,7 +1073,7 @@ function erase() {
 
 function eraseYears(kinds, years) {
   return question(
-    t("Of which school year?"),
+    t("For which school year?"),
     [
       choices(
         "radio",
@@ -1107,7 +1107,7 @@ function eraseSure(kinds, period) {
       ...(isAlone ? days : [])
     ],
     isAlone
-      ? t("Until {day} you can undo it. After that nobody can bring it back. If you may need it, download it before.", {
+      ? t("Until {day} you can undo it. After that nobody can bring it back. If you may need it, download it first.", {
           day: dayText(day)
         })
       : both,
@@ -1184,7 +1184,7 @@ function undo(wish) {
       if (problem.code !== "node.unreadable") throw problem;
       throw new Wrong(t("Only the slip that asked for this can undo it."));
     });
-    done(() => [t("It is undone"), t("Everything is again as before.")]);
+    done(() => [t("It is undone"), t("Everything is as it was before.")]);
   });
 }
 
@@ -1193,7 +1193,7 @@ function download() {
     t("Save everything as a file?"),
     paragraphs(
       t(
-        "The file has all that this page shows, with proofs, in a form that people and programs can read (JSON). Whoever gets it can read it: keep it where only you look."
+        "The file has all that this page shows, with proofs, in a form that people and programs can read (JSON). Anybody who gets the file can read it, so keep it private."
       )
     ),
     t("Save the file"),
@@ -1204,7 +1204,7 @@ function download() {
       save("records-" + tab.slipNumber + "-" + all.today + ".json", text);
       done(() => [
         t("The file is saved"),
-        t("It lies where your browser puts downloads."),
+        t("You find it in your browser's downloads."),
         all.inventory.length
           ? t("The school's computer has signed it. If it ever hides a record from you, this file proves it.")
           : t("The school's computer has not signed it this time. Save the file again in an hour.")

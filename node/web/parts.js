@@ -97,7 +97,7 @@ function problemText(problem) {
     case "lost":
       return t("No answer came from the school's computer. Check the connection to the internet, then try again.");
     case "busy":
-      return t("The school's computer has much to do just now. Try again in some minutes.");
+      return t("The school's computer is busy. Try again in a few minutes.");
     case "undone":
       return t("No answer came, and so far nothing was done. You can try again.");
     case "node.unreadable":
@@ -105,10 +105,10 @@ function problemText(problem) {
     case "ended":
       return t("The school has ended this slip. If it is yours, ask there for a new one.");
     case "stolen":
-      return t("This slip no longer works. It is not your fault: the school gives you a new one.");
+      return t("This slip no longer works. It is not your fault: the school will give you a new one.");
     default:
       return t(
-        "The school's computer does not answer as it should. Try again later; if it stays so, tell the school."
+        "The school's computer gave a wrong answer. Try again later. If that does not help, tell the school."
       );
   }
 }
@@ -182,7 +182,7 @@ function readGroups(text) {
   if (digits.length !== 48) return {wrong: t("There are 8 groups of 6 digits. You typed {size} digits.", {size: digits.length})};
   const groups = digits.match(/.{6}/g).map(Number);
   const bad = groups.findIndex((one) => one % 11 || one / 11 > 65535);
-  if (bad >= 0) return {wrong: t("Group {number} is not as on the paper. Compare its digits.", {number: bad + 1})};
+  if (bad >= 0) return {wrong: t("Group {number} differs from the paper. Compare its digits.", {number: bad + 1})};
   return {seed: hex(joined(...groups.map((one) => bigEndian(one / 11, 2))))};
 }
 

@@ -9,7 +9,7 @@ function mayShow(record) {
 function forbidden() {
   if (!tab.seen.records.some((one) => one.fields.scope === "showing" && one.state === "live")) return null;
   return [
-    heading(t("You have forbidden to show the records")),
+    heading(t("You have forbidden showing the records")),
     ...paragraphs(t("Undo that first, then you can share some of them.")),
     back()
   ];
@@ -59,12 +59,12 @@ function howToShow(records, secret) {
     t("How do you want to show it?"),
     [
       ...paragraphs(
-        t("Whoever gets it sees the child's name and these records while they are in force. You can end it, but whoever has read it remembers it."),
+        t("Anybody who gets it sees the child's name and these records while they are in force. You can end access later, but people may keep what they have read."),
         t("A certificate or link also ends when the school cancels your slip, for example if you lose the slip or the child turns 18. A certificate from the school does not depend on a slip."),
         t("Records: {size}", {size: records.length})
       ),
       choices("radio", t("What you get"), ways),
-      field("child", t("The child's name"), t("As on the slip. It is not told to the school's computer."), {value: tab.child || ""})
+      field("child", t("The child's name"), t("As on the slip. It is not sent to the school's computer."), {value: tab.child || ""})
     ],
     t("Go on"),
     async (form) => {
@@ -79,14 +79,14 @@ function howToShow(records, secret) {
 async function saveAward({record}) {
   const {file} = await ask(tab.key, "award", {record, lang: language});
   save("award-" + hex(record).slice(0, 8) + ".json", file);
-  done(() => [t("The file is saved"), t("It lies where your browser puts downloads."), t("It does not say whose award it is.")]);
+  done(() => [t("The file is saved"), t("You find it in your browser's downloads."), t("It does not say whose award it is.")]);
 }
 
 async function makeLink(records, secret, way, input) {
   const name = input.value.trim().replace(/\s+/g, " ").normalize("NFC");
   const nameSecret = (await sha256(joined(utf8("pledger/name-secret/v1\0"), tab.seed))).slice(0, 16);
   if ((await nameHash(name, nameSecret)) !== tab.seen.who)
-    throw new Wrong(t("The slip has another name. Type it letter by letter as it stands there."), input);
+    throw new Wrong(t("The slip has another name. Type it exactly as it is printed there."), input);
   tab.child = name;
   const key = await linkKey(secret);
   const sealing = await sharedSecret((await sha512(key.seed)).slice(0, 32), BASE_POINT);
@@ -145,7 +145,7 @@ function openLinks() {
 }
 
 function endLink(one, about) {
-  const text = t("Whoever opens it is told that it cannot be checked any more.");
+  const text = t("Anybody who opens it will see that it can no longer be checked.");
   return sure(t("End it?"), [[one.is_paper ? t("Certificate") : t("Link"), about]], text, t("End it"), async () => {
     await ask(tab.key, "end_link", {key: one.key});
     await look();

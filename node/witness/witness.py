@@ -178,7 +178,7 @@ class Witness:
                 return False
             if not self._logs.is_after(checkpoint.origin, latest):
                 raise Unproven(
-                    "{origin}: what was cosigned last is no part of the leaves held", checkpoint.origin
+                    "{origin}: what was cosigned last is not part of the leaves held", checkpoint.origin
                 )
             self._cosign(checkpoint, note, latest, now_s)
         return True
@@ -331,7 +331,7 @@ class HeldLogs:
         """Return the state of a stored log; raise `UnknownLog` if this node has no such log."""
         state = self._certification.states().get(origin)
         if state is None:
-            raise UnknownLog("{origin} is no log that this node mirrors", origin[:200])
+            raise UnknownLog("{origin} is not a log that this node mirrors", origin[:200])
         return state
 
     def _check_hour(self, checkpoint: Checkpoint, now_s: int) -> None:
@@ -342,8 +342,8 @@ class HeldLogs:
         ahead = leaf.received_hour - now_s // SECONDS_IN_HOUR
         if ahead > HOURS_AHEAD_MAX:
             raise StoreError(
-                "the last hour of {origin} is {ahead} hours ahead of this node's clock: set the "
-                "one that is wrong right",
+                "the last hour of {origin} is {ahead} hours ahead of this node's clock: correct the wrong "
+                "clock",
                 checkpoint.origin,
                 ahead,
             )

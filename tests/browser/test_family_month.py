@@ -93,7 +93,7 @@ def test_a_mother_s_objection_reaches_the_school_and_her_erasure_the_father(
     browser.press("Алгебра", "Алгебра")
     mother.press("This is wrong", "What is wrong with this record?")
     good = in_language(texts()["word"]["value"]["4"], mother.language)
-    browser.choose(say("right is {value}", value=f"4 ({good})"))
+    browser.choose(say("should be {value}", value=f"4 ({good})"))
     mother.press("Say that it is wrong", "It is marked as disputed")
 
     father = replace(mother, slip=further_slip(clerk, tmp_path), digits="")
@@ -119,7 +119,7 @@ def test_a_mother_s_objection_reaches_the_school_and_her_erasure_the_father(
     mother.press("Do not show, or erase", "Do not show, or erase")
     mother.press("Have records erased", "What is to be erased?")
     browser.wait(lambda: browser.one("[name=choice]")).click()
-    mother.press("Go on", "Of which school year?")
+    mother.press("Go on", "For which school year?")
     browser.wait(lambda: browser.one("[name=choice]")).click()
     mother.press("Go on", "Erase this?")
     mother.press("Erase", "The records are hidden")

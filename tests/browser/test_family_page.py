@@ -218,7 +218,7 @@ def test_a_slip_is_opened_once(browser: Browser, stub: ServedStub) -> None:
     browser.press("I have written them down")
     browser.type("digits", digits[:-1] + str((int(digits[-1]) + 1) % 10))
     browser.press("Open the slip")
-    browser.wait_error("One of the digits is not as on the slip")
+    browser.wait_error("One digit differs from the slip")
     assert browser.focused() == "digits"
     browser.type("digits", digits)
     browser.press("Open the slip", HOME)
@@ -280,7 +280,7 @@ def test_a_family_sees_disputes_and_undoes(browser: Browser, stub: ServedStub) -
     browser.press("Say that it is wrong")
     browser.wait_error("Choose an answer")
     assert stub.node.asked.count("dispute") == 0, "nothing is chosen beforehand"
-    browser.choose("it holds no more")
+    browser.choose("it is no longer true")
     browser.press("Say that it is wrong", "It is marked as disputed")
     browser.press("Back", HOME)
     assert "disputed" in browser.text
@@ -320,7 +320,7 @@ def test_looks_at_the_schools_own_copies_are_not_listed_and_the_page_says_so(
     stub.node.children[0].looks.clear()
     enter(browser, stub)
     browser.press(LOOKED, LOOKED)
-    assert "Who looks at those is not listed here." in browser.text
+    assert "This list does not show who looks at the copies." in browser.text
 
 
 def test_a_consent_that_ended_cannot_be_undone(browser: Browser, stub: ServedStub) -> None:
@@ -544,7 +544,7 @@ def test_another_wish_after_a_lost_answer_is_asked_too(chromium: Browser, stub: 
     chromium.press("Erase")
     chromium.wait_error("No answer came")
     chromium.driver.back()
-    chromium.wait_heading("Of which school year?")
+    chromium.wait_heading("For which school year?")
     chromium.choose("All years, and those to come")
     chromium.press("Go on", "Erase this?")
     chromium.press("Erase", "The records are hidden")
@@ -583,7 +583,7 @@ def test_wrong_digits_are_said_beside_them(chromium: Browser, stub: ServedStub) 
     chromium.wait_heading(DIGITS_ASKED)
     for typed, said in (
         ("12 34", "You typed 4"),
-        (DIGITS[::-1], "not as on the slip"),
+        (DIGITS[::-1], "digit differs from the slip"),
         ("0" * 16, "do not belong"),
     ):
         chromium.type("digits", typed)
@@ -626,7 +626,7 @@ def test_the_former_schools_node_does_not_hear_of_the_present_one(browser: Brows
     try:
         enter(browser, stub)
         browser.press("Another child, or another school", "Another child, or another school")
-        browser.press("Add a slip", "What stands on your slip?")
+        browser.press("Add a slip", "What is printed on your slip?")
         browser.type("slip", f"{former.url}{FAMILY_PATH}#{old_seed.hex()}")
         assert former.node.heard == []
         browser.press("Go on", HOME)

@@ -84,7 +84,7 @@ def test_an_undone_erasure_hides_nothing_and_new_digits_end_the_old_digits(
 ) -> None:
     old = open_first(browser, address)
     begin(browser, "Erase", "What is to be erased?")
-    choose_first(browser, "Go on", "Of which school year?")
+    choose_first(browser, "Go on", "For which school year?")
     choose_first(browser, "Go on", "Erase this?")
     browser.press("Erase", "The records are hidden")
     browser.press("Back", HOME)

@@ -83,7 +83,7 @@ def test_without_script_the_next_file_takes_four_clicks_and_the_same_again_adds_
     answer(browser, "q2", "2024/2025")
     window.click("Next")
     window.click("Sign 2 marks")
-    assert "2 records stand in the ledger." in browser.text
+    assert "2 records are now in the ledger." in browser.text
 
     window.choose_file("marks-2.csv", MARKS.format("История", 3))
     answer(browser, "q2", "2024/2025")

@@ -42,7 +42,7 @@ from tests.support.staff_workspace import PASSPHRASE, connected
 def test_a_russian_number_takes_its_form(count: int, said: str) -> None:
     i18n.use("ru")
     assert (
-        say("{count} record stands in the ledger.", count, plural="{count} records stand in the ledger.")
+        say("{count} record is now in the ledger.", count, plural="{count} records are now in the ledger.")
         == said
     )
 
@@ -205,9 +205,9 @@ def test_a_first_morning_is_in_russian(home: Path) -> None:
     assert "2 подписаны и лежат в исходящих" in enrolled.stdout
     assert "ждёт" in typed(home, "outbox", "list").stdout
     again = enrol(home)
-    assert "1 уже стоял в нём и оставлен без изменений" in again.stdout
+    assert "уже были в списке учеников и не изменены: 1" in again.stdout
     wrong = typed(home, "append", "subject_result", "--pupil", "7a-02", "value=good", "mark=5")
-    assert "нет в реестре класса" in wrong.stderr
+    assert "нет в списке учеников" in wrong.stderr
     assert "дано 'good'; нужно: отметка" in wrong.stderr
     assert "нет такого поля у subject_result" in wrong.stderr
     assert "ошибка:" in wrong.stderr and "что делать:" in wrong.stderr
@@ -273,7 +273,7 @@ def test_a_bad_list_comes_back_in_russian(home: Path) -> None:
     )
     result = typed(home, "import", path, "--skip-bad", "--yes", "--offline")
     assert result.exit_code == 3
-    assert "формула: впишите само значение" in result.stderr and "нет в реестре класса" in result.stderr
+    assert "формула: впишите само значение" in result.stderr and "нет в списке учеников" in result.stderr
 
 
 def test_pledger_alone_says_what_to_do_next_in_both_languages(tmp_path: Path) -> None:
@@ -309,7 +309,7 @@ def test_an_error_says_what_to_do_about_each_rule(capsys: pytest.CaptureFixture[
     obstacle = Obstacle(code="record.declined", detail=declined)
     problem = ProblemDocument(status=403, code="record.declined", detail="x", obstacles=(obstacle,))
     output.fail(ProblemAnswer(problem), as_json=False)
-    notice = violation("record.notice", "no notice to the family stands before this record")
+    notice = violation("record.notice", "no notice to the family was recorded before this record")
     output.fail(ListRefused([CellProblem(file="a.csv", row=2, text=str(notice))]), as_json=False)
     shown = capsys.readouterr().err
     assert "record.date: date 2027-01-01 — в будущем" in shown

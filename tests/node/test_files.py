@@ -25,7 +25,7 @@ def test_no_link_is_written_through(victim: Path, tmp_path: Path) -> None:
     path.symlink_to(victim)
     with pytest.raises(Conflict):
         create_file(path, b"ours")
-    with pytest.raises(StoreError, match="a link stands there"):
+    with pytest.raises(StoreError, match="this is a link"):
         open_to_append(path)
     replace_file(path, b"ours")
     assert (victim.read_bytes(), path.read_bytes(), path.is_symlink()) == (b"theirs", b"ours", False)
@@ -62,7 +62,7 @@ def test_a_pipe_or_device_is_not_replaced_by_a_file(tmp_path: Path) -> None:
     """``-o /dev/null`` must not replace the device when root types it."""
     path = tmp_path / "pipe"
     os.mkfifo(path)
-    with pytest.raises(StoreError, match="no file"):
+    with pytest.raises(StoreError, match="not a file"):
         replace_file(path, b"ours")
     assert path.is_fifo()
 

@@ -121,8 +121,10 @@ def test_the_standby_shows_the_log_and_refuses_writers(pair: MachinePair) -> Non
     wait_for(lambda: shown() == size, "the log at the second")
     with HttpClient(standby.url) as client:
         refused = post(client, standby, standby.enrol("anna"))
-    assert isinstance(refused, ProblemDocument) and refused.status == 503 and "stands by" in refused.detail
-    assert "stands by" in str(_status(pair.running["second"])["waiting"])
+    assert (
+        isinstance(refused, ProblemDocument) and refused.status == 503 and "is on standby" in refused.detail
+    )
+    assert "is on standby" in str(_status(pair.running["second"])["waiting"])
     pair.running["first"].stop()
     assert pair.post(standby.enrol("anna")) < FAILOVER_S_MAX / 2  # it said goodbye
 
@@ -133,7 +135,9 @@ def test_a_paused_process_that_wakes_writes_nothing_and_stands_by(pair: MachineP
     pair.running["first"].process.send_signal(signal.SIGCONT)
     for number in range(5):
         pair.post(pair.agency.enrol(f"boris {number}"))
-    wait_for(lambda: "stands by" in str(_status(pair.running["first"])["waiting"]), "the first to stand by")
+    wait_for(
+        lambda: "is on standby" in str(_status(pair.running["first"])["waiting"]), "the first to stand by"
+    )
     _check(pair)
 
 

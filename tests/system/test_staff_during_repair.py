@@ -113,7 +113,7 @@ def test_a_clerk_works_on_in_the_new_era_and_sees_nothing_but_a_note(town: Town,
     open_era(town)
     wait_era(town)
     said = clerk.type("append", *AWARD[:-1], "date=2024-11-17", "--pupil", "7a-01")
-    assert f"goes on in {SECOND}" in said.stderr and "another history" not in said.stderr
+    assert f"continues in {SECOND}" in said.stderr and "another history" not in said.stderr
     assert {row["state"] for row in listed(clerk).values()} == {"accepted"}
     wait_era(town)
     assert clerk.type("outbox", "send").stderr.count("proves nothing") == 0
@@ -128,7 +128,7 @@ def test_a_clerk_works_on_in_the_new_era_and_sees_nothing_but_a_note(town: Town,
     verify_proofs(town, clerk, tmp_path, [held, waiting])
     assert "1 entry got a new place and receipt" in colleague.type("outbox", "send").stderr
     assert listed(colleague)[lone]["certified"] and len(colleague.ask("show", lone)["earlier_receipts"]) == 1
-    assert "it stood at index 5 of test/district/1" in colleague.type("show", lone).stdout
+    assert "it was at index 5 of test/district/1" in colleague.type("show", lone).stdout
     verify_proofs(town, colleague, tmp_path / "colleague-proofs", [lone])
 
 

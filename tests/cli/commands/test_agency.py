@@ -106,7 +106,7 @@ def test_a_node_without_the_keys_in_force_does_not_start(district: Agency, nodes
     (district.directory / "keys" / "node.key").write_bytes(kept)
     node = nodes.start(district, wait=False)
     assert node.process.wait(30) != 0
-    assert "not among the keys in hand" in node.log.read_text()
+    assert "not among the node's keys" in node.log.read_text()
 
 
 @pytest.mark.slow
@@ -132,9 +132,9 @@ def test_the_registrar_hears_which_school_has_one_key(district: Agency, nodes: N
     """Some tasks take two keys of a school; the second key may have no right but to confirm."""
     nodes.serve(district)
     give = partial(grant_by_command, district)
-    assert "school-1 has one key so far" in give("clerk", "--school", "school-1", "--kinds", "all")
-    assert "has one key" in give("federation", "--office", "sport", "--kinds", "sport_award")
-    assert "has one key" not in give("head", "--school", "school-1", "--kinds", "none")
+    assert "school-1 has only one key so far" in give("clerk", "--school", "school-1", "--kinds", "all")
+    assert "has only one key" in give("federation", "--office", "sport", "--kinds", "sport_award")
+    assert "has only one key" not in give("head", "--school", "school-1", "--kinds", "none")
     with pytest.raises(AssertionError, match="looks like school-1"):  # with a Russian letter
         give("another", "--school", "s\N{CYRILLIC SMALL LETTER ES}hool-1", "--kinds", "all")
 
@@ -197,9 +197,9 @@ def test_a_card_that_makes_no_sense_is_refused(district: Agency) -> None:
     target = district.directory / "card.draft"
     for options, words in (
         ((), "nothing would change"),
-        (("--void-from", "1:1"), "--void-from is for registrars who go"),
+        (("--void-from", "1:1"), "--void-from is for registrars who are removed"),
         (("--drop-registrar", key("district registrar").public_key.hex()), "at least one registrar"),
-        (("--url", "not an address"), "no plain http"),
+        (("--url", "not an address"), "not a plain http"),
     ):
         said = say("agency", "card", *options, "--dir", district.directory, "-o", target, code=2)
         assert words in said and not target.exists()

@@ -311,7 +311,7 @@ def test_a_move_is_refused_after_a_colleague_withdrew_the_move_before(clerk: Cle
     with pytest.raises(ListRefused) as refused:
         move_up(clerk, "8", "9", "2026-09-01")
     [problem] = refused.value.problems
-    assert "7a-02" in problem.text and "7a-01" not in problem.text and "Take over from" in problem.text
+    assert "7a-02" in problem.text and "7a-01" not in problem.text and "Take over that" in problem.text
 
 
 def test_nobody_moves_up_in_a_school_that_a_colleague_saw_the_pupil_leave(clerk: Clerk) -> None:

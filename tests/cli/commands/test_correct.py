@@ -226,7 +226,7 @@ def test_no_record_moves_to_the_second_number_of_its_own_child(clerk: Clerk) -> 
     """The fact could be recorded under both local ids."""
     mark = signed(clerk, "Алгебра", "5").hash.hex()
     join(clerk, "7a-01", "7a-02", offline=True)
-    with pytest.raises(Usage, match="about this very pupil already"):
+    with pytest.raises(Usage, match="about this pupil already"):
         refile(clerk, mark, "7a-02", offline=True)
 
 
@@ -260,8 +260,8 @@ def test_the_same_list_does_not_bring_back_withdrawn_records(clerk: Clerk) -> No
     again = ("import", clerk.file("results.csv", RESULTS))
     refused = confirm(clerk, *again, code=4)
     assert [(problem["row"], problem["text"].partition(",")[0]) for problem in refused["refused"]] == [
-        (2, "withdrawn from this pupil since (misfiled)"),
-        (4, "withdrawn from this pupil since (decision_changed)"),
+        (2, "withdrawn from this pupil earlier (misfiled)"),
+        (4, "withdrawn from this pupil earlier (decision_changed)"),
     ]
     assert all(problem["text"].endswith("add --again, else delete the row") for problem in refused["refused"])
     tried = clerk.type(*again, "--dry-run", code=4)
@@ -304,7 +304,7 @@ def test_a_misfiled_record_leaves_the_clerk_s_own_outbox_too(clerk: Clerk) -> No
 def test_a_record_is_not_misfiled_to_its_own_pupil_or_to_a_stranger(clerk: Clerk) -> None:
     before, name = clerk.entries(), signed(clerk, "Алгебра", "5").hash.hex()
     for local_id, says in (
-        ("7a-01", "about this very pupil already"),
+        ("7a-01", "about this pupil already"),
         ("7a-99", "not in the class register"),
     ):
         with pytest.raises(Usage, match=says):

@@ -146,7 +146,7 @@ def test_it_ends_with_an_office_to_click_through(demo: dict[str, Any]) -> None:
 
 def test_its_office_and_workspaces_record_lists_afterwards(demo: dict[str, Any]) -> None:
     """A newcomer tries the page and the commands: no workspace was damaged by the fork."""
-    assert "10 records stand in the ledger." in demo["signed"]
+    assert "10 records are now in the ledger." in demo["signed"]
     homes = ("district-clerk", "district-clerk-2", "sport-clerk", "centre-clerk")
     assert demo["recorded"] == dict.fromkeys(homes, 3)
 

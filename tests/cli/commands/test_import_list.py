@@ -58,7 +58,10 @@ def test_a_thousand_errors_do_not_fill_the_terminal(computer: Computer) -> None:
 def test_a_file_without_anything_for_the_ledger_says_so(computer: Computer) -> None:
     """These files have single tasks, or codes in the place of pupils."""
     for name in ("gibbon-markbook.xlsx", "google-classroom.csv", "vpr-protocol.xlsx"):
-        assert "Nothing in this file" in computer.type("import", LISTS / name, "--yes", "--offline").output
+        assert (
+            "The program found nothing to record in this file"
+            in computer.type("import", LISTS / name, "--yes", "--offline").output
+        )
     assert computer.marks() == []
 
 
@@ -68,7 +71,9 @@ def test_a_file_without_anything_for_the_ledger_says_so(computer: Computer) -> N
 def test_a_file_without_known_pupils_gives_nothing_even_if_its_kind_is_set(computer: Computer) -> None:
     file = computer.file("marks.csv", "Ученик;Оценка\nНикто;9\nНекто;8\n")
     for words in ((), ("--set", "kind=subject_result")):
-        assert "Nothing in this file" in computer.type("import", file, *words).output
+        assert (
+            "The program found nothing to record in this file" in computer.type("import", file, *words).output
+        )
 
 
 def test_missing_facts_are_asked_for_with_their_options(computer: Computer) -> None:
@@ -88,7 +93,7 @@ def test_a_saved_reading_reads_the_next_file_and_names_no_pupil(computer: Comput
     assert "Чужой" not in saved.read_text() and len(json.loads(saved.read_text())["answers"]) == 3
     assert imported(computer, JOURNAL, "--reading", saved)["waiting"] == 1
     other = imported(computer, JOURNAL.replace("Ученик", "Кто"), "--reading", saved, code=2)
-    assert "other headers" in other["text"]
+    assert "different headers" in other["text"]
     imported(computer, JOURNAL, "--reading", computer.file("none.json", "[]"), code=2)
 
 

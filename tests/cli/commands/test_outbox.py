@@ -204,9 +204,7 @@ def test_discarding_asks_and_refuses_an_accepted_entry(clerk: Clerk, nodes: Node
     assert clerk.entries() == [] and clerk.register().pupils == {}
     go_online(clerk, nodes)
     assert clerk.enrol()["recorded"] == 6
-    assert (
-        "the log forgets nothing" in clerk.type("outbox", "discard", name_of(clerk), "--yes", code=2).stderr
-    )
+    assert "it cannot be discarded" in clerk.type("outbox", "discard", name_of(clerk), "--yes", code=2).stderr
     assert clerk.states() == ["accepted"]
 
 

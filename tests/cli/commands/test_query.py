@@ -57,9 +57,9 @@ def test_a_family_shares_for_one_purpose_and_ends_it(region: Region) -> None:
     )
     looks = slip.ask("see")["looks"]
     assert [(look["agency"], look["outcome"]) for look in looks] == [("sport", "shown")]
-    assert "Nothing that was shown here has ended" in sport.type("query").stdout
+    assert "No family has ended a share that was viewed here" in sport.type("query").stdout
     ending = number[-4:]
-    assert "you may look again" in sport.type("query", ending, "--destroyed", code=2).stderr
+    assert "still shares these records" in sport.type("query", ending, "--destroyed", code=2).stderr
 
     slip.ask("withdraw", {"record": share})
     for told in (
@@ -67,7 +67,7 @@ def test_a_family_shares_for_one_purpose_and_ends_it(region: Region) -> None:
         sport.type("query").stdout,
         sport.type("outbox", "send").stderr,
     ):
-        assert "destroy all notes" in told and f"pledger query {ending} --destroyed" in told
+        assert "destroy all your notes" in told and f"pledger query {ending} --destroyed" in told
     assert [share["keeping"] for share in slip.ask("see")["shares"]] == [[["clerk", "school-1"]]]
     noted = sport.home / "queries.json"
     [own] = json.loads(noted.read_text())
@@ -80,7 +80,7 @@ def test_a_family_shares_for_one_purpose_and_ends_it(region: Region) -> None:
         "ended": []
     }
     again = sport.type("query", number).stdout
-    assert "no notes of it to destroy" in again and "--destroyed" not in again
+    assert "no notes to destroy" in again and "--destroyed" not in again
 
 
 @pytest.mark.slow

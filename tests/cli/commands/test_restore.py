@@ -131,7 +131,7 @@ def test_alone_without_its_database_an_agency_is_sent_to_its_backup(tmp_path: Pa
         for finding in ask("node", "doctor", "--dir", district.directory, code=3)["findings"]
         if finding["state"] == "restored"
     ]
-    assert found["do"].startswith("if there is a backup, into a new folder: pledger restore")
+    assert found["do"].startswith("if there is a backup, restore it into a new folder: pledger restore")
     nodes.serve(district).stop()
     said = say("era", "open", "--dir", district.directory, "--reason", "restored", "--yes", code=None)
-    assert "bring back the newest backup (pledger restore)" in said
+    assert "restore the newest backup (pledger restore)" in said

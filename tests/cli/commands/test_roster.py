@@ -123,7 +123,7 @@ def test_an_id_given_out_again_is_not_taken_from_a_peer() -> None:
     first, second = test_roster.drop(4)
     third = test_roster.roster(test_roster.names(4), follows=second)
     signatures = test_roster.sign(third, test_roster.names(3))
-    with pytest.raises(Unproven, match="again"):
+    with pytest.raises(Unproven, match="reuses the id"):
         check_following([first, second], (third.raw, signatures))
 
 
@@ -227,7 +227,7 @@ def test_a_stranger_s_root_key_signs_nothing(tmp_path: Path) -> None:
     (made["sport"].directory / "keys" / "root.key").unlink()
     write_secret(made["sport"].directory / "keys" / "root.key", "north root", "root")
     said = say("roster", "sign", roster, "--dir", made["sport"].directory, "-o", tmp_path / "x", code=2)
-    assert "not for it to sign" in said
+    assert "it cannot sign" in said
 
 
 def test_a_ledger_is_founded_and_changed_without_root_keys_in_the_directories(tmp_path: Path) -> None:

@@ -221,7 +221,7 @@ def test_a_bad_class_list_enrols_nobody(new_computer: Computer) -> None:
         "import", "--yes", new_computer.file("roster.csv", bad), *NOTICE_2026, "--offline", code=4
     )
     assert "class_level" in result.stderr
-    assert "stands twice" in result.stderr
+    assert "is in this list twice" in result.stderr
     assert not new_computer.workspace.register_path.exists()
     assert new_computer.entries() == []
 
@@ -419,7 +419,7 @@ def test_marks_of_5_are_not_taken_for_a_class_called_5(new_computer: Computer) -
 def test_an_id_that_a_spreadsheet_has_changed_is_refused_wherever_it_is_typed_or_listed(
     enrolled: Computer,
 ) -> None:
-    zeros = "differs from 007 of the class register"
+    zeros = "differs from 007 in the class register"
     first = enrolled.file("first.csv", ROSTER.replace("7a-01;Сказкина Алёна", "007;Чудова Нина"))
     enrolled.type("import", first, *NOTICE_2026, "--offline", "--yes")
     again = enrolled.file("again.csv", ROSTER.replace("7a-01", "7").replace("7a-02", "2,026E+11"))

@@ -44,7 +44,7 @@ def test_withdrawn_rows_are_refused_on_every_computer_without_again(clerk: Clerk
         before = digits.entries()
         value = digits.ask(*marks(digits, rows), *words, code=4)
         problems = value.get("refused") or value["problems"]
-        assert len(problems) == rows and "withdrawn from this pupil since" in problems[0]["text"]
+        assert len(problems) == rows and "withdrawn from this pupil earlier" in problems[0]["text"]
         assert digits.entries() == before
     assert colleague.ask(*marks(colleague, rows), "--again")["recorded"] == rows
     assert clerk.ask(*marks(clerk, rows))["already_recorded"] == rows
@@ -74,7 +74,7 @@ def test_withdrawn_rows_that_a_colleague_signed_offline_are_held_back(clerk: Cle
     clerk.type("withdraw", *recorded(clerk), "--reason", "decision_changed", "--yes")
     colleague.type(*marks(colleague), "--offline")
     held = colleague.type("outbox", "send")
-    assert "was withdrawn from its pupil since" in held.stderr and "To send, type" not in held.stdout
+    assert "has been withdrawn in the meantime" in held.stderr and "To send, type" not in held.stdout
     assert colleague.states() == ["refused"]
     assert colleague.ask("outbox", "send", "--again")["recorded"] == 2
 
@@ -101,7 +101,7 @@ def test_a_row_that_was_moved_to_its_right_pupil_is_refused(clerk: Clerk) -> Non
     refile(clerk, first, "7a-02")
     for digits, words in ((clerk, ()), (clerk, ("--offline",)), (colleague, ())):
         refused = digits.type(*marks(digits, 1), *words, code=4)
-        assert "withdrawn from this pupil since" in refused.output
+        assert "withdrawn from this pupil earlier" in refused.output
 
 
 @with_and_without_index

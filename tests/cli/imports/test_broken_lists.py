@@ -211,7 +211,9 @@ UGLY: dict[str, Ugly] = {
         data=with_value("pt20", "14,5").replace(";", ","), row=2, says="8 cells, but the other rows have 7"
     ),
     "a line end within a cell": Ugly(data=LIST.replace("Алгебра", '"AL\nG"', 1), asks="subject_code"),
-    "a quote never closed": Ugly(data=LIST.replace("Алгебра", '"Алгебра', 1), row=2, says="never closes"),
+    "a quote never closed": Ugly(
+        data=LIST.replace("Алгебра", '"Алгебра', 1), row=2, says="quotation mark is not closed"
+    ),
     "a quote within a cell": Ugly(data=LIST.replace("Алгебра", 'A"L', 1), asks="subject_code"),
     "a formula": Ugly(data=with_value("ru5", "=2+3"), row=2, column="value", says="a formula"),
     "a formula in disguise": Ugly(data=with_value("ru5", "'=2+3"), row=2, column="value", says="a formula"),
@@ -231,24 +233,24 @@ UGLY: dict[str, Ugly] = {
     "a date in Russian": Ugly(data=gto("6.11.2026"), records=1),
     "a date in ISO": Ugly(data=gto("2026-11-06"), records=1),
     "an American date, or not": Ugly(data=gto("01/02/2026"), asks="date"),
-    "a year of two digits": Ugly(data=gto("06.11.26"), records=1),
-    "a day of no month": Ugly(data=gto("31.02.2026"), row=2, column="date", says="no day of the calendar"),
-    "a date of nothing": Ugly(data=gto("00.01.1900"), asks="date"),
-    "a date of a number": Ugly(data=gto("05.01.1900"), asks="date"),
+    "the year has only two digits": Ugly(data=gto("06.11.26"), records=1),
+    "a day of no month": Ugly(data=gto("31.02.2026"), row=2, column="date", says="no such date"),
+    "a date in nothing": Ugly(data=gto("00.01.1900"), asks="date"),
+    "a date in a number": Ugly(data=gto("05.01.1900"), asks="date"),
     "a count of days": Ugly(data=gto("46332"), asks="date"),
     "a time beside the date": Ugly(data=gto("06.11.2026 0:00"), records=1),
     "a code made a date": Ugly(
         data=gto("06.11.2026").replace("ПР-41", "01.фев"),
         row=2,
         column="order_no",
-        says="made a date of it",
+        says="turned this into a date",
     ),
     # What is no list.
     "an empty file": Ugly(data=b"", says="empty"),
     "only a mark": Ugly(data=b"\xef\xbb\xbf", says="empty"),
     "only blank lines": Ugly(data="\n\n\n", says="empty"),
     "too large": Ugly(data=b"x" * (FILE_BYTES_MAX + 1), says="larger than"),
-    "a ZIP named .csv": Ugly(data=archive({"results.csv": LIST}), says="a ZIP archive and no workbook"),
+    "a ZIP named .csv": Ugly(data=archive({"results.csv": LIST}), says="a ZIP archive, not a workbook"),
     "an empty ZIP": Ugly(data=archive({}), says="an empty ZIP"),
     "a ZIP cut off": Ugly(data=archive({"a": LIST})[:60], says="damaged"),
     "an XLS named .xlsx": Ugly(
@@ -294,9 +296,9 @@ UGLY: dict[str, Ugly] = {
     "whole numbers of a workbook": Ugly(
         data=book([*GRID[:2], [*TWO.split(";")[:5], 4.0, "term"]]), records=2
     ),
-    "a date of a workbook": Ugly(data=gto_book(datetime.date(2026, 11, 6)), records=1),
+    "a date in a workbook": Ugly(data=gto_book(datetime.date(2026, 11, 6)), records=1),
     "a date and a time of a workbook": Ugly(data=gto_book(datetime.datetime(2026, 11, 6, 9, 30)), records=1),
-    "a date of 1900 of a workbook": Ugly(data=gto_book(datetime.date(1900, 1, 5)), asks="date"),
+    "a date in 1900 of a workbook": Ugly(data=gto_book(datetime.date(1900, 1, 5)), asks="date"),
     "a workbook's date as text": Ugly(data=gto_book("06.11.2026"), records=1),
     "a workbook's code made a date": Ugly(
         data=book([GRID[0], [*ONE.split(";")[:3], datetime.date(2026, 2, 1), "ru5", "5", "term"]]),
@@ -312,13 +314,13 @@ UGLY: dict[str, Ugly] = {
         column="value",
         says="a percentage",
     ),
-    "yes and no of a workbook": Ugly(data=book_with_value(True), row=2, column="value", says="yes or no"),
+    "yes and no of a workbook": Ugly(data=book_with_value(True), row=2, column="value", says="TRUE or FALSE"),
     "a workbook's formula": Ugly(data=book_with_value("=2+3"), row=2, column="value", says="a formula"),
     "a workbook's error": Ugly(
         data=book_with_value("#N/A"),
         row=2,
         column="value",
-        says="an error of the sheet, #N/A",
+        says="a spreadsheet error, #N/A",
     ),
     "a workbook with a title": Ugly(data=book(GRID, title_above), records=2),
     "merged headers": Ugly(data=book(GRID, merged_header), records=2),
@@ -332,14 +334,14 @@ UGLY: dict[str, Ugly] = {
         remark="read the sheet '7б'",
     ),
     "no such sheet": Ugly(data=book(GRID, second_sheet), sheet="7в", says="its sheets are Sheet, 7б"),
-    "a sheet of a CSV": Ugly(data=LIST, sheet="7б", says="no workbook"),
+    "a sheet of a CSV": Ugly(data=LIST, sheet="7б", says="not a workbook"),
     "a hidden sheet first": Ugly(data=book(GRID, hidden_first), records=2),
     "a hidden row": Ugly(data=book(GRID, hidden_row), records=2, remark="1 hidden rows"),
     # Workbooks that attack.
     "a far cell": Ugly(
         data=book_of_sheet('<row r="1048576"><c r="XFD1048576"><v>1</v></c></row>'),
         row=1048576,
-        says="outside what a list may be",
+        says="beyond the largest size of a list",
     ),
     "a cell beyond every sheet": Ugly(
         data=book_of_sheet('<row r="99999999999"><c r="A1"><v>1</v></c></row>'), says="damaged"

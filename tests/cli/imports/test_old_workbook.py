@@ -85,7 +85,7 @@ def test_a_word_in_the_last_cell_takes_no_memory() -> None:
     data, found = old_book([], far_cells), list[str]()
     assert len(data) < 6_000
     assert peak_of(lambda: found.append(refusal(data))) < MEMORY_MAX
-    assert "outside what a list may be" in found[0]
+    assert "beyond the largest size of a list" in found[0]
 
 
 def test_a_long_text_in_many_cells_is_refused() -> None:

@@ -14,25 +14,25 @@ from cli.imports.rows import SimilarIds
 from tests.support.list_files import WRITER, book, judge
 
 ALIKE = (
-    "looks like {meant}, which the class register or this list has: write it the same, or give "
-    "another child another number"
+    "looks like {meant} in the class register or this list: spell it the same way, or use a different number "
+    "if it is a different child"
 )
 ZEROS = (
-    "differs from {meant} of the class register or this list by zeros in front, which spreadsheets "
-    "drop: format the column as text and type {meant}, or give another child another number"
+    "differs from {meant} in the class register or this list by leading zeros, which spreadsheets drop: "
+    "format the column as text and type {meant}, or use a different number if it is a different child"
 )
-BESIDE = "{plain} with what a spreadsheet put beside it: format the column as text and type {plain}"
+BESIDE = "the spreadsheet has added characters to {plain}: format the column as text and type {plain}"
 DATE = (
-    "a date, which spreadsheets make of numbers such as 7-01: format the column as text, and type "
-    "the numbers anew"
+    "the spreadsheet has turned a number such as 7-01 into a date: format the column as text, and type the "
+    "numbers again"
 )
 ERROR = (
-    "an error of the spreadsheet in the place of the number: widen the column or mend the formula, and save "
-    "the list again"
+    "a spreadsheet error instead of the number: widen the column or correct the formula, and save the list "
+    "again"
 )
 DIGITS = (
-    "a long number, of which a spreadsheet kept only the first digits: format the column as text, "
-    "and type the numbers anew"
+    "the spreadsheet kept only the first digits of this long number: format the column as text, and type the "
+    "numbers again"
 )
 
 KNOWN = SimilarIds(["7a-01", "007", "12", "0045", "Ж'5"])

@@ -72,7 +72,7 @@ WRONG = {
     "expired": ("its certificate has expired", "истёк"),
     "to come": ("its certificate is not valid yet", "ещё не действует"),
     "another name": ("its certificate is for another name", "другое имя"),
-    "unknown issuer": ("nobody trusted here has issued its certificate", "не доверяет"),
+    "unknown issuer": ("this computer does not trust the issuer of its certificate", "не доверяет"),
     "self-signed": ("its certificate is self-signed", "подписан им самим"),
     "no TLS": ("it does not speak https", "не по https"),
 }
@@ -111,7 +111,7 @@ def test_the_doctor_names_the_nodes_own_certificate_two_weeks_before_its_end(
     tmp_path: Path, authority: trustme.CA
 ) -> None:
     """An expired certificate is not taken for another process at the node's address."""
-    expected, commands = {-1: ["its certificate has expired"], 13: ["its certificate ends on"], 15: []}, []
+    expected, commands = {-1: ["its certificate has expired"], 13: ["its certificate expires on"], 15: []}, []
     with ExitStack() as pages:
         for days, port in zip(expected, free_ports(len(expected)), strict=True):
             agency = founded(tmp_path / str(days))["district"]

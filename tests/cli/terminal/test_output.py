@@ -343,5 +343,5 @@ def test_a_day_is_typed_as_it_stands_on_the_form(typed: str) -> None:
 
 @pytest.mark.parametrize("typed", ["12/18/2026", "31.02.2026", "18.12.26", "1.18.12.2026"])
 def test_no_day_is_guessed(typed: str) -> None:
-    with pytest.raises(click.BadParameter, match="is no date such as"):
+    with pytest.raises(click.BadParameter, match="is not a date such as"):
         ISO_DATE.convert(typed, None, None)

@@ -196,7 +196,7 @@ def test_a_form_with_a_guessed_number_does_nothing(office: OfficeClient) -> None
     status, text, _ = ask(
         office, path, "POST", "number=1&language=ru", Content_Type="application/x-www-form-urlencoded", **said
     )
-    assert (status, "too old" in text) == (409, True)
+    assert (status, "has expired" in text) == (409, True)
 
 
 def test_a_form_that_says_nonsense_is_answered(office: OfficeClient) -> None:
@@ -222,7 +222,7 @@ def test_pages_are_not_cached_and_load_nothing_foreign(office: OfficeClient) -> 
 def test_the_requested_page_opens_after_the_right_passphrase(office: OfficeClient) -> None:
     office.get("classes")
     assert "Your passphrase" in office.press("Open", passphrase="wrong horse battery")
-    assert "Mind capital letters" in office.text
+    assert "Check capital letters" in office.text
     assert "staff.key" not in office.text
     assert "Passphrase" in office._go("GET", office.url), "a browser opens its tabs again"
     assert "Classes" in office.press("Open", passphrase=PASSPHRASE)

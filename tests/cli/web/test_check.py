@@ -118,7 +118,7 @@ def test_a_family_s_large_file_and_a_short_ledger_id_are_refused(
     """Parsing a family's file takes many times its length in memory."""
     monkeypatch.setattr(check, "SAVED_BYTES_MAX", 100)
     assert "too large for this page" in office.press("Check", files={"file": ("a.json", b"{" + bytes(100))})
-    assert "63 of them are here" in office.press("Check", files={"file": ("a.zip", b"PK")}, ledger="a" * 63)
+    assert "You typed 63." in office.press("Check", files={"file": ("a.zip", b"PK")}, ledger="a" * 63)
 
 
 def test_other_files_are_refused_before_they_are_written(
@@ -135,4 +135,4 @@ def test_the_id_of_another_ledger_is_named_and_no_file_blamed(clerk: Clerk) -> N
     ledger = clerk.workspace.settings.ledger_id
     typed = ("1" if ledger[0] == "0" else "0") + ledger[1:]
     said = clerk.type("verify", clerk.home.with_name("dossier.zip"), "--ledger", typed, code=1).stdout
-    assert len(said.splitlines()) == 1 and f"is of ledger {ledger}; you asked for {typed}" in said
+    assert len(said.splitlines()) == 1 and f"belongs to ledger {ledger}; you asked for {typed}" in said

@@ -61,7 +61,9 @@ def test_a_family_that_wants_nothing_recorded_is_left_out(clerk: Clerk) -> None:
         office.get("import")
         marks = RESULTS.replace("Алгебра", "География").encode()
         text = office.press("Next", files={"file": ("marks.csv", marks)})
-        assert "Sign 1 mark" in text and "it says so on its page, or signs a form" in text
+        assert (
+            "Sign 1 mark" in text and "the family can change that on its page, or by signing a form" in text
+        )
 
 
 def test_a_colleague_has_a_record_of_the_wrong_child_destroyed(clerk: Clerk) -> None:
@@ -77,7 +79,7 @@ def test_a_colleague_has_a_record_of_the_wrong_child_destroyed(clerk: Clerk) -> 
         assert "Сказкина Алёна" in text and "entered for the wrong child: Final mark or exam result" in text
         assert "Confirmed." in office.press("Confirm")
         office.get("classes")
-        assert "nothing with this number waits" in office.press("Show it", waiting=number)
+        assert "nothing waits under this number" in office.press("Show it", waiting=number)
 
 
 def test_a_lost_slip_ends_before_the_new_one_is_made(clerk: Clerk, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -151,7 +153,7 @@ def test_one_enters_it_and_another_confirms(clerk: Clerk) -> None:
     with unlocked_office(colleague.home) as office:
         office.get("classes")
         text = office.press("Show it", waiting=slip)
-        assert "Сказкина Алёна" in text and "a further slip that only sees" in text
+        assert "Сказкина Алёна" in text and "a further slip for viewing only" in text
         assert "Confirmed." in office.press("Confirm")
         office.press("Show it", waiting=wish)
         assert "not the form that your colleague entered" in office.press(

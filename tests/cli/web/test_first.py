@@ -53,7 +53,7 @@ def test_no_key_is_made_by_what_is_wrong(
     nodes.serve(agency)
     for typed, told in (
         ({"ledger": "ab" * 32}, "does not belong to the ledger on your paper"),
-        ({"ledger": "ab"}, "2 of them are here"),
+        ({"ledger": "ab"}, "You typed 2."),
         ({"again": "another horse"}, "not the same"),
         ({"passphrase": "short", "again": "short"}, "at least 12 characters"),
         ({"unit": "our school!"}, "must be the code of a school"),
@@ -70,7 +70,7 @@ def test_without_a_network_the_key_is_made_and_connected_later(
     assert "The node does not answer" in office.press("Make the key", **paper(agency))
     said = office.press("Make the key without the node", agency="district")
     assert "Give this page to the registrar" in said
-    assert "needs the agency's node once" in office.follow("Go on")
+    assert "Connect to the agency's node once" in office.follow("Go on")
     assert "no answer from" in office.press("Connect", url=agency.url)
     nodes.serve(agency)
     assert "Begin with the list" in office.press("Connect", url=agency.url)
@@ -96,10 +96,10 @@ def test_a_forgotten_passphrase_puts_the_folder_aside(agency: Agency, tmp_path: 
     clerk = clerk_of(agency, tmp_path / "home")
     office = OfficeClient(clerk.home)
     office.follow("Forgotten? What to do")
-    button = "Put the old folder aside, and end pledger"
+    button = "Archive the old folder, and quit pledger"
     assert "the names of all your pupils" in office.text
     assert "Nothing was done" in office.press(button, words="yes")
-    assert "pledger has ended" in office.press(button, words=" Put the folder aside ")
+    assert "pledger has ended" in office.press(button, words=" Archive the folder ")
     office.close()
     [kept] = tmp_path.glob("home.lost-*")
     assert (kept / "staff.key").exists()

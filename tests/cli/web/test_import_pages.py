@@ -57,7 +57,7 @@ def test_a_file_is_shown_signed_and_known_afterwards(computer: Computer, office:
     text = choose(office, "report.xlsx", data)
     assert "Which marks does the school give here?" in text and "Sign 45" not in text
     assert "Sign 45 marks" in answer(office, FACTS)
-    assert "45 records stand in the ledger." in office.press("Sign 45 marks")
+    assert "45 records are now in the ledger." in office.press("Sign 45 marks")
     assert "Everything in this file is recorded already." in choose(office, "report.xlsx", data)
 
 
@@ -92,7 +92,7 @@ def test_a_wrong_mark_is_shown_in_its_cell_and_the_others_are_signed(
 def test_a_changed_role_of_a_column_is_remembered_for_the_next_file(
     computer: Computer, office: OfficeClient
 ) -> None:
-    """ "Read it anew" forgets the role."""
+    """ "Read the file afresh" forgets the role."""
     text = "Ученик;Первая;Вторая\nВыдумкина Варвара;2;5\nСказкина Алёна;3;4\n".encode()
 
     def change(column: str, role: str) -> None:
@@ -105,14 +105,14 @@ def test_a_changed_role_of_a_column_is_remembered_for_the_next_file(
     answer(office, FACTS)
     office.press("Sign 2 marks")
     assert computer.marks("term", "value") == [("7a-01", "q1", "4"), ("7a-03", "q1", "5")]
-    assert "as you said of an earlier file" in choose(office, "marks.csv", text)
-    assert "as you said" not in office.press("Read it anew")
+    assert "as you chose for an earlier file" in choose(office, "marks.csv", text)
+    assert "as you chose" not in office.press("Read the file afresh")
 
 
 def test_a_stranger_is_named_and_keeps_nobody_from_signing(computer: Computer, office: OfficeClient) -> None:
     """The page of the classes names the list until it is signed."""
     text = read(office, "Чужой Прохор;5\nНебывалов Тихон;4\nВыдумкина Варвара;4\n")
-    assert "1 name is of nobody in the class register: Чужой Прохор" in text
+    assert "1 name is not in the class register: Чужой Прохор" in text
     assert "marks.csv is not signed yet." in office.get("classes")
     office.follow("Show")
     office.press("Sign 2 marks")
@@ -151,7 +151,9 @@ def test_a_corrected_file_keeps_the_facts_and_asks_for_its_pupils(office: Office
     rows = "Тридевятов Иван;5\nТридевятов Иван;3\nСказкина Алёна;4\n"
     read(office, f"Выдумкина Варвара;7\n{rows}")
     office.press("Next", **{"pupil-0": "5b-09", "pupil-1": "-"})
-    text = office.press("Read it anew", files={"file": ("marks.csv", f"Ученик;Отметка\n{rows}".encode())})
+    text = office.press(
+        "Read the file afresh", files={"file": ("marks.csv", f"Ученик;Отметка\n{rows}".encode())}
+    )
     assert "Who is it? Тридевятов Иван" in text and "Which term is it?" not in text
 
 
@@ -271,7 +273,7 @@ def test_two_tabs_sign_no_two_marks_for_one_thing(
     node.answers[:] = [down()] * 9
     office.press("Sign 1 mark")
     office.html, office.url = first
-    assert "waits here with other content" in office.press("Sign 1 mark")
+    assert "is in the outbox with other content" in office.press("Sign 1 mark")
     assert computer.marks("term", "value") == [("7a-03", "q1", "4")]
 
 
@@ -295,6 +297,6 @@ def test_a_network_that_asks_to_log_in_loses_nothing(
     with monkeypatch.context() as away:
         away.setattr(HttpClient, "run", lambda _, procedure: drive(procedure, lambda _: hotel))
         said = office.press("Sign 2 marks")
-        assert "If this network asks to log in" in said and "2 signed records wait" in said
+        assert "If this network asks you to log in" in said and "2 signed records wait" in said
     office.get("signed")
     assert "2 records are at the node now." in office.press("Send now")

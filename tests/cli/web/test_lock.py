@@ -65,8 +65,8 @@ def test_a_form_of_a_visitor_is_shown_before_it_is_done(office: OfficeClient) ->
     """Otherwise the clerk's passphrase would give all records to the visitor's key."""
     office.get("colleagues")
     office.lock()
-    assert "What was typed is kept" in office.press("Add", name="a visitor", key=OWN_KEY)
-    assert "does not fit" in office.press("Open", passphrase="a guess of the visitor")
+    assert "Your input is kept" in office.press("Add", name="a visitor", key=OWN_KEY)
+    assert "passphrase is wrong" in office.press("Open", passphrase="a guess of the visitor")
     assert NOTHING_DONE in office.press("Open", passphrase=PASSPHRASE)
     assert OWN_KEY in office.html
     assert 'class="card" open>' in office.html, "nothing that he typed is folded away"
@@ -230,7 +230,7 @@ def test_the_browser_keeps_no_passphrase_to_send_again(office: OfficeClient) -> 
     """A visitor could go back, reload the page, and read a mistyped passphrase."""
     office.press("Lock")
     for _ in range(2):
-        assert "does not fit" in office.press("Open", passphrase=f"{PASSPHRASE}r")
+        assert "passphrase is wrong" in office.press("Open", passphrase=f"{PASSPHRASE}r")
         assert (office.method, office.url) == ("GET", office.at("classes"))
     office.press("Open", passphrase=PASSPHRASE)
-    assert "does not fit" not in office.press("Lock")
+    assert "passphrase is wrong" not in office.press("Lock")

@@ -62,7 +62,7 @@ def test_a_pupil_is_found_by_a_part_of_the_name_which_no_address_has(office: Off
     assert "7a-02" not in office.url
     assert "%D0" not in office.url, "a name in Russian"
     assert ALENA in office.press("Find", typed="7а")
-    assert "Nobody is called so" in office.press("Find", typed="Кощеев")
+    assert "No pupil has this name" in office.press("Find", typed="Кощеев")
 
 
 def test_a_record_by_hand_is_that_of_the_command(computer: Computer, office: OfficeClient) -> None:
@@ -149,7 +149,7 @@ def test_mistakes_are_mended_as_by_command(computer: Computer, office: OfficeCli
     assert "Recorded." in office.press("Sign")
     press_record(office, "VSOSH")
     office.press("Check it", wrong="pupil", other=chosen(office, "Выдумкина Варвара · 7a-03"))
-    assert "Recorded. It stands with Выдумкина Варвара now." in office.press("Sign")
+    assert "Recorded. The record now belongs to Выдумкина Варвара now." in office.press("Sign")
     open_pupil(office, "Выдумкина Варвара")
     say_what_is_wrong(office, "VSOSH", "record", reason="court")
     assert "Recorded." in office.press("Sign")
@@ -203,7 +203,7 @@ def test_a_class_moves_up_without_the_pupil_who_repeats_the_year(
     assert ALENA in office.follow("Move up 7а")
     chosen = [value for name, value in office.page.forms[-1].fields if name == "chosen"]
     text = office.press("Check it", date="2026-11-02", chosen=chosen[:2])
-    assert "7а 8а" in text and "Is that meant?" in text
+    assert "7а 8а" in text and "Is that what you want?" in text
     assert "Recorded." in office.press("Sign")
     moved = {pupil.local_id: pupil.class_name for pupil in computer.register().pupils.values()}
     assert sorted(moved[name] for name in ("7a-01", "7a-02", "7a-03")) == ["7а", "8а", "8а"]
@@ -214,7 +214,7 @@ def test_the_form_of_a_move_keeps_its_ticks_after_a_wrong_date(office: OfficeCli
     office.follow("Move up 7а")
     ticked = [field for field in office.page.forms[-1].fields if field[0] == "chosen"][:2]
     text = office.press("Check it", date="2026-09-01", chosen=[value for _, value in ticked])
-    assert "Choose a later one" in text
+    assert "Choose a later day" in text
     office.press("Change something")
     assert [field for field in office.page.forms[-1].fields if field[0] == "chosen"] == ticked
 
@@ -262,7 +262,7 @@ def test_without_a_network_a_change_waits_and_is_not_called_done(
 ) -> None:
     monkeypatch.setattr(HttpClient, "run", lambda _, procedure: drive(procedure, lambda _: down()))
     text = award(office)
-    assert "It waits on this computer" in text and "waits to be sent" in text
+    assert "It is kept on this computer" in text and "waits to be sent" in text
     assert "Recorded." not in text
 
 

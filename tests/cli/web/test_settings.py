@@ -34,9 +34,9 @@ def test_a_colleague_takes_over_from_the_pages(
     nodes.serve(clerk.agency)
     grant(clerk.agency, "clerk", "colleague")
     clerk.type("outbox", "send")
-    assert "Nobody can go on if you fall ill" in office.get("classes")
+    assert "If you fall ill" in office.get("classes")
     office.follow("Add a colleague")
-    assert "granted this key nothing" in office.press("Add", name="a stranger", key=stranger)
+    assert "this key has no rights" in office.press("Add", name="a stranger", key=stranger)
     office.get("colleagues")
     assert "Marina gets your lists from now on" in office.press("Add", name="Marina", key=colleague.key)
     office.press("Save a file")
@@ -45,11 +45,11 @@ def test_a_colleague_takes_over_from_the_pages(
         assert "Has somebody of your school worked with pledger before?" in other.get("classes")
         other.follow("Take over from a colleague")
         file = {"file": ("names.pledger", office.saved)}
-        assert "a key that you have not named" in other.press("Take the file", files=file)
+        assert "a key that you have not added" in other.press("Take the file", files=file)
         other.get("colleagues")
         assert "3 pupils are new here" in other.press("Take the file", files=file, key=clerk.key)
         assert "7а" in other.get("classes")
-    assert "Nobody can go on" not in office.get("classes")
+    assert "If you fall ill" not in office.get("classes")
 
 
 @pytest.mark.slow
@@ -57,7 +57,7 @@ def test_a_school_sees_which_keys_have_a_right_to_its_records(
     offline_clerk: Clerk, office: OfficeClient, nodes: Nodes
 ) -> None:
     """The page of the classes warns a school that has a single key."""
-    agency, alone = offline_clerk.agency, "Your school has one key"
+    agency, alone = offline_clerk.agency, "Your school has only one key"
 
     def ask() -> str:
         office.get("settings")

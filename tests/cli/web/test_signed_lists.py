@@ -32,7 +32,10 @@ def office(clerk: Clerk) -> Iterator[OfficeClient]:
 def test_waiting_entries_are_shown_and_sent_by_a_button(
     clerk: Clerk, office: OfficeClient, nodes: Nodes
 ) -> None:
-    assert "These wait for the node" in office.text and "clerk-roster.csv, 6 records" in office.text
+    assert (
+        "These lists will be sent when the node" in office.text
+        and "clerk-roster.csv, 6 records" in office.text
+    )
     said = office.press("Send now")
     assert "6 records wait" in said and "no answer from" in said and clerk.states() == ["waiting"]
     go_online(clerk, nodes)
@@ -72,7 +75,7 @@ def test_refused_entries_are_sent_automatically_once_the_key_is_granted(
     monkeypatch.setattr(sender, "GRANTED_S", 2.0)
     nodes.serve(clerk.agency)
     office = unlocked_office(clerk.home)
-    wait_for(lambda: "Your key has no rights now" in office.get("classes"), "the page to say so")
+    wait_for(lambda: "Your key has no rights at present" in office.get("classes"), "the page to say so")
     assert clerk.states() == ["waiting"]
     assert "Your key has no rights yet" in office.press("Send now")
     assert clerk.states() == ["refused"]
@@ -89,7 +92,7 @@ def test_an_unexpected_fault_in_sending_is_shown(clerk: Clerk, monkeypatch: pyte
     monkeypatch.setattr(server, "SWEEP_S", 0.05)
     monkeypatch.setattr(sender, "fetch_json", lambda path: 1 // 0)
     office = unlocked_office(clerk.home)
-    wait_for(lambda: "The program itself has failed (ZeroDivisionError" in office.get("classes"), "the page")
+    wait_for(lambda: "The program has failed (ZeroDivisionError" in office.get("classes"), "the page")
     office.close()
 
 
@@ -119,7 +122,7 @@ def test_locking_and_unlocking_wait_for_no_node(clerk: Clerk, office: OfficeClie
         office.is_patient = False
         office.press("Send now")
         office.press("Lock")
-        assert "These wait for the node" in office.press("Open", passphrase=PASSPHRASE)
+        assert "These lists will be sent when the node" in office.press("Open", passphrase=PASSPHRASE)
 
 
 def test_quitting_waits_for_no_node(clerk: Clerk) -> None:
@@ -140,7 +143,7 @@ def test_a_clerk_can_go_on_without_a_silent_node(clerk: Clerk, office: OfficeCli
         assert "Go on without the node" in office.press("Send now")
         office.is_patient = True
         said = office.press("Go on without the node")
-    assert "You went on offline" in said and "6 records wait" in said
+    assert "You chose to work offline" in said and "6 records wait" in said
     assert clerk.states() == ["waiting"]
 
 
@@ -205,7 +208,7 @@ def test_a_whole_list_is_taken_back_with_its_corrections(marks: Clerk, office: O
     assert "Recorded." in office.press("Sign")
     open_list(office, "clerk-marks.csv")
     text = office.follow("Take all 2 back")
-    assert "2 pupils lose these records: Алгебра (2)" in text and "1 record was corrected since" in text
+    assert "2 pupils lose these records: Алгебра (2)" in text and "1 record was corrected later" in text
     assert terms(marks) == [("q1", "3"), ("q1", "5")], "one press changes nothing"
     assert "The list is taken back." in office.press("Take all 2 back")
     assert terms(marks) == []

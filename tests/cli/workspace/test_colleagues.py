@@ -182,15 +182,15 @@ def sealed(file: ColleagueFile, writer: str, reader: bytes) -> bytes:
 
 def test_only_staff_of_the_school_is_named(clerk: Clerk, colleague: Clerk) -> None:
     with at_work(clerk) as session:
-        with pytest.raises(LedgerError, match="granted this key nothing"):
+        with pytest.raises(LedgerError, match="this key has no rights"):
             add_colleague(session, key("stranger").public_key, "a stranger")
         with pytest.raises(LedgerError, match="your own key"):
             add_colleague(session, session.signer.public_key, "myself")
         grant(clerk.agency, "elsewhere", unit="school-2")
-        with pytest.raises(LedgerError, match="granted this key nothing"):
+        with pytest.raises(LedgerError, match="this key has no rights"):
             add_colleague(session, key("district elsewhere").public_key, "another school")
     grant(clerk.agency, "clerk", unit="school-2")  # nor may a clerk of both schools name that key
-    with at_work(clerk) as session, pytest.raises(LedgerError, match="granted this key nothing"):
+    with at_work(clerk) as session, pytest.raises(LedgerError, match="this key has no rights"):
         add_colleague(session, key("district elsewhere").public_key, "another school")
 
 
@@ -313,7 +313,7 @@ def test_who_is_no_colleague_any_more_gets_and_gives_nothing(
     with at_work(clerk) as session:
         with pytest.raises(LedgerError, match="is over"):
             file_for(session, bytes.fromhex(colleague.key))
-        with pytest.raises(LedgerError, match="names alone"):
+        with pytest.raises(LedgerError, match="only names"):
             file_for(session, key("stranger").public_key)
         known = read_colleagues(clerk.home, session.signer)
         again = replace(known.all[0], until="")

@@ -40,10 +40,10 @@ def test_what_is_no_node_refuses_nothing(
         value = new_clerk.ask("import", new_clerk.file("roster.csv", ROSTER), *NOTICE, "--yes", code=5)
         assert new_clerk.states() == ["waiting"] and "error" not in value
         said = new_clerk.type("outbox", "send", code=5).stderr
-        assert f"something else than the node answers at {new_clerk.agency.url}" in said and words in said, (
+        assert f"something other than the node answers at {new_clerk.agency.url}" in said and words in said, (
             said
         )
-        assert "mend" not in said
+        assert "correct the" not in said
         russian = new_clerk.type("outbox", "send", "--lang", "ru", code=5).stderr
         assert "отвечает не узел" in russian and "something" not in russian
     assert new_clerk.states() == ["waiting"]

@@ -117,7 +117,7 @@ def test_a_changed_file_is_never_read_as_an_entry(sender: Sender) -> None:
             sender.outbox.entries()
     path.unlink()
     path.with_name("0" * 64 + ".sealed").write_bytes(data)
-    with pytest.raises(Unproven, match="another entry"):
+    with pytest.raises(Unproven, match="does not match the file's name"):
         sender.outbox.entries()
 
 

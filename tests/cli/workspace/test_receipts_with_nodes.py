@@ -181,7 +181,7 @@ def test_entries_that_a_restored_node_lost_are_sent_again(town: Town) -> None:
     assert "type pledger outbox send" in clerk.type("append", *AWARD, "--pupil", "7a-01", code=4).stderr
     said = clerk.type("outbox", "send", "--again")
     [first, second] = clerk.ask("outbox", "list")["entries"]
-    assert f"no longer knew entry {first['entry_id'][:16]}" in said.stderr
+    assert f"had lost entry {first['entry_id'][:16]}" in said.stderr
     assert (first["state"], second["state"]) == ("accepted", "accepted")
     shown = clerk.ask("show", first["entry_id"])
     assert shown["receipt"]["index"] == shown["earlier_receipts"][0]["index"] + 1
@@ -204,10 +204,10 @@ def test_the_registrar_s_next_command_renews_receipts_and_sends_lost_grants_agai
     agency = open_agency(directory)
     outbox = agency.outbox(key("district registrar"))
     first, second, third = outbox.entries()
-    assert f"no longer knew entry {second.entry_id.hex()[:16]}" in told
+    assert f"had lost entry {second.entry_id.hex()[:16]}" in told
     assert [entry.word for entry in (first, second, third)] == ["certified", "accepted", "accepted"]
     town.wait_certified(NAMES)
-    assert "no longer knew" not in give("fourth")
+    assert "had lost" not in give("fourth")
     assert [entry.word for entry in outbox.entries()] == ["certified"] * 3 + ["accepted"]
     assert agency.outbox(key("district successor")).entries() == []  # whose keys open none of it
 

@@ -136,7 +136,7 @@ def test_a_write_over_a_version_not_seen_is_refused_and_changes_nothing(tmp_path
     first = read_register(path, CLERK)
     write_register(path, first.knowing([pupil(0)]), CLERK)
     before = path.read_bytes()
-    with pytest.raises(Conflict, match="written meanwhile"):
+    with pytest.raises(Conflict, match="in the meantime"):
         write_register(path, first.knowing([pupil(1)]), CLERK)
     assert path.read_bytes() == before
 

@@ -45,7 +45,7 @@ def test_a_network_that_swallows_packets_is_waited_for_once(
     monkeypatch.setattr(http_exchange, "exchange", count)
     monkeypatch.setattr(http_client, "CONNECT_TIMEOUT_S", 0.2)
     said = swallowing.type("import", swallowing.file("roster.csv", ROSTER), *NOTICE, "--yes", code=5)
-    assert len(asked) == 1 and "nothing there takes a connection" in said.stderr
+    assert len(asked) == 1 and "nothing accepts connections there" in said.stderr
     assert swallowing.states() == ["waiting"]
     assert "не принимает соединение" in swallowing.type("outbox", "send", "--lang", "ru", code=5).stderr
 

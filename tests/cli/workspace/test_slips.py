@@ -33,7 +33,7 @@ def test_a_list_passes_over_records_that_a_family_has_erased(clerk: Clerk) -> No
     slip.open().ask("erase", {"kinds": ["subject_result"], "period": ""})
     again = clerk.file("again.csv", RESULTS.replace("Алгебра", "Физика"))
     told = clerk.type("import", again, "--yes").stdout
-    assert "1 record is passed over, because the family had it erased: clerk-again.csv row 2" in told
+    assert "1 record is skipped, because the family had it erased: clerk-again.csv row 2" in told
     assert "1 new" in told and "0 refused" in told
 
 
@@ -63,7 +63,7 @@ def test_a_family_keeps_proofs_that_others_can_check(clerk: Clerk, tmp_path: Pat
     assert "VERIFIED" in clerk.type("verify", proof, *log).stdout
     shown = tmp_path / "shown.json"
     clerk.type("prove", mark.hex()[:12], "-o", shown, "--for-family")
-    assert "Nothing here speaks" in clerk.type("family", "check", held, shown, *log).stdout
+    assert "These files show no fault of" in clerk.type("family", "check", held, shown, *log).stdout
     assert "whose record" in clerk.type("family", "check", held, proof, *log, code=2).stderr
 
 

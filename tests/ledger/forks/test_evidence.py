@@ -201,7 +201,7 @@ def test_notes_of_another_key_accuse_nobody() -> None:
 
 def test_two_logs_are_no_fork() -> None:
     one, two = side(leaf_hashes(2, b"1")), side(leaf_hashes(2, b"2"), "test/district/2")
-    with pytest.raises(Malformed, match="no two histories"):
+    with pytest.raises(Malformed, match="not two histories"):
         prove(one, two)
 
 

@@ -103,12 +103,12 @@ ATTACKS: dict[str, tuple[Edit, str]] = {
     "a reader without a purpose": (add(f"{PROJECT}/readers", ["clerk"]), "must be a role and a purpose"),
     "a purpose of training models": (
         add(f"{PROJECT}/readers", ["clerk", "ai_training"]),
-        "'ai_training' is ref",
+        "'ai_training' is never allowed",
     ),
-    "training among the purposes": (add("purposes", "training"), "'training' is refused"),
-    "profiling among the purposes": (add("purposes", "profiling"), "'profiling' is refused"),
-    "rating among the purposes": (add("purposes", "pupil_rating"), "'pupil_rating' is refused"),
-    "advertising among the purposes": (add("purposes", "advertising"), "'advertising' is refused"),
+    "training among the purposes": (add("purposes", "training"), "'training' is never allowed"),
+    "profiling among the purposes": (add("purposes", "profiling"), "'profiling' is never allowed"),
+    "rating among the purposes": (add("purposes", "pupil_rating"), "'pupil_rating' is never allowed"),
+    "advertising among the purposes": (add("purposes", "advertising"), "'advertising' is never allowed"),
     "a purpose that the list itself lacks": (
         remove("purposes", "inspection"),
         "unknown purpose 'inspection'",
@@ -132,15 +132,15 @@ ATTACKS: dict[str, tuple[Edit, str]] = {
     "a private kind named erasure": (rename("project", "erasure"), "public governance kind"),
     "a private kind named staff.grant": (rename("project", "staff.grant"), "not a text of the form"),
     "a private kind named padding": (rename("project", "padding"), "padding"),
-    "a kind of ratings": (rename("project", "school_rating"), "rating can be neither"),
-    "a kind of messages": (rename("project", "message"), "message can be neither"),
-    "a kind of derived judgements": (rename("project", "derived"), "derived can be neither"),
+    "a kind of ratings": (rename("project", "school_rating"), "rating is never allowed as"),
+    "a kind of messages": (rename("project", "message"), "message is never allowed as"),
+    "a kind of derived judgements": (rename("project", "derived"), "derived is never allowed as"),
     "a kind with a capital": (rename("project", "Project"), "kinds.Project"),
-    "a field for the mother": (put(f"{PROJECT_FIELDS}/mother_job", WORDS), "mother can be neither"),
-    "a field for a score": (put(f"{PROJECT_FIELDS}/score", WORDS), "score can be neither"),
+    "a field for the mother": (put(f"{PROJECT_FIELDS}/mother_job", WORDS), "mother is never allowed as"),
+    "a field for a score": (put(f"{PROJECT_FIELDS}/score", WORDS), "score is never allowed as"),
     "a diagnosis within a list": (
         put(f"{PROJECT_FIELDS}/parts", listed(diagnosis=WORDS)),
-        "diagnosis can be neither",
+        "diagnosis is never allowed as",
     ),
     # the schema
     "an open schema": (put(f"{PROJECT}/schema/additionalProperties", True), "is not closed"),
@@ -200,13 +200,13 @@ ATTACKS: dict[str, tuple[Edit, str]] = {
     "an unknown key of the list": (put("extra", 1), "unknown key 'extra'"),
     "an unknown key of a kind": (put(f"{PROJECT}/note", "x"), "unknown key 'note'"),
     "another dialect": (put("schema_dialect", "draft-07"), "schema_dialect"),
-    "consent to a kind that is not on the list": (
+    "consent to a kind that is not in the record schema": (
         drop(PROJECT),
-        "properties.kinds: project is not on the list",
+        "properties.kinds: project is not in the record schema",
     ),
     "consent for a purpose outside the list": (
         add(f"{CONSENT_FIELDS}/purpose/enum", "marketing"),
-        "marketing is not on the list",
+        "marketing is not in the record schema",
     ),
 }
 

@@ -541,7 +541,7 @@ def test_another_key_under_a_witness_name_does_not_count(office: str) -> None:
         PINNED, lambda log: log.cosigned(AGENCIES, keys={name: f"{name} {office}" for name in AGENCIES})
     )
     assert set(codes(report)) == {"log.level"}
-    assert len(report.warnings) == 9 and "no cosignature that counts" in report.warnings[0]
+    assert len(report.warnings) == 9 and "not a valid cosignature" in report.warnings[0]
 
 
 def test_a_cosignature_of_another_checkpoint_does_not_count() -> None:

@@ -414,7 +414,7 @@ def test_keys_beside_what_is_no_proof_are_refused(world: World, tmp_path: Path) 
     cut.write_bytes(shown(world.logs["district"]).partition(b"\n")[2])
     typed = ["verify", str(cut), "--ledger", world.ledger_id.hex(), "--keys", str(cut)]
     done = CliRunner().invoke(pledger, typed)
-    assert done.exit_code == 2 and f"{cut} is none" in done.stderr
+    assert done.exit_code == 2 and f"{cut} is not a proof" in done.stderr
 
 
 def test_a_refusal_of_verify_is_wholly_in_russian(world: World, tmp_path: Path) -> None:

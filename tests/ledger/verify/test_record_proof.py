@@ -180,7 +180,7 @@ def test_a_proof_of_something_else_is_no_record_proof(extra: bytes | None) -> No
 
 
 def test_a_record_of_another_entry_is_not_made_into_a_proof() -> None:
-    with pytest.raises(Malformed, match="not of this entry"):
+    with pytest.raises(Malformed, match="not in this entry"):
         make_record_proof(parse_proof(receipt(LOG, 2)), record(number=55), BODIES.hashes)
 
 

@@ -194,17 +194,17 @@ def test_a_clerk_wipes_no_opened_key_away_to_print_another(school: School, paren
     own = key_record(school, parent)
     for number, reason in enumerate(("misfiled", "court"), start=50):
         wiped = record(KEY_KIND, number=number, supersedes=own.hash, reason_code=reason)
-        with pytest.raises(Exception, match="neither corrected nor withdrawn"):
+        with pytest.raises(Exception, match="cannot be corrected or withdrawn"):
             school.enter(wiped, number=number)
     end_slip(school, own)
     assert parent.ask("see") == {"ended": 1, "stolen": 0}
-    with pytest.raises(Exception, match="a further slip takes a second"):
+    with pytest.raises(Exception, match="a further slip needs a second"):
         school.print_slip("anna", "clerk's")
 
 
 def test_an_opened_slip_binds_the_clerk_within_the_same_hour(school: School, parent: Parent) -> None:
     """The rule holds although the log does not have the family's key yet."""
-    with pytest.raises(Exception, match="a further slip takes a second"):
+    with pytest.raises(Exception, match="a further slip needs a second"):
         school.print_slip("anna", "clerk's")
     slip = record(KEY_KIND, number=0, printed=slip_key(parent.seed), **slip_fields(parent))
     for number, reason in enumerate(("misfiled", "court"), start=60):
@@ -524,7 +524,7 @@ def test_a_later_era_keeps_what_families_said(tmp_path: Path) -> None:
 
 def test_no_clerk_looks_through_a_slip_unseen(school: School, parent: Parent) -> None:
     """If a clerk opens a slip first, the family's slip stays shut until two of the staff replace it."""
-    with pytest.raises(Exception, match="second member of the staff"):
+    with pytest.raises(Exception, match="second member of staff"):
         school.print_slip("anna", "clerk's", scope="see_only")
     secret, mother = school.print_slip("boris", "clerk's"), school.print_slip("boris", "mother")
     assert secret.open() == {"opened": ""} and secret.see()["records"]
@@ -544,5 +544,5 @@ def test_no_clerk_makes_a_printed_slip_good_again(school: School, parent: Parent
     assert school.node.enter_journal(NOW_MS + HOUR_MS).kept_back == 0
     fields = slip_fields(parent) | {"scope": "see_only"}
     again = record(KEY_KIND, number=120, printed=slip_key(parent.seed), **fields)
-    with pytest.raises(Exception, match="stood on a slip before"):
+    with pytest.raises(Exception, match="was on a slip before"):
         school.enter(again, number=120)

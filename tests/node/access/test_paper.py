@@ -283,14 +283,14 @@ def test_a_form_is_one_childs_and_good_once(office: OfficeStaff, school: School)
     for hour in (1, 2):
         again = office.clerk.form({"action": "restrict", "arguments": {"scope": "recording"}})
         assert "recorded already" in str(again)
-        assert "form of its own" in str(office.clerk.form(NO, subject=BORIS[0].subject))
+        assert "a separate form" in str(office.clerk.form(NO, subject=BORIS[0].subject))
         school.node.enter_journal(NOW_MS + hour * HOUR_MS)
 
 
 def test_two_requests_by_one_form_do_not_both_pass_the_second(office: OfficeStaff) -> None:
     asked = [office.clerk.form(YES), office.clerk.form(YES, subject=BORIS[0].subject), office.clerk.form(YES)]
     assert isinstance(office.both(asked[0]), dict)
-    assert "form of its own" in str(office.both(asked[1])) and "recorded already" in str(
+    assert "a separate form" in str(office.both(asked[1])) and "recorded already" in str(
         office.both(asked[2])
     )
 
@@ -306,7 +306,7 @@ def test_what_nobody_confirms_lapses_and_is_destroyed(office: OfficeStaff, schoo
     assert isinstance(asked, dict) and asked["until"] == "2026-09-11"
     assert "until" in office.clerk.ask("waiting", number=asked["waits"].hex()[:8])  # type: ignore[operator]
     office.later(8)
-    assert "nothing with this number waits" in str(office.both(asked))
+    assert "nothing waits under this number" in str(office.both(asked))
     database = school.node.requests.release.database
     assert database.rows("SELECT * FROM unconfirmed") == []
 
@@ -326,7 +326,7 @@ def test_no_clerk_fills_the_node_with_what_nobody_confirms(
 def test_a_confirmed_form_is_not_confirmed_twice(office: OfficeStaff) -> None:
     asked = office.clerk.form(YES)
     assert isinstance(office.both(asked), dict)
-    assert "nothing with this number waits" in str(office.both(asked))
+    assert "nothing waits under this number" in str(office.both(asked))
     form = {"subject": ANNA[0].subject, "scan": seed("again"), "signed_on": "2026-09-03", "slip": ""}
     request = office.clerk.sign(OfStaff(name="paper", arguments=form | NO))
     assert [office.clerk.post(request).status for _ in range(2)] == [200, 409]
@@ -408,7 +408,7 @@ def test_odd_paper_requests_of_staff_are_refused_without_a_server_error(
 
 def test_no_clerk_makes_a_child_of_age(office: OfficeStaff, school: School) -> None:
     """A slip for an adult pupil would end the parents' slips."""
-    with pytest.raises(Exception, match="second member of the staff"):
+    with pytest.raises(Exception, match="second member of staff"):
         school.print_slip("boris", "pupil", holder="pupil")
 
 
@@ -461,7 +461,7 @@ def test_nobody_gives_parents_a_slip_of_a_pupil_of_age(office: OfficeStaff, scho
         asked = office.clerk.ask("slip", **slip_of(seed(scope)[:16]), holder="guardian", scope=scope)
         assert "the pupil is of age" in str(asked)
     end_slip(school, key_record(school, anna))
-    with pytest.raises(Exception, match="second member of the staff"):
+    with pytest.raises(Exception, match="second member of staff"):
         school.print_slip("anna", "father")
     asked = office.clerk.ask("slip", **slip_of(seed("again")[:16]), holder="guardian", scope="full")
     assert isinstance(office.both(asked), dict)
@@ -477,7 +477,7 @@ def test_no_two_slips_have_one_number(school: School) -> None:
     ]
     assert len({number_of(printed.public_key) for printed in keys}) == 1
     school.take(school.agency.entry(slips[:1], number=50))
-    with pytest.raises(Exception, match="stood on a slip before"):
+    with pytest.raises(Exception, match="was on a slip before"):
         school.take(school.agency.entry(slips[1:], number=51))
 
 

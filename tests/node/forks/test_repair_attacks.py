@@ -103,7 +103,7 @@ def reviving_a_revoked_key(planned_era: repair.PlannedEra) -> Entry:
 OPENINGS: dict[str, tuple[Callable[[repair.PlannedEra], Entry], str]] = {
     "drops an entry": (dropping, "reconcile.lists"),
     "signed by a stolen log key": (by_a_stolen_log_key, "author.unknown"),
-    "closes a branch nobody has": (closing_what_nobody_has, "not in hand"),
+    "closes a branch nobody has": (closing_what_nobody_has, "missing"),
     "revives a revoked key": (reviving_a_revoked_key, "card.keys"),
 }
 

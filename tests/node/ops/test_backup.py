@@ -146,11 +146,11 @@ def test_what_is_there_is_not_overwritten(running: tuple[Agency, Node], tmp_path
     with pytest.raises(Conflict, match="not overwritten"):
         back_up_now(agency)
     for place in (file.parent, file.parent / "keys", file.parent.parent):
-        with pytest.raises(Malformed, match="would lie together"):
+        with pytest.raises(Malformed, match="would be stored together"):
             back_up(agency.config(), PASSPHRASE, file.with_name("two.backup"), place, MADE)
     other = found_agencies(tmp_path / "elsewhere", ("sport",))["sport"]
     other.node().close()
-    with pytest.raises(Conflict, match="another node's"):
+    with pytest.raises(Conflict, match="belongs to another node"):
         back_up(other.config(), PASSPHRASE, file.with_name("two.backup"), keys, MADE)
     assert {path: path.read_bytes() for path in before} == before
     assert list(file.parent.iterdir()) == [file]

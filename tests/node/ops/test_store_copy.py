@@ -109,7 +109,7 @@ def test_a_node_that_runs_or_ran_elsewhere_is_not_copied(agency: Agency, postgre
     with bind("127.0.0.1", agency.port), pytest.raises(StoreError, match="may be running already"):
         copy_stores(agency.config(), *stores, lambda *_: None)
     agency.log_path.with_suffix(".instance").unlink()
-    with pytest.raises(StoreError, match="did not run there last"):
+    with pytest.raises(StoreError, match="not where the node last ran"):
         copy_stores(agency.config(), *stores, lambda *_: None)
 
 

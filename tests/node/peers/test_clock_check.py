@@ -125,7 +125,7 @@ def test_a_lone_node_whose_clock_is_ahead_records_no_false_hour(
     size = district.held("district")
     answer = _send(district, district.agency.enrol("anna"))
     assert answer.status == 503
-    assert "set the wrong one right" in parse_problem(answer).detail
+    assert "correct the wrong clock" in parse_problem(answer).detail
     lone.wait(3700)
     assert district.held("district") == size
     district.clock_off_s = 0

@@ -307,7 +307,7 @@ def test_members_that_lie_in_each_other_are_refused(archive: bytes, tmp_path: Pa
     while data[place : place + 4] == b"PK\x01\x02":
         struct.pack_into("<LL", data, place + 20, len(data) // 2, len(data) // 2)
         place += 46 + int.from_bytes(data[place + 28 : place + 30], "little")
-    with pytest.raises(Malformed, match="lie in each other"):
+    with pytest.raises(Malformed, match="overlap"):
         ZipSource(_saved(bytes(data), tmp_path))
 
 

@@ -28,7 +28,10 @@ def test_a_cut_line_ends_what_waits_and_what_is_asked_later() -> None:
         thread = threading.Thread(target=cut)
         thread.start()
         for _ in range(2):
-            with HttpClient(url, line=line) as client, pytest.raises(NoConnection, match="went on offline"):
+            with (
+                HttpClient(url, line=line) as client,
+                pytest.raises(NoConnection, match="chose to work offline"),
+            ):
                 client.run(fetch_json("/v1/status"))
         thread.join()
     assert time.monotonic() - begun < 10

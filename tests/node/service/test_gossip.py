@@ -212,7 +212,7 @@ LIES: dict[str, Lie] = {
     "is too large": _all(lambda honest: replace(honest, body=bytes(70_000_000))),
     "gives leaves without what they stand on": _of_bundles(lambda body: body[2 + int.from_bytes(body[:2]) :]),
     "gives a flood of leaves": _of_bundles(lambda body: body * (4_000_000 // (len(body) + 1))),
-    "is of another ledger": _all(lambda honest: replace(honest, body=_of_another_ledger(honest))),
+    "belongs to another ledger": _all(lambda honest: replace(honest, body=_of_another_ledger(honest))),
 }
 
 
@@ -450,7 +450,7 @@ def test_a_clock_years_ahead_dates_no_entry(three: Net, is_set_at_stop: bool) ->
     if not is_set_at_stop:
         district.clock_off_s = YEARS_S
         three.wait(40)
-        assert "set it right" in str(district.node.waiting)
+        assert "correct it" in str(district.node.waiting)
         district.clock_off_s = 0
     assert district.held("district") == size
     three.wait_for(lambda: district.node.waiting is None, 60)
@@ -709,7 +709,7 @@ def test_an_error_page_at_the_first_address_leads_to_the_second(tmp_path: Path, 
         opened(net)
         net.wait_for(lambda: all(_certified(net, name) >= 2 for name in net.agencies), 60)
         [told] = states_of(net.peers["district"].node, "address")
-        assert told.startswith("sport: ") and f"something else than the node answers at {PROXY}" in told
+        assert told.startswith("sport: ") and f"something other than the node answers at {PROXY}" in told
         del net.pages[PROXY]
         net.wait_for(lambda: states_of(net.peers["district"].node, "address") == [], 60)
 

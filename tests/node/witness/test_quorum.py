@@ -176,7 +176,7 @@ def test_unasked_no_other_history_and_no_older_checkpoint_is_cosigned(three: Wit
     with node._database.transaction():
         node._database.write("DROP TRIGGER cosigned_never_back")
         node._database.write("UPDATE cosigned SET root = ? WHERE origin = ?", (bytes(32), ORIGIN))
-    with pytest.raises(Unproven, match="no part of the leaves"):
+    with pytest.raises(Unproven, match="not part of the leaves"):
         node.witness.cosign_held(newest(three), NOW_S)
     assert node.witness.latest(ORIGIN).size == latest.size
 
