@@ -188,7 +188,7 @@ def split_text(text: str, delimiter: str, start: int = 0) -> Iterator[CsvLine]:
         elif len(cells) > COLUMNS_MAX:
             fault = Sentence("more than {count} cells", COLUMNS_MAX)
         if not cleaned.issuperset(cells):  # thousands of cells repeat a few hundred texts
-            cells = [clean(cell) for cell in cells]
+            cells = [cell if cell in cleaned else clean(cell) for cell in cells]
             cleaned.update(cells)
         yield CsvLine(number, cells, fault)
         if is_long and not is_split:

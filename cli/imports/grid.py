@@ -73,7 +73,8 @@ def letters_of(place: int) -> str:
 def grid_of(lines: Sequence[CsvLine], merges: Sequence[Merge] = (), sheet: str = "", file: str = "") -> Grid:
     """Return the cells of a sheet as a grid, with merged cells filled."""
     width = max((len(line.cells) for line in lines), default=0)
-    in_line = {text: " ".join(text.split()) for line in lines for text in line.cells}
+    texts = {text for line in lines for text in line.cells}
+    in_line = {text: " ".join(text.split()) for text in texts}
     rows = {
         line.number: [*map(in_line.__getitem__, line.cells), *[""] * (width - len(line.cells))]
         for line in lines
@@ -97,16 +98,18 @@ def grid_of(lines: Sequence[CsvLine], merges: Sequence[Merge] = (), sheet: str =
         rows=rows,
         filled=filled,
         merged=frozenset(merged),
-        faults=_faults_of(lines),
+        faults=_faults_of(lines, in_line),
         sizes={line.number: len(line.cells) for line in lines},
     )
 
 
-def _faults_of(lines: Sequence[CsvLine]) -> dict[tuple[int, int], str]:
-    """Return the faults of single cells: errors of the workbook, and text that no record may contain."""
+def _faults_of(lines: Sequence[CsvLine], in_line: Mapping[str, str]) -> dict[tuple[int, int], str]:
+    """Return the faults of single cells: errors of the workbook, and text that no record may contain.
+
+    ``in_line`` maps the text of each cell to the same text on a single line.
+    """
     faults = {(line.number, place): fault for line in lines for place, fault in line.faults.items()}
-    texts = {text for line in lines for text in line.cells}
-    if wrong := {text: fault for text in texts if (fault := cell_fault(" ".join(text.split())))}:
+    if wrong := {text: fault for text, joined in in_line.items() if (fault := cell_fault(joined))}:
         faults |= {
             (line.number, place): wrong[text]
             for line in lines

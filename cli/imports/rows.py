@@ -308,6 +308,7 @@ def _contradictions(drafts: Iterable[Draft], kind: Kind) -> list[CellProblem]:
             cell=draft.cell,
         )
         for same_fact in facts.values()
+        if len(same_fact) > 1
         if any(_stated_fields(draft, kind) != _stated_fields(same_fact[0], kind) for draft in same_fact)
         for draft in same_fact
     ]

@@ -253,9 +253,10 @@ class Pupil:
 
     def _fact(self, name: str) -> str:
         """Return the newest value of a fact; an empty text if no movement has the fact."""
-        return next(
-            (movement.facts[name] for movement in reversed(self.movements) if name in movement.facts), ""
-        )
+        for movement in reversed(self.movements):
+            if name in movement.facts:
+                return movement.facts[name]
+        return ""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
