@@ -27,7 +27,7 @@ from tests.support.agencies import Agency, Nodes, RunningNode, found_agencies, p
 INTERVALS = {"publish_interval_s": 1.0, "mirror_interval_s": 1.0}
 APPENDS: dict[Size, int] = {"quick": 3, "full": 20}
 AGENCIES: dict[Size, int] = {"quick": 7, "full": 89}
-REST_S: dict[Size, float] = {"quick": 10.0, "full": 300.0}
+REST_S: dict[Size, float] = {"quick": 30.0, "full": 300.0}
 COSTS = {
     "processor time": ("% of a core", 1.0),
     "traffic in both directions": ("kB/min", 100.0),
