@@ -29,25 +29,26 @@ OTHER_HOST = "school.example"
 Found = TypeVar("Found")
 FAULTS = """
 const numbers = (colour) => colour.match(/[\\d.]+/g).map(Number);
-const light = (colour) => numbers(colour).slice(0, 3).map((one) => one / 255)
-  .map((one) => (one <= 0.04045 ? one / 12.92 : ((one + 0.055) / 1.055) ** 2.4))
-  .reduce((sum, one, at) => sum + one * [0.2126, 0.7152, 0.0722][at], 0);
+const light = (colour) => numbers(colour).slice(0, 3).map((part) => part / 255)
+  .map((part) => (part <= 0.04045 ? part / 12.92 : ((part + 0.055) / 1.055) ** 2.4))
+  .reduce((sum, part, at) => sum + part * [0.2126, 0.7152, 0.0722][at], 0);
 const behind = (element) => {
   const colour = getComputedStyle(element).backgroundColor;
   return numbers(colour)[3] === 0 && element.parentElement ? behind(element.parentElement) : colour;
 };
 const faults = [];
 const seen = (element) => element.getClientRects().length > 0;
-for (const one of document.querySelectorAll("body *")) {
-  if (!seen(one) || ![...one.childNodes].some((node) => node.nodeType === 3 && node.data.trim())) continue;
-  const [low, high] = [light(getComputedStyle(one).color), light(behind(one))].sort((a, b) => a - b);
-  if ((high + 0.05) / (low + 0.05) < 4.5) faults.push("contrast: " + one.textContent);
+for (const item of document.querySelectorAll("body *")) {
+  if (!seen(item) || ![...item.childNodes].some((node) => node.nodeType === 3 && node.data.trim()))
+    continue;
+  const [low, high] = [light(getComputedStyle(item).color), light(behind(item))].sort((a, b) => a - b);
+  if ((high + 0.05) / (low + 0.05) < 4.5) faults.push("contrast: " + item.textContent);
 }
-for (const one of document.querySelectorAll("button, input, textarea, summary")) {
-  const {width, height} = one.getBoundingClientRect();
-  if (!seen(one)) continue;
-  if (Math.min(width, height) < 24) faults.push("small: " + one.outerHTML);
-  if (one.matches("input, textarea") && !one.labels.length) faults.push("label: " + one.name);
+for (const item of document.querySelectorAll("button, input, textarea, summary")) {
+  const {width, height} = item.getBoundingClientRect();
+  if (!seen(item)) continue;
+  if (Math.min(width, height) < 24) faults.push("small: " + item.outerHTML);
+  if (item.matches("input, textarea") && !item.labels.length) faults.push("label: " + item.name);
 }
 return faults;
 """
@@ -204,7 +205,7 @@ class Browser:
         """Open all folded parts of the page."""
         shut = "details:not([open])"
         self.run(
-            "document.querySelectorAll(arguments[0]).forEach((one) => { one.open = true; });"
+            "document.querySelectorAll(arguments[0]).forEach((part) => { part.open = true; });"
             "return new Promise((done) => setTimeout(done, 50));",
             shut,
         )

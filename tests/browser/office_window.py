@@ -163,7 +163,7 @@ def route_of(address: str) -> str:
         for route in ROUTES
         if route.method == "GET" and re.fullmatch(re.sub(r"{\w+}", "[^/]+", route.path), path)
     ]
-    return min(found, key=lambda one: one.count("{"), default="")
+    return min(found, key=lambda route: route.count("{"), default="")
 
 
 def every_page(window: OfficeWindow) -> Iterator[str]:
@@ -173,7 +173,7 @@ def every_page(window: OfficeWindow) -> Iterator[str]:
     rest = list(pages)
     for path in rest:
         window.browser.open(pages[path])
-        for address in window.browser.run("return [...document.links].map((one) => one.href)"):
+        for address in window.browser.run("return [...document.links].map((link) => link.href)"):
             if (found := route_of(address)) not in pages:
                 pages[found] = address
                 rest.append(found)

@@ -27,7 +27,7 @@ pytestmark = pytest.mark.slow
 
 
 @dataclass
-class Parent:
+class ParentWithPhone:
     """A parent with a slip and a telephone."""
 
     browser: Browser
@@ -59,14 +59,14 @@ class Parent:
 
 
 @pytest.fixture(params=["ru", "en"])
-def mother(clerk: Clerk, request: pytest.FixtureRequest) -> Iterator[Parent]:
+def mother(clerk: Clerk, request: pytest.FixtureRequest) -> Iterator[ParentWithPhone]:
     """A mother who reads Russian on a new telephone, or English on a telephone of 2017."""
     marks = RESULTS.replace("2024/2025", school_year(now().date()))
     clerk.type("import", clerk.file("marks.csv", marks), "--yes")
     browser = Browser(request.param)
     browser.resize(360)
     with browser.beforehand(OF_2017 if request.param == "en" else ""):
-        yield Parent(browser, slips_of(clerk, "7a-01")[0], request.param)
+        yield ParentWithPhone(browser, slips_of(clerk, "7a-01")[0], request.param)
     complaints = browser.complaints()
     browser.quit()
     assert complaints == []
@@ -85,7 +85,7 @@ def further_slip(clerk: Clerk, folder: Path) -> HeldSlip:
 
 
 def test_a_mother_s_objection_reaches_the_school_and_her_erasure_the_father(
-    mother: Parent, clerk: Clerk, sit: Sit, tmp_path: Path
+    mother: ParentWithPhone, clerk: Clerk, sit: Sit, tmp_path: Path
 ) -> None:
     browser, say = mother.browser, mother.say
     mother.open()

@@ -145,7 +145,7 @@ def judged(browser: Browser) -> Mapping[str, object]:
     browser.run(AXE)
     found = browser.run(
         "return axe.run().then((all) =>"
-        " all.violations.map((one) => [one.id, ...one.nodes.map((at) => at.html)]))"
+        " all.violations.map((fault) => [fault.id, ...fault.nodes.map((node) => node.html)]))"
     )
     faults = browser.faults()
     browser.resize(320)

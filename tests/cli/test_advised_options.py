@@ -38,7 +38,7 @@ def said_by(command: click.Command, tree: ast.Module) -> Iterator[str]:
             }
 
 
-@pytest.mark.parametrize("command", COMMANDS, ids=lambda one: str(one.name))
+@pytest.mark.parametrize("command", COMMANDS, ids=lambda command: str(command.name))
 def test_a_command_advises_options_that_can_be_typed(command: click.Command) -> None:
     """An option belongs to this command or to the command named before it, in both languages."""
     path = f"{str(command.callback.__module__).replace('.', '/')}.py"
@@ -52,7 +52,7 @@ def wrong_in(text: str, command: click.Command) -> list[str]:
     return [*unknown_options(command, text), *unknown_options(command, in_language(text, "ru"))]
 
 
-@pytest.mark.parametrize("command", READING, ids=lambda one: str(one.name))
+@pytest.mark.parametrize("command", READING, ids=lambda command: str(command.name))
 def test_problems_of_a_list_advise_options_of_each_command_that_reads_lists(command: click.Command) -> None:
     reader = re.compile("cli/imports/")
     modules = [tree for path, tree in trees().items() if reader.match(path)]

@@ -38,7 +38,7 @@ SHEET_START = '<worksheet xmlns="http://schemas.openxmlformats.org/spreadsheetml
 SHEET_END = "</sheetData></worksheet>"
 
 
-class Judged(NamedTuple):
+class JudgedList(NamedTuple):
     """The records, problems, reading and remarks of a list."""
 
     records: list[Draft]
@@ -49,7 +49,7 @@ class Judged(NamedTuple):
 
 def judge(
     sources: FileRows | Sequence[FileRows], answers: Answers | None = None, writer: Writer = WRITER
-) -> Judged:
+) -> JudgedList:
     """Read a list as the office does, with these answers, and draft its records."""
     sources = [sources] if isinstance(sources, FileRows) else sources
     classes = {name: ((school_year(writer.today), name.split("-")[0]),) for name in writer.pseudonyms}
@@ -67,7 +67,7 @@ def judge(
     reading = read_file(sources, school, answers or {})
     kind = RECORD_SCHEMA.kinds[reading.kind or "subject_result"]
     records, problems = draft_rows(reading.rows, kind, writer, sources[0].digest)
-    return Judged(records, problems, reading, [remark for source in sources for remark in source.remarks])
+    return JudgedList(records, problems, reading, [remark for source in sources for remark in source.remarks])
 
 
 def book(rows: Sequence[Sequence[Any]], more: Callable[[Any], None] = lambda _: None) -> bytes:

@@ -114,7 +114,7 @@ def test_a_register_that_is_gone_is_made_again_from_the_outbox(
     assert clerk.register().pupils == before.pupils
 
 
-# Whose number it is.
+# Local ids and names.
 
 HEAD = "local_id;name;stage;class_level;class;entry_type;date\n"
 
@@ -241,7 +241,7 @@ def test_names_beside_local_ids_are_compared_and_never_recorded(clerk: Clerk) ->
         assert name.encode() not in record.owner_part + record.shown_part
 
 
-# Shown, asked about once, and taken back.
+# Confirmations and colleagues.
 
 
 def test_enrolling_shows_the_plan_and_asks_once(clerk: Clerk) -> None:

@@ -26,7 +26,7 @@ def imported(computer: Computer, text: str, *words: str | Path, code: int = 0) -
     return computer.ask("import", computer.file("list.csv", text), "--offline", "--yes", *words, code=code)
 
 
-# What is left out
+# Wrong rows
 
 
 def test_a_list_with_wrong_cells_is_signed_only_with_skip_bad(computer: Computer) -> None:
@@ -97,7 +97,7 @@ def test_a_saved_reading_reads_the_next_file_and_names_no_pupil(computer: Comput
     imported(computer, JOURNAL, "--reading", computer.file("none.json", "[]"), code=2)
 
 
-# Whose a row is
+# Finding the pupil of a row
 
 
 def test_a_pupil_who_is_not_sure_is_never_guessed(computer: Computer) -> None:

@@ -190,7 +190,7 @@ def test_a_class_that_a_colleague_enrols_after_a_refusal_has_one_pseudonym_a_chi
     assert clerk.entries() == [] and clerk.register().pseudonyms() == colleague.register().pseudonyms()
 
 
-# What is not wanted any more.
+# Discarding.
 
 
 def test_discarding_asks_and_refuses_an_accepted_entry(clerk: Clerk, nodes: Nodes) -> None:

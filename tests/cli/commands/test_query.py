@@ -17,7 +17,7 @@ UNTIL = (datetime.datetime.now(datetime.UTC) + datetime.timedelta(days=30)).date
 
 
 @dataclass
-class Region:
+class SharingParties:
     """A school's clerk, a clerk of another agency, and a family's opened slip."""
 
     school: Clerk
@@ -31,7 +31,7 @@ class Region:
 
 
 @pytest.fixture
-def region(tmp_path: Path, nodes: Nodes) -> Region:
+def region(tmp_path: Path, nodes: Nodes) -> SharingParties:
     agencies = found_agencies(tmp_path / "agencies", ("district", "sport"))
     served = [nodes.serve(agency) for agency in agencies.values()]
     for agency, node in zip(agencies.values(), served, strict=True):
@@ -40,13 +40,13 @@ def region(tmp_path: Path, nodes: Nodes) -> Region:
     school, sport = (clerk_of(agency, tmp_path / name) for name, agency in agencies.items())
     school.enrol()
     school.type("import", school.file("marks.csv", RESULTS), "--yes")
-    made = Region(school, sport, slips_of(school, "7a-01")[0].open())
+    made = SharingParties(school, sport, slips_of(school, "7a-01")[0].open())
     wait_for(made.knows_the_grant, "the district to mirror the grant of sport")
     return made
 
 
 @pytest.mark.slow
-def test_a_family_shares_for_one_purpose_and_ends_it(region: Region) -> None:
+def test_a_family_shares_for_one_purpose_and_ends_it(region: SharingParties) -> None:
     """After the share has ended, the other agency is told to destroy its notes."""
     sport, slip = region.sport, region.slip
     share, number = slip.allow("subject_result", to="sport", purpose="admission", until=UNTIL)
@@ -84,7 +84,7 @@ def test_a_family_shares_for_one_purpose_and_ends_it(region: Region) -> None:
 
 
 @pytest.mark.slow
-def test_a_former_agency_or_a_damaged_list_of_queries_does_not_stop_sending(region: Region) -> None:
+def test_a_former_agency_or_a_damaged_list_of_queries_does_not_stop_sending(region: SharingParties) -> None:
     sport, noted = region.sport, region.sport.home / "queries.json"
     noted.write_text('[{"agency": "gone", "share": "00", "ending": "3452", "day": "2026-09-01"}]')
     sport.type("outbox", "send")
@@ -95,7 +95,7 @@ def test_a_former_agency_or_a_damaged_list_of_queries_does_not_stop_sending(regi
 
 
 @pytest.mark.slow
-def test_wrong_numbers_and_unknown_agencies_are_explained(region: Region) -> None:
+def test_wrong_numbers_and_unknown_agencies_are_explained(region: SharingParties) -> None:
     sport = region.sport
     assert "16 digits" in sport.type("query", "1234", "--at", "district", code=None).stderr
     assert "known are" in sport.type("query", "0" * 16, "--at", "nowhere", code=2).stderr

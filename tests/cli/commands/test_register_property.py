@@ -53,7 +53,7 @@ class Killed(BaseException):
     """The process ends here."""
 
 
-class School(RuleBasedStateMachine):
+class ClerksAtWork(RuleBasedStateMachine):
     """Random work of two clerks of a school."""
 
     def __init__(self) -> None:
@@ -255,7 +255,7 @@ def whose(kind: str, fields: dict[str, Any]) -> int | None:
     return SUBJECTS.index(fields["subject_code"]) if kind == "subject_result" else None
 
 
-TestSchool = School.TestCase
+TestSchool = ClerksAtWork.TestCase
 TestSchool.settings = settings(
     deadline=None,
     max_examples=15,

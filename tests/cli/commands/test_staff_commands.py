@@ -205,14 +205,14 @@ def test_an_export_of_school_software_is_enrolled_as_it_comes(new_computer: Comp
 
     path = new_computer.folder / "classes.xlsx"
     path.write_bytes(book([head, ["7a-21", "Майя", "Радугина", "05.05.2013"]], second_sheet))
-    one = new_computer.type("import", path, "--sheet", "7б", *NOTICE_2026, "--offline", "--yes")
+    single = new_computer.type("import", path, "--sheet", "7б", *NOTICE_2026, "--offline", "--yes")
     both = new_computer.ask("import", path, *NOTICE_2026, "--offline", "--yes")
     assert (both["enrolled"], both["left_alone"]) == (1, 1)
     found = {
         pupil.local_id: (pupil.name, pupil.class_name) for pupil in new_computer.register().pupils.values()
     }
     assert found == {"7b-01": ("Полянская Дара", "7б"), "7a-21": ("Радугина Майя", "7а")}
-    assert "2013" not in one.output + str(both)
+    assert "2013" not in single.output + str(both)
 
 
 def test_a_bad_class_list_enrols_nobody(new_computer: Computer) -> None:

@@ -30,7 +30,7 @@ from cli.imports.subjects import Subjects
 from tests.support.list_files import (
     SHEET_END,
     SHEET_START,
-    Judged,
+    JudgedList,
     archive,
     book,
     book_of_sheet,
@@ -391,7 +391,7 @@ UGLY: dict[str, Ugly] = {
 }
 
 
-def outcome(case: Ugly) -> Judged | list[CellProblem]:
+def outcome(case: Ugly) -> JudgedList | list[CellProblem]:
     """Return the judged list, or the problems for which the file is no list."""
     data = case.data() if callable(case.data) else case.data
     data = data.encode() if isinstance(data, str) else data
@@ -401,11 +401,11 @@ def outcome(case: Ugly) -> Judged | list[CellProblem]:
         return list(error.problems)
 
 
-def check_told(found: Judged | list[CellProblem]) -> None:
+def check_told(found: JudgedList | list[CellProblem]) -> None:
     """Check that each problem has a text, and that no cell with a problem gives a record."""
-    problems = found.problems if isinstance(found, Judged) else found
+    problems = found.problems if isinstance(found, JudgedList) else found
     assert all(problem.text for problem in problems)
-    if isinstance(found, Judged):
+    if isinstance(found, JudgedList):
         assert {draft.where for draft in found.records}.isdisjoint({problem.where for problem in problems})
     else:
         assert problems
@@ -414,14 +414,14 @@ def check_told(found: Judged | list[CellProblem]) -> None:
 @pytest.mark.parametrize("case", UGLY.values(), ids=UGLY)
 def test_an_ugly_file_is_read_as_what_it_means_or_told_where_it_is_wrong(case: Ugly) -> None:
     found = outcome(case)
-    problems = found.problems if isinstance(found, Judged) else found
+    problems = found.problems if isinstance(found, JudgedList) else found
     if case.says:
         problem = next(problem for problem in problems if case.says in problem.text)
         assert case.row in (None, problem.row)
         assert case.column in ("", problem.column)
         assert problem.file == "list.csv"
         return
-    assert isinstance(found, Judged) and problems == []
+    assert isinstance(found, JudgedList) and problems == []
     asked = {question.key[0] for question in (*found.reading.questions, *found.reading.unsure)}
     assert asked == set(case.asks.split())
     assert case.asks or len(found.records) == case.records
@@ -431,7 +431,7 @@ def test_an_ugly_file_is_read_as_what_it_means_or_told_where_it_is_wrong(case: U
 def records_of(name: str) -> list[tuple[str, Mapping[str, Any]]]:
     """Return local id and fields of each record of a case."""
     found = outcome(UGLY[name])
-    assert isinstance(found, Judged)
+    assert isinstance(found, JudgedList)
     return [(draft.local_id, draft.fields) for draft in found.records]
 
 
@@ -479,7 +479,7 @@ def test_workbooks_of_other_programs_are_read(write: Callable[[str, str], tuple[
     with zipfile.ZipFile(io.BytesIO(book(GRID))) as made:
         parts = dict(write(name, made.read(name).decode()) for name in made.namelist())
     found = outcome(Ugly(data=archive(parts)))
-    assert isinstance(found, Judged) and found.problems == []
+    assert isinstance(found, JudgedList) and found.problems == []
     assert len(found.records) == 2
 
 
@@ -530,7 +530,7 @@ def test_no_rows_below_good_headers_give_a_traceback(
     lines = [HEAD.replace(";", delimiter), *(delimiter.join(row) for row in rows)]
     found = outcome(Ugly(data=end.join(lines).encode(encoding, errors="replace")))
     check_told(found)
-    assert not isinstance(found, Judged) or all(problem.row for problem in found.problems)
+    assert not isinstance(found, JudgedList) or all(problem.row for problem in found.problems)
 
 
 WHOLE = book(GRID)

@@ -19,7 +19,7 @@ from tests.support.list_files import RECORD_SCHEMA
 
 FIRST_DAY, LAST_DAY = "2026-09-01", "2026-11-20"
 
-# list: kind, roster of the same agency, rows, columns as KINDS has them
+# For each list: its kind, the class list of its pupils, and its number of rows.
 LISTS = {
     "results.csv": ("subject_result", "roster.csv", 120),
     "attendance.csv": ("attendance_summary", "roster.csv", 24),

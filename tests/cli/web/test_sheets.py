@@ -26,7 +26,7 @@ TODAY = datetime.date(2026, 9, 1)
 HOSTILE = "</p><script>alert(document.body.textContent)</script><img src=x onerror=alert(1)>"
 
 
-class Tags(HTMLParser):
+class PageTags(HTMLParser):
     """The tags of a page, with their attributes."""
 
     def __init__(self, page: str) -> None:
@@ -89,7 +89,7 @@ def test_no_value_becomes_part_of_the_page() -> None:
     """A script in the name of a kind once read the child's name."""
     page, plain = (drawn(text) for text in (HOSTILE, "x"))
     assert page.count("alert(document.body.textContent)") > 5
-    assert Tags(page).found == Tags(plain).found
+    assert PageTags(page).found == PageTags(plain).found
 
 
 def test_a_kind_that_is_not_in_the_list_is_refused() -> None:

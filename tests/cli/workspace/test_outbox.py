@@ -124,11 +124,11 @@ def test_a_changed_file_is_never_read_as_an_entry(sender: Sender) -> None:
 def test_the_records_of_one_entry_are_not_taken_for_those_of_another(sender: Sender) -> None:
     """Both files are locked under the same key."""
     sender.sign(1), sender.sign(1, number=10)
-    one, other = sender.folder.glob("*.sealed")
-    first, second = one.read_bytes(), other.read_bytes()
+    path, other = sender.folder.glob("*.sealed")
+    first, second = path.read_bytes(), other.read_bytes()
     end = 20 + int.from_bytes(first[16:20])
-    one.write_bytes(first[:end] + second[20 + int.from_bytes(second[16:20]) :])
-    with pytest.raises(Unproven, match=one.name):
+    path.write_bytes(first[:end] + second[20 + int.from_bytes(second[16:20]) :])
+    with pytest.raises(Unproven, match=path.name):
         sender.outbox.entries()
 
 
@@ -293,7 +293,7 @@ def test_small_entries_go_together_and_in_their_order(
     monkeypatch.setattr("cli.workspace.delivery.TOGETHER_MAX", 2 * 65 + 5)
     sizes = list[int]()
     node = ScriptedNode(sender.log, ["accept"] * 6)
-    real, node._answer = node._answer, lambda one: sizes.append(len(one.body)) or real(one)  # type: ignore
+    real, node._answer = node._answer, lambda request: sizes.append(len(request.body)) or real(request)  # type: ignore
     delivery = node.run(send_waiting(sender.outbox, target(sender.log), sender.author))
     assert [submission.entry.header.entry_id for submission in node.got] == [
         entry.entry_id for entry in [*small, large]
@@ -449,8 +449,8 @@ def test_sending_twice_gives_the_same_place(sender: Sender) -> None:
 def test_records_and_entries_are_found_by_the_start_of_their_names(sender: Sender) -> None:
     [stored] = sender.sign(3)
     assert sender.outbox.find(stored.entry_id.hex()[:8]) == (stored, None)
-    found, one = sender.outbox.find(stored.records[1].hash.hex()[:12])
-    assert (found, one) == (stored, stored.records[1])
+    found, named = sender.outbox.find(stored.records[1].hash.hex()[:12])
+    assert (found, named) == (stored, stored.records[1])
     for bad in ("", "abc", "xyzxyz", "0" * 64, "../../etc"):
         with pytest.raises(Usage):
             sender.outbox.find(bad)

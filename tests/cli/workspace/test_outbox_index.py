@@ -106,9 +106,15 @@ def test_an_index_that_does_not_fit_is_made_anew(watched: WatchedOutbox) -> None
 
 
 def test_the_index_has_no_hash_pseudonym_or_kind_in_the_clear(watched: WatchedOutbox) -> None:
-    one = mark(3)
+    known = mark(3)
     data = b"".join(path.read_bytes() for path in watched.folder.glob(f"{INDEX_FILE}*"))
-    canaries = (one.hash, one.hash.hex().encode(), one.subject, one.subject.hex().encode(), b"subject_result")
+    canaries = (
+        known.hash,
+        known.hash.hex().encode(),
+        known.subject,
+        known.subject.hex().encode(),
+        b"subject_result",
+    )
     assert not any(canary in data for canary in canaries)
     assert (watched.folder / INDEX_FILE).stat().st_mode & 0o077 == 0
 

@@ -296,7 +296,7 @@ def test_a_node_that_cannot_say_leaves_everything_as_it_is(
     plain = [holder.accept(record(term=term)) for term in ("q1", "q2")]
     holder.node.cosigners, holder.node.changed = QUORUM, changed
     assert holder.look().findings == ()
-    assert sorted(holder.outbox.entries(), key=lambda one: plain.index(one)) == plain
+    assert sorted(holder.outbox.entries(), key=plain.index) == plain
     assert len(holder.node.asked) <= 2 and not any("POST" in request for request in holder.node.asked)
 
 

@@ -227,8 +227,8 @@ def test_an_entry_that_the_peers_hold_is_not_sent_again(town: Town) -> None:
     town.start("district")
     wait_for(lambda: town.sizes("district") == (size, size), "the log to be fetched back")
     answer = clerk.ask("outbox", "send")
-    [one] = clerk.ask("outbox", "list")["entries"]
-    assert answer["certified"] == answer["sent_again"] == [] and not one["certified"]
+    [listed] = clerk.ask("outbox", "list")["entries"]
+    assert answer["certified"] == answer["sent_again"] == [] and not listed["certified"]
     assert "the node lost the content of entry" in clerk.type("outbox", "send").stderr
     assert town.times_recorded(clerk) == {"private": 1, "all": size}
 

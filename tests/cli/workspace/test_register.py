@@ -177,5 +177,5 @@ def test_one_pseudonym_for_two_children_is_refused(tmp_path: Path) -> None:
 
 def test_a_register_that_nothing_changes_is_not_made_again() -> None:
     """An import of marks asks for the register four times."""
-    one = register()
-    assert one.after(iter(())) is one
+    known = register()
+    assert known.after(iter(())) is known

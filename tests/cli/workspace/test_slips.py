@@ -75,7 +75,7 @@ def test_objections_have_the_reasons_of_the_statutory_list() -> None:
     assert list(REASONS) == reasons and f"const REASONS = {json.dumps(reasons)};" in page
 
 
-class Relay(http.server.BaseHTTPRequestHandler):
+class ForwardingServer(http.server.BaseHTTPRequestHandler):
     """Passes everything on to a node, and could show families a false page."""
 
     node = ""
@@ -104,8 +104,8 @@ class Relay(http.server.BaseHTTPRequestHandler):
 @pytest.mark.slow
 def test_a_slip_leads_to_the_address_that_the_agency_has_signed(clerk: Clerk) -> None:
     """A school that was made to connect to a relay must not send families there."""
-    Relay.node = clerk.agency.url
-    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Relay) as server:
+    ForwardingServer.node = clerk.agency.url
+    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), ForwardingServer) as server:
         threading.Thread(target=server.serve_forever, args=(POLL_S,), daemon=True).start()
         clerk.type("staff", "connect", "--node", f"http://127.0.0.1:{server.server_port}")
         with at_work(clerk) as session:
