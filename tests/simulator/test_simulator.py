@@ -119,9 +119,9 @@ def test_the_last_line_counts_what_happened() -> None:
     assert "1 crashes" in line and "1 restarts" in line and "1 lost messages" in line and "0 forks" in line
 
 
-def caught(*faults: str, seeds: int = 12) -> RunOutcome:
-    """Return the first failing outcome of some seeds with these faults."""
-    for seed in range(seeds):
+def caught(*faults: str, seeds: int = 12, first: int = 0) -> RunOutcome:
+    """Return the first failing outcome of some seeds; ``first`` is tried first, as it failed last time."""
+    for seed in dict.fromkeys([first, *range(seeds)]):
         outcome = play(RunOptions(seed=seed, nodes=3, seconds=20, faults=faults))
         if outcome.failure is not None:
             return outcome
@@ -150,7 +150,7 @@ def test_a_restored_node_that_goes_on_is_seen(monkeypatch: pytest.MonkeyPatch) -
 @pytest.mark.slow
 def test_a_copy_that_checks_no_root_is_seen(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(mirror.Mirror, "_check_root", lambda *arguments: None)
-    assert caught("stolen", "liars").failure is not None
+    assert caught("stolen", "liars", first=2).failure is not None
 
 
 @pytest.mark.slow
@@ -169,33 +169,33 @@ def test_a_refused_entry_that_is_kept_is_seen(monkeypatch: pytest.MonkeyPatch) -
 @pytest.mark.slow
 def test_a_witness_that_cosigns_what_it_does_not_hold_is_seen(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(witness.HeldLogs, "check", lambda *arguments, **options: None)
-    assert "does not hold" in (caught().failure or "")
+    assert "does not hold" in (caught(first=4).failure or "")
 
 
 @pytest.mark.slow
 def test_an_opening_that_drops_an_entry_is_seen(monkeypatch: pytest.MonkeyPatch) -> None:
     real = repair_rules.check_lists
     monkeypatch.setattr(repair_rules, "check_lists", lambda *arguments: ([], real(*arguments)[1]))
-    assert "drops an entry" in (caught("forks", "dishonest", seeds=30).failure or "")
+    assert "drops an entry" in (caught("forks", "dishonest", seeds=30, first=2).failure or "")
 
 
 @pytest.mark.slow
 def test_a_witness_that_nothing_binds_is_seen(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(witness_rule.Promises, "why_not", lambda *arguments: None)
-    assert "cosigned an opening" in (caught("forks", "dishonest", seeds=30).failure or "")
+    assert "cosigned an opening" in (caught("forks", "dishonest", seeds=30, first=3).failure or "")
 
 
 @pytest.mark.slow
 def test_a_right_that_goes_on_after_its_end_is_seen(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(authorization, "_is_void", lambda *arguments: False)
-    assert "the accomplice key writes on" in (caught("thefts").failure or "")
+    assert "the accomplice key writes on" in (caught("thefts", first=1).failure or "")
 
 
 @pytest.mark.slow
 def test_witnesses_that_wait_for_each_other_are_seen(monkeypatch: pytest.MonkeyPatch) -> None:
     """If every new witness key waited for others, nobody would cosign once all had rotated their keys."""
     monkeypatch.setattr(witness.HeldLogs, "_knows_promises", lambda *arguments: False)
-    assert "certified" in (caught("changes").failure or "")
+    assert "certified" in (caught("changes", first=7).failure or "")
 
 
 def test_what_fails_shrinks_to_what_matters() -> None:
