@@ -150,7 +150,7 @@ class Node(Outlook, OwnLog):
         self.store = LogStore(self._database)
         data_keys = self._open_bodies(config, secrets["master"], random)
         self._instance = lease.Instance(
-            config.data / "log.db", *config.whereabouts(host), lease.identifier(self._database)
+            config.data / "log.db", *config.database_location(host), lease.identifier(self._database)
         )
         self._open_stores(config)
         self.refusal = self._reason_to_refuse()
@@ -181,7 +181,7 @@ class Node(Outlook, OwnLog):
         keyring = Keyring(secrets)
         state = self.stored.state(self.origin)
         self.keyring = keyring
-        signing = signing_keys(keyring, self._card_of(state), crypto.SigningKey(secrets["log"]))
+        signing = signing_keys(keyring, self._current_card(state), crypto.SigningKey(secrets["log"]))
         self._log_verifier = self._verifier_of(state, signing)
         self.sequencer = self._open_sequencer(data_keys, state, signing)
         self._look_for_lost_contents()
@@ -191,10 +191,10 @@ class Node(Outlook, OwnLog):
         self.copies.load(config.agency, own=self.origin)
         self._open_mirrors()
         self.forks.load()
-        self.forks.on_change = self.learnt
+        self.forks.on_change = self.stop_if_forked
         self._finish_erasures()
         self.tree = StaticTree(self.store, self.forks.evidence, config.ledger, pairs, first=self.witness.name)
-        self._show_all()
+        self._publish_all()
 
     def _open_bodies(self, config: Config, master: bytes, random: Callable[[int], bytes]) -> KeyStore:
         """Open the stores of encrypted record contents and of their keys; return the store of keys.
@@ -223,7 +223,7 @@ class Node(Outlook, OwnLog):
         self._era_tried = -1
         self.put_opening = load_era_opening(config.directory, self.origin)
 
-    def _show_all(self) -> None:
+    def _publish_all(self) -> None:
         """Publish the newest stored checkpoint of every log, and the list of all sizes and roots."""
         self.head_list = HeadListHistory(self.ledger_id)
         self._seen_changes = (-1, -1, -1)
@@ -232,7 +232,7 @@ class Node(Outlook, OwnLog):
             self.tree.publish(mirror.origin)
         self.show_head_list()
 
-    def _card_of(self, state: ChainState) -> Card | None:
+    def _current_card(self, state: ChainState) -> Card | None:
         """Return the card (the agency's list of public keys and addresses) whose keys the node uses.
 
         If the agency directory has the opening of a later era, this is the opening's card, otherwise the
@@ -291,11 +291,11 @@ class Node(Outlook, OwnLog):
         agencies.pop(self.config.agency, None)
         for name in agencies:
             self.copies.load(name)
-        self.copies.judge_ends(self.rosters)
+        self.copies.note_cut_off(self.rosters)
         self.mirrors: Mapping[str, Mirror] = NewestCopies(agencies, self.copies)
         """The copy of the newest era of each agency except this agency."""
 
-    def _newest(self, agency: str) -> Mirror | None:
+    def _newest_copy(self, agency: str) -> Mirror | None:
         """Return the copy of another agency's current log; None for this agency and for unknown agencies."""
         is_other = agency != self.config.agency and self.copies.of_agency(agency)
         return self.copies.newest(agency) if is_other else None
@@ -318,12 +318,12 @@ class Node(Outlook, OwnLog):
     @property
     def own_addresses(self) -> tuple[str, ...]:
         """Addresses of this node: the address in the configuration, then the addresses on the card."""
-        card = self._card_of(self.sequencer.state)
+        card = self._current_card(self.sequencer.state)
         return tuple(dict.fromkeys((self.config.url, *(card.urls if card else ()))))
 
     def addresses(self, agency: str) -> tuple[str, ...]:
         """Return the addresses of an agency's node: from the configuration, then from its newest card."""
-        mirror = self._newest(agency)
+        mirror = self._newest_copy(agency)
         card = mirror.state.authority.card if mirror else None
         urls = (*self.config.peers.get(agency, ()), *(card.card.urls if card else ()))
         return tuple(dict.fromkeys(filter(is_url, urls)))
@@ -332,7 +332,7 @@ class Node(Outlook, OwnLog):
         """Return the state of an agency's log; None if the newest roster does not name the agency."""
         if agency == self.config.agency:
             return self.sequencer.state
-        mirror = self._newest(agency) if agency in self.others else None
+        mirror = self._newest_copy(agency) if agency in self.others else None
         return mirror.state if mirror else None
 
     def node_key(self, agency: str) -> bytes | None:
@@ -340,7 +340,7 @@ class Node(Outlook, OwnLog):
 
         Return None if the agency's card is not known, or if the newest roster does not name the agency.
         """
-        mirror = self._newest(agency)
+        mirror = self._newest_copy(agency)
         card = mirror.state.authority.card if mirror else None
         return card.card.node_key if card and agency in self.rosters[-1].agencies else None
 
@@ -385,12 +385,12 @@ class Node(Outlook, OwnLog):
         new = mirror.take(pulled, check_signatures)
         if new and mirror is begun:
             self.copies.keep(mirror)
-            self.copies.judge_ends(self.rosters)
-            self.learnt(origin)
+            self.copies.note_cut_off(self.rosters)
+            self.stop_if_forked(origin)
         self.set_fault(origin, None)
         if new:
             if self.forks.evidence.unproven(str(origin)):
-                self.forks.settle(origin)
+                self.forks.after_new_leaves(origin)
             self.tree.publish(origin)
         return new
 
@@ -406,7 +406,7 @@ class Node(Outlook, OwnLog):
             try:
                 self.certification.take(note)
             except Unproven:  # the checkpoint belongs to a history that is not stored
-                self.forks.hear(note)
+                self.forks.note_checkpoint(note)
                 raise
         return self.certification.lacking_of(str(origin))
 
@@ -422,8 +422,8 @@ class Node(Outlook, OwnLog):
         """
         if self.origin.era == 1:
             return 0
-        self._debts.look(self.promises, self.sequencer)
-        return self._debts.pay(self.sequencer, hour) if self._may_write else 0
+        self._debts.refresh(self.promises, self.sequencer)
+        return self._debts.append_batch(self.sequencer, hour) if self._may_write else 0
 
     def open_put(self) -> bool:
         """Repair the log if the operator has put the signed first entry of a new era in the agency directory.
@@ -500,7 +500,7 @@ class Node(Outlook, OwnLog):
 
         This is necessary at the start, and after a new card has entered the log.
         """
-        card = self._card_of(self.sequencer.state)
+        card = self._current_card(self.sequencer.state)
         self._card_number = 0 if card is None else card.number
         self.witness = self._open_witness(self.keyring.signer_under(card, "witness"))
         self.pinning = self._open_pinning(self.keyring.signer_under(card, "desk"))
@@ -530,11 +530,11 @@ class Node(Outlook, OwnLog):
             rosters=lambda: self.rosters,
         )
 
-    def _open_pinning(self, hourly_entries: crypto.SigningKey) -> Pinning:
+    def _open_pinning(self, signer: crypto.SigningKey) -> Pinning:
         """Build the part that records the other agencies' newest keys in the own log."""
         return Pinning(
             ledger_id=self.ledger_id,
-            signer=hourly_entries,
+            signer=signer,
             sequencer=self.sequencer,
             others=lambda: {name: mirror.state for name, mirror in self.mirrors.items()},
             rosters=lambda: self.rosters,
@@ -574,7 +574,7 @@ class Node(Outlook, OwnLog):
         )
         return router, hourly_entries
 
-    def hold(self) -> bool:
+    def renew_lease(self) -> bool:
         """Give a sign of life to the processes that stand by; return whether this process is still the node.
 
         The answer is False if another process has taken over, or if a connection broke: then the data in
@@ -605,26 +605,26 @@ class Node(Outlook, OwnLog):
         """
         day = now_ms // MS_PER_DAY
         if not self._may_write:
-            self._keep_promises(day)
+            self._erase_without_writing(day)
             return None
         if self._hourly_entries.is_due(now_ms):
             self._erase_due(day)
-            self.requests.awards.end_due(now_ms // HOUR_MS)
+            self.requests.awards.revoke_outdated(now_ms // HOUR_MS)
         entered = self._hourly_entries.enter_if_due(now_ms)
         self.requests.release.journal.clear_unconfirmed(day)
         self.requests.links.clear(day)
         self.bodies.finish_erasures()
-        self._data_keys.look_after(day, self._erasures.size)
+        self._data_keys.rotate_if_due(day, self._erasures.size)
         return entered
 
-    def _keep_promises(self, day: int) -> None:
+    def _erase_without_writing(self, day: int) -> None:
         """Destroy the records that are due, although the node cannot write to the log now, or never again."""
         if self.clock_fault is not None or not self.sequencer.state.size:
             return
         if not self.may_be_old:
             self._erase_due(day)
             self.bodies.finish_erasures()
-        self._data_keys.look_after(day, self._erasures.size)
+        self._data_keys.rotate_if_due(day, self._erasures.size)
 
     def _erase_due(self, day: int) -> None:
         """Destroy the records that families had erased, and the records after their last day.
@@ -642,7 +642,7 @@ class Node(Outlook, OwnLog):
 
         Before that, the state of the log is written into the instance record.
         """
-        self.sequencer.record()
+        self.sequencer.report_commit()
         return self.tree.publish(self.origin)
 
     def adopt_if_due(self, at: float, hour: int) -> Adopt | None:
@@ -704,7 +704,7 @@ class Node(Outlook, OwnLog):
             with contextlib.suppress(LedgerError):  # an agency that asks for a cosignature gets the error
                 self.witness.cosign_held(note, now_s)
 
-    def found(self, hour: int) -> bool:
+    def start_log(self, hour: int) -> bool:
         """Write the first entry if the log is empty and nothing forbids this; return whether it was written.
 
         If no clock confirms the time of this node's clock, the opening gets at most the first hour of the day
@@ -720,12 +720,12 @@ class Node(Outlook, OwnLog):
         self.publish()
         return True
 
-    def settle(self) -> None:
+    def maintain_if_idle(self) -> None:
         """Do maintenance that would delay a commit, if nothing was written since the last call."""
         before, self._changes = self._changes, self._database.changes
         if self._changes == before:
-            self._database.settle()
-            self._keys_database.settle()
+            self._database.maintain()
+            self._keys_database.maintain()
 
     def _finish_erasures(self) -> None:
         """Finish the erasures that a crash interrupted.

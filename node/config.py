@@ -86,7 +86,7 @@ class Config:
                 text = text.replace(f"{folder}/", "")
         return text
 
-    def whereabouts(self, host: str) -> tuple[str, str]:
+    def database_location(self, host: str) -> tuple[str, str]:
         """Return a host and a path that identify the log database, for a process on the machine ``host``.
 
         A database on a server is the same from every machine and for every kind of connection. So the host is
@@ -124,7 +124,7 @@ def parse_config(raw: bytes, directory: Path, name: str = FILE_NAME) -> Config:
         value = parse_toml(raw)
     except Malformed as error:
         raise Malformed("{name}: {problem}", name, error) from None
-    problems = _unknown(value) + [
+    problems = _unknown_key_errors(value) + [
         Sentence("{key}: missing", key)
         for key, (_, _, default) in _KEYS.items()
         if default is None and key not in value
@@ -202,7 +202,7 @@ def with_stores(text: str, log_store: str, key_store: str) -> str:
     return "\n".join([*made, *kept]) + "\n"
 
 
-def _unknown(value: dict[str, Any]) -> list[str]:
+def _unknown_key_errors(value: dict[str, Any]) -> list[str]:
     """Return an error for each unknown key."""
     errors: list[str] = []
     for key in value:

@@ -128,7 +128,7 @@ def write_key_file(
     passphrase or for invalid names and seeds, and `StoreError` if the disk fails.
     """
     check_new_passphrase(passphrase)
-    create_file(path, _formatted(name, secrets, passphrase, random, cost))
+    create_file(path, _encrypt_file(name, secrets, passphrase, random, cost))
 
 
 def check_new_passphrase(passphrase: str) -> None:
@@ -141,7 +141,7 @@ def check_new_passphrase(passphrase: str) -> None:
         )
 
 
-def _formatted(
+def _encrypt_file(
     name: str,
     secrets: Mapping[str, bytes],
     passphrase: str,
@@ -158,7 +158,7 @@ def _formatted(
         "argon2id": {"memory_bytes": cost.memory_bytes, "operations": cost.operations, "salt": salt.hex()},
     }
     _check_head(head)
-    key = _key_of(passphrase, head)
+    key = _derive_key(passphrase, head)
     opened = codec.encode([_KeyFileContent(head=head, locked=b"").head_hash, dict(secrets)])
     locked = crypto.lock(key, opened, random(crypto.NONCE_BYTES))
     return _format(_KeyFileContent(head=head, locked=locked))
@@ -171,7 +171,7 @@ def read_key_file(path: Path, passphrase: str) -> dict[str, bytes]:
     `WrongPassphrase` for a wrong passphrase, and `Unproven` if somebody has changed the file.
     """
     content = _load(path)
-    key = _key_of(passphrase, content.head)
+    key = _derive_key(passphrase, content.head)
     try:
         opened = crypto.unlock(key, content.locked)
     except Unproven:
@@ -208,7 +208,7 @@ def change_key_file(
         raise Conflict("{path}: there is a key {twice} already", path, twice[0])
     kept = {name: seed for name, seed in secrets.items() if name not in set(dropped)} | dict(added)
     cost = Cost(**{name: content.head["argon2id"][name] for name in ("operations", "memory_bytes")})
-    replace_file(path, _formatted(content.head["name"], kept, passphrase, random, cost))
+    replace_file(path, _encrypt_file(content.head["name"], kept, passphrase, random, cost))
 
 
 def change_passphrase(path: Path, old: str, new: str, random: Callable[[int], bytes]) -> None:
@@ -219,7 +219,7 @@ def change_passphrase(path: Path, old: str, new: str, random: Callable[[int], by
     check_new_passphrase(new)
     secrets, head = read_key_file(path, old), _load(path).head
     cost = Cost(**{name: head["argon2id"][name] for name in ("operations", "memory_bytes")})
-    replace_file(path, _formatted(head["name"], secrets, new, random, cost))
+    replace_file(path, _encrypt_file(head["name"], secrets, new, random, cost))
 
 
 def use_of(name: str) -> str:
@@ -287,7 +287,7 @@ def read_passphrase(
     return passphrase
 
 
-def _key_of(passphrase: str, head: dict[str, Any]) -> bytes:
+def _derive_key(passphrase: str, head: dict[str, Any]) -> bytes:
     """Derive the encryption key from a passphrase; raise `Malformed` if it is empty or very long.
 
     The passphrase is converted to NFC first, because keyboards compose letters such as й and é in different

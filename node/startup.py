@@ -244,7 +244,7 @@ class OwnLog:
             or self.forks.reason_to_stop(self.origin)
         )
 
-    def learnt(self, origin: Origin) -> None:
+    def stop_if_forked(self, origin: Origin) -> None:
         """Set ``refusal``, which stops all writing, if the own log has forked or was repaired elsewhere."""
         if origin.agency != self.config.agency or self.refusal is not None:
             return
@@ -257,9 +257,9 @@ class OwnLog:
         else:
             self.refusal = self.forks.reason_to_stop(self.origin)
 
-    def meet(self, note: bytes) -> bool:
+    def note_checkpoint(self, note: bytes) -> bool:
         """Return whether a checkpoint of any log contradicts the stored leaves; if so, store it."""
-        return self.forks.hear(note)
+        return self.forks.note_checkpoint(note)
 
     def hear(self, agency: str, note: bytes | None) -> None:
         """Check another agency's checkpoint of the own log, and count the agency as having answered.
@@ -268,9 +268,9 @@ class OwnLog:
         not sign the checkpoint. Then the agency has not answered yet.
         """
         if agency in self.mirrors:
-            self._answers[agency] = self.meet_own(agency, note)
+            self._answers[agency] = self.check_own_checkpoint(agency, note)
 
-    def meet_opening(self, agency: str, raw: bytes) -> None:
+    def check_own_first_leaf(self, agency: str, raw: bytes) -> None:
         """Set ``refusal`` if a peer's first leaf shows that this log exists already under other keys.
 
         If this agency's root key has signed the leaf, then the log exists already, and this node has lost the
@@ -297,7 +297,7 @@ class OwnLog:
         self._instance.write(state.size, state.tree.root(), state.origin.era)
         self.moved_from = None
 
-    def meet_own(self, who: str, note: bytes | None) -> HeldByPeer:
+    def check_own_checkpoint(self, who: str, note: bytes | None) -> HeldByPeer:
         """Compare a peer's checkpoint of the own log with the database; set ``refusal`` on a conflict.
 
         Store its cosignatures, and return its size and root. ``who`` names the source. Raise `Unproven` if
@@ -308,7 +308,7 @@ class OwnLog:
             checkpoint, _ = open_checkpoint(note, self._log_verifier)
             answer = HeldByPeer(size=checkpoint.size, root=checkpoint.root)
             if self.sequencer.state.size and checkpoint.size:
-                self.forks.hear(note)
+                self.forks.note_checkpoint(note)
         if self.refusal is None:
             self.refusal = reason_to_refuse(
                 {who: answer},

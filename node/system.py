@@ -90,12 +90,12 @@ def held(stream: BinaryIO) -> Iterator[bool]:
 
 def move(source: Path, target: Path) -> None:
     """Rename a file or folder. If a file with the new name exists, it is replaced."""
-    _patiently(lambda: os.replace(source, target))
+    _retry_while_locked(lambda: os.replace(source, target))
 
 
 def remove(path: Path) -> None:
     """Delete a file if it exists."""
-    _patiently(lambda: path.unlink(missing_ok=True))
+    _retry_while_locked(lambda: path.unlink(missing_ok=True))
 
 
 def sync_folder(folder: Path) -> None:
@@ -145,7 +145,7 @@ def is_mounted_read_only(folder: Path) -> bool:
     return sys.platform != "win32" and bool(os.statvfs(folder).f_flag & os.ST_RDONLY)
 
 
-def denied() -> Sentence:
+def denied_advice() -> Sentence:
     """Return advice for users when the system forbids an operation on a file."""
     if sys.platform == "win32":
         return Sentence(
@@ -223,7 +223,7 @@ def is_of_another_user(end: End, other: End) -> bool:
     return not users <= {0, os.getuid()}
 
 
-def _patiently(step: Callable[[], None]) -> None:
+def _retry_while_locked(step: Callable[[], None]) -> None:
     """Run ``step``. On Windows, try again for a moment while another program has the file open."""
     end = time.monotonic() + (HELD_S if sys.platform == "win32" else 0)
     while True:

@@ -49,7 +49,7 @@ def judge_soon(leaves: Sequence[bytes]) -> Judge:
     return _threads().submit(stretch_of_leaves, leaves).result
 
 
-def _judges() -> Executor:
+def _process_pool() -> Executor:
     """Return a pool of forked processes, or a pool of threads on systems without fork.
 
     There a new process would have to load the whole program before it can help.
@@ -70,7 +70,7 @@ def judging_ahead() -> Iterator[JudgeAhead]:
     if CORES == 1:
         yield judge_later
         return
-    with _judges() as pool:
+    with _process_pool() as pool:
         yield judging_by(pool)
 
 

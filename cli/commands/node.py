@@ -26,14 +26,14 @@ from node.config import Config, load_config
 from node.keyfile import read_passphrase
 from node.ops.health import (
     HealthFinding,
+    address_findings,
     card_in_force,
-    found,
-    of_address,
-    of_certificate,
-    of_files,
-    of_roster_read,
-    of_status,
+    certificate_findings,
+    file_findings,
+    make_finding,
     root_key_warnings,
+    status_findings,
+    unread_roster_findings,
 )
 from node.ops.store_copy import confirm_move
 from node.protocol.client import fetch_json
@@ -157,14 +157,14 @@ def doctor(url: str | None, directory: Path, passphrase_file: Path | None) -> No
     status: Mapping[str, Any] | None = None
     if url is not None:
         status = _ask(url)
-        findings = of_status(status)
+        findings = status_findings(status)
         where = address = url
     else:
         where, address = str(directory), ""
         try:
             config = load_config(directory)
         except (Malformed, StoreError) as error:
-            findings = [found("settings", str(error))]
+            findings = [make_finding("settings", str(error))]
         else:
             address = config.url
             status, findings = _of_directory(config, read_passphrase(os.environ, passphrase_file))
@@ -193,15 +193,15 @@ def _of_directory(
     """Return the status that the node reports, and all findings; the status is None if the node does not
     answer."""
     hour = int(now().timestamp()) // SECONDS_IN_HOUR
-    files = of_files(config, hour, passphrase)
+    files = file_findings(config, hour, passphrase)
     try:
         status = _ask(config.url)
     except LedgerError as error:
-        return None, [*files, *of_address(config, error)]
+        return None, [*files, *address_findings(config, error)]
     running = [
-        *of_certificate(config.url, int(now().timestamp())),
-        *of_roster_read(config, status),
-        *of_status(status, config.agency),
+        *certificate_findings(config.url, int(now().timestamp())),
+        *unread_roster_findings(config, status),
+        *status_findings(status, config.agency),
     ]
     states = {finding.state for finding in running}
     return status, [*running, *(finding for finding in files if finding.state not in states)]

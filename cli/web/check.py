@@ -211,7 +211,7 @@ def _run(words: Sequence[str], given: bytes, shown: Work) -> Mapping[str, Any]:
         env=os.environ | {VARIABLE: current()},
         creationflags=system.WITHOUT_WINDOW,
     )
-    with process, shown.line.ending(process.kill):
+    with process, shown.line.on_cut(process.kill):
         answer, _ = process.communicate(given)
     if not answer:
         raise Usage("The check was interrupted. Start it again.")

@@ -2,7 +2,7 @@
 
 A row is a complete `access` record with salts, encrypted with a separate data key, like a body. Nothing else
 in the row tells which child the record is about. The row is safe on disk before the record leaves the node
-(`node.access.read`). `settle` runs in the transaction that adds the hourly entry to the log. So after a crash
+(`node.access.read`). `mark_logged` runs in the transaction that writes the hourly entry. So after a crash
 each row is either still here or in the log, never both and never neither. After that, `clear` destroys the
 row and the key.
 
@@ -122,7 +122,7 @@ class AccessJournal:
             self._pending_at = self._database.undone
         return self._pending
 
-    def add_act(self, record: Record) -> None:
+    def add_family_record(self, record: Record) -> None:
         """Store the record that a family asks for, inside the caller's transaction.
 
         Note the deadline of an erasure.
@@ -146,7 +146,7 @@ class AccessJournal:
         with self._database.transaction():
             self._database.write("DELETE FROM erasure_asked WHERE act = ?", (act,))
 
-    def wait_for_second(self, request: Envelope, last_day: int) -> None:
+    def add_unconfirmed(self, request: Envelope, last_day: int) -> None:
         """Store a request that a colleague must confirm, inside the caller's transaction.
 
         ``last_day`` is the last day for this (days since 1970).
@@ -164,7 +164,7 @@ class AccessJournal:
         opened = ((self.open(key, sealed), last_day) for key, sealed, last_day in rows)
         return [(parse_envelope(*parts), last_day) for parts, last_day in opened if parts is not None]
 
-    def end_wait(self, request: bytes) -> None:
+    def expire_unconfirmed(self, request: bytes) -> None:
         """Mark a request that waited for a colleague as expired, so that `clear_unconfirmed` deletes it.
 
         Call this inside a transaction.
@@ -184,7 +184,7 @@ class AccessJournal:
     def visits(self, subject: bytes, slip: str) -> list[int]:
         """Return the hours in which a family used its access slip, oldest first. ``slip`` is its number."""
         row = self._database.row(
-            "SELECT data_key, sealed FROM visits WHERE slip = ?", (self._slip(subject, slip),)
+            "SELECT data_key, sealed FROM visits WHERE slip = ?", (self._slip_tag(subject, slip),)
         )
         if row is None or isinstance(self._keys.key(row[0]), Gone):
             return []
@@ -208,7 +208,7 @@ class AccessJournal:
         filled = b"".join(visit.to_bytes(_HOUR_BYTES) for visit in hours).ljust(
             VISITS_MAX * _HOUR_BYTES, b"\0"
         )
-        tag = self._slip(subject, slip)
+        tag = self._slip_tag(subject, slip)
         old = self._database.row("SELECT data_key FROM visits WHERE slip = ?", (tag,))
         with self._database.transaction():
             self._database.write(
@@ -222,18 +222,18 @@ class AccessJournal:
 
     def forget_visits(self, subject: bytes, slips: Iterable[str]) -> None:
         """Destroy the hours in which these slips were used."""
-        tags = [(self._slip(subject, slip),) for slip in slips]
+        tags = [(self._slip_tag(subject, slip),) for slip in slips]
         rows = [self._database.row("SELECT data_key FROM visits WHERE slip = ?", tag) for tag in tags]
         if data_keys := [row[0] for row in rows if row is not None]:
             self._keys.blank(data_keys)
             with self._database.transaction():
                 self._database.write_many("DELETE FROM visits WHERE slip = ?", tags)
 
-    def _slip(self, subject: bytes, number: str) -> bytes:
+    def _slip_tag(self, subject: bytes, number: str) -> bytes:
         """Return the keyed hash under which the visits with an access slip are stored."""
         return self._keys.identity_tag(subject, codec.encode(["slip", number]))
 
-    def settle(self, numbers: Sequence[int]) -> None:
+    def mark_logged(self, numbers: Sequence[int]) -> None:
         """Mark journal rows as written to the log, inside the transaction that writes them there."""
         self._pending = None
         for marks, batch in batches(numbers):

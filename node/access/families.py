@@ -76,19 +76,19 @@ class Families:
             }
         key = held.keys().get(asked.key)
         if key is None:
-            return _ended_value(asked.key, held) or self._opened_before(asked, held)
+            return _ended_value(asked.key, held) or self._answer_opened_again(asked, held)
         if asked.name in ("link", "end_link"):
-            return self._link(asked, key, held, hour // _HOURS_A_DAY)
+            return self._answer_link(asked, key, held, hour // _HOURS_A_DAY)
         if asked.name == "see":
             if not may_ask("see", key):
                 return None
-            untold = _untold(held, key)
+            untold = _secret_consents(held, key)
             visits = self.release.journal.note_visit(subject, held.number_of_key(key), hour)
             links, day = Links(release=self.release), hour // _HOURS_A_DAY
-            of_school = links.of(subject, "", day)
-            seen = self._seen(asked, portfolio, key, untold, hour) | {
+            of_school = links.list_valid(subject, "", day)
+            seen = self._portfolio_view(asked, portfolio, key, untold, hour) | {
                 "visits": visits,
-                "links": links.of(subject, held.number_of_key(key), day) + of_school,
+                "links": links.list_valid(subject, held.number_of_key(key), day) + of_school,
                 "who": key.fields["who"],
             }
             if asked.arguments.get("proofs") != 1:
@@ -100,10 +100,10 @@ class Families:
                 """Return whether the family may see a record in the inventory."""
                 return hidden.isdisjoint({record.hash.hex(), record.fields.get("basis_ref")})
 
-            return seen | self.inventories.of(asked, subject, hour // _HOURS_A_DAY, is_shown)
-        return self._act(asked, portfolio, held, hour)
+            return seen | self.inventories.list_with_proofs(asked, subject, hour // _HOURS_A_DAY, is_shown)
+        return self._write_requested(asked, portfolio, held, hour)
 
-    def own_record(self, key: bytes, name: bytes) -> Record | None:
+    def record_for_award(self, key: bytes, name: bytes) -> Record | None:
         """Return the record with the hash ``name`` if this family key may have it signed for a wallet."""
         child, record = self.child_of(key), self.release.held(name)
         if child is None or record is None or record.subject != child:
@@ -111,14 +111,14 @@ class Families:
         family_key = portfolio_records(self.release.portfolio(child)).keys().get(key)
         return record if family_key is not None and may_ask("award", family_key) else None
 
-    def waiting_slip(self, asked: SignedRequest, hour: int) -> dict[str, Any] | None:
+    def unconfirmed_slip_state(self, asked: SignedRequest, hour: int) -> dict[str, Any] | None:
         """Answer a question about a new access slip that a second clerk must still confirm; else None."""
         if asked.name != "slip_state":
             return None
         for request, last_day in self.release.journal.unconfirmed(hour // _HOURS_A_DAY):
             if request.name == "slip" and request.arguments.get("key") == asked.key:
                 school = _school_of(self.release.portfolio(request.arguments["subject"]))
-                return _state("waits", until=day_of(last_day)) | {"school": school}
+                return _slip_state_value("waits", until=day_of(last_day)) | {"school": school}
         return None
 
     def erase_due(self, day: int) -> int:
@@ -126,7 +126,7 @@ class Families:
         journal, count = self.release.journal, 0
         for act_hash in journal.erasures_due(day):
             act = self.release.held(act_hash)
-            if act is None or not self.release.knows_all_of(act.subject):
+            if act is None or not self.release.can_decrypt_all(act.subject):
                 continue  # an older keys.db may lack the record with which the family took this back
             portfolio = self.release.portfolio(act.subject)
             held = portfolio_records(portfolio)
@@ -141,7 +141,7 @@ class Families:
             journal.forget_erasure(act_hash)
         return count
 
-    def _opened_before(self, asked: SignedRequest, held: PortfolioRecords) -> dict[str, Any] | None:
+    def _answer_opened_again(self, asked: SignedRequest, held: PortfolioRecords) -> dict[str, Any] | None:
         """Answer a second attempt to activate an access slip with the day of the first; else return None.
 
         The key that the family chose then may have ended since.
@@ -153,7 +153,7 @@ class Families:
                 return {"opened": envelope_of(after).day.isoformat()}
         return None
 
-    def _link(
+    def _answer_link(
         self, asked: SignedRequest, key: Record, held: PortfolioRecords, day: int
     ) -> dict[str, Any] | None:
         """Make or end a link by which anybody sees some records; return None if that is not allowed."""
@@ -167,7 +167,7 @@ class Families:
                 return {} if links.add(asked, key.subject, slip, day) else None
         return None
 
-    def _act(
+    def _write_requested(
         self, asked: SignedRequest, portfolio: Portfolio, held: PortfolioRecords, hour: int
     ) -> dict[str, Any] | None:
         """Write the record that a family asks for into the journal. On return it is safe on disk.
@@ -180,17 +180,17 @@ class Families:
         if act is None or act.kind not in portfolio.record_schema.kinds or not is_about_live(act, held):
             return None
         subject = next(iter(held.live.values())).subject
-        if self._waiting_of(subject, held.number_of_slip(asked.key), held) >= ACTS_WAITING_MAX:
+        if self._count_pending(subject, held.number_of_slip(asked.key), held) >= ACTS_WAITING_MAX:
             return None
         record = record_of(act, subject, portfolio, request_value(asked), hour, self.release.random)
         if judge(portfolio, record, RecordAuthor(office="desk"), day=hour // _HOURS_A_DAY):
             return None
-        if self.release.admission().of_another(record):
+        if self.release.admission().reuse_violations(record):
             return None
-        self.release.note_act(record)
+        self.release.write_family_record(record)
         return {"opened": ""} if act.kind == KEY_KIND else {"record": record.hash}
 
-    def _waiting_of(self, subject: bytes, slip: str, held: PortfolioRecords) -> int:
+    def _count_pending(self, subject: bytes, slip: str, held: PortfolioRecords) -> int:
         """Return how many records that a family requested with this slip are not in the log yet."""
         pending = self.release.journal.pending()
         acts = (record for record in pending if record.subject == subject and record.request is not None)
@@ -198,7 +198,7 @@ class Families:
 
     # What a family sees.
 
-    def _seen(
+    def _portfolio_view(
         self, asked: SignedRequest, portfolio: Portfolio, key: Record, untold: Set[str], hour: int
     ) -> dict[str, Any]:
         """Build the data for the family's page: the child's records, keys, shares, and who has read them.
@@ -232,7 +232,7 @@ class Families:
                 "level": enrolled.get("class_level", 0),
             },
             "key": key_value(key, held),
-            "keys": [key_value(family_key, held) for family_key in keys_ever(portfolio)],
+            "keys": [key_value(family_key, held) for family_key in all_family_keys(portfolio)],
             "records": [
                 self._record_value(record, portfolio, held)
                 | {
@@ -245,16 +245,16 @@ class Families:
                 | (without_recipient(record) if record.hash.hex() in untold else {})
                 for record in records
             ],
-            "looks": [_look_value(look, is_told=look.fields["basis_ref"] not in untold) for look in looks],
+            "looks": [_access_value(look, is_told=look.fields["basis_ref"] not in untold) for look in looks],
             "shares": [
                 {**share, "keeping": []} if share["record"].hex() in untold else share
                 for share in shares_of(portfolio, hour // _HOURS_A_DAY)
             ],
-            "sharing": self._sharing(),
+            "sharing": self._share_choices(),
             "erasable": [name for name, kind in record_schema.kinds.items() if kind.basis != "law"],
         }
 
-    def _sharing(self) -> dict[str, Any]:
+    def _share_choices(self) -> dict[str, Any]:
         """Return the agencies that a family can share records with, and the kinds for each purpose."""
         roster, kinds = (
             self.release.sequencer.state.authority.roster,
@@ -272,7 +272,7 @@ class Families:
     def _record_value(self, record: Record, portfolio: Portfolio, held: PortfolioRecords) -> dict[str, Any]:
         """Return a record in the form for the family's page."""
         kind = applied_kind(portfolio.record_schema.kinds[record.kind], record.fields)
-        author, day = self._written_by(record)
+        author, day = self._author_and_day(record)
         ended = portfolio.ended.get(record.hash)
         state = "live" if ended is None else "withdrawn" if is_withdrawal(ended[1].fields) else "corrected"
         return {
@@ -292,7 +292,7 @@ class Families:
             "staff": self._staff_of(record),
         }
 
-    def _written_by(self, record: Record) -> tuple[dict[str, str], datetime.date]:
+    def _author_and_day(self, record: Record) -> tuple[dict[str, str], datetime.date]:
         """Return the role and school of a record's author, and the day on which the record was logged.
 
         If the record is not in the log yet, the author is the node and the day is today.
@@ -301,13 +301,13 @@ class Families:
         leaf = self.release.sequencer.leaf_of(place.entry_id) if place else None
         if place is None or leaf is None:
             return {"role": "desk", "unit": ""}, day_of(state.hour // _HOURS_A_DAY)
-        return self._office_of(leaf.header.author, record, leaf.day), day_of(leaf.day)
+        return self._role_and_unit(leaf.header.author, record, leaf.day), day_of(leaf.day)
 
-    def _office_of(self, key: bytes, record: Record, day: int) -> dict[str, str]:
+    def _role_and_unit(self, key: bytes, record: Record, day: int) -> dict[str, str]:
         """Return the role and the school or office under which a staff key wrote a record on a day."""
         state = self.release.sequencer.state
         author = judge_author(state.authority, key, day=day, index=state.size)
-        scope = next(self._scopes(author, record), None)
+        scope = next(self._covering_scopes(author, record), None)
         role = author.office if isinstance(author, Author) and scope is None else ""
         return {"role": scope.role if scope else role, "unit": scope.unit if scope else ""}
 
@@ -316,9 +316,9 @@ class Families:
         if record.request is None or envelope_of(record).name != PAPER:
             return []
         signed = filter(None, (envelope_of(record), second_of(record)))
-        return [self._office_of(request.key, record, day_number(request.day)) for request in signed]
+        return [self._role_and_unit(request.key, record, day_number(request.day)) for request in signed]
 
-    def _scopes(self, author: Author | Violation, record: Record) -> Iterator[Scope]:
+    def _covering_scopes(self, author: Author | Violation, record: Record) -> Iterator[Scope]:
         """Yield the author's rights (role, school, kinds) that cover the record; none for a revoked key."""
         if isinstance(author, Author):
             scopes = self.release.admission().scopes_of(author)
@@ -348,7 +348,7 @@ def record_of(
     )
 
 
-def keys_ever(portfolio: Portfolio) -> list[Record]:
+def all_family_keys(portfolio: Portfolio) -> list[Record]:
     """Return the newest key of each access slip that the family ever had, including ended slips."""
     ended = (key for key, _ in portfolio_records(portfolio).ended_keys())
     return [*(record for record in portfolio.live.values() if record.kind == KEY_KIND), *ended]
@@ -361,21 +361,21 @@ def _slip_state(key: bytes, held: PortfolioRecords, today: datetime.date) -> dic
     """
     slip = held.slip_of(key)
     if slip is None or held.is_stolen(slip):
-        return _state("stolen")
+        return _slip_state_value("stolen")
     number = held.number_of_key(slip)
     for ended, after in held.ended_keys():
         if held.number_of_key(ended) == number:
-            return _state("of_age" if hands_over(after) else "ended", on=envelope_of(after).day)
+            return _slip_state_value("of_age" if hands_over(after) else "ended", on=envelope_of(after).day)
     if slip.hash in held.ended:
         opened = envelope_of(held.ended[slip.hash][1])
-        return _state("opened", on=opened.day, hour=opened.created_ms // HOUR_MS)
+        return _slip_state_value("opened", on=opened.day, hour=opened.created_ms // HOUR_MS)
     if day := other_opened_on(slip, held):
-        return _state("other_opened", on=datetime.date.fromisoformat(day))
+        return _slip_state_value("other_opened", on=datetime.date.fromisoformat(day))
     last = last_day_of(slip)
-    return _state("lapsed", on=last) if today > last else _state("ready", until=last)
+    return _slip_state_value("lapsed", on=last) if today > last else _slip_state_value("ready", until=last)
 
 
-def _state(
+def _slip_state_value(
     state: str, *, on: datetime.date | None = None, until: datetime.date | None = None, hour: int = 0
 ) -> dict[str, Any]:
     """Build the answer about an access slip from the name of its state and its dates."""
@@ -413,7 +413,7 @@ def key_value(record: Record, held: PortfolioRecords) -> dict[str, Any]:
     }
 
 
-def _untold(held: PortfolioRecords, key: Record) -> set[str]:
+def _secret_consents(held: PortfolioRecords, key: Record) -> set[str]:
     """Return the hashes (hex) of consents whose recipient the holder of this family key may not know."""
     consents = (record for record in held.known.values() if record.kind == "consent")
     return {consent.hash.hex() for consent in consents if not is_told(consent, key, held)}
@@ -424,7 +424,7 @@ def without_recipient(consent: Record) -> dict[str, Any]:
     return {"fields": {name: consent.fields[name] for name in ("kinds", "valid_from", "valid_until")}}
 
 
-def _look_value(record: Record, *, is_told: bool) -> dict[str, Any]:
+def _access_value(record: Record, *, is_told: bool) -> dict[str, Any]:
     """Return an access record in the form for the family's page. Unless ``is_told``, leave out who looked."""
     fields: Mapping[str, Any] = record.fields
     if not is_told:

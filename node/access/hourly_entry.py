@@ -68,36 +68,36 @@ class HourlyEntries:
         """
         journal, entered = self.release.journal, None
         if journal.entry_made_ms() is None:
-            self._begin(now_ms)
+            self._start_first_hour(now_ms)
         elif self.is_due(now_ms):
-            entered = self._enter(now_ms)
+            entered = self._write_entry(now_ms)
             while entered.rows == RECORDS_MAX:  # the entry was full, so more rows may wait
-                entered = self._enter(now_ms)
+                entered = self._write_entry(now_ms)
         journal.clear()  # last, because a reader of the key database can delay this step
         return entered
 
-    def _begin(self, now_ms: int) -> None:
+    def _start_first_hour(self, now_ms: int) -> None:
         """Store the time of the first call, from which the first hour is counted."""
         with self.release.database.transaction():
             self.release.journal.set_entry_made(now_ms)
 
-    def _enter(self, now_ms: int) -> HourlyEntryResult:
+    def _write_entry(self, now_ms: int) -> HourlyEntryResult:
         """Move the acceptable rows of the access journal into a new log entry, as many as fit."""
         journal, sequencer = self.release.journal, self.release.sequencer
         waiting = journal.waiting()
         hour = max(now_ms // HOUR_MS, sequencer.state.hour)
-        rows = self._acceptable(waiting, hour // 24)[:RECORDS_MAX]
+        rows = self._acceptable_rows(waiting, hour // 24)[:RECORDS_MAX]
 
         def settle() -> None:
             """Mark the rows as logged, and store the time of the entry."""
-            journal.settle([row.number for row, _ in rows])
+            journal.mark_logged([row.number for row, _ in rows])
             journal.set_entry_made(now_ms)
 
-        submission = self._signed([record for _, record in rows], hour // 24, self.release.random)
+        submission = self._sign_entry([record for _, record in rows], hour // 24, self.release.random)
         sequencer.commit_own(submission, now_ms // HOUR_MS, settle)
         return HourlyEntryResult(rows=len(rows), kept_back=len(waiting) - len(rows))
 
-    def _acceptable(self, rows: list[JournalRow], day: int) -> list[tuple[JournalRow, Record]]:
+    def _acceptable_rows(self, rows: list[JournalRow], day: int) -> list[tuple[JournalRow, Record]]:
         """Return the rows of the access journal that the rules accept now, each with its record.
 
         Of several records with the same identity only the first is returned, because they would contradict
@@ -112,7 +112,7 @@ class HourlyEntries:
         for row in rows:
             if row.record is not None:
                 is_in_turn = row.record.kind == KEY_KIND and row.record.subject in of_age
-                identity = row.record.subject if is_in_turn else self._identity(row.record)
+                identity = row.record.subject if is_in_turn else self._fact_key(row.record)
                 first.setdefault(identity, row.number)
         numbers = set(first.values())
         opened = [(row, row.record) for row in rows if row.record is not None and row.number in numbers]
@@ -121,11 +121,11 @@ class HourlyEntries:
         good = {record.hash for record, breaches in judged if not breaches}
         return [(row, record) for row, record in opened if record.hash in good]
 
-    def _identity(self, record: Record) -> tuple[bytes, bytes]:
+    def _fact_key(self, record: Record) -> tuple[bytes, bytes]:
         """Return a key for the fact that a record states: pupil, kind and identifying fields."""
         return record.subject, record_identity(self.release.sequencer.record_schema, record) or record.hash
 
-    def _signed(self, records: list[Record], day: int, random: Callable[[int], bytes]) -> Submission:
+    def _sign_entry(self, records: list[Record], day: int, random: Callable[[int], bytes]) -> Submission:
         """Return the signed entry for the records; an entry of padding if there are none."""
         bodies = PrivateBodies(padding_seed=random(SEED_BYTES), records=tuple(records))
         head = {

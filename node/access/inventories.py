@@ -40,7 +40,7 @@ class Inventories:
         self._said: dict[bytes, bytes] = {}
         """Pseudonym to the records root of the signed inventory, for the state ``_at`` of the log."""
 
-    def of(
+    def list_with_proofs(
         self, asked: SignedRequest, subject: bytes, day: int, is_shown: Callable[[Record], bool]
     ) -> dict[str, Any]:
         """Return a child's logged records, each with its proof, and a signed list of their hashes.
@@ -48,10 +48,12 @@ class Inventories:
         The inventory is an empty list if the node must not sign now. ``is_shown`` says whether the asker may
         see a record. Hidden records are returned as a hash only, because the inventory covers them too.
         """
-        self._release.sequencer.record()
+        self._release.sequencer.report_commit()
         proofs = list(self._proofs(subject))
         is_today = self._release.sequencer.state.hour // 24 == day
-        signed = self._signed(asked, subject, [record.hash for record, _ in proofs]) if is_today else []
+        signed = (
+            self._sign_inventory(asked, subject, [record.hash for record, _ in proofs]) if is_today else []
+        )
         rows = [
             [record.owner_part, record.shown_part, proof.decode()] if is_shown(record) else [record.hash]
             for record, proof in proofs
@@ -63,13 +65,13 @@ class Inventories:
         tree = self._release.sequencer.state.tree
         return tree.size, tree.root()
 
-    def _signed(self, asked: SignedRequest, subject: bytes, hashes: list[bytes]) -> list[bytes]:
+    def _sign_inventory(self, asked: SignedRequest, subject: bytes, hashes: list[bytes]) -> list[bytes]:
         """Sign the list of a child's record ``hashes``; return [] if the node must not sign now."""
         head = self._head()
         if head != self._at:
             self._at, self._said = head, {}
         tag = self._release.data_keys.subject_tag(subject)
-        if head == self._first or not self._release.bodies.opens_all(tag):
+        if head == self._first or not self._release.bodies.can_decrypt_all(tag):
             return []
         inventory = sign_inventory(
             self._desk(),

@@ -104,9 +104,9 @@ class Links:
                 return None
         place = Place(self.release.sequencer.origin.era, self.release.sequencer.state.size)
         link = Link(subject=subject, slip=slip, maker=asked.key, place=place, terms=asked.arguments)
-        records = self._shown(link, self.release.portfolio(subject))
+        records = self._visible_records(link, self.release.portfolio(subject))
         query = "SELECT count(*) FROM link WHERE owner = ? AND sealed IS NOT NULL"
-        [(count,)] = self.release.database.rows(query, (self._owner(subject, slip),))
+        [(count,)] = self.release.database.rows(query, (self._owner_tag(subject, slip),))
         if len(records) * HASH_BYTES != len(hashes) or count >= LINKS_MAX:
             return None
         content = codec.encode([slip, asked.key, place.era, place.index, dict(asked.arguments)])
@@ -114,16 +114,16 @@ class Links:
             self.release.database.write(
                 "INSERT INTO link (key, owner, until, openings, data_key, sealed) VALUES (?, ?, ?, 0, ?, ?) "
                 "ON CONFLICT (key) DO NOTHING",
-                (key, self._owner(subject, slip), until, *self.release.journal.seal([subject, content])),
+                (key, self._owner_tag(subject, slip), until, *self.release.journal.seal([subject, content])),
             )
         return records
 
-    def of(self, subject: bytes, slip: str, day: int) -> list[dict[str, Any]]:
+    def list_valid(self, subject: bytes, slip: str, day: int) -> list[dict[str, Any]]:
         """List the valid links that a family made with a slip, or that the school made (``slip`` is "")."""
         rows = self.release.database.rows(
             "SELECT key, until, openings, data_key, sealed FROM link WHERE owner = ? AND until >= ? "
             "ORDER BY until, key",
-            (self._owner(subject, slip), day),
+            (self._owner_tag(subject, slip), day),
         )
         return [
             {
@@ -134,12 +134,12 @@ class Links:
                 "records": link.records,
             }
             for key, until, openings, *sealed in rows
-            if (link := self._open(*sealed))
+            if (link := self._decrypt_link(*sealed))
         ]
 
     def end(self, key: bytes, subject: bytes, slip: str) -> bool:
         """Revoke a link that this family's slip or the school made; return False if there is no such link."""
-        owners = self._owner(subject, slip), self._owner(subject, "")
+        owners = self._owner_tag(subject, slip), self._owner_tag(subject, "")
         with self.release.database.transaction():
             ended = "UPDATE link SET until = -1 WHERE key = ? AND owner IN (?, ?)", (key, *owners)
             return self.release.database.write(*ended) == 1
@@ -163,16 +163,16 @@ class Links:
         database = self.release.database
         query = "SELECT until, data_key, sealed FROM link WHERE key = ? AND until >= ?"
         row = database.row(query, (key, day))
-        link = self._open(*row[1:]) if row else None
+        link = self._decrypt_link(*row[1:]) if row else None
         if row is None or link is None:
             return ENDED
-        if not self.release.knows_all_of(link.subject):
+        if not self.release.can_decrypt_all(link.subject):
             raise Undecided("some of this family's requests are not available now: try again later")
         portfolio = self.release.portfolio(link.subject)
         held = portfolio_records(portfolio)
-        if is_barred(portfolio) or not self._holds(link, held):
+        if is_barred(portfolio) or not self._is_maker_valid(link, held):
             return ENDED
-        records = self._shown(link, portfolio)
+        records = self._visible_records(link, portfolio)
         with database.transaction():
             database.write("UPDATE link SET openings = openings + 1 WHERE key = ?", (key,))
         slip = held.slip_of(link.maker)
@@ -189,14 +189,14 @@ class Links:
             "missing": len(link.records) - len(records),
         }
 
-    def _shown(self, link: Link, portfolio: Portfolio) -> list[Record]:
+    def _visible_records(self, link: Link, portfolio: Portfolio) -> list[Record]:
         """Return the records of a link that anybody may see now."""
         open_to_all = shown_to_anybody(portfolio)
         records = [open_to_all[name] for name in dict.fromkeys(link.records) if name in open_to_all]
         stolen = self.release.sequencer.signed_by_thief(records)
         return [record for record in records if record.hash not in stolen]
 
-    def _holds(self, link: Link, held: PortfolioRecords) -> bool:
+    def _is_maker_valid(self, link: Link, held: PortfolioRecords) -> bool:
         """Return whether a link's maker still has the right: a valid slip, or a clerk's key not stolen."""
         if not link.slip:
             authority = self.release.sequencer.state.authority
@@ -204,7 +204,7 @@ class Links:
         is_in_force = link.slip in map(held.number_of_slip, held.keys())
         return is_in_force and held.slip_of(link.maker) is not None
 
-    def _open(self, data_key: int, sealed: bytes) -> Link | None:
+    def _decrypt_link(self, data_key: int, sealed: bytes) -> Link | None:
         """Decrypt a stored link; return None if its data key is missing in an older ``keys.db``."""
         parts = self.release.journal.open(data_key, sealed)
         if parts is None:
@@ -212,6 +212,6 @@ class Links:
         slip, maker, era, index, terms = codec.decode(parts[1], bytes_max=len(parts[1]))
         return Link(subject=parts[0], slip=slip, maker=maker, place=Place(era, index), terms=terms)
 
-    def _owner(self, subject: bytes, slip: str) -> bytes:
+    def _owner_tag(self, subject: bytes, slip: str) -> bytes:
         """Return the keyed hash under which the links of a slip, or of a school for a pupil, are stored."""
         return self.release.data_keys.identity_tag(subject, codec.encode(["links", slip]))

@@ -21,7 +21,7 @@ from ledger.records.requests import KEY_KIND, PAPER, Envelope, envelope_of, requ
 from ledger.records.rights import hands_over, may_confirm, may_speak_for
 from ledger.rules import Violation, violation
 from ledger.sentence import Sentence
-from node.access.families import is_about_live, key_value, keys_ever, record_of, without_recipient
+from node.access.families import all_family_keys, is_about_live, key_value, record_of, without_recipient
 from node.access.links import TERMS, Links
 from node.access.read import Release
 from node.protocol.signed_request import SignedRequest
@@ -43,16 +43,18 @@ class PaperRequests:
         """Return the answer to a request of staff; raise `Refused` with the reason if it is refused."""
         match asked.name, dict(asked.arguments):
             case "family", {"subject": bytes(subject), **rest} if not rest:
-                return self._family(asked, author, subject, hour)
+                return self._family_overview(asked, author, subject, hour)
             case "waiting", {"number": str(number), **rest} if not rest:
-                return self._waiting(asked, author, number, hour)
+                return self._find_unconfirmed(asked, author, number, hour)
             case name, {"request": bytes(request), **rest} if name == CONFIRM and not rest:
                 return self._confirm(asked, author, request, hour)
             case "certificate", {"subject": bytes(subject), "who": bytes(), **rest} if rest.keys() == TERMS:
-                return self._certify(asked, author, subject, hour)
-        return self._enter(asked, None, author, hour)
+                return self._make_certificate_link(asked, author, subject, hour)
+        return self._write_or_queue(asked, None, author, hour)
 
-    def _enter(self, first: Envelope, second: Envelope | None, author: Author, hour: int) -> dict[str, Any]:
+    def _write_or_queue(
+        self, first: Envelope, second: Envelope | None, author: Author, hour: int
+    ) -> dict[str, Any]:
         """Write the record that staff request for a family, or queue the request for a second signature.
 
         On return the data is safe on disk. ``second`` is the colleague's request.
@@ -82,7 +84,7 @@ class PaperRequests:
             for new_record in records
             for breach in judge(portfolio, new_record, desk, day=hour // _HOURS_A_DAY)
         ]
-        violations += self.release.admission().of_another(record)
+        violations += self.release.admission().reuse_violations(record)
         journal, last_day = self.release.journal, day_number(first.day) + DAYS_TO_CONFIRM
         is_waiting = [breach.detail for breach in violations] == [TAKES_TWO]
         if violations and not is_waiting:
@@ -94,11 +96,11 @@ class PaperRequests:
             raise _refused(text)
         with self.release.database.transaction():
             if is_waiting:
-                journal.wait_for_second(first, last_day)
+                journal.add_unconfirmed(first, last_day)
                 return {"waits": first.id, "until": day_of(last_day).isoformat()}
             for new_record in records:
-                journal.add_act(new_record)
-            journal.end_wait(first.id)
+                journal.add_family_record(new_record)
+            journal.expire_unconfirmed(first.id)
         if record.kind == KEY_KIND:
             held = portfolio_records(self.release.portfolio(subject))
             journal.forget_visits(subject, [held.number_of_key(key) for key, _ in held.ended_keys()])
@@ -115,9 +117,11 @@ class PaperRequests:
         if isinstance(clerk, Violation):  # the colleague's key was revoked since
             raise Refused((clerk,))
         self._portfolio(subject_of(first), clerk, is_clerk=True)
-        return self._enter(first, asked, author, hour)
+        return self._write_or_queue(first, asked, author, hour)
 
-    def _waiting(self, asked: SignedRequest, author: Author, number: str, hour: int) -> dict[str, Any]:
+    def _find_unconfirmed(
+        self, asked: SignedRequest, author: Author, number: str, hour: int
+    ) -> dict[str, Any]:
         """Look up by number a request, or a wrong pupil's withdrawn record, that awaits confirmation.
 
         If a colleague made the request, the family learns who saw it.
@@ -125,7 +129,7 @@ class PaperRequests:
         waiting = self.release.journal.unconfirmed(hour // _HOURS_A_DAY)
         matches = [(envelope, last) for envelope, last in waiting if envelope.id.hex().startswith(number)]
         if len(number) >= NUMBER_DIGITS and not matches:
-            withdrawal, wrong = self._misfiled(number[:NUMBER_DIGITS], author)
+            withdrawal, wrong = self._find_misfiled(number[:NUMBER_DIGITS], author)
             return {"misfiled": withdrawal.hash, "subject": withdrawal.subject, "kind": wrong.kind}
         if len(number) < NUMBER_DIGITS or len(matches) != 1:
             raise _refused(_NOTHING_WAITS)
@@ -144,7 +148,7 @@ class PaperRequests:
             request.key == key for request, _ in self.release.journal.unconfirmed(hour // _HOURS_A_DAY)
         )
 
-    def _misfiled(self, number: str, author: Author) -> tuple[Record, Record]:
+    def _find_misfiled(self, number: str, author: Author) -> tuple[Record, Record]:
         """Find by number the withdrawal of a record about the wrong pupil; return it and the record."""
         withdrawal = self.release.admission().found_by(MISFILED_ALIAS + number)
         if withdrawal is None:
@@ -159,7 +163,7 @@ class PaperRequests:
 
         On return nothing is left on disk.
         """
-        withdrawal, _ = self._misfiled(record_hash.hex()[:NUMBER_DIGITS], author)
+        withdrawal, _ = self._find_misfiled(record_hash.hex()[:NUMBER_DIGITS], author)
         place = self.release.bodies.find(withdrawal.hash)
         leaf = None if place is None else self.release.sequencer.leaf_of(place.entry_id)
         if leaf is None or withdrawal.hash != record_hash:
@@ -171,7 +175,9 @@ class PaperRequests:
         self.release.bodies.erase(misfiled_chain(withdrawal, self.release.bodies), is_misfiled=True)
         return {"record": withdrawal.hash}
 
-    def _family(self, asked: SignedRequest, author: Author, subject: bytes, hour: int) -> dict[str, Any]:
+    def _family_overview(
+        self, asked: SignedRequest, author: Author, subject: bytes, hour: int
+    ) -> dict[str, Any]:
         """Return a family's valid requests and access slips to a clerk, and record who asked.
 
         The recipients of shares are left out if a parent gave the consent with a slip.
@@ -181,7 +187,7 @@ class PaperRequests:
         acts = [
             record for record in held.live.values() if record.request is not None and record.kind != KEY_KIND
         ]
-        keys = keys_ever(portfolio)
+        keys = all_family_keys(portfolio)
         self.release.note_confirmed(asked, author, [*acts, *keys], hour)
         return {
             "acts": [
@@ -198,7 +204,9 @@ class PaperRequests:
             "slips": [{"record": key.hash} | key_value(key, held) for key in keys],
         }
 
-    def _certify(self, asked: SignedRequest, author: Author, subject: bytes, hour: int) -> dict[str, Any]:
+    def _make_certificate_link(
+        self, asked: SignedRequest, author: Author, subject: bytes, hour: int
+    ) -> dict[str, Any]:
         """Store the link by which anybody can check a printed certificate, and record who asked."""
         self._portfolio(subject, author, is_clerk=True)
         records = Links(release=self.release).add(asked, subject, "", hour // _HOURS_A_DAY)

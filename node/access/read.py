@@ -87,8 +87,8 @@ class Release:
         reader = _reader_of(portfolio, record, near)
         named = reader or Reader(scope=near[0], purpose=PURPOSES[0])
         outcome = "shown" if reader else "refused"
-        access = self.access(asked, record.subject, [record], named, hour, outcome)
-        if access is None or not self.note(asked, portfolio, access, hour, is_counted=reader is None):
+        access = self.access_record(asked, record.subject, [record], named, hour, outcome)
+        if access is None or not self.write_access(asked, portfolio, access, hour, is_counted=reader is None):
             self.count_unknown(hour)
             return None
         return record if reader else None
@@ -111,9 +111,9 @@ class Release:
         for subject, of_child in by_child.items() if scopes else ():
             here = (scope for scope in scopes if is_kept_by(subject, scope.unit))  # name no other school
             reader = Reader(scope=next(here, scopes[0]), purpose=PURPOSES[0])
-            rows.append(self.access(asked, subject, of_child, reader, hour, "confirmed"))
+            rows.append(self.access_record(asked, subject, of_child, reader, hour, "confirmed"))
         # The log refuses rows of a child without a notice. They stay in the journal, which the family sees.
-        self._write([(row, self._repeated(asked, row, hour)) for row in rows if row])
+        self._write([(row, self._repetition_tag(asked, row, hour)) for row in rows if row])
 
     def admission(self) -> Admission:
         """Return a new `Admission`, which checks records and looks up portfolios, for a single request."""
@@ -128,17 +128,17 @@ class Release:
         stolen = portfolio.stolen | self.sequencer.stolen_among(waiting)
         return reduce(add, waiting, replace(portfolio, stolen=stolen))
 
-    def knows_all_of(self, subject: bytes) -> bool:
+    def can_decrypt_all(self, subject: bytes) -> bool:
         """Return whether all records of a pupil can be decrypted.
 
         A record whose key was lost may be the record that ended a family's consent.
         """
-        return self.bodies.opens_all(self.data_keys.subject_tag(subject))
+        return self.bodies.can_decrypt_all(self.data_keys.subject_tag(subject))
 
-    def note_act(self, record: Record) -> None:
+    def write_family_record(self, record: Record) -> None:
         """Write a record that a family asked for into the journal. On return it is safe on disk."""
         with self.database.transaction():
-            self.journal.add_act(record)
+            self.journal.add_family_record(record)
 
     def found_by(self, alias: str) -> Record | None:
         """Find a record in the log or the journal by a lookup name, such as a family's key; else None."""
@@ -163,7 +163,7 @@ class Release:
             for name, objection in open_objections(portfolio).items():
                 fields = objection.fields
                 is_asked = TARGET_ALIAS + fields["target"] in aliases
-                if is_asked and _may_hear(portfolio.record_schema, portfolio.live[name], scopes):
+                if is_asked and _may_read_own(portfolio.record_schema, portfolio.live[name], scopes):
                     rows.append([name, fields.get("right", ""), fields["date"]])
         return sorted(rows)
 
@@ -178,7 +178,7 @@ class Release:
             hashes.update(
                 name
                 for name in erased_on(portfolio, today)
-                if _may_hear(portfolio.record_schema, known[name], scopes)
+                if _may_read_own(portfolio.record_schema, known[name], scopes)
             )
         return sorted(hashes)
 
@@ -203,7 +203,7 @@ class Release:
         body = self.bodies.get(record_hash)
         return None if body is None else parse_record(body.owner, body.shown)
 
-    def note(
+    def write_access(
         self, asked: SignedRequest, portfolio: Portfolio, access: Record, hour: int, *, is_counted: bool
     ) -> bool:
         """Write an access record into the journal; return False if the log could not take the record.
@@ -213,7 +213,7 @@ class Release:
         """
         if judge(portfolio, access, RecordAuthor(office="desk"), day=hour // 24):
             return False
-        self._write([(access, self._repeated(asked, access, hour) if is_counted else None)])
+        self._write([(access, self._repetition_tag(asked, access, hour) if is_counted else None)])
         return True
 
     def _write(self, rows: Sequence[tuple[Record, bytes | None]]) -> None:
@@ -227,13 +227,13 @@ class Release:
         with self.database.transaction():
             self.journal.count_unknown(hour)
 
-    def _repeated(self, asked: SignedRequest | RefusedEntry, access: Record, hour: int) -> bytes:
+    def _repetition_tag(self, asked: SignedRequest | RefusedEntry, access: Record, hour: int) -> bytes:
         """Return a keyed hash that is equal for equal accesses in an hour, so that they share a row."""
         fields = [access.fields[name] for name in ("kinds", "outcome", "basis_ref")]
         identity = codec.encode([ACCESS, asked.key, *fields, hour])
         return self.data_keys.identity_tag(access.subject, identity)
 
-    def access(
+    def access_record(
         self,
         asked: SignedRequest | RefusedEntry,
         subject: bytes,
@@ -273,7 +273,7 @@ class Release:
         )
 
 
-def _may_hear(record_schema: RecordSchema, record: Record, scopes: Iterable[Scope]) -> bool:
+def _may_read_own(record_schema: RecordSchema, record: Record, scopes: Iterable[Scope]) -> bool:
     """Return whether any of these rights allows reading a record of the reader's own school or office."""
     kind = record_schema.kinds.get(record.kind)
     return kind is not None and any(

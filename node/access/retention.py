@@ -32,12 +32,12 @@ class Retention:
         """Destroy the records whose last day is before ``day`` (days since 1970); return their number."""
         doomed = list[bytes]()
         progress = list[tuple[str, int, int]]()
-        for months, kinds in sorted(_by_months(self.release.sequencer.record_schema).items()):
+        for months, kinds in sorted(_kinds_by_months(self.release.sequencer.record_schema).items()):
             # the disk must not show which kinds are kept, so the name is a hash
             name = sha256(f"{months} {' '.join(kinds)}".encode()).hexdigest()
             place, done = self.release.bodies.retention(name) or (0, day)
             until = min(day, done + 1)
-            place, expired, is_done = self._past(months, place, until)
+            place, expired, is_done = self._find_expired(months, place, until)
             doomed += expired
             progress.append((name, place, until if is_done else done))
         if doomed:
@@ -45,7 +45,7 @@ class Retention:
         self.release.bodies.note_retention(progress)
         return len(doomed)
 
-    def _past(self, months: int, place: int, day: int) -> tuple[int, list[bytes], bool]:
+    def _find_expired(self, months: int, place: int, day: int) -> tuple[int, list[bytes], bool]:
         """Find the records that are kept for ``months`` months and have expired before ``day``.
 
         The search begins at ``place``. Returns the place for the next search, the hashes of the records, and
@@ -58,21 +58,23 @@ class Retention:
                 if day_number(kept_until(months, day_of(leaf.day))) >= day:
                     return position, doomed, True
                 records = self.release.bodies.records_of(entry_id)
-                doomed += [record_hash for _, record_hash in records if self._months(record_hash) == months]
+                doomed += [
+                    record_hash for _, record_hash in records if self._retention_months(record_hash) == months
+                ]
                 looked_at += len(records)
             looked_at, place = looked_at + 1, position + 1
             if looked_at >= AT_ONCE_MAX:
                 return place, doomed, False
         return place, doomed, True
 
-    def _months(self, record_hash: bytes) -> int:
+    def _retention_months(self, record_hash: bytes) -> int:
         """Return for how many months a record is kept; 0 for a destroyed record or an unknown kind."""
         record = self.release.held(record_hash)
         kind = None if record is None else self.release.sequencer.record_schema.kinds.get(record.kind)
         return 0 if record is None or kind is None else applied_kind(kind, record.fields).retention_months
 
 
-def _by_months(record_schema: RecordSchema) -> dict[int, list[str]]:
+def _kinds_by_months(record_schema: RecordSchema) -> dict[int, list[str]]:
     """Group the kinds of records by the number of months for which they are kept.
 
     If a kind joins a group, the name of the group changes, and all records are checked again.

@@ -66,7 +66,7 @@ class Shares:
         consent has ended. Such a question does not count as reading.
         """
         consent = self.release.found_by(SHARE_ALIAS + share_mark(query.share))
-        if consent is None or consent.kind != "consent" or not self.release.knows_all_of(consent.subject):
+        if consent is None or consent.kind != "consent" or not self.release.can_decrypt_all(consent.subject):
             self.release.count_unknown(hour)
             return None
         portfolio, day = self.release.portfolio(consent.subject), hour // 24
@@ -76,8 +76,12 @@ class Shares:
         def is_noted(outcome: str, reader: Reader, records: Sequence[Record] = ()) -> bool:
             """Write the access to the journal; return whether that was possible."""
             more = {"agency": query.agency, "basis_ref": consent.hash.hex()}
-            access = self.release.access(asked, consent.subject, records, reader, hour, outcome, **more)
-            return access is not None and self.release.note(asked, portfolio, access, hour, is_counted=True)
+            access = self.release.access_record(
+                asked, consent.subject, records, reader, hour, outcome, **more
+            )
+            return access is not None and self.release.write_access(
+                asked, portfolio, access, hour, is_counted=True
+            )
 
         is_over = bool(consent_fault(portfolio, consent.hash, day))
         is_look = query.word == "query" and not is_over
@@ -88,7 +92,7 @@ class Shares:
         if not is_look or query.agency != consent.fields["recipient"]:
             is_noted("refused", readers[0])
             return None
-        reader, records = _shown(portfolio, consent, readers, day)
+        reader, records = _shared_records(portfolio, consent, readers, day)
         if not is_noted("shown", reader, records):
             return None
         return {
@@ -117,7 +121,7 @@ def shares_of(portfolio: Portfolio, day: int) -> Iterator[Mapping[str, Any]]:
             }
 
 
-def _shown(
+def _shared_records(
     portfolio: Portfolio, consent: Record, readers: Sequence[Reader], day: int
 ) -> tuple[Reader, list[Record]]:
     """Return the first of ``readers`` to whom the consent shows any records, with these records.

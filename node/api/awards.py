@@ -76,8 +76,8 @@ class Awards:
         if proof is None or not is_shown or sequencer.signed_by_thief([record]):
             return None
         kind = applied_kind(sequencer.record_schema.kinds[record.kind], record.fields)
-        name, description = _texts(record, language)
-        place, today = self._place(record.hash), day_of(hour // _HOURS_A_DAY)
+        name, description = _name_and_description(record, language)
+        place, today = self._status_index(record.hash), day_of(hour // _HOURS_A_DAY)
         award, subject, achievement = (
             uuid.UUID(bytes=self.release.random(16), version=4).urn for _ in range(3)
         )
@@ -130,7 +130,7 @@ class Awards:
         document = credential.status_list(self.issuer, self._list_url(number), in_force, valid)
         return credential.signed(document, self.issuer, self.signer(), valid[0])
 
-    def end_due(self, hour: int) -> None:
+    def revoke_outdated(self, hour: int) -> None:
         """Revoke the signed awards whose records were corrected, withdrawn or erased.
 
         Each call checks a twenty-fourth of the awards, so that all awards are checked within a day.
@@ -153,7 +153,7 @@ class Awards:
         is_live = name in self.release.portfolio(record.subject).live
         return is_live and not self.release.sequencer.signed_by_thief([record])
 
-    def _place(self, record: bytes) -> int:
+    def _status_index(self, record: bytes) -> int:
         """Return the index of a record's award in the revocation lists; draw and store it on first use.
 
         When half of a list is used, a new list begins.
@@ -182,7 +182,7 @@ def _titles() -> dict[str, dict[str, str | list[str]]]:
     return titles
 
 
-def _texts(record: Record, language: str) -> tuple[str, str]:
+def _name_and_description(record: Record, language: str) -> tuple[str, str]:
     """Return the name and the description of the award for a record, in a language."""
 
     def title(sort: str, word: object) -> str:

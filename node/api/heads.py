@@ -59,10 +59,10 @@ class Outlook:
             return False
         self._seen_changes = changes
         return self.head_list.show(
-            (newest.version, newest.hash), sorted(self._rows(), key=lambda row: row.log)
+            (newest.version, newest.hash), sorted(self._head_rows(), key=lambda row: row.log)
         )
 
-    def _rows(self) -> Iterator[HeadRow]:
+    def _head_rows(self) -> Iterator[HeadRow]:
         """Yield size, root, certified size and fork state of each stored log, with few queries."""
         certified, cosigned, marks = self.store.certified_sizes(), self.witness.sizes(), self.forks.marks()
         for origin in self.logs():

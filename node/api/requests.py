@@ -117,14 +117,14 @@ class RequestRouter:
         asked = parse_request(open_by_any(self.sealing_seeds, body))
         check_request(asked, ledger_id=self.ledger_id, agency=self.origin.agency)
         if not is_fresh(asked, now_ms):
-            return format_problem(_stale(now_ms))
+            return format_problem(_stale_problem(now_ms))
         sequencer = self.release.sequencer
         sequencer.check_clock(now_ms // HOUR_MS)
         hour = max(now_ms // HOUR_MS, sequencer.state.hour)
-        value_of = self._asked(asked, hour)
+        value_of = self._route(asked, hour)
         if value_of is None:
             return format_problem(UNREADABLE)
-        if not self._spend(asked, now_ms):
+        if not self._spend_nonce(asked, now_ms):
             return format_problem(
                 ProblemDocument(
                     status=409,
@@ -133,7 +133,7 @@ class RequestRouter:
                 )
             )
         value = value_of()
-        return format_problem(UNREADABLE) if value is None else self._sealed(asked, value)
+        return format_problem(UNREADABLE) if value is None else self._sealed_response(asked, value)
 
     def note_refusal(self, body: bytes, outcome: Outcome, hour: int) -> Outcome:
         """Record an access if an entry's refusal reveals existing records to its author; return the outcome.
@@ -159,7 +159,7 @@ class RequestRouter:
             return error
         return outcome
 
-    def _asked(self, asked: SignedRequest, hour: int) -> Callable[[], dict[str, Any] | None] | None:
+    def _route(self, asked: SignedRequest, hour: int) -> Callable[[], dict[str, Any] | None] | None:
         """Return a function that computes the answer, or None if nobody knows the asker's key.
 
         Raise `Refused` if the request is only for staff, and the key has no valid grant.
@@ -171,21 +171,21 @@ class RequestRouter:
             case OfFamily():
                 child = self.families.child_of(asked.key)
                 if child is None:
-                    waiting = self.families.waiting_slip(asked, hour)
+                    waiting = self.families.unconfirmed_slip_state(asked, hour)
                     return None if waiting is None else lambda: waiting
                 if asked.name == "award":
-                    return partial(self._award, asked, hour)
+                    return partial(self._answer_award, asked, hour)
                 return partial(self.families.answer, asked, child, hour)
             case Query():
                 scopes = self.shares.scopes_of(asked.action, asked.key, hour // 24)
                 return partial(self.shares.answer, asked, asked.action, scopes, hour) if scopes else None
         return partial(self._act, asked, self._staff(asked.key, hour // 24), hour)
 
-    def _award(self, asked: SignedRequest, hour: int) -> dict[str, Any] | None:
+    def _answer_award(self, asked: SignedRequest, hour: int) -> dict[str, Any] | None:
         """Return the file of an award that a family asks for, or None."""
         match asked.arguments:
             case {"record": bytes(name), "lang": "en" | "ru" as language, **rest} if not rest:
-                record = self.families.own_record(asked.key, name)
+                record = self.families.record_for_award(asked.key, name)
                 return None if record is None else self.awards.sign(record, language, hour)
         return None
 
@@ -205,7 +205,7 @@ class RequestRouter:
             )
         return author
 
-    def _spend(self, asked: SignedRequest, now_ms: int) -> bool:
+    def _spend_nonce(self, asked: SignedRequest, now_ms: int) -> bool:
         """Note the nonce of a fresh request as used; return False if the nonce was used before.
 
         A nonce is kept as long as its request may count as fresh by any clock. After that the request is
@@ -224,7 +224,7 @@ class RequestRouter:
         """Carry out a staff request, such as a check or a read; return the answer, or None if refused."""
         match asked.action:
             case Check():
-                return {"verdicts": self._check(asked, asked.action.records, author, hour)}
+                return {"verdicts": self._check_records(asked, asked.action.records, author, hour)}
             case Newest():
                 newest = self.release.sequencer.newest.of(asked.key)
                 return {"entry": newest and list(newest)}
@@ -241,7 +241,7 @@ class RequestRouter:
                     "declined": b"".join(self.release.declined(author, asked.action.subjects)),
                 }
             case Keys():
-                return {"keys": self._keys(author, hour // 24)}
+                return {"keys": self._colleague_keys(author, hour // 24)}
             case Read():
                 record = self.release.read(asked, author, asked.action.record, hour)
                 return None if record is None else {"parts": [record.owner_part, record.shown_part]}
@@ -258,7 +258,7 @@ class RequestRouter:
                 return {"scopes": [opening for opening in openings if opening is not None]}
         return None
 
-    def _keys(self, author: Author, day: int) -> list[list[Any]]:
+    def _colleague_keys(self, author: Author, day: int) -> list[list[Any]]:
         """List the staff keys with a valid right at the author's schools or offices; see `StaffKey`."""
         state, bodies = self.release.sequencer.state, self.release.bodies
         units = {scope.unit for scope in opened_scopes(bodies, author)}
@@ -289,7 +289,7 @@ class RequestRouter:
         leaves = ((entry_id, self.release.sequencer.leaf_of(entry_id)) for entry_id in entries)
         return [entry_id for entry_id, leaf in leaves if leaf and is_of_school(leaf.header.author)]
 
-    def _check(
+    def _check_records(
         self, asked: SignedRequest, records: Sequence[Record], author: Author, hour: int
     ) -> list[list[Any]]:
         """Judge unsigned records in a dry run; return a row for each that is known, conflicting or refused.
@@ -309,8 +309,8 @@ class RequestRouter:
         judged = admission.judge_each(records, author, record_schema, day)
         verdicts = {record.hash: _verdict(breaches) for record, breaches in judged if breaches}
         free = [record for record, breaches in judged if not breaches]
-        for name, ended in admission.taken_back(free, author, record_schema).items():
-            verdicts[name] = ["withdrawn", None, _reason(ended), ended and ended.hash]
+        for name, ended in admission.earlier_endings(free, author, record_schema).items():
+            verdicts[name] = ["withdrawn", None, _end_reason(ended), ended and ended.hash]
         existing = self._leaves_of({verdict[3] for verdict in verdicts.values() if verdict[3]})
         confirmed = list[Record]()
         for record, _ in judged:
@@ -339,7 +339,7 @@ class RequestRouter:
         leaves = {entry: self.release.sequencer.leaf_of(entry) for entry in entries}
         return {record_hash: leaves[place.entry_id] for record_hash, place in places.items()}
 
-    def _sealed(self, asked: SignedRequest, value: dict[str, Any]) -> Response:
+    def _sealed_response(self, asked: SignedRequest, value: dict[str, Any]) -> Response:
         """Encrypt the answer to the asker's key, and return it as an HTTP response.
 
         Answers to families and other agencies are filled with zeros, so that the length does not tell the
@@ -361,7 +361,7 @@ def _verdict(breaches: Sequence[Violation]) -> list[Any]:
     return [word, first.rule.name, pack(first.detail), first.existing]
 
 
-def _reason(ended: Record | None) -> str:
+def _end_reason(ended: Record | None) -> str:
     """Return why an earlier record ended: the reason code of its withdrawal, or "corrected".
 
     ``ended`` is None if the fact was recorded for the wrong pupil.
@@ -371,7 +371,7 @@ def _reason(ended: Record | None) -> str:
     return str(ended.fields["reason_code"]) if is_withdrawal(ended.fields) else "corrected"
 
 
-def _stale(now_ms: int) -> ProblemDocument:
+def _stale_problem(now_ms: int) -> ProblemDocument:
     """Return the refusal of a request whose time stamp is too far from this node's clock."""
     text = Sentence("the time in this request differs from the node's clock: correct this computer's clock")
     return ProblemDocument(status=403, code="node.stale", detail=text, now_ms=now_ms)

@@ -5,7 +5,7 @@ the stores, a simulation calls them directly. Submissions are answered in batche
 commit. Only the table at the end of this module says which HTTP status belongs to which class of errors.
 
 `status_of` returns what a node says about itself at ``/v1/status``. No other code adds a field. ``pledger
-node status --json`` shows the fields unchanged, and ``node.ops.health.of_status`` finds the problems that
+node status --json`` shows the fields unchanged, and ``node.ops.health.status_findings`` lists problems that
 need an operator. The status contains no secrets, and does not show who works when: times are hours, and of
 the own log only the published part is shown.
 
@@ -72,11 +72,14 @@ def status_page(node: Node, log_line: Callable[[Node, Origin], dict[str, Any]]) 
     ``log_line`` returns the status of a log, as in `routes.status_of`.
     """
     if node.page[0] != node.head_list.digest:
-        node.page = node.head_list.digest, _format(node, [log_line(node, origin) for origin in node.logs()])
+        node.page = (
+            node.head_list.digest,
+            _render_status_page(node, [log_line(node, origin) for origin in node.logs()]),
+        )
     return node.page[1]
 
 
-def _format(node: Node, logs: list[dict[str, Any]]) -> bytes:
+def _render_status_page(node: Node, logs: list[dict[str, Any]]) -> bytes:
     """Render the HTML status page from the status of each log."""
     export = f"pledger export --from {shlex.quote(node.config.url)} -o dossier.zip"
     origins = [parse_origin(log["origin"]) for log in logs]
@@ -127,7 +130,7 @@ def status_of(node: Node, hour: int) -> dict[str, Any]:
     ``hour`` is the hour of this node's clock, since 1970. A `Node` has no clock. Values that only the running
     service knows are written into the node before this call (``Service._now_ms``).
     """
-    logs = [_log_line(node, origin) for origin in node.logs()]
+    logs = [_log_status(node, origin) for origin in node.logs()]
     value = {
         "ledger_id": node.ledger_id.hex(),
         "agency": node.sequencer.origin.agency,
@@ -140,7 +143,7 @@ def status_of(node: Node, hour: int) -> dict[str, Any]:
         "is_sequencing": node.waiting is None,
         "waiting": node.waiting,
         "condition": _condition(node, hour),
-        "lagging": _lagging(node, logs[0]["size"], logs[0]["certified_size"]),
+        "lagging": _lagging_witnesses(node, logs[0]["size"], logs[0]["certified_size"]),
         "logs": logs,
         "era": node.sequencer.origin.era,
         "opening": node.opening_fault,
@@ -150,7 +153,7 @@ def status_of(node: Node, hour: int) -> dict[str, Any]:
     return {**value, "sentences": sentences_in(value)}
 
 
-def _log_line(node: Node, origin: Origin) -> dict[str, Any]:
+def _log_status(node: Node, origin: Origin) -> dict[str, Any]:
     """Return the status of a log: its published size and root, and its problems."""
     published = node.tree.published(origin)
     size, root = (0, None) if published is None else (published[1].size, published[1].root.hex())
@@ -162,11 +165,11 @@ def _log_line(node: Node, origin: Origin) -> dict[str, Any]:
         "certified_size": min(certified, size),
         "cosigned_size": node.witness.latest(str(origin)).size,
         "fault": node.faults.get(str(origin)),
-        "fork": _fork(node, origin),
+        "fork": _fork_status(node, origin),
     }
 
 
-def _fork(node: Node, origin: Origin) -> dict[str, Any] | None:
+def _fork_status(node: Node, origin: Origin) -> dict[str, Any] | None:
     """Summarise a log's forks: whether proven, evidence, branches, first contested index; None if none."""
     if not node.forks.count(origin):
         return None
@@ -192,7 +195,7 @@ def _condition(node: Node, hour: int) -> dict[str, Any]:
     return {
         "refusal": node.refusal,
         "moved": node.move_fault,
-        "unheard": _unheard(node) if node.is_waiting_for_answers else None,
+        "unheard": _unheard_agencies(node) if node.is_waiting_for_answers else None,
         "other_answers": node.other_answers,
         "since_hour": started,
         "overtaken_by": node.overtaken_by,
@@ -206,7 +209,7 @@ def _condition(node: Node, hour: int) -> dict[str, Any]:
     }
 
 
-def _unheard(node: Node) -> dict[str, str | None]:
+def _unheard_agencies(node: Node) -> dict[str, str | None]:
     """Return the agencies that have not said what they hold of this log, each with the error.
 
     The error is None while the agency is asked for the first time.
@@ -214,7 +217,7 @@ def _unheard(node: Node) -> dict[str, str | None]:
     return {name: node.silences.get(name) for name in node.unheard}
 
 
-def _lagging(node: Node, size: int, certified: int) -> dict[str, Any] | None:
+def _lagging_witnesses(node: Node, size: int, certified: int) -> dict[str, Any] | None:
     """Describe the agencies whose missing cosignatures keep the own log from a quorum, or return None.
 
     A few silent witnesses do not matter, as long as the rest is a quorum.
@@ -268,22 +271,22 @@ def answer(node: Node, request: Request, hour: int) -> Response:
     if response := answer_from_tree(node.tree, request):
         return response
     if match := _ENTRY_PATH.fullmatch(request.path):
-        return _receipt(node, bytes.fromhex(match[1]))
+        return _receipt_response(node, bytes.fromhex(match[1]))
     if match := _WITNESSED_PATH.fullmatch(request.path):
-        return _witnessed(node, bytes.fromhex(match[1]))
+        return _cosigned_response(node, bytes.fromhex(match[1]))
     if match := _BRANCHES_PATH.fullmatch(request.path):
-        return _branches(node, Origin(node.sequencer.origin.ledger, match[1], int(match[2])))
+        return _branches_response(node, Origin(node.sequencer.origin.ledger, match[1], int(match[2])))
     if match := _AWARDS_PATH.fullmatch(request.path):
         return status_response(node.requests.awards.status_list(int(match[1]) - 1, hour))
     match request.path:
         case "/v1/cards":
-            headers = _bodies(is_missing=bool(node.sequencer.lacking))
+            headers = _missing_bodies_header(is_missing=bool(node.sequencer.lacking))
             return Response(status=200, body=node.card_entries(), content_type=MSGPACK, headers=headers)
         case "/v1/lacking":
             names = sorted(node.sequencer.lacking)[:LACKING_LISTED_MAX]
             return Response(status=200, body=format_names(names), content_type=MSGPACK)
         case "/":
-            page = status_page(node, _log_line)
+            page = status_page(node, _log_status)
             return Response(status=200, body=page, content_type=PAGE_TYPE, headers=STATUS_PAGE_HEADERS)
         case "/v1/status":
             return status_response(status_of(node, hour))
@@ -301,7 +304,7 @@ def nothing_at(path: str) -> Response:
 def answer_from_tree(tree: StaticTree, request: Request) -> Response | None:
     """Return the answer to a ``GET`` that needs only the static files; None for any other path."""
     if match := _STATIC_PATH.fullmatch(request.path):
-        return _static(tree, match[1], request.offset)
+        return _static_response(tree, match[1], request.offset)
     if request.path == "/healthz":
         return Response(status=200, body=b"ok\n", content_type=TEXT)
     if request.path in SCRIPTS:
@@ -313,9 +316,12 @@ def answer_from_tree(tree: StaticTree, request: Request) -> Response | None:
 def answer_submissions(node: Node, bodies: Sequence[bytes], hour: int) -> list[Response]:
     """Return the answers to a batch of submissions: receipts, or problem documents."""
     if node.waiting is not None:
-        return [_waiting(node.waiting)] * len(bodies)
+        return [_waiting_response(node.waiting)] * len(bodies)
     outcomes = node.sequencer.commit(bodies, hour)
-    return [_outcome(node.requests.note_refusal(*pair, hour)) for pair in zip(bodies, outcomes, strict=True)]
+    return [
+        _outcome_response(node.requests.note_refusal(*pair, hour))
+        for pair in zip(bodies, outcomes, strict=True)
+    ]
 
 
 def answer_request(node: Node, body: bytes, now_ms: int) -> Response:
@@ -325,7 +331,7 @@ def answer_request(node: Node, body: bytes, now_ms: int) -> Response:
     looked.
     """
     if node.waiting is not None:
-        return _waiting(node.waiting)
+        return _waiting_response(node.waiting)
     try:
         response = node.requests.answer(body, now_ms)
     except LedgerError as error:
@@ -370,34 +376,36 @@ def error_response(error: LedgerError) -> Response:
     return format_problem(ProblemDocument(status=status, code=code, detail=str(error), obstacles=obstacles))
 
 
-def _waiting(reason: str) -> Response:
+def _waiting_response(reason: str) -> Response:
     """Return the answer of a node that cannot write to its log now, with the reason."""
     return error_response(StoreError("this node does not sequence now: {reason}", reason))
 
 
-def _outcome(outcome: Outcome) -> Response:
+def _outcome_response(outcome: Outcome) -> Response:
     """Return the HTTP answer to a submission: its receipt, or the error that refused it."""
     if isinstance(outcome, bytes):
         return Response(status=200, body=outcome, content_type=TEXT)
     return error_response(outcome)
 
 
-def _receipt(node: Node, entry_id: bytes) -> Response:
+def _receipt_response(node: Node, entry_id: bytes) -> Response:
     """Answer a request for an entry's receipt; 404 if the log lacks the entry."""
     receipt = node.sequencer.receipt(entry_id)
     if receipt is None:
         text = Sentence("no entry {entry_id} in {origin}", entry_id.hex(), node.sequencer.origin)
         return format_problem(ProblemDocument(status=404, code="node.entry", detail=text))
-    headers = _bodies(is_missing=node.sequencer.lacks_bodies(entry_id))
-    return Response(status=200, body=receipt, content_type=TEXT, headers=headers | _contested(node, entry_id))
+    headers = _missing_bodies_header(is_missing=node.sequencer.lacks_bodies(entry_id))
+    return Response(
+        status=200, body=receipt, content_type=TEXT, headers=headers | _contested_header(node, entry_id)
+    )
 
 
-def _bodies(*, is_missing: bool) -> dict[str, str]:
+def _missing_bodies_header(*, is_missing: bool) -> dict[str, str]:
     """Return the header that asks authors to send missing bodies again, or no header."""
     return {BODIES: BODIES_MISSING} if is_missing else {}
 
 
-def _contested(node: Node, entry_id: bytes) -> dict[str, str]:
+def _contested_header(node: Node, entry_id: bytes) -> dict[str, str]:
     """Return the header `CONTESTED` if an entry lies after the point at which the log has forked."""
     place = node.sequencer.find(entry_id)
     if place is None:
@@ -407,13 +415,13 @@ def _contested(node: Node, entry_id: bytes) -> dict[str, str]:
     return {CONTESTED: str(start)} if start is not None and place.index >= start else {}
 
 
-def _branches(node: Node, origin: Origin) -> Response:
+def _branches_response(node: Node, origin: Origin) -> Response:
     """Answer with the names of a forked log's branches, without the main branch."""
     names = node.store.branches(str(origin))[1:]
     return Response(status=200, body=format_names(map(bytes.fromhex, names)), content_type=MSGPACK)
 
 
-def _witnessed(node: Node, origin_hash: bytes) -> Response:
+def _cosigned_response(node: Node, origin_hash: bytes) -> Response:
     """Return the last checkpoint that this node's witness has cosigned, of the log with this hash."""
     note = node.witness.checkpoint(origin_hash)
     if note is None:
@@ -422,7 +430,7 @@ def _witnessed(node: Node, origin_hash: bytes) -> Response:
     return Response(status=200, body=note, content_type=TEXT, headers={"Cache-Control": "no-cache"})
 
 
-def _static(tree: StaticTree, path: str, offset: int) -> Response:
+def _static_response(tree: StaticTree, path: str, offset: int) -> Response:
     """Return a static file, from byte ``offset`` on."""
     data = tree.read(path)
     if data is None:

@@ -96,7 +96,7 @@ class Bodies:
         try:
             async with asyncio.timeout(timeout_s):
                 async for part in parts:
-                    self._take(sender, len(body), len(part))
+                    self._reserve(sender, len(body), len(part))
                     body += part
         except BaseException as error:
             self.release(sender, len(body))
@@ -112,7 +112,7 @@ class Bodies:
         if not self._held[sender]:
             del self._held[sender]
 
-    def _take(self, sender: BodySender, before: int, size: int) -> None:
+    def _reserve(self, sender: BodySender, before: int, size: int) -> None:
         """Count ``size`` more bytes of a body that has ``before`` bytes; raise `Unread` above a limit."""
         if before + size > sender.bytes_max:
             raise Unread(too_large(sender))
@@ -180,7 +180,7 @@ class Connections:
     def end(self, protocol: asyncio.BaseProtocol) -> None:
         """Mark a connection as idle again. The client has `REST_TIMEOUT_S` seconds to read the answer."""
         if connection := self._open.get(cast(asyncio.Protocol, protocol)):
-            connection.rest(REST_TIMEOUT_S)
+            connection.mark_idle(REST_TIMEOUT_S)
 
     def make_room(self, answer_bytes: int) -> None:
         """Close connections with unread answers, until the memory has room for ``answer_bytes`` bytes.
@@ -229,9 +229,9 @@ class Connections:
         self._open[new.inner] = new
         return True
 
-    def forget(self, one: Connection) -> None:
+    def forget(self, connection: Connection) -> None:
         """Remove a connection that has ended."""
-        self._open.pop(one.inner, None)
+        self._open.pop(connection.inner, None)
 
     async def sweep_forever(self) -> None:
         """Close the connections whose time is over, again and again.
@@ -263,7 +263,7 @@ class Connection(asyncio.Protocol):
         """Bytes of answers that the client has not read yet."""
         return self._transport.get_write_buffer_size() if self._transport is not None else 0
 
-    def rest(self, timeout_s: float) -> None:
+    def mark_idle(self, timeout_s: float) -> None:
         """Note that the connection is silent now, and may stay silent for ``timeout_s`` seconds."""
         self.silent_since = asyncio.get_running_loop().time()
         self.is_at_work, self.deadline = False, self.silent_since + timeout_s
@@ -279,7 +279,7 @@ class Connection(asyncio.Protocol):
         self._transport = cast(asyncio.Transport, transport)
         peer = transport.get_extra_info("peername")
         self.network = network_of(peer[0] if peer else "")
-        self.rest(HEADER_TIMEOUT_S)
+        self.mark_idle(HEADER_TIMEOUT_S)
         self._is_admitted = self._connections.admit(self)
         if self._is_admitted:
             self.inner.connection_made(transport)
@@ -358,12 +358,12 @@ def make_application(
         """Answer a request, and note its begin and end for the limits."""
         connections.begin(request.protocol)
         try:
-            network = network_of(_asker(request, proxies))
+            network = network_of(_client_address(request, proxies))
             answered = await _answer(request, network, answer, find_author, bodies)
         finally:
             connections.end(request.protocol)
         connections.make_room(len(answered.body))
-        response = _web(answered)
+        response = _to_aiohttp(answered)
         if response.status == HTTPStatus.UNSUPPORTED_MEDIA_TYPE:
             await _send_last(request, response)
         return response
@@ -374,7 +374,7 @@ def make_application(
     return application
 
 
-def _asker(request: web.Request, proxies: Sequence[Network]) -> str:
+def _client_address(request: web.Request, proxies: Sequence[Network]) -> str:
     """Return the address of the client.
 
     A proxy adds the address to ``X-Forwarded-For``. Only the last address counts, because a client can send
@@ -408,7 +408,7 @@ async def _answer(
             return _refusal(too_large(sender))
         body = await bodies.read(request.content.iter_any(), sender)
     except LedgerError as error:
-        return _closing(error_response(error))
+        return _with_close_header(error_response(error))
     except Unread as unread:
         return _refusal(unread.problem)
     try:
@@ -430,10 +430,10 @@ async def _send_last(request: web.Request, response: web.Response) -> None:
 
 def _refusal(problem: ProblemDocument) -> Response:
     """Return the answer to a request whose body was not read. The connection cannot be used after that."""
-    return _closing(format_problem(problem))
+    return _with_close_header(format_problem(problem))
 
 
-def _closing(response: Response) -> Response:
+def _with_close_header(response: Response) -> Response:
     """Return the response with a header that closes the connection."""
     return replace(response, headers={**response.headers, "Connection": "close"})
 
@@ -519,7 +519,7 @@ def _offset(request: web.Request) -> int:
     return int(match[1]) if match else 0
 
 
-def _web(response: Response) -> web.Response:
+def _to_aiohttp(response: Response) -> web.Response:
     """Return the response in aiohttp's form."""
     headers = {"Content-Type": response.content_type, **response.headers}
     if response.status == 503:

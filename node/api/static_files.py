@@ -89,8 +89,8 @@ class StaticTree:
         """Return a log's checkpoint, tile, key or evidence file; None if it is not published."""
         origin = Origin(self._ledger, path.agency, path.era)
         if isinstance(path.file, str) and path.file.partition("/")[0] in ("evidence", "unproven"):
-            return self._piece(origin, path.file)
-        shown = self._branch(origin, path.branch) if path.branch else self.published(origin)
+            return self._evidence_file(origin, path.file)
+        shown = self._branch_checkpoint(origin, path.branch) if path.branch else self.published(origin)
         if shown is None:
             return None
         note, checkpoint = shown
@@ -100,16 +100,16 @@ class StaticTree:
             return with_lines(note, self._shown_lines(origin, checkpoint.size, path.branch))
         if path.file == "vkey":
             return self._vkey(origin, path.branch)
-        return self._kept(origin, path.file, checkpoint.size, path.branch)
+        return self._certified_file(origin, path.file, checkpoint.size, path.branch)
 
-    def _piece(self, origin: Origin, file: str) -> bytes | None:
+    def _evidence_file(self, origin: Origin, file: str) -> bytes | None:
         """Return a numbered file with evidence of a fork, or with a checkpoint whose leaves are unknown."""
         kind, _, number = file.partition("/")
         pieces_of = self._evidence.pieces if kind == "evidence" else self._evidence.unproven
         pieces = pieces_of(str(origin))
         return pieces[int(number)] if int(number) < len(pieces) else None
 
-    def _branch(self, origin: Origin, branch: str) -> tuple[bytes, Checkpoint] | None:
+    def _branch_checkpoint(self, origin: Origin, branch: str) -> tuple[bytes, Checkpoint] | None:
         """Return the newest checkpoint of a branch that is not the main one. All its leaves are shown."""
         note = self._store.newest_checkpoint(str(origin), branch)
         return None if note is None else (note, parse_checkpoint(parse_note(note).text))
@@ -120,7 +120,7 @@ class StaticTree:
         lines = {line: parse_line(line).name for line in self._store.cosignatures(str(origin), size, branch)}
         return sorted(lines, key=lambda line: _rank(names, lines[line]))[:COSIGNATURES_MAX]
 
-    def _kept(self, origin: Origin, file: str, size: int, branch: str) -> bytes | None:
+    def _certified_file(self, origin: Origin, file: str, size: int, branch: str) -> bytes | None:
         """Return a certified checkpoint; None until the published checkpoint has reached its size."""
         if file == "checkpoint.certified":
             note = self._store.certified_checkpoint(str(origin), branch)

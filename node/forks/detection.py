@@ -127,7 +127,7 @@ class Forks:
 
     def is_forked(self, origin: Origin) -> bool:
         """Return whether stored evidence proves that a log's key has signed two histories."""
-        return self.evidence.is_any(str(origin))
+        return self.evidence.has_evidence(str(origin))
 
     def reason_to_stop(self, origin: Origin) -> str | None:
         """Return why a log's owner must stop writing (a fork, or a checkpoint it never made), or None."""
@@ -155,7 +155,7 @@ class Forks:
         heads = (branch.head for branch in self._logs.of_era(origin) if branch.name != MAIN)
         self._heads[origin] = frozenset((head.size, head.root) for head in heads)
 
-    def meet(self, raw: bytes) -> Met:
+    def compare_checkpoint(self, raw: bytes) -> Met:
         """Return whether a checkpoint fits a stored branch; store evidence if it contradicts a branch."""
         note = parse_note(raw)
         checkpoint = parse_checkpoint(note.text)
@@ -168,12 +168,12 @@ class Forks:
         for branch in self._logs.of_era(origin):
             if branch.head.size == checkpoint.size:
                 piece = prove_notes(branch.note, raw, key)
-                self._keep([piece] if piece else [])
+                self._store_evidence([piece] if piece else [])
         return "other"
 
-    def hear(self, raw: bytes) -> bool:
+    def note_checkpoint(self, raw: bytes) -> bool:
         """Return whether a checkpoint without leaves contradicts the stored log; if so, store it."""
-        if self.meet(raw) != "other":
+        if self.compare_checkpoint(raw) != "other":
             return False
         checkpoint = parse_checkpoint(parse_note(raw).text)
         if checkpoint.size > self._store.size(checkpoint.origin):
@@ -205,7 +205,7 @@ class Forks:
         origin = parse_origin(checkpoint.origin)
         key = self._signing_key(raw, origin)
         sizes = [branch.head.size for branch in self._logs.of_era(origin)]
-        if key is None or self.meet(raw) == "known" or checkpoint.size in sizes:
+        if key is None or self.compare_checkpoint(raw) == "known" or checkpoint.size in sizes:
             return False
         plain = keep_lines(note, verifier_of(checkpoint.origin, key))
         with self._database.transaction():
@@ -229,7 +229,7 @@ class Forks:
         self.on_change(fork.origin)
         return is_new
 
-    def part(self, raw: bytes, theirs: HashReader) -> Parting | None:
+    def find_parting(self, raw: bytes, theirs: HashReader) -> Parting | None:
         """Find where a checkpoint's history leaves or extends the nearest stored branch; store any evidence.
 
         Return None if a stored branch contains the whole history, or if no branch or key is known. ``theirs``
@@ -251,7 +251,7 @@ class Forks:
         piece = None
         if start < nearest.head.size:
             piece = prove_fork(nearest, _Theirs(note=raw, reader=theirs), key)
-            self._keep(
+            self._store_evidence(
                 [piece] if piece else []
             )  # keep it now, because the other node may not show the leaves
         return Parting(parent=nearest.name, start=start, evidence=piece)
@@ -275,7 +275,7 @@ class Forks:
             piece = prove_openings(ours, theirs)
             if piece is not None:
                 check_evidence(piece, self.suspects(origin))
-                self._keep([piece])
+                self._store_evidence([piece])
                 return Parting(parent=MAIN, start=0, evidence=piece)
         raise Unproven("{origin}: not signed by the log key of its opening", origin)
 
@@ -301,28 +301,28 @@ class Forks:
         """
         stored = self._store.leaf(str(origin), parting.start, parting.parent)
         if not pulled.leaves or pulled.leaves[0] == stored or not self._has_room(origin, 1):
-            self._keep([parting.evidence] if parting.evidence else [])
+            self._store_evidence([parting.evidence] if parting.evidence else [])
             return None
         name = name_of(pulled.leaves[0])
         if name in self._store.branches(str(origin)):  # an earlier call has begun this branch
             return self._copies.branch(origin, name)
-        mirror = self._copies.part(origin, parting.parent, parting.start, pulled.leaves[0])
+        mirror = self._copies.new_branch(origin, parting.parent, parting.start, pulled.leaves[0])
 
-        def settle() -> None:
+        def register_branch() -> None:
             """Create the branch and store its evidence, in the transaction that stores its leaves."""
             self._store.open_branch(str(origin), name, parent=parting.parent, start=parting.start)
             if parting.evidence is not None:
                 self.evidence.put(parse_evidence(parting.evidence))
 
-        mirror.take(pulled, check_signatures, settle)
-        self.settle(origin)
+        mirror.take(pulled, check_signatures, register_branch)
+        self.after_new_leaves(origin)
         return mirror
 
     def has_room(self, origin: Origin) -> bool:
         """Return whether the limits allow storing more leaves on the side branches of a forked log."""
         return self._has_room(origin, 0)
 
-    def settle(self, origin: Origin) -> None:
+    def after_new_leaves(self, origin: Origin) -> None:
         """Update a log's fork state after new leaves; delete suspect checkpoints that the leaves explain."""
         self._note_heads(origin)
         self.on_change(origin)
@@ -337,7 +337,7 @@ class Forks:
         count = len(self._store.branches(str(origin))) - 1 + new
         return count <= BRANCHES_MAX and self._store.branch_bytes(str(origin)) < BRANCH_BYTES_MAX
 
-    def _keep(self, pieces: Iterable[bytes]) -> None:
+    def _store_evidence(self, pieces: Iterable[bytes]) -> None:
         """Store pieces of evidence of a fork, and call ``on_change`` for their logs."""
         forks = [parse_evidence(piece) for piece in pieces]
         with self._database.transaction():

@@ -63,7 +63,7 @@ class EvidenceStore:
         rows = self._database.rows("SELECT origin FROM evidence UNION SELECT origin FROM unproven")
         return {str(row[0]) for row in rows}
 
-    def is_any(self, origin: str) -> bool:
+    def has_evidence(self, origin: str) -> bool:
         """Return whether there is evidence of a fork of this log."""
         return self._database.row("SELECT 1 FROM evidence WHERE origin = ? LIMIT 1", (origin,)) is not None
 

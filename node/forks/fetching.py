@@ -52,7 +52,7 @@ class ForkPulls:
         self._node = node
         self._on_store = on_store
 
-    async def look(self, ask: Ask, origin: Origin, branch: str = "") -> bool:
+    async def fetch_branch(self, ask: Ask, origin: Origin, branch: str = "") -> bool:
         """Fetch the history that another node shows of a branch; return whether anything new was stored.
 
         Raise an error if the history is false.
@@ -61,23 +61,23 @@ class ForkPulls:
         if fetched is None or not fetched[1].size:
             return False
         note, claim = fetched
-        met = await self._on_store(self._node.forks.meet, note)
+        met = await self._on_store(self._node.forks.compare_checkpoint, note)
         if met == "known":
-            await self._certify(ask, origin, branch, note)
+            await self._fetch_cosignatures(ask, origin, branch, note)
             return False
-        opening = await self._opening(ask, origin, branch) if met == "foreign" else None
+        opening = await self._fetch_first_leaf(ask, origin, branch) if met == "foreign" else None
         try:
             if opening is not None:
                 parting = await self._on_store(self._node.forks.part_by_opening, note, opening)
             else:
-                parting = await self._part(ask, origin, note, claim.size, branch)
+                parting = await self._find_parting(ask, origin, note, claim.size, branch)
             is_new = parting is not None and await self._pull(ask, origin, parting, branch, opening)
         except Unproven:
             is_new = await self._on_store(self._node.forks.leave_unproven, note)
             if not is_new:
                 raise
         if is_new:
-            await self._certify(ask, origin, branch, note)
+            await self._fetch_cosignatures(ask, origin, branch, note)
         return bool(is_new)
 
     async def exchange(self, ask: Ask, origin: Origin, names: Sequence[str] | None = None) -> bool:
@@ -89,27 +89,29 @@ class ForkPulls:
         for raw in await ask(lambda: fetch_pieces(origin, "evidence")):
             count += await self._on_store(self._node.forks.take_evidence, raw)
         for raw in await ask(lambda: fetch_pieces(origin, "unproven")):
-            if await self._on_store(self._node.forks.meet, raw) == "foreign":
+            if await self._on_store(self._node.forks.compare_checkpoint, raw) == "foreign":
                 raise Unproven("an unproven note of {origin} is not signed by its log key", origin)
             count += await self._on_store(self._node.forks.leave_unproven, raw)
         for name in await ask(lambda: fetch_branches(origin)) if names is None else names:
-            count += await self.look(ask, origin, name)
+            count += await self.fetch_branch(ask, origin, name)
         if names is None and (cosigned := await ask(lambda: fetch_cosigned(origin))) is not None:
             with suppress(Unproven):  # the cosigned branch is not stored here
                 await self._on_store(self._node.take_certified, origin, [cosigned])
         return count > 0
 
-    async def _part(self, ask: Ask, origin: Origin, note: bytes, size: int, branch: str) -> Parting | None:
+    async def _find_parting(
+        self, ask: Ask, origin: Origin, note: bytes, size: int, branch: str
+    ) -> Parting | None:
         """Return where a fetched history parts from the stored branches. Fetch the tiles that this needs."""
         tiles = FetchedTiles(size)
         while True:
             try:
-                return await self._on_store(self._node.forks.part, note, tiles)  # type: ignore[no-any-return]
+                return await self._on_store(self._node.forks.find_parting, note, tiles)  # type: ignore[no-any-return]
             except MissingTile as missing:
                 tile = missing.tile
             await ask(lambda tile=tile: fetch_tile(origin, tile, tiles, branch))  # type: ignore[misc]
 
-    async def _opening(self, ask: Ask, origin: Origin, branch: str) -> bytes:
+    async def _fetch_first_leaf(self, ask: Ask, origin: Origin, branch: str) -> bytes:
         """Return the first leaf of the history that another node shows; raise `Unproven` if there is none."""
         opening: bytes | None = await ask(lambda: fetch_opening(origin, branch))
         if opening is None:
@@ -123,21 +125,21 @@ class ForkPulls:
         forks, copies = self._node.forks, self._node.copies
         if parting.evidence is None:
             if parting.parent == MAIN:
-                return branch != MAIN and await self._go_on(ask, origin, branch)
+                return branch != MAIN and await self._extend_main(ask, origin, branch)
             mirror = await self._on_store(copies.branch, origin, parting.parent)
-            return await self._pull_on(ask, mirror, mirror.take, branch)
+            return await self._extend_branch(ask, mirror, mirror.take, branch)
         if parting.start == 0 and opening is None:
-            opening = await self._opening(ask, origin, branch)
+            opening = await self._fetch_first_leaf(ask, origin, branch)
         state, held_bytes = await self._on_store(forks.start_of, origin, parting, opening)
         pulled = await ask(lambda: pull(state, held_bytes, branch=branch))
         if pulled is None:
             return False
         mirror = await self._on_store(forks.store_branch, origin, parting, pulled, verify_many)
         if mirror is not None:
-            await self._pull_on(ask, mirror, mirror.take, branch)
+            await self._extend_branch(ask, mirror, mirror.take, branch)
         return True
 
-    async def _go_on(self, ask: Ask, origin: Origin, branch: str) -> bool:
+    async def _extend_main(self, ask: Ask, origin: Origin, branch: str) -> bool:
         """Continue this node's copy of the main branch with leaves from a branch of another node.
 
         The main branch of that node is another history, so the node has this main branch as a further branch.
@@ -146,25 +148,25 @@ class ForkPulls:
         if copy is None:  # only this node itself continues its own log
             return False
         with suppress(Refused):  # the leaf breaks a rule: it may stand on a branch, not in a copy
-            return await self._pull_on(ask, copy, partial(self._node.take, origin), branch)
+            return await self._extend_branch(ask, copy, partial(self._node.take, origin), branch)
         return False
 
-    async def _pull_on(self, ask: Ask, mirror: Mirror, take: Callable[..., int], branch: str) -> bool:
+    async def _extend_branch(self, ask: Ask, mirror: Mirror, take: Callable[..., int], branch: str) -> bool:
         """Fetch the further leaves of a stored branch; return whether there were any."""
         new = 0
         for _ in range(PARTS_MAX):
             if not await self._on_store(self._node.forks.has_room, mirror.origin):
                 break
-            state, held = await self._on_store(_held, mirror)
+            state, held = await self._on_store(_resume_point, mirror)
             pulled = await ask(lambda state=state, held=held: pull(state, held, branch=branch))  # type: ignore[misc]
             count = await self._on_store(take, pulled, verify_many) if pulled else 0
             new += count
             if not count:
                 break
-        await self._on_store(self._node.forks.settle, mirror.origin)
+        await self._on_store(self._node.forks.after_new_leaves, mirror.origin)
         return new > 0
 
-    async def _certify(self, ask: Ask, origin: Origin, branch: str, note: bytes) -> None:
+    async def _fetch_cosignatures(self, ask: Ask, origin: Origin, branch: str, note: bytes) -> None:
         """Fetch and store the cosignatures on a branch.
 
         They matter because a new era continues the branch with most of them.
@@ -186,6 +188,6 @@ def fetch_pieces(origin: Origin, kind: PieceKind) -> Procedure[list[bytes]]:
     return pieces
 
 
-def _held(mirror: Mirror) -> tuple[ChainState, int]:
+def _resume_point(mirror: Mirror) -> tuple[ChainState, int]:
     """Return where a fetch resumes: the copy's state, and the stored bytes of its newest bundle."""
     return mirror.state, mirror.held_bytes()

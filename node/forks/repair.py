@@ -83,7 +83,7 @@ def branches_of(promises: Promises, own: Origin) -> Iterator[BranchReport]:
         return
     log = branches.history(newest.head)
     ends = [roster.ends[own.agency] for roster in rosters if own.agency in roster.ends]
-    settled, closed = _settled(promises, own), branches.cut(_closes(logs, own))
+    settled, closed = _certified_eras(promises, own), branches.cut(_closed_heads(logs, own))
     for branch in branches.all:
         assert isinstance(branch, StoredBranch)
         head = branch.head
@@ -124,7 +124,7 @@ def late_entries(promises: Promises, own: Origin) -> dict[bytes, Entry]:
     return entries
 
 
-def _settled(promises: Promises, own: Origin) -> list[int]:
+def _certified_eras(promises: Promises, own: Origin) -> list[int]:
     """Return the eras (parts of the log between repairs) whose first leaf a quorum has cosigned.
 
     If the ledger has only one agency, all eras count.
@@ -138,7 +138,7 @@ def _settled(promises: Promises, own: Origin) -> list[int]:
     return eras
 
 
-def _closes(stored: StoredLogs, own: Origin) -> Iterator[Head]:
+def _closed_heads(stored: StoredLogs, own: Origin) -> Iterator[Head]:
     """Yield size and root of each branch that a repair of this log has closed."""
     for place in stored.history(own):
         reconcile = stored.kept(place.origin, place.branch)
@@ -173,20 +173,20 @@ class Debts:
         """The entries of a fork that the log still lacks: id to the refusing rule, or "" if not tried yet."""
         return self._refused | dict.fromkeys(self._waiting, "")
 
-    def look(self, promises: Promises, sequencer: Sequencer) -> None:
+    def refresh(self, promises: Promises, sequencer: Sequencer) -> None:
         """Search again for entries of a fork that the repaired log lacks, if branches or rights changed.
 
         Raise `Undecided` if leaves that decide the answer are missing.
         """
         if promises.database.changes == self._changes:
             return
-        heads, authority = _held(promises, sequencer.origin), sequencer.state.authority
+        heads, authority = _branch_heads(promises, sequencer.origin), sequencer.state.authority
         if heads != self._held or authority is not self._authority:
             self._waiting, self._refused = late_entries(promises, sequencer.origin), {}
             self._held, self._authority = heads, authority
         self._changes = promises.database.changes
 
-    def pay(self, sequencer: Sequencer, hour: int) -> int:
+    def append_batch(self, sequencer: Sequencer, hour: int) -> int:
         """Append a commit's worth of the fork's entries that the log lacks; return how many were accepted.
 
         Raise `LedgerError` if the log cannot be written now.
@@ -202,7 +202,7 @@ class Debts:
         return sum(isinstance(outcome, bytes) for outcome in outcomes)
 
 
-def _held(promises: Promises, own: Origin) -> list[tuple[Head | None, bool]]:
+def _branch_heads(promises: Promises, own: Origin) -> list[tuple[Head | None, bool]]:
     """Return the head of each stored branch, and whether the branch is certified.
 
     The growing branch has no head. If the result is the same as before, there are no new late entries.
@@ -295,7 +295,7 @@ def plan(promises: Promises, own: Origin, hour: int, changes: EraChanges) -> Pla
     branches = stored.branches(own.agency)
     facts = _facts(promises, own, hour, branches)
     kept = changes.keep or repair.choose_kept(branches, facts)
-    if not kept.size and (begun := hour_begun(stored, own)) > hour + HOURS_AHEAD_MAX:
+    if not kept.size and (begun := first_leaf_hour(stored, own)) > hour + HOURS_AHEAD_MAX:
         raise Undecided(
             "{own} begins {begun} hours ahead of this clock: the clock was wrong when the log was "
             "opened, or is now; plan once that hour has come",
@@ -323,11 +323,11 @@ def plan(promises: Promises, own: Origin, hour: int, changes: EraChanges) -> Pla
     )
 
 
-def format_draft(foreseen: PlannedEra) -> bytes:
+def format_draft(planned: PlannedEra) -> bytes:
     """Encode the unsigned first entry of a planned repair, for the machine with the root key."""
-    reconcile = foreseen.plan.reconcile
+    reconcile = planned.plan.reconcile
     return codec.encode(
-        [DRAFT, foreseen.ledger_id, str(foreseen.origin), reconcile.hour, list(foreseen.plan.bodies)]
+        [DRAFT, planned.ledger_id, str(planned.origin), reconcile.hour, list(planned.plan.bodies)]
     )
 
 
@@ -428,7 +428,7 @@ def _facts(promises: Promises, own: Origin, hour: int, branches: Branches) -> Fa
         heads = [_head(branch.origin, raw) for raw in notes if raw]
         certified |= set(heads)
         signed[branch.head] = [head.size for head in heads]
-        limit = _sound_size(promises.logs, branch, hour, branches)
+        limit = _valid_size(promises.logs, branch, hour, branches)
         if limit < branch.head.size:
             sound[branch.head] = limit
             if not branch.name:
@@ -457,7 +457,7 @@ def _newest_ends(rosters: Sequence[Roster], adopted: Roster) -> set[str]:
     return {name for roster in rosters if roster.version > adopted.version for name in roster.ends}
 
 
-def _sound_size(stored: StoredLogs, branch: StoredBranch, hour: int, branches: Branches) -> int:
+def _valid_size(stored: StoredLogs, branch: StoredBranch, hour: int, branches: Branches) -> int:
     """Return how many leaves at the start of a branch are valid, so that a repair may keep them.
 
     These are all leaves before the first leaf that breaks a rule or has a future hour. Return 0 if the era's
@@ -480,7 +480,7 @@ def _sound_size(stored: StoredLogs, branch: StoredBranch, hour: int, branches: B
     return size
 
 
-def hour_begun(stored: StoredLogs, own: Origin) -> int:
+def first_leaf_hour(stored: StoredLogs, own: Origin) -> int:
     """Return the hour of the first leaf in an era of a log, 0 if the leaf is not stored."""
     leaf = stored.leaf(own, Place(own.era, 0))
     return 0 if leaf is None else leaf.received_hour

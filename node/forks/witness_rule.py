@@ -44,7 +44,7 @@ class Promises:
         cosigned = cache(
             lambda: self.last_cosigned(origin.agency)
         )  # read at most once, and only if it is needed
-        given = self._cosigned(eras)
+        given = self._own_cosigned_heads(eras)
         facts = LogFacts(
             branches=branches,
             newest_era=max((era.era for era in eras if not self.logs.is_cut_off(era, rosters)), default=1),
@@ -77,7 +77,7 @@ class Promises:
                         heads.setdefault(name, []).append(Head(origin.era, size, root))
         return heads
 
-    def _cosigned(self, eras: Sequence[Origin]) -> Iterator[Head]:
+    def _own_cosigned_heads(self, eras: Sequence[Origin]) -> Iterator[Head]:
         """Yield the last checkpoints that this node has cosigned, for each era and each witness key."""
         for origin in eras:
             rows = self.database.rows("SELECT size, root FROM cosigned WHERE origin = ?", (str(origin),))

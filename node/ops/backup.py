@@ -91,7 +91,7 @@ def back_up(config: Config, passphrase: str, target: Path, keys: Path, now_s: in
         )
     if target.exists():
         raise Conflict("{path} exists already and is not overwritten: choose another name", target)
-    _clear(config.data, now_s)
+    _remove_old_scratch(config.data, now_s)
     with disk_errors(config.data), TemporaryDirectory(prefix=_SCRATCH, dir=config.data) as folder:
         copies = {name: Path(folder) / name for name in (*DATABASES, FILE_NAME)}
         for place, schemas, name in (
@@ -103,7 +103,7 @@ def back_up(config: Config, passphrase: str, target: Path, keys: Path, now_s: in
         replace_file(copies[FILE_NAME], with_stores(settings, "", "").encode())
         _copy_keys(own.parent, keys)  # before the backup, so that the copied keys can decrypt it
         wrapping = _wrapping_keys(keys, master)
-        with write_stream(target) as stream, _locked(stream, wrapping) as opened:
+        with write_stream(target) as stream, _encrypting(stream, wrapping) as opened:
             _pack(opened, _public_files(config.directory) | copies, now_s)
     replace_file(config.data / _LAST, b"")
 
@@ -119,7 +119,7 @@ def warnings(config: Config, folders: Sequence[Path]) -> list[str]:
     return texts
 
 
-def _clear(data: Path, now_s: int) -> None:
+def _remove_old_scratch(data: Path, now_s: int) -> None:
     """Delete the temporary folders of killed backups."""
     with disk_errors(data):
         for folder in data.glob(f"{_SCRATCH}*"):
@@ -199,7 +199,11 @@ def check_backup(file: Path, keys: Path, passphrase: str, progress: Progress) ->
             report = verify(_Tree(node), node.ledger_id, check_signatures=verify_many, progress=progress)
             size = node.sequencer.state.size
             return Checked(
-                made=made, origin=node.origin, size=size, report=report, records=_open_all(node, progress)
+                made=made,
+                origin=node.origin,
+                size=size,
+                report=report,
+                records=_check_records(node, progress),
             )
 
 
@@ -224,7 +228,7 @@ class _Tree:
         return self._node.store.branches(str(origin))[1:]
 
 
-def _open_all(node: Node, progress: Progress) -> dict[str, int]:
+def _check_records(node: Node, progress: Progress) -> dict[str, int]:
     """Decrypt each record, and compare it with its hash in the log; return the number of records by state."""
     counts = {"held": 0, "erased": 0, "missing": 0}
     for place, entry_id in node.bodies.entries_from(0):
@@ -346,7 +350,7 @@ class _Locked:
 
 
 @contextlib.contextmanager
-def _locked(stream: BinaryIO, wrapping: WrappingKeys) -> Iterator[BinaryIO]:
+def _encrypting(stream: BinaryIO, wrapping: WrappingKeys) -> Iterator[BinaryIO]:
     """Yield a stream that encrypts its content with a new key, and writes to ``stream``.
 
     The new key is written first, encrypted with the newest wrapping key.

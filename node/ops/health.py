@@ -155,24 +155,24 @@ class HealthFinding:
     detail: str
 
 
-def found(state: str, detail: str) -> HealthFinding:
+def make_finding(state: str, detail: str) -> HealthFinding:
     """Build a `HealthFinding`; ``state`` must be in `STATES`."""
     assert state in STATES, state
     return HealthFinding(state=state, detail=detail)
 
 
-def of_files(config: Config, hour: int, passphrase: str | None) -> list[HealthFinding]:
+def file_findings(config: Config, hour: int, passphrase: str | None) -> list[HealthFinding]:
     """Return the problems in an agency directory. ``hour`` is the hour of this computer's clock, since 1970.
 
     Without a passphrase the secret keys are not decrypted.
     """
     return [
-        *_disk(config),
-        *_owner(config),
-        *_roster(config),
-        *_keys(config, passphrase),
-        *_database(config, hour),
-        *_own_forks(config),
+        *_disk_findings(config),
+        *_owner_findings(config),
+        *_roster_findings(config),
+        *_key_file_findings(config, passphrase),
+        *_database_findings(config, hour),
+        *_own_fork_findings(config),
     ]
 
 
@@ -194,144 +194,160 @@ CERTIFICATE_DAYS = 14
 before."""
 
 
-def of_certificate(url: str, now_s: int) -> list[HealthFinding]:
+def certificate_findings(url: str, now_s: int) -> list[HealthFinding]:
     """Return a finding if the certificate at a node's own address ends soon."""
     end_s = certificate_end_s(url)
     if end_s is None or end_s > now_s + CERTIFICATE_DAYS * SECONDS_IN_DAY:
         return []
-    return [found("certificate", f"{url}: its certificate expires on {day_of(end_s // SECONDS_IN_DAY)}")]
+    return [
+        make_finding("certificate", f"{url}: its certificate expires on {day_of(end_s // SECONDS_IN_DAY)}")
+    ]
 
 
-def of_address(config: Config, failed: LedgerError) -> list[HealthFinding]:
+def address_findings(config: Config, failed: LedgerError) -> list[HealthFinding]:
     """Return why the node does not answer at its address: it does not run, hangs, or another program answers.
 
     ``failed`` is the error of the request to the node.
     """
     if isinstance(failed, WrongCertificate):
-        return [found("certificate", str(failed))]
+        return [make_finding("certificate", str(failed))]
     holder = _living_holder(config)
     try:
         bind(config.host, config.port).close()
     except StoreError as error:
         if holder and isinstance(failed, OtherAnswer):
             return [
-                found(
+                make_finding(
                     "address",
                     f"this node runs on port {config.port}, but {config.url} leads elsewhere: {failed}",
                 )
             ]
-        return [found("busy", _silent(holder) if holder else str(error))]
-    return [found("busy", _silent(holder)) if holder else found("start", "it does not run")]
+        return [make_finding("busy", _no_answer_text(holder) if holder else str(error))]
+    return [
+        make_finding("busy", _no_answer_text(holder)) if holder else make_finding("start", "it does not run")
+    ]
 
 
-def _silent(holder: str) -> str:
+def _no_answer_text(holder: str) -> str:
     """Return the sentence about a process that has the database, but does not answer."""
     return Sentence("{holder} has the database, but does not answer: it is starting, or stuck", holder)
 
 
-def of_status(status: Mapping[str, Any], agency: str | None = None) -> list[HealthFinding]:
+def status_findings(status: Mapping[str, Any], agency: str | None = None) -> list[HealthFinding]:
     """Return the problems of a running node, as its status at ``/v1/status`` shows them.
 
     ``agency`` is the agency whose node should answer.
     """
     if agency is not None and status.get("agency") != agency:
-        return [found("settings", f"the node of {status.get('agency')} answers at this node's address")]
-    return [*_era(status), *_condition(status.get("condition") or {}), *_logs(status)]
+        return [
+            make_finding("settings", f"the node of {status.get('agency')} answers at this node's address")
+        ]
+    return [
+        *_repair_findings(status),
+        *_condition_findings(status.get("condition") or {}),
+        *_log_findings(status),
+    ]
 
 
-def of_roster_read(config: Config, status: Mapping[str, Any]) -> list[HealthFinding]:
+def unread_roster_findings(config: Config, status: Mapping[str, Any]) -> list[HealthFinding]:
     """Return a finding if a running node has not read the newest roster version in its directory."""
     read = (status.get("condition") or {}).get("roster_version")
     try:
         newest = load_rosters(config)[0][-1].version
     except LedgerError:
-        return []  # `of_files` reports the problem
+        return []  # `file_findings` reports the problem
     if read is None or newest <= read:
         return []
-    return [found("start", f"version {newest} of the roster is here, and the node runs with version {read}")]
+    return [
+        make_finding(
+            "start", f"version {newest} of the roster is here, and the node runs with version {read}"
+        )
+    ]
 
 
-def _era(status: Mapping[str, Any]) -> Iterator[HealthFinding]:
+def _repair_findings(status: Mapping[str, Any]) -> Iterator[HealthFinding]:
     """Yield the problems in a status that concern a repair of the own log: fork, restore, missing entries."""
     own: Mapping[str, Any] = next(iter(status.get("logs", ())), {})
     fork = own.get("fork") or {}
     refusal = (status.get("condition") or {}).get("refusal")
     if status.get("opening"):
-        yield found("start", f"the opening of a new era waits: {status['opening']}")
+        yield make_finding("start", f"the opening of a new era waits: {status['opening']}")
     elif fork.get("is_proven"):
-        yield _forked(own["origin"], fork.get("contested_from"))
+        yield _forked_finding(own["origin"], fork.get("contested_from"))
     if refusal and not status.get("opening") and not (fork.get("is_proven") and "has forked" in refusal):
-        yield found("restored", refusal)
+        yield make_finding("restored", refusal)
     if late_entries := status.get("late_entries"):
         entries = ", ".join(
             f"{entry_id} ({rule})" if rule else entry_id for entry_id, rule in late_entries.items()
         )
-        yield found(
+        yield make_finding(
             "forked", f"entries of a branch that came to light late are not in the log yet: {entries}"
         )
 
 
-def _forked(origin: str, index: int | None) -> HealthFinding:
+def _forked_finding(origin: str, index: int | None) -> HealthFinding:
     """Return the finding for a forked log."""
-    return found(
+    return make_finding(
         "forked",
         f"two histories of {origin} are signed, and its entries from index {index or 0} on are contested",
     )
 
 
-def _condition(condition: Mapping[str, Any]) -> Iterator[HealthFinding]:
+def _condition_findings(condition: Mapping[str, Any]) -> Iterator[HealthFinding]:
     """Yield a running node's problems with roster, peers, clock, database and keys, from its status."""
     if condition.get("is_member", True):
-        yield from [] if condition.get("moved") else _peers(condition)
+        yield from [] if condition.get("moved") else _peer_findings(condition)
     else:
-        yield _dropped(condition["roster_version"])
+        yield _dropped_finding(condition["roster_version"])
     if condition.get("moved"):
-        yield found("moved", condition["moved"])
+        yield make_finding("moved", condition["moved"])
     if condition.get("clock"):
-        yield found("clock", condition["clock"])
+        yield make_finding("clock", condition["clock"])
     elif condition.get("hours_behind", 0) > CLOCK_BEHIND_MAX_HOURS:
         yield _clock_behind(condition["hours_behind"])
     if condition.get("overtaken_by"):
-        yield found(
+        yield make_finding(
             "busy", f"{condition['overtaken_by']} has taken over the database: this node records nothing more"
         )
     elif condition.get("trouble"):
-        yield found("disk", condition["trouble"])
-    yield from _lacking(condition.get("lacking", 0))
+        yield make_finding("disk", condition["trouble"])
+    yield from _lost_key_findings(condition.get("lacking", 0))
 
 
-def _dropped(version: int) -> HealthFinding:
+def _dropped_finding(version: int) -> HealthFinding:
     """Return the finding that a roster version no longer names this agency."""
-    return found("dropped", f"version {version} of the roster does not name this agency any more")
+    return make_finding("dropped", f"version {version} of the roster does not name this agency any more")
 
 
 def _clock_behind(hours: int) -> HealthFinding:
     """Return the finding that the clock is ``hours`` behind the node's own log."""
-    return found("clock", f"it is {hours} hours behind the node's own log")
+    return make_finding("clock", f"it is {hours} hours behind the node's own log")
 
 
-def _peers(condition: Mapping[str, Any]) -> Iterator[HealthFinding]:
+def _peer_findings(condition: Mapping[str, Any]) -> Iterator[HealthFinding]:
     """Yield wrong addresses of other agencies, and the agencies for whose answer this node waits."""
     wrong_answers: Mapping[str, Mapping[str, str]] = condition.get("other_answers") or {}
     for agency, answers in wrong_answers.items():
-        yield from (found("address", f"{agency}: {answers[url]}") for url in answers)
+        yield from (make_finding("address", f"{agency}: {answers[url]}") for url in answers)
     if (unheard := condition.get("unheard")) and wrong_answers.keys().isdisjoint(unheard):
         since = f"{', '.join(unheard)}, since {hour_text(condition['since_hour'])} UTC"
-        yield found("waits", "; ".join([since, *(f"{name}: {why}" for name, why in unheard.items() if why)]))
+        yield make_finding(
+            "waits", "; ".join([since, *(f"{name}: {why}" for name, why in unheard.items() if why)])
+        )
 
 
-def _logs(status: Mapping[str, Any]) -> Iterator[HealthFinding]:
+def _log_findings(status: Mapping[str, Any]) -> Iterator[HealthFinding]:
     """Yield a finding for each log that cannot be copied, and for missing cosignatures."""
     for log in status.get("logs", ()):
         if log.get("fault"):
-            yield found("others", f"the copy of {log['origin']} is not being updated: {log['fault']}")
+            yield make_finding("others", f"the copy of {log['origin']} is not being updated: {log['fault']}")
     if late := status.get("lagging"):
         since = hour_text(late["since_hour"])
         certified = f"{late['certified']} of {late['size']} entries are certified"
-        yield found("others", f"{certified}; no cosignatures since {since} UTC from {late['detail']}")
+        yield make_finding("others", f"{certified}; no cosignatures since {since} UTC from {late['detail']}")
 
 
-def _disk(config: Config) -> Iterator[HealthFinding]:
+def _disk_findings(config: Config) -> Iterator[HealthFinding]:
     """Yield problems of the disk: read-only, not writable for this user, or full."""
     folder = config.data if config.data.exists() else config.directory
     try:
@@ -339,17 +355,17 @@ def _disk(config: Config) -> Iterator[HealthFinding]:
             free = shutil.disk_usage(folder).free
             is_read_only = system.is_mounted_read_only(folder)
     except StoreError as error:
-        yield found("disk", str(error))
+        yield make_finding("disk", str(error))
         return
     if is_read_only:
-        yield found("disk", f"{folder} is mounted read-only")
+        yield make_finding("disk", f"{folder} is mounted read-only")
     elif not os.access(folder, os.W_OK | os.X_OK):
-        yield found("disk", f"this user may not write in {folder}")
+        yield make_finding("disk", f"this user may not write in {folder}")
     elif free < DISK_FREE_MIN_BYTES:
-        yield found("disk", f"{folder} has {free // 1024 // 1024} MB left")
+        yield make_finding("disk", f"{folder} has {free // 1024 // 1024} MB left")
 
 
-def _owner(config: Config) -> Iterator[HealthFinding]:
+def _owner_findings(config: Config) -> Iterator[HealthFinding]:
     """Yield the files with another owner than the agency's directory, usually because root copied them."""
     folders = [
         config.directory,
@@ -364,33 +380,35 @@ def _owner(config: Config) -> Iterator[HealthFinding]:
                 {str(path) for path in paths if path.exists() and system.owner_of(path) != owner}
             )
     except StoreError:
-        return  # this user may not read a folder: `_disk` or `_keys` reports this
+        return  # this user may not read a folder: `_disk_findings` or `_key_file_findings` reports this
     if foreign_paths:
-        yield found("owner", ", ".join(foreign_paths))
+        yield make_finding("owner", ", ".join(foreign_paths))
 
 
-def _roster(config: Config) -> Iterator[HealthFinding]:
+def _roster_findings(config: Config) -> Iterator[HealthFinding]:
     """Yield problems of the roster, and agencies in the configuration that no roster version names."""
     if not (config.directory / ROSTER_DIRECTORY / "1.json").is_file():
-        yield found("roster", f"there is no roster in {config.directory / ROSTER_DIRECTORY} yet")
+        yield make_finding("roster", f"there is no roster in {config.directory / ROSTER_DIRECTORY} yet")
         return
     try:
         rosters, _ = load_rosters(config)
         if config.agency in rosters[0].agencies and config.agency not in rosters[-1].agencies:
-            yield _dropped(rosters[-1].version)
+            yield _dropped_finding(rosters[-1].version)
             return
         for agency, near in unknown_peers(config, rosters).items():
             hint = Sentence("; is {near} meant?", near) if near else ""
-            yield found("settings", f"[peers] names {agency}, which is in no version of the roster{hint}")
+            yield make_finding(
+                "settings", f"[peers] names {agency}, which is in no version of the roster{hint}"
+            )
     except LedgerError as error:
-        yield found("roster", str(error))
+        yield make_finding("roster", str(error))
 
 
-def _keys(config: Config, passphrase: str | None) -> Iterator[HealthFinding]:
+def _key_file_findings(config: Config, passphrase: str | None) -> Iterator[HealthFinding]:
     """Yield a finding if the node's key file is missing, does not open, or lacks a current key."""
     path = config.directory / NODE_KEY_FILE
     if not path.is_file():
-        yield found("keys", f"{path} is not there")
+        yield make_finding("keys", f"{path} is not there")
         return
     try:
         public = read_public_keys(path).keys
@@ -398,7 +416,7 @@ def _keys(config: Config, passphrase: str | None) -> Iterator[HealthFinding]:
             secrets = read_key_file(path, passphrase)
             public = {name: public_key_of(name, seed) for name, seed in secrets.items()}
     except (Unproven, LedgerError) as error:
-        yield found("keys", str(error))
+        yield make_finding("keys", str(error))
         return
     try:
         card = card_in_force(config).card
@@ -406,47 +424,47 @@ def _keys(config: Config, passphrase: str | None) -> Iterator[HealthFinding]:
         return  # the checks of roster and database report the problem
     held_keys = {(use_of(name), key) for name, key in public.items()}
     if lacking := [use for use, key in needed_keys(card) if (use, key) not in held_keys]:
-        yield found(
+        yield make_finding(
             "keys", f"{path} lacks the {', '.join(lacking)} key that card {card.number} of the agency names"
         )
 
 
-def _database(config: Config, hour: int) -> Iterator[HealthFinding]:
+def _database_findings(config: Config, hour: int) -> Iterator[HealthFinding]:
     """Yield a finding if the log's database is missing, unreadable, or not the one last written."""
     log = config.log_database
     try:
         record = lease.read_instance(lease.instance_path(config.data / "log.db"))
     except StoreError as error:
-        yield found("restored", str(error))
+        yield make_finding("restored", str(error))
         return
     try:
         is_there = is_begun(log)
     except StoreError as error:
-        yield found("disk", str(error))
+        yield make_finding("disk", str(error))
         return
     if not is_there:
         if record is not None:
-            yield found("restored", f"{log} is gone, but this node has signed {record.size} entries")
+            yield make_finding("restored", f"{log} is gone, but this node has signed {record.size} entries")
         elif not (config.directory / OPENING_FILE).is_file():
-            yield found(
+            yield make_finding(
                 "roster", f"there is no opening {config.directory / OPENING_FILE}, with which a log begins"
             )
         return
     try:
         with open_files(config) as files:
-            yield from _log(config, files, record, hour)
+            yield from _own_log_findings(config, files, record, hour)
     except StoreError as error:
-        yield found("disk", str(error))
+        yield make_finding("disk", str(error))
     except LedgerError:
-        return  # `_roster` reports the problem
+        return  # `_roster_findings` reports the problem
 
 
-def _log(
+def _own_log_findings(
     config: Config, files: Files, record: lease.InstanceRecord | None, hour: int
 ) -> Iterator[HealthFinding]:
     """Yield reasons why the own log cannot continue with this database."""
     size = files.state.size
-    host, path = config.whereabouts(socket.gethostname())
+    host, path = config.database_location(socket.gethostname())
     refusal = lease.check_instance(
         record,
         database=lease.identifier(files.promises.database),
@@ -456,41 +474,43 @@ def _log(
         era=files.state.origin.era,
     )
     if refusal is not None:
-        yield found("restored", refusal)
+        yield make_finding("restored", refusal)
     elif (place := lease.place_before(record, host, path)) and len(files.rosters[-1].agencies) == 1:
-        yield found("moved", f"it last ran as {place}, and there is no other agency that knows its log")
+        yield make_finding(
+            "moved", f"it last ran as {place}, and there is no other agency that knows its log"
+        )
     if size:
-        yield from _key_database(config, files)
+        yield from _data_key_findings(config, files)
     if files.state.hour - hour > CLOCK_BEHIND_MAX_HOURS:
         yield _clock_behind(files.state.hour - hour)
 
 
-def _key_database(config: Config, files: Files) -> Iterator[HealthFinding]:
+def _data_key_findings(config: Config, files: Files) -> Iterator[HealthFinding]:
     """Yield problems of the data keys: missing, of another log, too old, or impossible to decrypt."""
     path, opening = config.keys_database, config.directory / WRAPPING_KEYS_FILE
     if not is_begun(path):
-        yield found("keys", f"{path}, which belongs to the log beside it, is not there")
+        yield make_finding("keys", f"{path}, which belongs to the log beside it, is not there")
         return
     if not opening.is_file():
-        yield found("keys", f"{opening}, without which {path} does not open, is not there")
+        yield make_finding("keys", f"{opening}, without which {path} does not open, is not there")
     with (
         open_read_only(config.log_database, [records.SCHEMA]) as bodies,
         open_read_only(path, [datakeys.SCHEMA]) as keys,
     ):
         if not lost_keys.is_pair(bodies, keys):
-            yield found("keys", f"{path} is new, or another node's")
+            yield make_finding("keys", f"{path} is new, or another node's")
         elif rows := lost_keys.lost_rows(bodies, keys):
             lost = lost_keys.lost_entries(bodies, rows, files.promises.logs, files.state)
-            yield from _lacking(len(lost.entries))
+            yield from _lost_key_findings(len(lost.entries))
 
 
-def _lacking(count: int) -> Iterator[HealthFinding]:
+def _lost_key_findings(count: int) -> Iterator[HealthFinding]:
     """Yield a finding if entries cannot be decrypted."""
     if count:
-        yield found("keys_behind", str(count))
+        yield make_finding("keys_behind", str(count))
 
 
-def _own_forks(config: Config) -> Iterator[HealthFinding]:
+def _own_fork_findings(config: Config) -> Iterator[HealthFinding]:
     """Yield a finding if the own log has forked, or if a signed repair waits to be applied."""
     try:
         with open_promises(config) as promises:
@@ -498,9 +518,9 @@ def _own_forks(config: Config) -> Iterator[HealthFinding]:
             own = eras[-1] if eras else Origin(config.ledger, config.agency)
             put = load_era_opening(config.directory, own)
             if put is not None:
-                yield found("start", f"the opening of {card_of(put).origin} waits")
+                yield make_finding("start", f"the opening of {card_of(put).origin} waits")
             elif eras and promises.forks.is_forked(own):
-                yield _forked(str(own), promises.forks.contested_from(own))
+                yield _forked_finding(str(own), promises.forks.contested_from(own))
     except LedgerError:
         return  # the checks of roster and database report the problem
 

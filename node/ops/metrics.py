@@ -25,7 +25,7 @@ from ledger.records.requests import MS_PER_DAY
 from node.agency_node import Node
 from node.api.routes import nothing_at, status_of
 from node.ops.backup import last_backup_s
-from node.ops.health import STATES, of_status
+from node.ops.health import STATES, status_findings
 from node.protocol.environment import HOUR_MS
 from node.protocol.messages import Request, Response
 from node.version import VERSION
@@ -48,10 +48,10 @@ class Refusals:
 
     def add(self, codes: Iterable[str], hour: int) -> None:
         """Count the refusals of an hour (since 1970)."""
-        self.told(hour)
+        self.counts_before(hour)
         self._now.update(codes)
 
-    def told(self, hour: int) -> Mapping[str, int]:
+    def counts_before(self, hour: int) -> Mapping[str, int]:
         """Return the refusals that were counted before this hour."""
         if hour != self._hour:
             self._told.update(self._now)
@@ -137,12 +137,12 @@ class _Metrics(Collector):
 
     def collect(self) -> Iterator[Metric]:
         """Yield all metrics of the node: logs, witnesses, service and health."""
-        yield from self._logs()
-        yield from self._witnesses()
-        yield from self._service()
-        yield from _Attention({finding.state for finding in of_status(self._status)}).collect()
+        yield from self._log_metrics()
+        yield from self._witness_metrics()
+        yield from self._service_metrics()
+        yield from _Attention({finding.state for finding in status_findings(self._status)}).collect()
 
-    def _logs(self) -> Iterator[Metric]:
+    def _log_metrics(self) -> Iterator[Metric]:
         """Yield for each log its size here and elsewhere, its certified size, and whether it has forked."""
         logs = present_logs(self._status["logs"], self._node.rosters[-1].agencies)
         sizes = {name: log["size"] for name, log in logs.items()}
@@ -155,7 +155,7 @@ class _Metrics(Collector):
             yield _gauge("log_certified_entries", "Entries that a quorum has cosigned.", certified, "log")
         yield _gauge("log_forked", "Whether two histories of a log are known.", forks, "log")
 
-    def _witnesses(self) -> Iterator[Metric]:
+    def _witness_metrics(self) -> Iterator[Metric]:
         """Yield for each other agency how much of this log it has cosigned, and how late it is."""
         node, origin = self._node, self._node.origin
         cosigned = node.certification.newest_of_witnesses(str(origin))
@@ -177,7 +177,7 @@ class _Metrics(Collector):
             "agency",
         )
 
-    def _service(self) -> Iterator[Metric]:
+    def _service_metrics(self) -> Iterator[Metric]:
         """Yield version, queue, late erasures, disk, certificate, last backup, refusals and fetch times."""
         node, seen = self._node, self._observed
         yield _gauge("build", "Which build runs.", {VERSION: 1}, "version")

@@ -36,13 +36,13 @@ def copy_stores(config: Config, log_store: str, key_store: str, step: Progress) 
     text = with_stores(read_file(path, bytes_max=FILE_BYTES_MAX).decode(), log_store, key_store)
     moved = parse_config(text.encode(), config.directory)
     record, host = lease.read_instance(instance), socket.gethostname()
-    if record is None or (record.host, record.path) != config.whereabouts(host):
+    if record is None or (record.host, record.path) != config.database_location(host):
         raise StoreError("{path}: this is not where the node last ran", config.log_database)
     if config.log_database == moved.log_database or config.keys_database == moved.keys_database:
         raise Conflict("{path}: this node's data is there already", config.log_database)
     with bind(config.host, config.port), ExitStack() as stack:
-        new = _hold(stack, (moved.log_database, moved.keys_database))  # first, because it may fail
-        old = _hold(stack, (config.log_database, config.keys_database))
+        new = _open_both(stack, (moved.log_database, moved.keys_database))  # first, because it may fail
+        old = _open_both(stack, (config.log_database, config.keys_database))
         for database in old:
             Lease(database, lease.process_name(host))
             stack.enter_context(database.transaction())
@@ -57,7 +57,7 @@ def copy_stores(config: Config, log_store: str, key_store: str, step: Progress) 
 
         rows = sum(copy_rows(*pair, say) for pair in zip(old, new, strict=True))
         identifier = lease.identifier(new[0])
-    where = moved.whereabouts(host)
+    where = moved.database_location(host)
     lease.write_instance(instance, replace(record, database=identifier, host=where[0], path=where[1]))
     try:
         replace_file(path, text.encode())
@@ -77,11 +77,11 @@ def confirm_move(config: Config) -> None:
         record = lease.read_instance(instance)
         if record is None:
             raise StoreError("{path}: not there, so the node signed nothing here: start it", instance)
-        host, path = config.whereabouts(socket.gethostname())
+        host, path = config.database_location(socket.gethostname())
         lease.write_instance(instance, replace(record, host=host, path=path))
 
 
-def _hold(stack: ExitStack, places: Sequence[Path | str]) -> list[Database]:
+def _open_both(stack: ExitStack, places: Sequence[Path | str]) -> list[Database]:
     """Open the databases of the log and of the data keys, until ``stack`` is closed."""
     schemas: tuple[Sequence[Schema], ...] = (SCHEMAS, KEY_SCHEMAS)
     return [stack.enter_context(open_database(*pair)) for pair in zip(places, schemas, strict=True)]
@@ -98,10 +98,10 @@ def copy_rows(old: Database, new: Database, step: Progress) -> int:
         done = written = read_back = 0
         for page in old.pages(f"SELECT {names} FROM {table}"):
             new.write_many(f"INSERT INTO {table} ({names}) VALUES ({marks})", page)
-            written += _sum(page)
+            written += _checksum(page)
             step(table, done := done + len(page), total)
         for page in new.pages(f"SELECT {names} FROM {table}"):
-            read_back += _sum(page)
+            read_back += _checksum(page)
             step(table, total, total)
         if read_back != written:
             raise StoreError("{path}: {table} differs from what was written", new.path, table)
@@ -110,6 +110,6 @@ def copy_rows(old: Database, new: Database, step: Progress) -> int:
     return copied
 
 
-def _sum(page: Sequence[Row]) -> int:
+def _checksum(page: Sequence[Row]) -> int:
     """Return the sum of the hashes of some rows, which does not depend on their order."""
     return sum(int.from_bytes(hashlib.sha256(repr(row).encode()).digest()) for row in page)

@@ -68,12 +68,12 @@ class Clocks:
         if fault := clock_fault(now_ms // HOUR_MS, own_hour):
             return fault
         now = now_ms / 1000 - self._counter()
-        heard = self._heard(sorted(agencies), now)
+        heard = self._known_offsets(sorted(agencies), now)
         astray = {name: offset for name, offset in heard.items() if abs(offset) > ASTRAY_S}
         needed = len(agencies) - quorum_of(len(agencies)) + 1
         if len(astray) < needed or 2 * len(astray) <= len(heard) + 1:
             return None
-        names = [f"{name} by {_hours(offset)}" for name, offset in list(astray.items())[:NAMED_MAX]]
+        names = [f"{name} by {_offset_text(offset)}" for name, offset in list(astray.items())[:NAMED_MAX]]
         more = f" and {len(astray) - NAMED_MAX} more" if len(astray) > NAMED_MAX else ""
         return Sentence(
             "this node's clock differs from those of {named}{more}: correct it", ", ".join(names), more
@@ -92,13 +92,13 @@ class Clocks:
         counter = self._counter()
         self._confirmed = max(self._confirmed, own_hour * 3600 - counter)
         if now_ms / 1000 - counter - self._confirmed > ASTRAY_S:
-            heard = self._heard(sorted(agencies), now_ms / 1000 - counter).values()
+            heard = self._known_offsets(sorted(agencies), now_ms / 1000 - counter).values()
             if not heard or 2 * sum(abs(offset) <= ASTRAY_S for offset in heard) < len(heard):
                 return int((self._confirmed + counter) * 1000)
             self.confirm(now_ms)
         return now_ms
 
-    def _heard(self, agencies: list[str], now: float) -> dict[str, float]:
+    def _known_offsets(self, agencies: list[str], now: float) -> dict[str, float]:
         """Return by how many seconds each known clock is ahead of this node's clock."""
         heard = {name: self._offsets[name] - now for name in agencies if name in self._offsets}
         for name in agencies:
@@ -137,7 +137,7 @@ def _time_text(time_s: float) -> str:
     return f"{datetime.fromtimestamp(time_s, UTC):%Y-%m-%d %H:%M}"
 
 
-def _hours(offset_s: float) -> str:
+def _offset_text(offset_s: float) -> str:
     """Return a difference in seconds as a text in hours that says who is ahead."""
     return Sentence(
         "{hours} hours ({value})",

@@ -33,7 +33,7 @@ from ledger.verify.fast_path import Judge, extend_plain, split
 from node.protocol.client import fetch_checkpoint, fetch_consistency, fetch_file, fetch_leaves
 from node.protocol.messages import Procedure
 from node.store.database import Database
-from node.store.log_state import BranchPrefix, StoredLogs, cuts, stored_leaf
+from node.store.log_state import BranchPrefix, StoredLogs, is_era_cut_off, stored_leaf
 from node.store.logs import MAIN, LogStore, StoredLeaf
 from node.store.rosters import with_rosters
 from node.witness.quorum import check_history, log_key
@@ -206,9 +206,9 @@ class Mirror:
         """
         state, leaves = self.state, list[StoredLeaf]()
         new: set[bytes] = set()
-        for part, judge in zip_longest(_bundled(state.size, pulled.leaves), pulled.judges):
+        for part, judge in zip_longest(_split_by_bundle(state.size, pulled.leaves), pulled.judges):
             stretch = judge() if judge else None
-            plain_state = None if stretch is None else self._join(state, stretch, new)
+            plain_state = None if stretch is None else self._apply_fast_path(state, stretch, new)
             if plain_state is not None and stretch is not None:
                 leaves += _plain_leaves(state.size, part, stretch)
                 state = plain_state
@@ -218,7 +218,9 @@ class Mirror:
             new |= {leaf.entry_id for leaf in leaves[-len(part) :] if leaf.entry_id is not None}
         return state, leaves
 
-    def _join(self, state: ChainState, stretch: fast_path.PlainLeaves, new: set[bytes]) -> ChainState | None:
+    def _apply_fast_path(
+        self, state: ChainState, stretch: fast_path.PlainLeaves, new: set[bytes]
+    ) -> ChainState | None:
         """Return the log's state after a bundle of leaves that passed the fast check.
 
         Return None unless all are surely valid, for example if an entry occurs twice.
@@ -241,7 +243,7 @@ class Mirror:
 
         def is_seen(entry_id: bytes) -> bool:
             """Return whether an entry was fetched or stored before."""
-            return entry_id in new or self._seen(entry_id)
+            return entry_id in new or self._has_entry(entry_id)
 
         state, judged = extend(state, raws, is_seen, check_signatures)
         violations = [violation for leaf in judged for violation in leaf.violations]
@@ -276,7 +278,7 @@ class Mirror:
             root = root_at(self._store.reader(str(self.origin), self.branch), checkpoint.size)
         check_history(checkpoint, root)
 
-    def _seen(self, entry_id: bytes) -> bool:
+    def _has_entry(self, entry_id: bytes) -> bool:
         """Return whether an entry is already in this branch or in an earlier era."""
         return (
             self.is_before(entry_id)
@@ -284,7 +286,7 @@ class Mirror:
         )
 
 
-def _bundled(start: int, raws: Sequence[bytes]) -> Iterator[Sequence[bytes]]:
+def _split_by_bundle(start: int, raws: Sequence[bytes]) -> Iterator[Sequence[bytes]]:
     """Split leaves, whose first index is ``start``, into the parts that lie in the same bundle."""
     end = TILE_WIDTH - start % TILE_WIDTH
     while raws:
@@ -354,7 +356,7 @@ class Copies:
         mirrors = self.of_agency(agency)[::-1]
         return next((mirror for mirror in mirrors if mirror.origin not in self._cut_off), mirrors[-1])
 
-    def judge_ends(self, rosters: Sequence[Roster]) -> None:
+    def note_cut_off(self, rosters: Sequence[Roster]) -> None:
         """Note which copied eras no longer count, because a roster version ends the log before them."""
         ended = {name for roster in rosters for name in roster.ends}
         eras = (origin for name in ended for origin in self._eras.get(name, ()))
@@ -378,7 +380,7 @@ class Copies:
 
         return Mirror(self._database, self._store, state, branch=name, before=is_before)
 
-    def part(self, origin: Origin, parent: str, start: int, first: bytes) -> Mirror:
+    def new_branch(self, origin: Origin, parent: str, start: int, first: bytes) -> Mirror:
         """Return a copy for a new branch that leaves the branch ``parent`` at index ``start``.
 
         ``first`` is the new branch's first own leaf. Raise `Undecided` if the state that the opening keeps is
@@ -417,7 +419,7 @@ class Copies:
         excluded = sum(era in self._cut_off for era in self._eras.get(origin.agency, ()))
         if excluded >= ERAS_MAX:
             opened, _ = extend(copy.state, [opening], copy.is_before)
-            if cuts(origin, opened.authority.roster, rosters):
+            if is_era_cut_off(origin, opened.authority.roster, rosters):
                 raise Unproven("{origin}: a roster version ends the log before this era", origin)
         return copy
 

@@ -165,7 +165,7 @@ class Pulls:
         try:
             while self._defect is None:
                 self._stirred.clear()
-                pause = self._start_what_may()
+                pause = self._start_due()
                 # not wait_for: before Python 3.12 it loses a cancellation that comes with the event
                 with contextlib.suppress(TimeoutError):
                     async with asyncio.timeout(pause):
@@ -177,7 +177,7 @@ class Pulls:
                 task.cancel()
             await asyncio.gather(*tasks, return_exceptions=True)
 
-    def _start_what_may(self) -> float | None:
+    def _start_due(self) -> float | None:
         """Start all pulls that may start now; return the seconds after which to look again, or None."""
         now, later = _now(), list[float]()
         of_peer = Counter(agency for agency, _ in self._running)

@@ -82,7 +82,7 @@ class StoreSource:
         except FileNotFoundError:  # a partial tile is deleted once the full tile is there
             return None
         except Exception as error:  # each kind of store raises its own classes
-            raise self._unread(error) from None
+            raise self._read_error(error) from None
         return data
 
     def names(self) -> list[str] | None:
@@ -97,11 +97,11 @@ class StoreSource:
             except FileNotFoundError:
                 listed = {}
             except Exception as error:
-                raise self._unread(error) from None
+                raise self._read_error(error) from None
             start = len(self._root) + 1
             self._sizes = {name[start:]: int(details["size"]) for name, details in listed.items()}
         return self._sizes
 
-    def _unread(self, error: Exception) -> Undecided:
+    def _read_error(self, error: Exception) -> Undecided:
         """Return the error for a file system that cannot be read."""
         return Undecided("{address} cannot be read: {reason}", self._address, error)

@@ -64,7 +64,7 @@ def members_of(
     come from the list of files in ``source``. Raise `Undecided` if a file is missing that a published
     checkpoint covers. The files are not verified here: the caller verifies the finished dossier.
     """
-    first = _need(source, RosterPath(1, is_note=False))
+    first = _read_required(source, RosterPath(1, is_note=False))
     if parse_roster(first).hash != ledger_id:
         raise Undecided(
             "this source belongs to ledger {hash}, not {ledger_id}",
@@ -116,13 +116,13 @@ def _branch_members(
         raise Malformed("{origin}: {size} entries are more than a ZIP holds: verify its URL", origin, size)
     files[format_tree_path(path("checkpoint"))] = checkpoint
     yield from ((name, data) for name, data in sorted(files.items()) if data is not None)
-    pieces = {} if branch else dict(_pieces(source, origin))
+    pieces = {} if branch else dict(_evidence_members(source, origin))
     paths = [path("vkey"), *map(path, bundles_of(0, size)), *map(path, tiles_of(size))]
     for name in sorted([*pieces, *map(format_tree_path, paths)]):
-        yield (name, pieces[name]) if name in pieces else _pair(source, layout.parse_tree_path(name))
+        yield (name, pieces[name]) if name in pieces else _member(source, layout.parse_tree_path(name))
 
 
-def _pieces(source: Source, origin: Origin) -> Iterator[tuple[str, bytes]]:
+def _evidence_members(source: Source, origin: Origin) -> Iterator[tuple[str, bytes]]:
     """Yield path and content of a log's fork evidence, and of its checkpoints whose leaves are unknown."""
     kinds: tuple[PieceKind, ...] = ("evidence", "unproven")
     for kind in kinds:
@@ -185,7 +185,7 @@ def _roster_members(source: Source) -> Iterator[tuple[str, bytes]]:
         if raw is None:
             return
         yield format_tree_path(RosterPath(version, is_note=False)), raw
-        yield _pair(source, RosterPath(version, is_note=True))
+        yield _member(source, RosterPath(version, is_note=True))
 
 
 def _read(source: Source, path: RosterPath | LogPath) -> bytes | None:
@@ -193,7 +193,7 @@ def _read(source: Source, path: RosterPath | LogPath) -> bytes | None:
     return source.read(format_tree_path(path), bytes_max=layout.bytes_max(path))
 
 
-def _need(source: Source, path: RosterPath | LogPath) -> bytes:
+def _read_required(source: Source, path: RosterPath | LogPath) -> bytes:
     """Return the content of a file; raise `Undecided` if ``source`` does not have the file."""
     data = _read(source, path)
     if data is None:
@@ -201,6 +201,6 @@ def _need(source: Source, path: RosterPath | LogPath) -> bytes:
     return data
 
 
-def _pair(source: Source, path: RosterPath | LogPath) -> tuple[str, bytes]:
+def _member(source: Source, path: RosterPath | LogPath) -> tuple[str, bytes]:
     """Return path and content of a file; raise `Undecided` if ``source`` does not have the file."""
-    return format_tree_path(path), _need(source, path)
+    return format_tree_path(path), _read_required(source, path)

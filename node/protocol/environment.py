@@ -95,7 +95,7 @@ class CancelSwitch:
                 self._stop()
 
     @contextlib.contextmanager
-    def ending(self, stop: Callable[[], object]) -> Iterator[None]:
+    def on_cut(self, stop: Callable[[], object]) -> Iterator[None]:
         """Call ``stop`` if requests are cancelled while the block runs, or at once if they were before.
 
         ``stop`` runs in the thread that calls `cut`.

@@ -167,7 +167,7 @@ def merge(before: HeadList | None, answer: HeadList) -> HeadList:
     return replace(answer, is_whole=True, rows=merged)
 
 
-def fitting(rows: Sequence[HeadRow]) -> tuple[HeadRow, ...]:
+def rows_that_fit(rows: Sequence[HeadRow]) -> tuple[HeadRow, ...]:
     """Return the rows that fit into an answer: the newest eras of each agency first, then older eras.
 
     The result is in the order of ``rows``. An agency may open a thousand eras. Without this limit a few
@@ -196,7 +196,7 @@ class HeadListHistory:
 
     def show(self, roster: RosterName, rows: Sequence[HeadRow]) -> bool:
         """Replace the published rows (size and root of each log); return whether anything has changed."""
-        rows = fitting(rows)
+        rows = rows_that_fit(rows)
         if self.digest and (roster, rows) == (self._roster, self._rows):
             return False
         self._roster, self._rows = roster, rows

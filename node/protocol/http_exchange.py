@@ -78,7 +78,7 @@ def open_session(
         """Create the socket for a connection; raise `OSError` if the address is not allowed."""
         family, kind, protocol, _, address = info
         if not is_allowed(address[0]):
-            raise OSError(0, _private(address[0]))
+            raise OSError(0, _private_address_text(address[0]))
         return socket.socket(family, kind, protocol)
 
     connector = aiohttp.TCPConnector(socket_factory=make_socket)
@@ -105,7 +105,7 @@ async def exchange(session: aiohttp.ClientSession, base_url: str, request: Reque
             kept = {name: answer.headers[name] for name in _KEPT_HEADERS if name in answer.headers}
             return Response(status=answer.status, body=data, content_type=answer.content_type, headers=kept)
     except (TimeoutError, aiohttp.ClientError, OSError, ValueError) as error:
-        raise _kind(error)(
+        raise _error_class(error)(
             Sentence("no answer from {base_url}: {reason}", base_url, _reason(error))
         ) from None
 
@@ -144,14 +144,14 @@ async def _read_bounded(answer: aiohttp.ClientResponse, bytes_max: int) -> bytes
     return b"".join(parts)
 
 
-def _private(address: str) -> Sentence:
+def _private_address_text(address: str) -> Sentence:
     """Return the message that refuses a connection to an address in a private network."""
     return Sentence(
         "{address} is in a private network that this node's `networks` do not name (in node.toml)", address
     )
 
 
-def _kind(error: BaseException) -> type[Unreachable]:
+def _error_class(error: BaseException) -> type[Unreachable]:
     """Return the class of `Unreachable` for an error of aiohttp."""
     if isinstance(error, aiohttp.ServerTimeoutError):
         return NoConnection
@@ -254,11 +254,11 @@ class _Loop(asyncio.SelectorEventLoop):
         return await asyncio.wrap_future(addresses, loop=self)
 
 
-async def _until_cut(asking: Coroutine[Any, Any, Response], url: str, line: CancelSwitch) -> Response:
+async def _unless_cancelled(asking: Coroutine[Any, Any, Response], url: str, line: CancelSwitch) -> Response:
     """Await the answer; raise `NoConnection` if the user cancels by ``line`` before it comes."""
     loop, task = asyncio.get_running_loop(), asyncio.ensure_future(asking)
     try:
-        with line.ending(lambda: loop.call_soon_threadsafe(task.cancel)):
+        with line.on_cut(lambda: loop.call_soon_threadsafe(task.cancel)):
             return await task
     except asyncio.CancelledError:
         if line.is_cut:
@@ -293,7 +293,7 @@ class HttpConnection:
         if self._session is None:
             self._session = open_session(self._timeout_s, self._connect_s)
         dated = replace(request, headers={**request.headers, "Date": formatdate(usegmt=True)})
-        carried = _until_cut(exchange(self._session, url, dated), url, line)
+        carried = _unless_cancelled(exchange(self._session, url, dated), url, line)
         if request.meanwhile is None:
             return await carried
         work = asyncio.ensure_future(asyncio.to_thread(request.meanwhile))

@@ -242,7 +242,7 @@ def _describe(response: Response) -> str:
     if response.is_success:
         return Sentence("a web page, perhaps the login page of this network")
     if location := response.headers.get("Location"):
-        return Sentence("it redirects to {location}", _text(location[:200]))
+        return Sentence("it redirects to {location}", _bounded_text(location[:200]))
     with suppress(ValueError):
         return f"HTTP {response.status} {HTTPStatus(response.status).phrase}"
     return f"HTTP {response.status}"
@@ -262,8 +262,8 @@ def parse_problem(response: Response) -> ProblemDocument:
         sentences = value.get("sentences")
         obstacles = tuple(
             Obstacle(
-                code=_text(row["code"]),
-                detail=heard(_text(row["detail"]), sentences),
+                code=_bounded_text(row["code"]),
+                detail=heard(_bounded_text(row["detail"]), sentences),
                 record=_unhex(row.get("record")),
                 existing=_unhex(row.get("existing")),
                 is_equal=row.get("is_equal"),
@@ -272,16 +272,16 @@ def parse_problem(response: Response) -> ProblemDocument:
         )
         return ProblemDocument(
             status=response.status,
-            code=_text(value["code"]),
-            detail=heard(_text(value["detail"]), sentences),
+            code=_bounded_text(value["code"]),
+            detail=heard(_bounded_text(value["detail"]), sentences),
             obstacles=obstacles,
-            now_ms=_whole(value.get("now_ms")),
+            now_ms=_whole_number(value.get("now_ms")),
         )
     except (ValueError, KeyError, TypeError, AttributeError, Malformed) as error:
         raise Malformed("no problem document: {problem}", error) from None
 
 
-def _text(value: object) -> str:
+def _bounded_text(value: object) -> str:
     """Return a text from another node, shortened to `DETAIL_CHARS_MAX`.
 
     The text goes into logs, errors and terminals.
@@ -289,7 +289,7 @@ def _text(value: object) -> str:
     return str(value)[:DETAIL_CHARS_MAX].encode(errors="replace").decode()
 
 
-def _whole(value: object) -> int | None:
+def _whole_number(value: object) -> int | None:
     """Return ``value`` if ``value`` is a whole number from 0 to 2^63-1, otherwise None."""
     return value if type(value) is int and 0 <= value <= INTEGER_MAX else None
 

@@ -99,7 +99,7 @@ class Admission:
         self._held: Set[bytes] = frozenset()
         """Entries of the commit whose bodies were stored before."""
 
-    def read(
+    def prefetch(
         self,
         submissions: Sequence[Submission],
         record_schema: RecordSchema,
@@ -138,7 +138,7 @@ class Admission:
         already, or the author sends them again.
         """
         entry_id = submission.entry.header.entry_id
-        if submission.is_alone and self.stood(entry_id):
+        if submission.is_alone and self.is_on_other_branch(entry_id):
             return None
         if submission.private is None:
             violations = check_scopes(submission.scopes, judged, record_schema)
@@ -148,18 +148,20 @@ class Admission:
         if violations := check_root(private, submission):
             return violations
         assert judged.leaf is not None
-        if self.stood(entry_id):  # on a branch that the log does not have: late, or rejected
+        if self.is_on_other_branch(entry_id):  # on a branch that the log does not have: late, or rejected
             return self._stored(private, entry_id, record_schema, place)
         records, changed = self._judge_each(private.records, author, record_schema, judged.leaf.day)
         if violations := [breach for _, breaches in records for breach in breaches]:
             return violations
-        self._owners.update(_owners(private.records))
-        self._pupils_under(record_schema).move_on(changed)
+        self._new_alias_owners.update(_alias_owners(private.records))
+        self._pupils_under(record_schema).update(changed)
         return self._stored(private, entry_id, record_schema, place, changed)
 
-    def stood(self, entry_id: bytes) -> bool:
+    def is_on_other_branch(self, entry_id: bytes) -> bool:
         """Return whether an entry that the log lacks was accepted before on another branch of a fork."""
-        return entry_id in self._held or (self._moved is not None and self._moved.stood(entry_id))
+        return entry_id in self._held or (
+            self._moved is not None and self._moved.was_in_earlier_era(entry_id)
+        )
 
     def stored_again(
         self, submission: Submission, leaf: Leaf, record_schema: RecordSchema, place: Place
@@ -197,7 +199,7 @@ class Admission:
         """Return each record of an entry with its violations, in the order of judging. Nothing is stored."""
         return self._judge_each(records, author, record_schema, day)[0]
 
-    def taken_back(
+    def earlier_endings(
         self, records: Sequence[Record], author: Author, record_schema: RecordSchema
     ) -> dict[bytes, Record | None]:
         """Find new records that repeat a corrected or withdrawn fact; map each hash to the ending record.
@@ -233,8 +235,8 @@ class Admission:
         for record in records:
             (permitted if _may_touch(writer, record) else forbidden).append(record)
         pupils.read(permitted)
-        acts = self._acts if author.office == "staff" else {}
-        owners = _owners(records) | self._owners
+        acts = self._family_records if author.office == "staff" else {}
+        owners = _alias_owners(records) | self._new_alias_owners
         judged: list[tuple[Record, Sequence[Violation]]] = [
             (record, judge_unread(record_schema, record, writer, day=day)) for record in forbidden
         ]
@@ -249,23 +251,23 @@ class Admission:
                     *(record.subject[:MARK_BYTES], record.office, record.basis.act),
                     *(record.shown_part[:-SALT_BYTES], pupil.summary),
                 )
-                if like in sound or not judge(_brief(record_schema, pupil), record, writer, day=day):
+                if like in sound or not judge(_from_summary(record_schema, pupil), record, writer, day=day):
                     sound.add(like)
-                    pupil.note(tag, record)
+                    pupil.add_plain(tag, record)
                     judged.append((record, _NONE))
                     continue
             breaches: Sequence[Violation] = _NONE
             if record.subject in acts:
                 breaches = judge(reduce(add, acts[record.subject], pupil.whole), record, writer, day=day)
             breaches = breaches or judge(pupil.whole, record, writer, day=day)
-            breaches = breaches or self._of_another(record, owners)
+            breaches = breaches or self._reuse_violations(record, owners)
             if not breaches:
                 pupil.add(tag, record)
             judged.append((record, breaches))
         return judged, changed
 
     @cached_property
-    def _acts(self) -> Mapping[bytes, Sequence[Record]]:
+    def _family_records(self) -> Mapping[bytes, Sequence[Record]]:
         """Records that families have requested since the last hourly entry, by pupil.
 
         If the journal cannot be decrypted, there are none. The hourly entry then has to wait, but schools can
@@ -279,18 +281,18 @@ class Admission:
         return acts
 
     @cached_property
-    def _owners(self) -> dict[str, bytes]:
+    def _new_alias_owners(self) -> dict[str, bytes]:
         """The pupil of each lookup name, such as a family's key, that is accepted but not in the log yet.
 
         Accepted records of this commit are included.
         """
-        return _owners(act for acts in self._acts.values() for act in acts)
+        return _alias_owners(act for acts in self._family_records.values() for act in acts)
 
-    def of_another(self, record: Record) -> Sequence[Violation]:
+    def reuse_violations(self, record: Record) -> Sequence[Violation]:
         """Return a violation if a family's key, or the form that the family signed, is another pupil's."""
-        return self._of_another(record, self._owners)
+        return self._reuse_violations(record, self._new_alias_owners)
 
-    def _of_another(self, record: Record, owners: Mapping[str, bytes]) -> Sequence[Violation]:
+    def _reuse_violations(self, record: Record, owners: Mapping[str, bytes]) -> Sequence[Violation]:
         """Return a violation if the log or ``owners`` has a record's family key or form for another pupil."""
         for alias in [alias for alias in aliases_of(record) if alias.startswith(_OWNED)]:
             existing = self.found_by(alias)
@@ -365,7 +367,7 @@ class Admission:
             place=place,
             padding_seed=private.padding_seed,
             records=records,
-            summaries=None if judged is None else _summaries(judged.values()),
+            summaries=None if judged is None else _changed_summaries(judged.values()),
         )
 
 
@@ -398,7 +400,7 @@ def _with_aliases(records: Iterable[Record]) -> list[Record]:
     ]
 
 
-def _owners(records: Iterable[Record]) -> dict[str, bytes]:
+def _alias_owners(records: Iterable[Record]) -> dict[str, bytes]:
     """Map each lookup name (`aliases_of`) of these records to the pupil of its record."""
     return {alias: record.subject for record in _with_aliases(records) for alias in aliases_of(record)}
 
@@ -408,13 +410,13 @@ def _pseudonym_of(alias: str) -> bytes:
     return hashlib.sha256(alias.encode()).digest()[:SUBJECT_BYTES]
 
 
-def _summaries(pupils: Iterable[StoredPupil]) -> dict[bytes, bytes]:
+def _changed_summaries(pupils: Iterable[StoredPupil]) -> dict[bytes, bytes]:
     """Return the pupils' summaries that must be stored anew, by the keyed hash of the pseudonym."""
     rows = ((pupil.tag, pupil.next_row()) for pupil in pupils)
     return {tag: row for tag, row in rows if row is not None}
 
 
-def _brief(record_schema: RecordSchema, pupil: StoredPupil) -> Portfolio:
+def _from_summary(record_schema: RecordSchema, pupil: StoredPupil) -> Portfolio:
     """Build a stand-in portfolio from a pupil's stored summary, without decrypting any record.
 
     It gives the same verdict as the whole portfolio for a plain record whose identity no stored record has.
@@ -540,7 +542,7 @@ class Pupils:
         """Return a pupil whose records were given to `read`."""
         return self._known[subject]
 
-    def move_on(self, changed: Mapping[bytes, StoredPupil]) -> None:
+    def update(self, changed: Mapping[bytes, StoredPupil]) -> None:
         """Replace pupils by their state after another accepted entry."""
         self._known.update(changed)
 
@@ -559,14 +561,14 @@ class Pupils:
         records = [record for record in records if record.subject == subject]  # subjects may share a tag
         stolen = self._stolen_among(records)
         if self._moved is not None:
-            written = [self._written(record) for record in records]
+            written = [self._with_entry_id(record) for record in records]
             return replace(self._moved.portfolio(self.record_schema, written), stolen=stolen)
         portfolio = Portfolio(record_schema=self.record_schema, stolen=stolen)
         for record in records:
             portfolio = add(portfolio, record)
         return portfolio
 
-    def _written(self, record: Record) -> StoredRecord:
+    def _with_entry_id(self, record: Record) -> StoredRecord:
         """Return a stored record with the id of its entry."""
         place = self._bodies.find(record.hash)
         assert place is not None, "a body that is held stands somewhere"
@@ -619,7 +621,7 @@ class StoredPupil:
         """Return whether no stored or accepted record states the fact with this keyed hash."""
         return not (self._pupils.is_held(tag) or tag in self._taken)
 
-    def note(self, tag: bytes, record: Record) -> None:
+    def add_plain(self, tag: bytes, record: Record) -> None:
         """Add a simple record that states a new fact, without loading the pupil's portfolio."""
         self._taken.add(tag)
         self._noted.append(record)

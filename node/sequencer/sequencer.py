@@ -101,8 +101,8 @@ class Sequencer:
         self._keys = keys
         self.newest = NewestEntries(database)
         self._logs = logs
-        self._before = _before(logs, state)
-        self.moved = self._moved()
+        self._before = _earlier_parts(logs, state)
+        self.moved = self._open_moved_records()
         self.signing = signing
         self._on_commit = on_commit
         self._waiting = waiting
@@ -154,7 +154,7 @@ class Sequencer:
 
         ``start`` is the state before the opening. If a leaf is refused, raise the error and change nothing.
         """
-        origin, before = str(start.origin), _before(self._logs, start)
+        origin, before = str(start.origin), _earlier_parts(self._logs, start)
         state, judged = extend(start, leaves, self._logs.seen(before))
         if violations := [violation for leaf in judged for violation in leaf.violations]:
             raise Refused(tuple(violations))
@@ -169,8 +169,8 @@ class Sequencer:
             note = sign_checkpoint(checkpoint, signing.log)
             self._store.put_checkpoint(origin, note, checkpoint.size, checkpoint.root)
         self.state, self.signing, self._before, self._recorded = state, signing, before, 0
-        self.moved = self._moved()
-        self.record()
+        self.moved = self._open_moved_records()
+        self.report_commit()
 
     def commit_own(self, submission: Submission, hour: int, settle: Callable[[], None]) -> None:
         """Write an entry that this node has signed itself.
@@ -198,7 +198,7 @@ class Sequencer:
         """The record schema in the roster version that this log has adopted."""
         return _schema_of(self.state.authority)
 
-    def record(self) -> None:
+    def report_commit(self) -> None:
         """Pass the log's newest size and root to ``on_commit``, which saves them, unless that was done.
 
         No newer state may leave this node before.
@@ -224,7 +224,7 @@ class Sequencer:
         place = self.find(entry_id)
         if place is None:
             return None
-        self.record()
+        self.report_commit()
         return self._notes(is_certified=True).receipt(place, {})
 
     def stolen_among(self, records: Sequence[Record], authority: Authority | None = None) -> frozenset[bytes]:
@@ -316,7 +316,7 @@ class Sequencer:
         """
         batch = self._batch(opened)
         with self._database.transaction():
-            self._read(batch, opened, hour)
+            self._prefetch(batch, opened, hour)
             outcomes = [self._take(submission, batch, hour) for submission in opened]
             self._write(batch)
             if settle is not None:
@@ -324,7 +324,7 @@ class Sequencer:
                 settle()
             self._seal(batch)
         self.state = batch.state
-        self.record()
+        self.report_commit()
         self.lacking -= {
             entry_id for entry_id in self.lacking & batch.known.keys() if not self.lacks_bodies(entry_id)
         }
@@ -352,7 +352,7 @@ class Sequencer:
         batch.admission = Admission(self._bodies, self._keys, self.moved, self._waiting, stolen_among)
         return batch
 
-    def _read(self, batch: _Batch, opened: Sequence[Submission | LedgerError], hour: int) -> None:
+    def _prefetch(self, batch: _Batch, opened: Sequence[Submission | LedgerError], hour: int) -> None:
         """Read the data that is needed to judge the whole batch.
 
         A query for each entry would take most of the time of a commit.
@@ -368,7 +368,7 @@ class Sequencer:
                 """Return the rights of a key before this commit, or why it may not write."""
                 return judge_author(authority, key, day=hour // 24, index=index)
 
-            batch.admission.read(submissions, self.record_schema, author_of)
+            batch.admission.prefetch(submissions, self.record_schema, author_of)
 
     def _take(self, submission: Submission | LedgerError, batch: _Batch, hour: int) -> Place | LedgerError:
         """Judge a submission inside the transaction; return its place, or the error that refuses it."""
@@ -389,7 +389,7 @@ class Sequencer:
             if isinstance(error, StoreError):
                 raise
             return error
-        is_moved = batch.admission.stood(entry_id)
+        is_moved = batch.admission.is_on_other_branch(entry_id)
         if submission.private is None or is_moved:
             self._write(batch)  # a grant in this entry may allow the next entry
             batch.admission.forget()
@@ -436,9 +436,9 @@ class Sequencer:
 
     def _notes(self, *, is_certified: bool) -> _Notes:
         """Return an object that builds receipts from the checkpoints that are stored now."""
-        return _Notes(self._store, self._stretch, is_certified=is_certified)
+        return _Notes(self._store, self._part_of_era, is_certified=is_certified)
 
-    def _moved(self) -> MovedRecords | None:
+    def _open_moved_records(self) -> MovedRecords | None:
         """Return the `MovedRecords` that orders records in a repaired log; None if it was never repaired."""
         if self.origin.era == 1:
             return None
@@ -452,11 +452,11 @@ class Sequencer:
 
     def _leaf_at(self, place: Place) -> Leaf:
         """Return the leaf at a place in this log."""
-        stretch = self._stretch(place.era)
+        stretch = self._part_of_era(place.era)
         assert stretch is not None, "an entry that was found stands in an era of this log"
         return parse_leaf(self._store.leaf(str(stretch.origin), place.index, stretch.branch))
 
-    def _stretch(self, era: int) -> BranchPrefix | None:
+    def _part_of_era(self, era: int) -> BranchPrefix | None:
         """Return the branch and the number of leaves that this log keeps of an era, or None."""
         if era == self.origin.era:
             return BranchPrefix(self.origin, MAIN, self._store.size(str(self.origin)))
@@ -483,13 +483,13 @@ class _Notes:
         If certified checkpoints are wanted, the receipt has the newest certified checkpoint that covers the
         entry. If there is none, the receipt has the newest checkpoint.
         """
-        stretch, note, prover = self._under(place)
+        stretch, note, prover = self._proof_basis(place)
         origin, branch = str(stretch.origin), stretch.branch
         leaf = raws.get(place.index) or self._store.leaf(origin, place.index, branch)
         hashes = tuple(prover.inclusion(place.index))
         return format_proof(TlogProof(extra=leaf, index=place.index, hashes=hashes, checkpoint=note))
 
-    def _under(self, place: Place) -> tuple[BranchPrefix, bytes, Prover]:
+    def _proof_basis(self, place: Place) -> tuple[BranchPrefix, bytes, Prover]:
         """Return the branch, the checkpoint and the Merkle prover for receipts at this place, cached."""
         if place.era not in self._found:
             stretch = self._stretch(place.era)
@@ -569,7 +569,7 @@ class _Batch:
         return admitted
 
 
-def _before(logs: StoredLogs, state: ChainState) -> list[BranchPrefix]:
+def _earlier_parts(logs: StoredLogs, state: ChainState) -> list[BranchPrefix]:
     """Return the parts of this log that its repairs have kept, newest first."""
     return logs.below(state.origin, state.kept) if state.kept is not None else []
 

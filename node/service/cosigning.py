@@ -117,7 +117,7 @@ def format_add_checkpoint(old: int, proof: Sequence[bytes], note: bytes) -> byte
 def read_answer(response: Response, old: int) -> list[SignatureLine] | OtherSizeAnswer | Later:
     """Return the signature lines of a witness, the size that needs a proof, or a reason to wait."""
     if response.status == 200:
-        return _lines(response.body)
+        return _signature_lines(response.body)
     if response.status == 409 and _SIZE.fullmatch(response.body) and int(response.body) != old:
         return OtherSizeAnswer(int(response.body))
     asked = response.headers.get("Retry-After", "")
@@ -127,7 +127,7 @@ def read_answer(response: Response, old: int) -> list[SignatureLine] | OtherSize
     return Later(after_s, f"HTTP {response.status}: {response.body[:200].decode(errors='replace')}")
 
 
-def _lines(body: bytes) -> list[SignatureLine]:
+def _signature_lines(body: bytes) -> list[SignatureLine]:
     """Return the signature lines in an answer, and ignore all other lines."""
     lines = []
     for text in body.decode(errors="replace").split("\n")[:LINES_MAX]:
@@ -195,13 +195,13 @@ class Collector:
         cosign only after enough other witnesses.
         """
         proof = prove_consistency(self._node.store.reader(self._origin), old, flight.checkpoint.size)
-        return format_add_checkpoint(old, proof, self._node.certification.shown(flight.note))
+        return format_add_checkpoint(old, proof, self._node.certification.with_cosignatures(flight.note))
 
     def last_size(self, agency: str, flight: InFlight) -> int:
         """Return the log size that a witness cosigned last, at most the size that it is asked for now."""
         sizes = [
             self._node.store.last_cosignature(self._origin, key.name, key.key_id)
-            for key in self._keys(agency, flight)
+            for key in self._witness_keys(agency, flight)
         ]
         return min(max(sizes, default=0), flight.checkpoint.size)
 
@@ -210,7 +210,7 @@ class Collector:
         note = parse_note(flight.note)
         good = [
             line
-            for key in self._keys(agency, flight)
+            for key in self._witness_keys(agency, flight)
             for line in lines
             if (line.name, line.key_id) == (key.name, key.key_id) and is_good(note.text, line, key)
         ]
@@ -246,7 +246,7 @@ class Collector:
         named = {name for roster in self._node.rosters if roster.version >= since for name in roster.agencies}
         return tuple(name for name in self._node.mirrors if name in named)
 
-    def _keys(self, agency: str, flight: InFlight) -> list[NoteVerifier]:
+    def _witness_keys(self, agency: str, flight: InFlight) -> list[NoteVerifier]:
         """Return an agency's cosigning keys: the key that this log has recorded, and the agency's newest."""
         name = witness_key_name(self._node.origin.ledger, agency)
         verifiers = self._node.certification.verifiers(parse_note(flight.note).text)
@@ -290,7 +290,7 @@ class Cosigning:
                 self._woken.clear()
                 flight = await self._choose(loop.time())
                 if flight is not None:
-                    for agency, peer in self._due(flight, loop.time()):
+                    for agency, peer in self._due_witnesses(flight, loop.time()):
                         peer.is_busy = True
                         group.create_task(self._ask(agency, peer, flight))
                 # not wait_for: before Python 3.12 it loses a cancellation that comes with the event
@@ -303,21 +303,21 @@ class Cosigning:
         try:
             now_s = self._around.now_ms() // 1000
             flight = await self._around.on_store(self._collector.choose, at, now_s)
-            self._tell(self._collector.own_delay)
+            self._log_once(self._collector.own_delay)
             for agency in self._collector.unpinned:
                 self._note_delay(agency, Later(0, "no answer has brought its card yet, so it is not pinned"))
         except LedgerError as error:
-            self._tell(error)
+            self._log_once(error)
             return None
         return flight
 
-    def _tell(self, error: LedgerError | None) -> None:
+    def _log_once(self, error: LedgerError | None) -> None:
         """Log the reason why this node does not cosign. The same reason is logged only once in a row."""
         if error is not None and str(error) != self._told:
             jsonlog.fault("cosigning.failed", error)
         self._told = "" if error is None else str(error)
 
-    def _due(self, flight: InFlight, at: float) -> list[tuple[str, _Peer]]:
+    def _due_witnesses(self, flight: InFlight, at: float) -> list[tuple[str, _Peer]]:
         """Return the witnesses to ask now, in the order of the roster."""
         peers = [(name, self._peers.setdefault(name, _Peer())) for name in self._collector.witnesses]
         return [(name, peer) for name, peer in peers if peer.is_due(flight) and peer.due <= at]
@@ -390,7 +390,7 @@ class Cosigning:
         certified_size = self._collector.certified_size
         stamp_s = await self._around.on_store(self._collector.take, agency, flight, lines)
         if self._collector.certified_size != certified_size:
-            await self._gossip.show()  # at once: other nodes wait, and the time reveals nothing
+            await self._gossip.publish_heads()  # at once: other nodes wait, and the time reveals nothing
         if stamp_s is None:
             return Later(0, "its answer has no good cosignature of its own")
         self._gossip.clocks.hear_stamp(agency, stamp_s)

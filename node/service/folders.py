@@ -60,7 +60,7 @@ async def _take_folder_forever(node: Node, around: Surroundings, folder: Path) -
     while True:
         alarm = asyncio.get_running_loop().call_later(SLOW_S, tell)
         try:
-            shown = await around.aside(_shown_in, source)
+            shown = await around.aside(_folder_digest, source)
             if shown != seen:
                 new = await take_logs(node, source, around)
                 jsonlog.event("folder.took", folder=str(folder), leaves=new)
@@ -87,17 +87,17 @@ async def take_logs(node: Node, source: Source, around: Surroundings) -> int:
 
     pairs = await around.aside(_rosters_in, source, node.ledger_id)
     await around.on_store(_take_rosters, node, pairs)
-    await _meet_own(node, source, around)
+    await _check_own_log(node, source, around)
     new = 0
     for mirror in await around.on_store(_copies, node):
         new += await _take_log(node, mirror, ask, around)
     new += await _take_forks(node, source, ask, around)
     for origin in await around.on_store(node.logs):
-        await _certify(node, origin, source, ask, around)
+        await _exchange_cosignatures(node, origin, source, ask, around)
     return new
 
 
-def _shown_in(source: Source) -> str:
+def _folder_digest(source: Source) -> str:
     """Return a digest that changes with the folder; an empty text for an empty or missing folder."""
     names = filter(_TELLING.fullmatch, source.names() or ())
     data = b""
@@ -129,7 +129,7 @@ def _checkpoint(source: Source, origin: Origin) -> bytes | None:
     return read_file(source, LogPath(origin.agency, origin.era, "", "checkpoint"))
 
 
-async def _meet_own(node: Node, source: Source, around: Surroundings) -> None:
+async def _check_own_log(node: Node, source: Source, around: Surroundings) -> None:
     """Check whether the folder has more of this node's own log than the node.
 
     In that case the node was restored from a backup.
@@ -137,7 +137,7 @@ async def _meet_own(node: Node, source: Source, around: Surroundings) -> None:
     try:
         note = await around.aside(_checkpoint, source, node.origin)
         if note is not None:
-            await around.on_store(node.meet_own, "a folder", note)
+            await around.on_store(node.check_own_checkpoint, "a folder", note)
     except (Malformed, Unproven) as error:  # not signed by this node, so it proves nothing
         _log_fault(str(node.origin), str(error))
 
@@ -147,7 +147,9 @@ def _copies(node: Node) -> list[Mirror]:
     return [mirror for origin in node.logs() if (mirror := node.copy_of(origin)) is not None]
 
 
-async def _certify(node: Node, origin: Origin, source: Source, ask: Ask, around: Surroundings) -> None:
+async def _exchange_cosignatures(
+    node: Node, origin: Origin, source: Source, ask: Ask, around: Surroundings
+) -> None:
     """Store a folder's cosignatures for a log. Then cosign the log, unless it is this node's own log."""
     # Errors are ignored, because leaves do not depend on cosignatures.
     with contextlib.suppress(Malformed, Undecided, Unproven):
@@ -175,7 +177,7 @@ async def _take_forks(node: Node, source: Source, ask: Ask, around: Surroundings
                     continue
                 begun = await around.on_store(node.begin_copy, origin, opening)
                 new += await _take_log(node, begun, ask, around)
-            await pulls.look(ask, origin)
+            await pulls.fetch_branch(ask, origin)
             await pulls.exchange(ask, origin, branches)
     return new
 
@@ -189,7 +191,7 @@ def _eras_in(source: Source, ledger: str, agencies: Iterable[str]) -> list[tuple
 async def _take_log(node: Node, mirror: Mirror, ask: Ask, around: Surroundings) -> int:
     """Fetch the leaves of a log that this node does not have yet; return their number."""
 
-    def held() -> tuple[ChainState, int]:
+    def resume_point() -> tuple[ChainState, int]:
         """Return the state of the copy, and the stored bytes of its newest bundle."""
         copy = node.copy_of(mirror.origin) or mirror  # another folder may have begun the same era
         return copy.state, copy.held_bytes()
@@ -197,7 +199,7 @@ async def _take_log(node: Node, mirror: Mirror, ask: Ask, around: Surroundings) 
     new = 0
     with _noting_fault(node, mirror.origin):
         while True:
-            state, held_bytes = await around.on_store(held)
+            state, held_bytes = await around.on_store(resume_point)
             pulled = await ask(partial(pull, state, held_bytes))
             if pulled is None:
                 break

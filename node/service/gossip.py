@@ -104,8 +104,13 @@ class Gossip:
 
     def loops(self) -> list[Coroutine[None, None, None]]:
         """Return the loops that run until the node stops."""
-        drawn = [self._watch_forever(self._draw) for _ in range(WATCHED_MAX - 1)]
-        return [self._watch_forever(self._neighbour), *drawn, self._ask_owners_forever(), self.pulls.run()]
+        drawn = [self._watch_forever(self._choose_random) for _ in range(WATCHED_MAX - 1)]
+        return [
+            self._watch_forever(self._choose_neighbour),
+            *drawn,
+            self._ask_owners_forever(),
+            self.pulls.run(),
+        ]
 
     async def drive(self, agency: str, procedure: Callable[[], Procedure[Result]]) -> Result:
         """Run a client procedure with an agency's node, and return the result.
@@ -129,9 +134,9 @@ class Gossip:
                         others[url] = str(error)
             raise failed[0] if failed else Unreachable("no address of {agency} is known", agency)
         finally:
-            self._note_others(agency, others)
+            self._note_wrong_servers(agency, others)
 
-    def _note_others(self, agency: str, others: Mapping[str, str]) -> None:
+    def _note_wrong_servers(self, agency: str, others: Mapping[str, str]) -> None:
         """Store which addresses of an agency were answered by a different server, and log changes."""
         before = self._node.other_answers.get(agency, {})
         if others != before:  # another thread reads the mapping, so it is replaced, not changed
@@ -161,7 +166,7 @@ class Gossip:
             self._awaited.pop(origin, None)
             return False
 
-    async def hear_clock(self, agency: str) -> None:
+    async def ask_time(self, agency: str) -> None:
         """Ask an agency's node for its time, which is compared with the clock of this node."""
         head_list = await self.drive(agency, lambda: fetch_head_list(None, 0))
         assert head_list is not None, "only who names a digest hears that nothing is new"
@@ -182,7 +187,7 @@ class Gossip:
         self._is_ending = True
         self._changed.set()
 
-    async def show(self) -> None:
+    async def publish_heads(self) -> None:
         """Update the published size and root of each log. If they have changed, answer the waiting polls."""
         if await self._around.on_store(self._node.show_head_list):
             self._changed.set()
@@ -194,7 +199,7 @@ class Gossip:
         Only a known agency (``asker``) may wait for news. Raises `Malformed` for an invalid query.
         """
         since, wait_s = parse_query(query)
-        await self.show()
+        await self.publish_heads()
         changed = self._changed
         body = await self._around.on_store(self._node.head_list.answer, since, self._now_s())
         is_free = asker is not None and self._polling.get(asker, 0) < POLLS_OF_PEER_MAX
@@ -229,12 +234,12 @@ class Gossip:
             finally:
                 del self._watched[agency]
 
-    def _draw(self, chosen: str | None) -> str | None:
+    def _choose_random(self, chosen: str | None) -> str | None:
         """Return the agency that is watched already, otherwise a random free agency; None if none is free."""
         free = [] if chosen else [name for name in self._node.others if self._is_free(name)]
         return self._around.random.choice(free) if free else chosen
 
-    def _neighbour(self, chosen: str | None) -> str | None:
+    def _choose_neighbour(self, chosen: str | None) -> str | None:
         """Return the next agency after this one in the roster that can be polled now, wrapping around.
 
         If 89 nodes watched only random agencies, about four agencies would be watched by nobody. Other nodes
@@ -302,7 +307,7 @@ class Gossip:
         for row in rows:
             origin = Origin(self._node.config.ledger, *row.log)
             if row in news and origin == self._node.origin and self._node.refusal is None:
-                await self._meet_own(agency)
+                await self._check_own_log(agency)
             if self._has_other_forks(agency, origin, row) and self._has_leaves(origin):
                 self.pulls.send(agency, origin)
             if row not in news:
@@ -312,7 +317,7 @@ class Gossip:
             else:  # a different history: its checkpoint can prove a fork
                 self.pulls.send(agency, origin)
 
-    async def _meet_own(self, agency: str) -> None:
+    async def _check_own_log(self, agency: str) -> None:
         """Fetch and check a checkpoint of the own log from an agency that shows an unknown state of it.
 
         If the checkpoint is genuine, this node was restored or copied, and stops sequencing.
@@ -388,7 +393,7 @@ class Gossip:
             for watched in self._watched:  # their evidence may need the new leaves
                 if (row := self._row_of(watched, origin)) and self._has_other_forks(watched, origin, row):
                     self.pulls.send(watched, origin)
-        await self.show()
+        await self.publish_heads()
         return new
 
     async def _take_leaves(self, agency: str, origin: Origin, bundles_max: int) -> int:
@@ -396,10 +401,10 @@ class Gossip:
 
         If the leaves do not fit the copy, check whether there is a fork.
         """
-        begun = await self._begin(agency, origin)
+        begun = await self._begin_copy(agency, origin)
         mirror = self._node.copy_of(origin) or begun
         if mirror is None:
-            return await self._look_at_own(agency, origin)
+            return await self._check_own_fork(agency, origin)
         state, held_bytes = await self._around.on_store(lambda: (mirror.state, mirror.held_bytes()))
         try:
             if self._is_only_certified(agency, origin, state):
@@ -412,7 +417,7 @@ class Gossip:
             new = await self._take_parts(agency, state, pulled, bundles_max, begun)
         except (Malformed, Refused, Unproven):
             # a different history is read from the middle, so its bytes may not even be leaves
-            looked = -1 if self._node.copy_of(origin) is None else await self._look(agency, origin)
+            looked = -1 if self._node.copy_of(origin) is None else await self._check_fork(agency, origin)
             if looked < 0:
                 raise
             return looked
@@ -452,7 +457,7 @@ class Gossip:
             self.pulls.send(agency, origin)  # for the next part of the log
         return new
 
-    async def _begin(self, agency: str, origin: Origin) -> Mirror | None:
+    async def _begin_copy(self, agency: str, origin: Origin) -> Mirror | None:
         """Fetch the first leaf of a repaired log that this node lacks; return an empty copy, or None."""
         if not self._node.lacks(origin):
             return None
@@ -461,22 +466,22 @@ class Gossip:
             return None
         return await self._around.on_store(self._node.begin_copy, origin, opening)
 
-    async def _look(self, agency: str, origin: Origin) -> int:
+    async def _check_fork(self, agency: str, origin: Origin) -> int:
         """Fetch a history that differs from the copy; return 1 for a new fork, 0 for a known one, else -1."""
-        if await self._fork_pulls.look(lambda work: self.drive(agency, work), origin):
+        if await self._fork_pulls.fetch_branch(lambda work: self.drive(agency, work), origin):
             jsonlog.event("fork.found", origin=str(origin), agency=agency)
             return 1
         return 0 if await self._around.on_store(self._node.forks.is_forked, origin) else -1
 
-    async def _look_at_own(self, agency: str, origin: Origin) -> int:
-        """Check another node's copy of this node's own log for a fork; return the result of `_look`.
+    async def _check_own_fork(self, agency: str, origin: Origin) -> int:
+        """Check another node's copy of this node's own log for a fork; return the result of `_check_fork`.
 
         A copy cannot have new leaves of this log, because only this node extends it. Returns -1 for other
         agencies' logs.
         """
         if origin != self._node.origin:
             return -1
-        return await self._look(agency, origin)
+        return await self._check_fork(agency, origin)
 
     def _has_leaves(self, origin: Origin) -> bool:
         """Return whether this node can check the forks of a log.
@@ -510,16 +515,16 @@ class Gossip:
         shown = self._row_of(agency, origin) if agency in self._watched else None
         if shown is None or not state.size or (shown.size, shown.root) != (state.size, state.tree.root()):
             return False
-        return self._may_certify(agency, origin)
+        return self._may_have_more_certified(agency, origin)
 
     async def _take_certified(self, agency: str, origin: Origin, *notes: bytes) -> None:
         """Store the cosignatures on pulled checkpoints, and fetch those that a quorum still needs."""
         lacking = await self._around.on_store(self._node.take_certified, origin, notes)
-        if lacking or (lacking is not None and self._may_certify(agency, origin)):
+        if lacking or (lacking is not None and self._may_have_more_certified(agency, origin)):
             fetched = await self.drive(agency, lambda: pull_certified(origin, lacking))
             await self._around.on_store(self._node.take_certified, origin, fetched)
 
-    def _may_certify(self, agency: str, origin: Origin) -> bool:
+    def _may_have_more_certified(self, agency: str, origin: Origin) -> bool:
         """Return whether an agency may have more certified leaves of a log than this node.
 
         While a log grows, most of its heads show nothing newly certified. Without this check, a quarter of
@@ -531,7 +536,7 @@ class Gossip:
         own_row = self._node.head_list.row((origin.agency, origin.era))
         return shown is None or own_row is None or shown.certified_size > own_row.certified_size
 
-    def shown(self) -> dict[str, int]:
+    def largest_sizes(self) -> dict[str, int]:
         """Return the largest size that another node shows, for each log."""
         sizes: dict[str, int] = {}
         for row in (row for head_list in self._known.values() for row in head_list.rows):

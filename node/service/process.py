@@ -116,7 +116,7 @@ class Standby:
                     return routes.status_response(self._status())
                 if response := routes.answer_from_tree(self._tree, request):
                     return response
-            return routes.error_response(self.elsewhere())
+            return routes.error_response(self.standby_error())
         except LedgerError as error:
             return routes.error_response(error)
 
@@ -124,7 +124,7 @@ class Standby:
         """Tell Prometheus whether this process can reach the databases. There may be no node to tell that."""
         return answer_standing_by(request, {"disk"} if self._fault else set())
 
-    def elsewhere(self) -> StoreError:
+    def standby_error(self) -> StoreError:
         """Return the error for a request that needs the node. The text hides where the databases are."""
         if self._fault:
             return StoreError("this process is on standby, and cannot reach its databases now")
@@ -142,7 +142,7 @@ class Standby:
             self._tree = self._open_tree(self._database)
         if self._tree is not None and now_s - self._shown_s >= self.config.publish_interval_s:
             self._shown_s = now_s  # not more often than the node
-            self._show(self._tree, LogStore(self._database))
+            self._refresh_tree(self._tree, LogStore(self._database))
         is_made = "lease" in self._database.tables()  # otherwise the first start was interrupted
         self._holder = (is_made and lease.holder(self._database)) or ""
         if self._turn != (turn := self._database.turn):
@@ -150,7 +150,7 @@ class Standby:
         is_free = not self._holder or lease.newest(self._database) == self._held
         return is_free or now_s - self._heard_s > SILENT_MAX_S
 
-    def _show(self, tree: StaticTree, store: LogStore) -> None:
+    def _refresh_tree(self, tree: StaticTree, store: LogStore) -> None:
         """Add newly stored leaves and roster versions to the files that the standby serves."""
         if (self.config.directory / ROSTER_DIRECTORY / f"{self._rosters[-1].version + 1}.json").is_file():
             self._rosters, self._pairs = load_rosters(self.config)
@@ -206,7 +206,7 @@ async def stand_by(
 
     def find_author(header: str) -> Announced:
         """Refuse all writers, because only the node takes entries."""
-        raise standby.elsewhere()
+        raise standby.standby_error()
 
     runner = await start_server(
         make_application(answer, find_author, standby.config.proxies), listening.dup()
@@ -309,7 +309,7 @@ def stop_on_signals(stop: asyncio.Event) -> None:
 
 
 @asynccontextmanager
-async def _watched(listening: socket.socket | None, answer: server.Answer) -> AsyncIterator[None]:
+async def _serving_metrics(listening: socket.socket | None, answer: server.Answer) -> AsyncIterator[None]:
     """Answer Prometheus while the block runs, if the configuration has an address for this."""
 
     def find_author(header: str) -> Announced:
@@ -350,7 +350,7 @@ def serve(
                     from node.service.process import Standby, stand_by  # needs PostgreSQL's driver
 
                     standby = Standby(config, token)
-                    async with _watched(watched, standby.answer_metrics):
+                    async with _serving_metrics(watched, standby.answer_metrics):
                         await stand_by(standby, machine, listening, stop)
                 try:
                     token = token if stop.is_set() else await serve_node(machine, stop)
@@ -374,7 +374,7 @@ def serve(
                     listening.close()
                 await runner.cleanup()
 
-            async with _watched(watched, service.answer_metrics):
+            async with _serving_metrics(watched, service.answer_metrics):
                 await service.run(stop_listening)
             return node.token
         finally:

@@ -23,7 +23,7 @@ from node.config import Config
 from node.files import make_folder
 from node.forks import evidence_store
 from node.keyfile import root_key_files
-from node.ops.health import of_files, open_files
+from node.ops.health import file_findings, open_files
 from node.ops.store_copy import copy_rows
 from node.protocol.client import fetch_head_list
 from node.protocol.environment import HOUR_MS
@@ -60,7 +60,7 @@ def fetch_back(config: Config, passphrase: str) -> None:
     If the ledger has a single agency, return at once. Raise `Undecided` if too few agencies answer, or if no
     more leaves arrive.
     """
-    if not _needed(config):
+    if not _answers_needed(config):
         return
     with _running(config, passphrase) as node:
         end, last_size = time.monotonic() + PATIENCE_S, -1
@@ -109,7 +109,7 @@ def put_aside(config: Config, suffix: str, now_ms: int) -> bool:
     return is_newest
 
 
-def _needed(config: Config) -> int:
+def _answers_needed(config: Config) -> int:
     """Return how many other agencies must say what they hold of this log before it is restored."""
     return answers_needed(len(load_rosters(config)[0][-1].agencies))
 
@@ -118,7 +118,11 @@ def _is_newest(config: Config, shown: list[HeadRow], now_ms: int) -> bool:
     """Return whether this is the database that the node used last, and no agency shows more of the log."""
     if not (config.data / "log.db").is_file():
         return False
-    if {fault.state for fault in of_files(config, now_ms // HOUR_MS, None)} & {"restored", "disk", "roster"}:
+    if {fault.state for fault in file_findings(config, now_ms // HOUR_MS, None)} & {
+        "restored",
+        "disk",
+        "roster",
+    }:
         return False
     with open_files(config) as files:
         return all(files.root_of(Origin(config.ledger, *row.log), row.size) == row.root for row in shown)
@@ -135,12 +139,12 @@ def _ask_others(config: Config) -> list[HeadRow]:
                 rows += [row for row in head_list.rows if row.agency == config.agency and row.size]
                 heard += agency != config.agency
                 break
-    if heard < _needed(config):
+    if heard < _answers_needed(config):
         raise Undecided(
             "too few of the agencies under [peers] have said how much of this log they have: {heard} of "
             "{needed}; check that their nodes run",
             heard,
-            _needed(config),
+            _answers_needed(config),
         )
     return rows
 

@@ -121,7 +121,7 @@ class Service:
         try:
             tasks = [asyncio.create_task(self._commit_forever())]
             if self._node.config.log_store:
-                tasks.append(asyncio.create_task(self._hold_forever()))
+                tasks.append(asyncio.create_task(self._renew_lease_forever()))
             resumed = asyncio.create_task(self._resume())
             tasks.append(resumed)
             await self._until_stopped(tasks)
@@ -156,11 +156,11 @@ class Service:
         return [
             self._publish_forever(),
             self._enter_journal_forever(),
-            self._hear_forever(),
+            self._ask_peers_forever(),
             self._pin_forever(),
             self._cosigning.run(),
-            self._settle_forever(),
-            self._mend_forever(),
+            self._maintain_forever(),
+            self._repair_forever(),
             self._watch_certificate_forever(),
             folders.take_forever(self._node, self._around),
             *self.gossip.loops(),
@@ -216,11 +216,11 @@ class Service:
         pulls, pull_seconds = self.gossip.pulled
         seen = Observed(
             waiting=self._queue.qsize(),
-            refusals=dict(self._refusals.told(self._hour())),
+            refusals=dict(self._refusals.counts_before(self._hour())),
             pulls=pulls,
             pull_seconds=pull_seconds,
             certificate_end_s=self._certificate_end_s,
-            shown=self.gossip.shown(),
+            shown=self.gossip.largest_sizes(),
         )
         return await self._on_store(answer_metrics, self._node, seen, self._now_ms())
 
@@ -249,7 +249,7 @@ class Service:
         response = await self._answer_witness_now(body)
         if response.status in (409, 422, 503):
             submission = parse_add_checkpoint(body)
-            is_other = await self._on_store(self._node.meet, submission.note)
+            is_other = await self._on_store(self._node.note_checkpoint, submission.note)
             is_lacking = is_other or response.status == 503
             if is_lacking and await self.gossip.fetch(parse_origin(submission.checkpoint.origin)):
                 return await self._answer_witness_now(body)
@@ -315,9 +315,9 @@ class Service:
                     submission.answer.set_result(routes.error_response(error))
         return dated
 
-    async def _hold_forever(self) -> None:
+    async def _renew_lease_forever(self) -> None:
         """Show standby processes regularly that this node lives; return when another has taken over."""
-        while await self._on_store(self._node.hold):
+        while await self._on_store(self._node.renew_lease):
             await asyncio.sleep(HOLD_S)
 
     async def _publish_forever(self) -> None:
@@ -327,16 +327,16 @@ class Service:
             try:
                 if await self._on_store(self._node.publish):
                     self._cosigning.wake()
-                await self.gossip.show()
+                await self.gossip.publish_heads()
             except LedgerError as error:  # a full or failing disk: the old checkpoint stays published
                 jsonlog.fault("publish.failed", error)
 
-    async def _settle_forever(self) -> None:
+    async def _maintain_forever(self) -> None:
         """Let the stores do maintenance while nothing is written."""
         while True:
             await asyncio.sleep(REST_S)
             try:
-                await self._on_store(self._node.settle)
+                await self._on_store(self._node.maintain_if_idle)
             except LedgerError as error:  # a full disk: the next commit will report it
                 jsonlog.fault("settle.failed", error)
 
@@ -357,7 +357,7 @@ class Service:
                     jsonlog.fault("adopt.failed", error)
                 last_error = str(error)
 
-    async def _mend_forever(self) -> None:
+    async def _repair_forever(self) -> None:
         """Keep checking for a signed repair of the own log and apply it; append a fork's missing entries."""
         last_error = ""
         while True:
@@ -367,7 +367,7 @@ class Service:
                     jsonlog.event("era.opened", origin=str(self._node.origin))
                     self._cosigning.restart()
                     self._cosigning.wake()
-                    await self.gossip.show()
+                    await self.gossip.publish_heads()
                 if appended := await self._on_store(self._node.append_late_entries, self._hour()):
                     jsonlog.event("late_entries.appended", entries=appended)
             except LedgerError as error:  # a missing branch or a full disk: tried again
@@ -402,27 +402,27 @@ class Service:
         """Ask the other agencies at the start for their copies of this log; begin the log if it is new."""
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(RESUME_MAX_S):
-                await self._hear_all(self._node.unheard)
-        if await self._on_store(self._node.found, self._hour()):
+                await self._ask_peers(self._node.unheard)
+        if await self._on_store(self._node.start_log, self._hour()):
             jsonlog.event("log.founded", origin=str(self._node.origin))
         reason = await self._on_store(lambda: self._node.waiting)
         if reason is not None:
             jsonlog.event("sequencing.waits", reason=reason)
 
-    async def _hear_all(self, agencies: Sequence[str]) -> None:
+    async def _ask_peers(self, agencies: Sequence[str]) -> None:
         """Ask agencies for their copies of this log.
 
         If the database was moved, ask only when no other process answers as this node.
         """
         is_moved = self._node.moved_from is not None
         if is_moved:
-            self._node.copy_at = await self._find_copy()
+            self._node.copy_at = await self._find_duplicate_node()
         if self._node.copy_at is None:
-            await asyncio.gather(*(self._hear(name) for name in agencies))
+            await asyncio.gather(*(self._ask_peer(name) for name in agencies))
         if is_moved:
             await self._on_store(self._node.confirm_place)
 
-    async def _find_copy(self) -> str | None:
+    async def _find_duplicate_node(self) -> str | None:
         """Return the address at which another process answers as this node, or None."""
         for url in self._node.own_addresses:
             with contextlib.suppress(LedgerError):
@@ -431,26 +431,26 @@ class Service:
                     return url
         return None
 
-    async def _hear(self, agency: str) -> None:
+    async def _ask_peer(self, agency: str) -> None:
         """Fetch an agency's newest checkpoint of the own log, and compare it with this database.
 
         First ask for the agency's time. After enough answers this node's own clock may date entries.
         """
         try:
-            await self.gossip.hear_clock(agency)
+            await self.gossip.ask_time(agency)
             answer = await self.gossip.drive(agency, lambda: fetch_checkpoint(self._node.origin))
             try:
                 await self._on_store(self._node.hear, agency, answer[0] if answer else None)
             except Unproven:
                 opening = await self.gossip.drive(agency, lambda: fetch_opening(self._node.origin))
                 if opening is not None and self._node.sequencer.state.size == 0:
-                    await self._on_store(self._node.meet_opening, agency, opening)
+                    await self._on_store(self._node.check_own_first_leaf, agency, opening)
                 raise
         except LedgerError as error:
             self._node.silences = {**self._node.silences, agency: str(error)}
             self.gossip.fail(agency, error)
 
-    async def _hear_forever(self) -> None:
+    async def _ask_peers_forever(self) -> None:
         """Ask silent agencies again for their copies of this log; open a new log when nothing forbids this.
 
         That may be later than the last answer, for example after the clock was corrected. Gossip pauses for
@@ -468,8 +468,8 @@ class Service:
             ]
             asked_at |= dict.fromkeys(unheard, now)
             try:
-                await self._hear_all(unheard)
-                if await self._on_store(self._node.found, self._hour()):
+                await self._ask_peers(unheard)
+                if await self._on_store(self._node.start_log, self._hour()):
                     jsonlog.event("log.founded", origin=str(self._node.origin))
             except LedgerError as error:  # a full disk: tried again with the next round
                 jsonlog.fault("founding.failed", error)

@@ -178,7 +178,7 @@ class Database(ABC):
         """Remove erased bytes from the files, as far as this database can; raise `StoreError` if it fails."""
 
     @abstractmethod
-    def settle(self) -> None:
+    def maintain(self) -> None:
         """Do maintenance that would delay a commit. Call this while the node has nothing else to do."""
 
     @abstractmethod
@@ -198,11 +198,13 @@ class Database(ABC):
         if self._version(schema) == schema.version:
             return
         with self.transaction():
-            for statement in self._lacking(schema):  # read again: another process may have applied them
+            for statement in self._pending_statements(
+                schema
+            ):  # read again: another process may have applied them
                 self.write(statement)
             self._put_version(schema)
 
-    def _lacking(self, schema: Schema) -> list[str]:
+    def _pending_statements(self, schema: Schema) -> list[str]:
         """Return the SQL statements of the migrations that this database has not applied yet."""
         steps = schema.steps[max(0, self._version(schema) - schema.dropped) :]
         return [statement for step in steps for statement in step]

@@ -115,13 +115,13 @@ class KeyStore:
         self._open_rows: dict[int, bytes] = {}
         subject, identity = self._open_secrets()
         self.fingerprint = hmac.digest(subject, _FINGERPRINT_LABEL, "sha256")[:FINGERPRINT_BYTES]
-        self._show_fingerprint()
+        self._store_fingerprint()
         self._mask_key = hmac.digest(subject, _MASK_LABEL, "sha256")
         self._subject_mac = hashlib.blake2b(key=subject, digest_size=TAG_BYTES)
         self._identity_mac = hashlib.blake2b(key=identity, digest_size=TAG_BYTES)
-        self._use_newest()
+        self._rewrap_if_old()
 
-    def look_after(self, day: int, erased: int) -> None:
+    def rotate_if_due(self, day: int, erased: int) -> None:
         """Replace the key that encrypts all data keys if that is due on ``day``; destroy expired ones.
 
         ``erased`` is the length of the erasure journal in bytes.
@@ -130,7 +130,7 @@ class KeyStore:
         if self._wrapping.is_due(day):
             self._wrapping.add(erased)
         if self._under != self._wrapping.newest:  # also after an attempt that failed on a full disk
-            self._use_newest()
+            self._rewrap_if_old()
         self._wrapping.destroy_old(day)
 
     def new_keys(self, count: int) -> list[DataKey]:
@@ -229,7 +229,7 @@ class KeyStore:
         secrets = opened.removeprefix(_SECRETS_LABEL)
         return secrets[:KEY_BYTES], secrets[KEY_BYTES:]
 
-    def _show_fingerprint(self) -> None:
+    def _store_fingerprint(self) -> None:
         """Store the fingerprint unencrypted, for tools that do not have the master key.
 
         With the fingerprint such a tool can see which databases belong together. The checkpoint writes the
@@ -242,7 +242,7 @@ class KeyStore:
                 self.database.write("UPDATE tag_secrets SET fingerprint = ?", (self.fingerprint,))
             self.database.checkpoint()
 
-    def _use_newest(self) -> None:
+    def _rewrap_if_old(self) -> None:
         """Encrypt the stored data keys again with the newest wrapping key, unless they already are.
 
         If ``keys.db`` is so old a copy that its wrapping key is destroyed, delete all rows. The authors of
@@ -261,12 +261,12 @@ class KeyStore:
         assert new is not None, "the newest is never destroyed"
         is_older = under != self._wrapping.newest
         if is_older:
-            self._wrap(old, new)
+            self._rewrap(old, new)
         self._under, self._wrapping_key = self._wrapping.newest, new
         if is_older:  # last, because it fails while a backup reads the database
             self.database.checkpoint()
 
-    def _wrap(self, old: bytes | None, new: bytes) -> None:
+    def _rewrap(self, old: bytes | None, new: bytes) -> None:
         """Decrypt all data keys with ``old`` and encrypt them with ``new``; without ``old``, delete them.
 
         This takes two seconds for a million records.

@@ -115,13 +115,13 @@ class ErasureJournal:
                 return file.read()
 
 
-def followed(database: Database) -> JournalPosition | None:
+def applied_position(database: Database) -> JournalPosition | None:
     """Return up to which position a database has applied the list of erasures, or None if it never did."""
     row = database.row("SELECT position, before FROM erasures_followed")
     return None if row is None else JournalPosition(*row)
 
 
-def note_followed(database: Database, mark: JournalPosition) -> None:
+def note_applied(database: Database, mark: JournalPosition) -> None:
     """Store that all listed erasures up to the position ``mark`` have left no trace in a database."""
     with database.transaction():
         database.write(

@@ -172,14 +172,14 @@ class StoredLogs:
     def history(self, origin: Origin, branch: str = MAIN) -> Iterator[BranchPrefix]:
         """Yield a branch, then each earlier part of the log that a repair has kept, newest first."""
         if size := self._store.size(str(origin), branch):
-            yield from self._going_back(BranchPrefix(origin, branch, size))
+            yield from self._walk_back(BranchPrefix(origin, branch, size))
 
     def below(self, origin: Origin, kept: Head) -> list[BranchPrefix]:
         """Return the earlier parts of a log that a repair at the state ``kept`` retains, newest first."""
         if kept == START:
             return []
         place = self._find(origin, kept)
-        return list(self._going_back(place))
+        return list(self._walk_back(place))
 
     def find_entry(self, history: Iterable[BranchPrefix], entry_id: bytes) -> tuple[BranchPrefix, int] | None:
         """Return the part of ``history`` that contains an entry, and the entry's index, or None."""
@@ -205,9 +205,9 @@ class StoredLogs:
         ending = [roster for roster in rosters if origin.agency in roster.ends]
         if not ending or self.kept(origin, branch) is None:
             return False
-        return cuts(origin, self.state(origin, branch, size=1).authority.roster, ending)
+        return is_era_cut_off(origin, self.state(origin, branch, size=1).authority.roster, ending)
 
-    def _going_back(self, place: BranchPrefix) -> Iterator[BranchPrefix]:
+    def _walk_back(self, place: BranchPrefix) -> Iterator[BranchPrefix]:
         """Yield ``place``, then the part of the log that its repair has kept, and so on to the log's start.
 
         Raise `Undecided` if the store lacks kept leaves.
@@ -237,7 +237,7 @@ class StoredLogs:
         """
         self._forget_if_undone()
         if place not in self._kept_states:
-            below = takewhile(lambda part: part not in self._kept_states, self._going_back(place))
+            below = takewhile(lambda part: part not in self._kept_states, self._walk_back(place))
             for part in reversed(list(below)):
                 self._kept_states[part] = self.state(part.origin, part.branch, part.size)
         return self._kept_states[place]
@@ -314,7 +314,7 @@ def _moved_hash(raw: bytes) -> bytes:
         return leaf_hash(raw)
 
 
-def cuts(origin: Origin, adopted: Roster | None, rosters: Iterable[Roster]) -> bool:
+def is_era_cut_off(origin: Origin, adopted: Roster | None, rosters: Iterable[Roster]) -> bool:
     """Return whether any of ``rosters`` ends the agency's log so that this era no longer counts.
 
     ``adopted`` is the roster version in the era's opening.
@@ -322,10 +322,10 @@ def cuts(origin: Origin, adopted: Roster | None, rosters: Iterable[Roster]) -> b
     ends = [
         (roster.version, roster.ends[origin.agency]) for roster in rosters if origin.agency in roster.ends
     ]
-    return any(_cuts(origin.era, adopted, version, end) for version, end in ends)
+    return any(_is_cut_off_by(origin.era, adopted, version, end) for version, end in ends)
 
 
-def _cuts(era: int, adopted: Roster | None, version: int, end: Ends) -> bool:
+def _is_cut_off_by(era: int, adopted: Roster | None, version: int, end: Ends) -> bool:
     """Return whether a roster version that ends a log at ``end`` makes this era of the log invalid.
 
     The version excludes all eras between the log's end and ``end.next_era``. A later era is excluded only if

@@ -348,7 +348,7 @@ class LogStore:
 
     def certified_size(self, origin: str, branch: str = MAIN) -> int:
         """Return the size of the newest certified checkpoint, or 0."""
-        row = self._joined("size", "certified", origin, branch)
+        row = self._branch_value("size", "certified", origin, branch)
         return 0 if row is None else int(row[0])
 
     def certified_sizes(self) -> dict[str, int]:
@@ -454,10 +454,10 @@ class LogStore:
 
     def _note(self, table: str, origin: str, branch: str) -> bytes | None:
         """Return a branch's signed checkpoint from ``table`` (newest or certified), or None."""
-        row = self._joined("note", table, origin, branch)
+        row = self._branch_value("note", table, origin, branch)
         return None if row is None else bytes(row[0])
 
-    def _joined(self, column: str, table: str, origin: str, branch: str) -> Row | None:
+    def _branch_value(self, column: str, table: str, origin: str, branch: str) -> Row | None:
         """Select a column from a branch's row in ``table``; return None if there is no row."""
         return self._database.row(
             f"SELECT {table}.{column} FROM {table} JOIN branch ON branch.id = {table}.branch "

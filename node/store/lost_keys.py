@@ -76,7 +76,7 @@ def lost_entries(database: Database, rows: Sequence[int], logs: StoredLogs, stat
     """
     desk = _desk_keys(state)
     entries, own = [], 0
-    for place in _places(database, set(rows), logs, state):
+    for place in _affected_places(database, set(rows), logs, state):
         leaf = logs.leaf(state.origin, place)
         assert leaf is not None, "an entry that was found stands in an era of this log"
         if leaf.header.author in desk:
@@ -106,7 +106,9 @@ def _desk_keys(state: ChainState) -> set[bytes]:
     return {key for placed in state.authority.cards for key in placed.card.desk_keys}
 
 
-def _places(database: Database, rows: Set[int], logs: StoredLogs, state: ChainState) -> Iterator[Place]:
+def _affected_places(
+    database: Database, rows: Set[int], logs: StoredLogs, state: ChainState
+) -> Iterator[Place]:
     """Yield the log positions of the entries that are encrypted with keys in these lost rows.
 
     Grants whose scopes are lost come first, because other entries depend on them.

@@ -100,52 +100,54 @@ class MovedRecords:
         ]
         return sha256(codec.encode([self._origin.era, sizes])).digest()[:MARK_BYTES]
 
-    def turn(self, one: StoredRecord, history: Sequence[BranchPrefix]) -> _Turn:
+    def position_of(self, stored: StoredRecord, history: Sequence[BranchPrefix]) -> _Turn:
         """Return where a record's entry sorts in a repaired log, and where it first stood if it was moved."""
-        place = self._logs.find_entry(history, one.entry_id)
+        place = self._logs.find_entry(history, stored.entry_id)
         if place is None:
-            return self._absent(one, history)
+            return self._position_if_absent(stored, history)
         stretch, index = place
         era, at = stretch.origin.era, replace(stretch, size=index)
         if 1 <= index <= self._count_moved(stretch):
-            for number, first in enumerate(self._closed(stretch, one.entry_id)):
+            for number, first in enumerate(self._places_on_closed(stretch, stored.entry_id)):
                 if first is not None:
                     return _Turn(order=(era, 0, number, first.size), at=at, first=first)
-        return _Turn(order=(era, 1, index, 0), at=at, first=self._anywhere(one.entry_id, before=era))
+        return _Turn(
+            order=(era, 1, index, 0), at=at, first=self._find_on_any_branch(stored.entry_id, before=era)
+        )
 
-    def stood(self, entry_id: bytes) -> bool:
+    def was_in_earlier_era(self, entry_id: bytes) -> bool:
         """Return whether an entry is on any stored branch from before the log's last repair."""
-        return self._anywhere(entry_id, before=self._origin.era) is not None
+        return self._find_on_any_branch(entry_id, before=self._origin.era) is not None
 
-    def place(self, at: BranchPrefix) -> tuple[RecordAuthor, int]:
+    def author_at(self, at: BranchPrefix) -> tuple[RecordAuthor, int]:
         """Return the author of a leaf with the rights at that place, and the day of the leaf."""
         author, day = self._author(at)
         if not isinstance(author, Author):
             return RecordAuthor(office="staff"), day  # an author without a right to write there has no scopes
         return RecordAuthor(office=author.office, scopes=self._scopes_of(author)), day
 
-    def before(self, at: BranchPrefix) -> list[BranchPrefix]:
+    def history_before(self, at: BranchPrefix) -> list[BranchPrefix]:
         """Return the parts of the log that precede a leaf on its branch, newest first."""
         return [at, *list(self._logs.history(at.origin, at.branch))[1:]]
 
-    def _absent(self, one: StoredRecord, history: Sequence[BranchPrefix]) -> _Turn:
+    def _position_if_absent(self, stored: StoredRecord, history: Sequence[BranchPrefix]) -> _Turn:
         """Return where an entry sorts that the repaired log lacks, and where it first stood.
 
         The entry comes with the first opening that closed its branch. If no opening closed the branch, the
         entry comes last, and only in the complete log.
         """
         for stretch in reversed(history):
-            for number, first in enumerate(self._closed(stretch, one.entry_id)):
+            for number, first in enumerate(self._places_on_closed(stretch, stored.entry_id)):
                 if first is not None:
                     return _Turn(order=(stretch.origin.era, 0, number, first.size), at=None, first=first)
         is_whole, last = history[0].origin == self._origin, self._origin.era + 1
-        late = self._anywhere(one.entry_id, before=self._origin.era) if is_whole else None
+        late = self._find_on_any_branch(stored.entry_id, before=self._origin.era) if is_whole else None
         return _Turn(order=(last, 0, 0, 0), at=None, first=late)
 
-    def _closed(self, at: BranchPrefix, entry_id: bytes) -> Iterator[BranchPrefix | None]:
+    def _places_on_closed(self, at: BranchPrefix, entry_id: bytes) -> Iterator[BranchPrefix | None]:
         """Yield an entry's place, or None, on each branch that the repair at the start of ``at`` closed."""
         for close in self._closes(at.origin, at.branch):
-            yield None if close is None else self._stood(close, entry_id)
+            yield None if close is None else self._find_on_branch(close, entry_id)
 
     def _find_closes(self, origin: Origin, branch: str) -> list[BranchPrefix | None]:
         """Return the branches that a repair closed, in order of their roots. Missing branches are None."""
@@ -157,16 +159,16 @@ class MovedRecords:
             branches.append(None if name is None else BranchPrefix(earlier, name, head.size))
         return branches
 
-    def _anywhere(self, entry_id: bytes, *, before: int) -> BranchPrefix | None:
+    def _find_on_any_branch(self, entry_id: bytes, *, before: int) -> BranchPrefix | None:
         """Return the place of an entry on any branch of the eras before era ``before``, or None."""
         for origin in self._logs.eras(self._origin.agency):
             for name in self._store.branches(str(origin)) if origin.era < before else ():
                 whole = BranchPrefix(origin, name, self._store.size(str(origin), name))
-                if (place := self._stood(whole, entry_id)) is not None:
+                if (place := self._find_on_branch(whole, entry_id)) is not None:
                     return place
         return None
 
-    def _stood(self, at: BranchPrefix, entry_id: bytes) -> BranchPrefix | None:
+    def _find_on_branch(self, at: BranchPrefix, entry_id: bytes) -> BranchPrefix | None:
         """Return the place of an entry among the leaves of ``at``, or None."""
         index = self._store.find_entry(str(at.origin), entry_id, at.branch)
         return replace(at, size=index) if index is not None and index < at.size else None
@@ -202,26 +204,26 @@ class _PortfolioHistory:
         If the history ends before a leaf, this leaf does not count.
         """
         portfolio = Portfolio(record_schema=self._record_schema)
-        turns = [(self._logs.turn(written, history), written) for written in self._written]
+        turns = [(self._logs.position_of(written, history), written) for written in self._written]
         turns.sort(key=lambda pair: (pair[0].order, pair[1].entry_id))
         for _, group in groupby(turns, key=lambda pair: (pair[0].order, pair[1].entry_id)):
             pairs = list(group)
             records = order_in_entry(written.record for _, written in pairs)
-            portfolio = self._entry(portfolio, records, pairs[0][0])
+            portfolio = self._add_entry(portfolio, records, pairs[0][0])
         return portfolio
 
-    def _entry(self, portfolio: Portfolio, records: Sequence[Record], turn: _Turn) -> Portfolio:
+    def _add_entry(self, portfolio: Portfolio, records: Sequence[Record], turn: _Turn) -> Portfolio:
         """Add an entry's records to a portfolio, by the rules for ordinary, moved or rejected entries."""
         for record in records:
             if turn.at is None and turn.first is not None:
-                portfolio = add_rejected(portfolio, record, self._first(turn.first, records, record))
+                portfolio = add_rejected(portfolio, record, self._first_context(turn.first, records, record))
             elif turn.at is not None and turn.first is not None:
-                portfolio = self._moved(portfolio, records, record, turn.at, turn.first)
+                portfolio = self._add_moved(portfolio, records, record, turn.at, turn.first)
             elif turn.at is not None:
                 portfolio = add(portfolio, record)
         return portfolio
 
-    def _moved(
+    def _add_moved(
         self,
         portfolio: Portfolio,
         records: Sequence[Record],
@@ -233,21 +235,21 @@ class _PortfolioHistory:
 
         The first place matters only if the record breaks a rule.
         """
-        author, day = self._logs.place(at)
+        author, day = self._logs.author_at(at)
         if not judge(portfolio, record, author, day=day):
             return add(portfolio, record)
-        place = self._first(first, records, record)
+        place = self._first_context(first, records, record)
         return add_moved(portfolio, record, judge_moved(portfolio, record, author, day=day, first=place))
 
-    def _first(self, at: BranchPrefix, records: Sequence[Record], record: Record) -> FirstPlace:
+    def _first_context(self, at: BranchPrefix, records: Sequence[Record], record: Record) -> FirstPlace:
         """Return portfolio, author and day as they were where a record was first accepted, before a repair.
 
         The portfolio includes the records of the same entry that were judged before this record.
         """
         if at not in self._after:
-            self._after[at] = self.after(self._logs.before(at))
+            self._after[at] = self.after(self._logs.history_before(at))
         portfolio = self._after[at]
-        author, day = self._logs.place(at)
+        author, day = self._logs.author_at(at)
         for earlier in records[: records.index(record)]:
             if not judge(portfolio, earlier, author, day=day):
                 portfolio = add(portfolio, earlier)

@@ -214,7 +214,7 @@ class PostgresDatabase(Database):
         """Do nothing: only the server can remove erased rows, see the module's docstring."""
         assert not self.in_transaction, "a checkpoint inside a transaction does nothing"
 
-    def settle(self) -> None:
+    def maintain(self) -> None:
         """Do nothing: the server does its own maintenance."""
 
     def _begin(self) -> None:
@@ -303,7 +303,7 @@ class PostgresDatabase(Database):
         """Apply the missing steps of ``schema`` outside a transaction, then store the new version."""
         if self._version(schema) == schema.version:
             return
-        for statement in self._lacking(schema):
+        for statement in self._pending_statements(schema):
             ignored = (*_MADE, *_NO_TRIGGERS) if statement.startswith("CREATE TRIGGER") else _MADE
             self._run_or_pass(_translated(statement), ignored)
         with self.transaction():

@@ -71,7 +71,7 @@ class Summaries:
         for tag in tags:
             key = self._keys.key(key_numbers[tag]) if tag in key_numbers else None
             number, key = (key_numbers[tag], key) if isinstance(key, bytes) else next(data_keys)
-            rows_to_store.append((tag, number, crypto.lock(key, _filled(rows[tag]), self._keys.nonce())))
+            rows_to_store.append((tag, number, crypto.lock(key, _padded(rows[tag]), self._keys.nonce())))
         self._database.write_many(
             "INSERT INTO summaries (subject, data_key, sealed) VALUES (?, ?, ?) ON CONFLICT (subject) "
             "DO UPDATE SET data_key = excluded.data_key, sealed = excluded.sealed",
@@ -94,6 +94,6 @@ def unlock_each(path: Path | str, locked: Sequence[tuple[bytes, bytes]]) -> list
         ) from None
 
 
-def _filled(opened: bytes) -> bytes:
+def _padded(opened: bytes) -> bytes:
     """Append a byte that marks the end, and zeros up to a multiple of `STEP_BYTES`."""
     return opened + b"\x01" + bytes(-(len(opened) + 1) % STEP_BYTES)

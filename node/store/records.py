@@ -240,7 +240,7 @@ class BodyStore:
         self._scopes: dict[bytes, bytes] = {}
         self._scopes_at = 0
         self.summaries = Summaries(database, key_store)
-        self._follow()
+        self._apply_erasures()
 
     def put(self, entries: Sequence[StoredEntry]) -> tuple[bytes, ...]:
         """Store the missing parts of these entries; return the hashes of the records that got a body.
@@ -359,7 +359,7 @@ class BodyStore:
             )
         ]
 
-    def opens_all(self, subject_tag: bytes) -> bool:
+    def can_decrypt_all(self, subject_tag: bytes) -> bool:
         """Return whether all of a pupil's records that were not erased can be decrypted.
 
         Some cannot be decrypted if an older copy of the key database was restored.
@@ -420,7 +420,7 @@ class BodyStore:
             self._scopes, self._scopes_at = {}, self._database.undone
         if commitment not in self._scopes:
             row = self._database.row("SELECT data_key, sealed FROM scope WHERE commitment = ?", (commitment,))
-            opening = None if row is None else self._open_part(row[0], row[1])
+            opening = None if row is None else self._open_scope(row[0], row[1])
             if opening is None:
                 return None
             self._scopes[commitment] = opening
@@ -448,17 +448,17 @@ class BodyStore:
 
         Raise `StoreError` as `erase` does.
         """
-        end, both = self._follow(), (self._keys.database, self._database)
-        if any(erasures.followed(database) != end for database in both):
+        end, both = self._apply_erasures(), (self._keys.database, self._database)
+        if any(erasures.applied_position(database) != end for database in both):
             for database in both:
                 database.checkpoint()
             for database in both:
-                erasures.note_followed(database, end)
+                erasures.note_applied(database, end)
 
-    def _follow(self) -> erasures.JournalPosition:
+    def _apply_erasures(self) -> erasures.JournalPosition:
         """Destroy the data that the list of erasures names and a database still has; return its end."""
         [of_keys, of_bodies] = [
-            self._journal.since(erasures.followed(database))
+            self._journal.since(erasures.applied_position(database))
             for database in (self._keys.database, self._database)
         ]
         if not of_bodies.is_same:  # the journal is new, was lost, or was restored from an older copy
@@ -591,7 +591,7 @@ class BodyStore:
         ordered = sorted(bodies, key=itemgetter(0))
         for start in range(0, len(ordered), SLICE):
             part = ordered[start : start + SLICE]
-            sealed = _sealed([(body.owner, body.shown) for _, body in part], data_keys)
+            sealed = _encrypt_each([(body.owner, body.shown) for _, body in part], data_keys)
             new_rows, filled_rows = list[tuple[object, ...]](), list[tuple[object, ...]]()
             for (place, body), pair in zip(part, sealed, strict=True):
                 if names.pop(place, None):
@@ -623,7 +623,7 @@ class BodyStore:
 
     def _put_scopes(self, scopes: Mapping[bytes, bytes], data_keys: Iterator[DataKey]) -> None:
         """Encrypt and store the clear text of granted rights, each under its hash."""
-        sealed = _sealed([(opening, b"") for opening in scopes.values()], data_keys)
+        sealed = _encrypt_each([(opening, b"") for opening in scopes.values()], data_keys)
         self._database.write_many(
             "INSERT INTO scope (commitment, data_key, sealed) VALUES (?, ?, ?) ON CONFLICT (commitment) "
             "DO UPDATE SET data_key = excluded.data_key, sealed = excluded.sealed",
@@ -676,13 +676,15 @@ class BodyStore:
             return key
         return _split(unlock_each(self._database.path, [(key, _ZERO_NONCE + sealed)])[0])
 
-    def _open_part(self, number: int, sealed: bytes) -> bytes | None:
+    def _open_scope(self, number: int, sealed: bytes) -> bytes | None:
         """Decrypt the stored text of a granted right; return None if its key is gone."""
         opened = self._open(number, sealed)
         return opened.owner if isinstance(opened, Body) else None
 
 
-def _sealed(parts: Sequence[tuple[bytes, bytes]], data_keys: Iterator[DataKey]) -> list[tuple[int, bytes]]:
+def _encrypt_each(
+    parts: Sequence[tuple[bytes, bytes]], data_keys: Iterator[DataKey]
+) -> list[tuple[int, bytes]]:
     """Compress, pad and encrypt the two parts of each record, each record with its own data key.
 
     Return for each pair the number of the data key, and the ciphertext.

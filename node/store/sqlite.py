@@ -32,10 +32,10 @@ CACHE_KIB = 40 * 1024
 """The tags of a million records fit into this cache. With SQLite's default of 2 MB everything takes a quarter
 more time."""
 CHECKPOINT_PAGES = 64_000
-"""Pages in the WAL (256 MB) after which SQLite copies them into the file, in the middle of a commit. `settle`
+"""Pages in the WAL (256 MB) after which SQLite copies them into the file, during a commit. `maintain`
 copies them earlier, while the node is idle. Two class lists of 40,000 records fit in between."""
 SETTLED_ROWS = 4_096
-"""Number of written rows after which `settle` copies the WAL into the file."""
+"""Number of written rows after which `maintain` copies the WAL into the file."""
 
 _PRAGMAS = (
     "secure_delete = ON",  # first, so that it is on for every page
@@ -200,7 +200,7 @@ class SqliteDatabase(Database):
                 self.path,
             )
 
-    def settle(self) -> None:
+    def maintain(self) -> None:
         """Copy the WAL into the file if it has grown, so that no commit has to wait for this later."""
         if self.changes - self._settled >= SETTLED_ROWS:
             self._settled = self.changes

@@ -64,7 +64,7 @@ def source_hash(text: str) -> str:
 def short_style(*names: str) -> str:
     """Return the style sheets with these names as a single text, without comments and spaces."""
     plain = re.sub(r"(?s)/\*.*?\*/", "", "".join(map(text_of, names)))
-    return _short(re.sub(r" *([{};,]) *|(:) +", r"\1\2", plain))
+    return _minified(re.sub(r" *([{};,]) *|(:) +", r"\1\2", plain))
 
 
 @cache
@@ -74,7 +74,7 @@ def _script(path: str) -> str:
     own = re.sub(r"(?m)(^|\s)//.*", "", "".join(map(text_of, SCRIPTS[path])))
     said = list(dict.fromkeys(map(said_by, SENTENCE.finditer(own))))
     own = SENTENCE.sub(lambda found: f"{found[1]}({said.index(said_by(found))}", own)
-    own = _short(_SPACES.sub(r"\1\2", own))
+    own = _minified(_SPACES.sub(r"\1\2", own))
     known["said"] = "|".join(f"{sentence}|{known['said'].get(sentence, sentence)}" for sentence in said)
     for titles in known["titles"].values():
         titles |= {word: "|".join(title) for word, title in titles.items() if isinstance(title, list)}
@@ -87,7 +87,7 @@ def said_by(found: re.Match[str]) -> str:
     return "".join(map(json.loads, re.findall(r'"(?:[^"\\]|\\.)*"', found[2])))
 
 
-def _short(code: str) -> str:
+def _minified(code: str) -> str:
     """Return code without indentation and with fewer lines. No string in the code may contain a line
     break."""
     lines = "\n".join(line.strip() for line in code.splitlines() if line.strip())

@@ -60,25 +60,25 @@ def wanted_adopt(
         return None
     fitting = [roster for roster in rosters if roster.agencies.get(agency) == state.authority.root_key]
     newest = max([before.roster, *fitting], key=lambda roster: roster.version)
-    last = _adopt(before, agency, others, before.roster)
+    last = _build_adopt(before, agency, others, before.roster)
     leaving = before.roster.agencies.keys() - newest.agencies.keys()
     if any(last.cards[name] != before.adopt.cards[name] for name in leaving):
         return last
-    wanted = _adopt(before, agency, others, newest)
+    wanted = _build_adopt(before, agency, others, newest)
     return None if wanted == before.adopt else wanted
 
 
-def _adopt(before: PlacedAdopt, agency: str, others: Mapping[str, ChainState], roster: Roster) -> Adopt:
+def _build_adopt(before: PlacedAdopt, agency: str, others: Mapping[str, ChainState], roster: Roster) -> Adopt:
     """Build the record by which a log accepts ``roster`` and each other agency's newest card (keys)."""
     cards = {
-        name: _pin(before.adopt.cards.get(name), others.get(name), roster)
+        name: _newest_card(before.adopt.cards.get(name), others.get(name), roster)
         for name in roster.agencies
         if name != agency
     }
     return Adopt(version=roster.version, hash=roster.hash, cards=cards)
 
 
-def _pin(
+def _newest_card(
     before: tuple[int, bytes] | None, other: ChainState | None, roster: Roster
 ) -> tuple[int, bytes] | None:
     """Return number and hash of the newest card that an agency's present root key has signed.
@@ -137,16 +137,16 @@ class Pinning:
         if wanted != self._gathered:
             self._first_at, self._newest_at = at if self._gathered is None else self._first_at, at
             self._gathered = wanted
-        if wanted is None or self._tokens < 1 or not self._is_whole(wanted, at):
+        if wanted is None or self._tokens < 1 or not self._is_ready(wanted, at):
             return None
         self._tokens -= 1
         self._gathered = None
         self._write(wanted, hour)
         return wanted
 
-    def _is_whole(self, wanted: Adopt, at: float) -> bool:
+    def _is_ready(self, wanted: Adopt, at: float) -> bool:
         """Return whether to record the agencies' keys now, instead of waiting for more of them."""
-        if self._lacks_leaver(wanted) and at - self._first_at < GATHER_MAX_S:
+        if self._awaits_leaver_card(wanted) and at - self._first_at < GATHER_MAX_S:
             return False
         unknown = list(wanted.cards.values()).count(None)
         if not unknown:
@@ -161,7 +161,7 @@ class Pinning:
         )  # the last chance to pin the card of an agency that leaves
         return is_quiet and (is_new_version or is_last or can_certify(wanted))
 
-    def _lacks_leaver(self, wanted: Adopt) -> bool:
+    def _awaits_leaver_card(self, wanted: Adopt) -> bool:
         """Return whether the node still needs the newest card of an agency that leaves the ledger.
 
         The card may arrive soon. After the next roster version is adopted, nobody can pin the card any more.
@@ -171,13 +171,13 @@ class Pinning:
         after = next(roster for roster in self._rosters() if roster.version == wanted.version)
         if before is None:
             return False
-        if self._has_more(before.roster, after):
+        if self._is_leaver_log_incomplete(before.roster, after):
             return True
         if can_certify(before.adopt) or only_drops(before.roster, after):
             return False
         return any(pin is None and name not in wanted.cards for name, pin in before.adopt.cards.items())
 
-    def _has_more(self, before: Roster, after: Roster) -> bool:
+    def _is_leaver_log_incomplete(self, before: Roster, after: Roster) -> bool:
         """Return whether the copy of a leaving agency's log is incomplete, so that a new card may be missing.
 
         An agency that changed the root key and left can only cosign under the new card. After the next roster

@@ -129,14 +129,14 @@ class Certification:
         key = log_key(state)
         if key is None:
             return False
-        new_lines = self._fresh(note, checkpoint, key, branch)
+        new_lines = self._new_lines(note, checkpoint, key, branch)
         is_open = checkpoint.size > self._store.certified_size(checkpoint.origin, branch) and len(
             self._store.cosignatures(checkpoint.origin, checkpoint.size, branch)
         ) >= _lines_needed(state, checkpoint)
         if not (new_lines or is_open):
             return False
         open_checkpoint(raw, key)
-        valid_lines = self._good(note, new_lines, state)
+        valid_lines = self._valid_lines(note, new_lines, state)
         if valid_lines or is_open:  # the stored lines may be enough now, because of a new card
             with self._database.transaction():
                 self._keep(note, valid_lines, branch)
@@ -162,13 +162,13 @@ class Certification:
             )
         self._certify(checkpoint, note, branch)
 
-    def whole(self, note: Note) -> Note:
+    def add_cosignatures(self, note: Note) -> Note:
         """Return a parsed checkpoint with its own signature lines and all stored cosignatures on it."""
         checkpoint = parse_checkpoint(note.text)
         kept = map(parse_line, self._store.cosignatures(checkpoint.origin, checkpoint.size))
         return Note(text=note.text, lines=(*note.lines, *kept))
 
-    def shown(self, raw: bytes) -> bytes:
+    def with_cosignatures(self, raw: bytes) -> bytes:
         """Return the bytes of a signed checkpoint with all stored cosignatures appended."""
         checkpoint = parse_checkpoint(parse_note(raw).text)
         return with_lines(raw, self._store.cosignatures(checkpoint.origin, checkpoint.size))
@@ -246,7 +246,7 @@ class Certification:
             transitions = {**transitions, **below}
         return transitions
 
-    def _fresh(
+    def _new_lines(
         self, note: Note, checkpoint: Checkpoint, key: NoteVerifier, branch: str
     ) -> list[SignatureLine]:
         """Return a checkpoint's signature lines that are not stored yet, at most `LINES_OF_KEY_MAX` a key.
@@ -264,7 +264,9 @@ class Certification:
                 new_lines.append(line)
         return new_lines
 
-    def _good(self, note: Note, lines: Iterable[SignatureLine], state: ChainState) -> list[SignatureLine]:
+    def _valid_lines(
+        self, note: Note, lines: Iterable[SignatureLine], state: ChainState
+    ) -> list[SignatureLine]:
         """Return the valid cosignatures by keys that count, at most a single line for each key."""
         verifiers = self.verifiers(note.text, state)
         good: dict[KeyName, SignatureLine] = {}

@@ -176,7 +176,7 @@ class Witness:
             latest = self.latest(checkpoint.origin)
             if checkpoint.size < latest.size:
                 return False
-            if not self._logs.is_after(checkpoint.origin, latest):
+            if not self._logs.extends_cosigned(checkpoint.origin, latest):
                 raise Unproven(
                     "{origin}: what was cosigned last is not part of the leaves held", checkpoint.origin
                 )
@@ -321,7 +321,7 @@ class HeldLogs:
         """Store the cosignature, inside the caller's transaction."""
         self._certification.keep(note, [parse_line(line)])
 
-    def is_after(self, origin: str, latest: Latest) -> bool:
+    def extends_cosigned(self, origin: str, latest: Latest) -> bool:
         """Return whether the stored leaves begin with the leaves that were cosigned last."""
         if latest.size > self._store.size(origin):
             return False
@@ -402,7 +402,7 @@ class HeldLogs:
         roster, owner = adopted.adopts[-1].roster, state.origin.agency
         if len(roster.agencies) == 2:
             return 0
-        whole = self._certification.whole(note)
+        whole = self._certification.add_cosignatures(note)
         others = set(roster.agencies) - {owner, parse_origin(self._own).agency}
         cosigned = [
             name

@@ -105,7 +105,7 @@ def _sign(owner: Agency, nodes: Sequence[Node], hour: int, head: bytes) -> None:
         with holder._database.transaction():
             holder.store.put_checkpoint(origin, note, tree.size, checkpoint.root)
     node.sequencer.state = replace(node.sequencer.state, tree=tree, head=head, hour=hour)
-    node.sequencer.record()
+    node.sequencer.report_commit()
 
 
 def copy(owner: Agency, node: Node, copier: Node) -> None:

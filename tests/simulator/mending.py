@@ -68,7 +68,7 @@ class LogRepair:
     def _begins_later(self, name: str) -> bool:
         """Return whether a wrong clock opened the log in a future hour; then the operator waits."""
         host = self._ledger.hosts[name]
-        begun = repair.hour_begun(_up(host).stored, _up(host).origin)
+        begun = repair.first_leaf_hour(_up(host).stored, _up(host).origin)
         return begun > host.clock.now_ms() // MS_IN_HOUR + repair.HOURS_AHEAD_MAX
 
     def _look_before(self, name: str) -> None:

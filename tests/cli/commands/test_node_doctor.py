@@ -29,7 +29,7 @@ from ledger.origin import Head
 from ledger.tlog.proof import parse_proof
 from node.api.routes import answer
 from node.keyfile import COST_MIN, write_key_file
-from node.ops.health import STATES, of_files, of_status
+from node.ops.health import STATES, file_findings, status_findings
 from node.protocol.messages import Request
 from node.protocol.submission import Submission
 from tests.node.store.test_disk_failures import (
@@ -162,7 +162,7 @@ def after_history(spoil: Damage) -> Damage:
 
 def be_ahead(agency: Agency) -> None:
     node = agency.node(found=False)
-    node.found(int(time.time()) // 3600 + 30)
+    node.start_log(int(time.time()) // 3600 + 30)
     node.close()
 
 
@@ -229,7 +229,7 @@ def test_a_folder_of_another_user_is_told(tmp_path_factory: pytest.TempPathFacto
         pid = os.fork()
         if pid == 0:  # a child of its own, because a user given up does not come back
             os.setresuid(65534, 65534, 65534)
-            seen = {finding.state for finding in of_files(agency.config(), HOUR, None)}
+            seen = {finding.state for finding in file_findings(agency.config(), HOUR, None)}
             os._exit(0 if "disk" in seen else 1)
         assert os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1]) == 0
     finally:
@@ -523,7 +523,7 @@ def test_an_entry_that_a_rule_keeps_out_is_no_late_entry(tmp_path: Path) -> None
         net.wait(5)
         node, entry_id = net.peers["district"].node, hidden.entry.header.entry_id
         status = json.loads(answer(node, Request(method="GET", path="/v1/status"), HOUR).body)
-        assert not any("came to light late" in finding.detail for finding in of_status(status))
+        assert not any("came to light late" in finding.detail for finding in status_findings(status))
         assert node.sequencer.find(entry_id) is None
         lists = plan(net, "log.3").plan.lists
         assert [(entry.entry_id, entry.rule) for entry in lists.rejected] == [(entry_id, "author.revoked")]

@@ -47,7 +47,7 @@ def test_an_award_has_one_place_until_its_record_ends(school: School, parent: Pa
     awards: Awards = school.node.requests.awards
     database = school.node.requests.release.database
     for hour in range(24):
-        awards.end_due(HOUR + hour)
+        awards.revoke_outdated(HOUR + hour)
     assert database.rows("SELECT place, record FROM award") == [(int(place), None)]
     assert place_of(parent, corrected.hash) != place
     school.node.enter_journal(NOW_MS + HOUR_MS)

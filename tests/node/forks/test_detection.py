@@ -246,7 +246,7 @@ def test_a_kill_while_an_era_opens_costs_nothing(
             if step == "before the commit":
                 patch.setattr(node.store, "put_checkpoint", _die)
             else:
-                patch.setattr(node.sequencer, "record", _die)
+                patch.setattr(node.sequencer, "report_commit", _die)
             with pytest.raises(SimulatedKill):
                 node.open_put()
         net.abandon(OWNER)

@@ -84,7 +84,7 @@ def look(node: Node, source: Source) -> bool:
     async def on_store(function: Callable[..., Any], *arguments: object) -> Any:
         return function(*arguments)
 
-    return asyncio.run(ForkPulls(node, on_store).look(ask, OWNER))
+    return asyncio.run(ForkPulls(node, on_store).fetch_branch(ask, OWNER))
 
 
 def planned(node: Node, **changes: Any) -> repair.PlannedEra:

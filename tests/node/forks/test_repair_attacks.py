@@ -277,7 +277,7 @@ def test_a_thief_of_a_dead_key_floods_nobody(net: Net) -> None:
         ]
         piece = prove_notes(*notes, LOG_KEY.public_key)
         for peer in net.peers.values():
-            peer.node.forks.hear(notes[0])
+            peer.node.forks.note_checkpoint(notes[0])
             peer.node.forks.leave_unproven(notes[1])
             assert piece is not None
             peer.node.forks.take_evidence(piece)

@@ -272,7 +272,7 @@ def test_a_check_leaves_the_running_node_alone(tmp_path: Path, postgres: Postgre
     take(node, agency, agency.grant(), agency.enrol("anna"))
     file, keys = back_up_now(agency)
     check_backup(file, keys, PASSPHRASE, quiet)
-    assert node.hold()
+    assert node.renew_lease()
     node.close()
 
 

@@ -170,9 +170,9 @@ def test_who_was_overtaken_writes_nothing_more(tmp_path: Path, postgres: Postgre
     secrets = read_key_file(agency.directory / NODE_KEY_FILE, PASSPHRASE)
     path = lease.instance_path(agency.config().data / "log.db")
     first = Node(agency.config(), secrets, os.urandom, on_word=True, host="first")
-    first.found(HOUR)
+    first.start_log(HOUR)
     with pytest.MonkeyPatch.context() as paused:  # between a commit and the record of it
-        paused.setattr(Sequencer, "record", lambda _: None)
+        paused.setattr(Sequencer, "report_commit", lambda _: None)
         first.sequencer.commit([agency.seal(agency.grant())], HOUR)
     second = Node(agency.config(), secrets, os.urandom, on_word=True, host="second")
     second.sequencer.commit([agency.seal(agency.enrol("anna"))], HOUR)

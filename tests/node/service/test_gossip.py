@@ -19,7 +19,7 @@ from ledger.records.record_types import default_schema_json
 from ledger.tlog.merkle import prove_consistency, root_at
 from node.agency_node import Node
 from node.api.routes import ADD_CHECKPOINT_PATH, answer
-from node.ops.health import of_status
+from node.ops.health import status_findings
 from node.peers import pull_schedule
 from node.peers.mirror import pull
 from node.protocol.heads import HeadList, HeadRow, decode_head_list, digest_of, encode_head_list
@@ -731,7 +731,7 @@ def test_an_error_page_does_not_say_that_nothing_of_this_log_is_held(tmp_path: P
 def states_of(node: Node, state: str) -> list[str]:
     """Return the doctor's findings of the given state in a node's status."""
     status = json.loads(answer(node, Request(method="GET", path="/v1/status"), HOUR).body)
-    return [finding.detail for finding in of_status(status) if finding.state == state]
+    return [finding.detail for finding in status_findings(status) if finding.state == state]
 
 
 @pytest.mark.slow

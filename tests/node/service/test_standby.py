@@ -38,7 +38,7 @@ def node(agency: Agency) -> Iterator[Node]:
     """Yield the agency's node, which runs as if on another machine."""
     secrets = read_key_file(agency.directory / NODE_KEY_FILE, PASSPHRASE)
     opened = Node(agency.config(), secrets, os.urandom, on_word=True, host="elsewhere")
-    opened.found(HOUR)
+    opened.start_log(HOUR)
     yield opened
     opened.close()
 
@@ -46,7 +46,7 @@ def node(agency: Agency) -> Iterator[Node]:
 def test_a_node_that_shows_that_it_lives_is_left_alone(agency: Agency, node: Node) -> None:
     standby = Standby(agency.config())
     for second in range(10):
-        assert node.hold() and not standby.look(float(second))
+        assert node.renew_lease() and not standby.look(float(second))
     shown = json.loads(standby.answer(Request(method="GET", path="/v1/status")).body)
     assert (shown["origin"], shown["size"], shown["is_sequencing"]) == (str(agency.origin), 1, False)
     assert not standby.look(9 + SILENT_MAX_S)
@@ -66,7 +66,7 @@ def test_a_long_commit_is_waited_for(agency: Agency, node: Node) -> None:
         thread.join(0.3)
         assert thread.is_alive()
     thread.join()
-    assert found == [False] and node.hold()
+    assert found == [False] and node.renew_lease()
     standby.close()
 
 

@@ -236,7 +236,7 @@ def test_a_database_not_the_one_last_run_on_never_sequences_again(
         size = node.sequencer.state.size
         [response] = routes.answer_submissions(node, [agency.seal(agency.enrol("dina"))], HOUR)
         problem = parse_problem(response)
-        assert (problem.status, node.found(HOUR)) == (503, False)
+        assert (problem.status, node.start_log(HOUR)) == (503, False)
         assert words in problem.detail, problem.detail
         node.publish()
         assert node.sequencer.state.size == size
@@ -268,7 +268,7 @@ def test_before_an_opening_is_signed_the_instance_record_says_so(
 
     monkeypatch.setattr(node.sequencer, "open_era", die)
     with pytest.raises(StoreError, match="killed"):
-        node.found(HOUR)
+        node.start_log(HOUR)
     node.close()
     record = read_instance(instance_path(agency.log_path))
     assert record is not None and record.size == 0
@@ -296,7 +296,7 @@ def test_a_folder_lost_whole_is_not_founded_again_while_nobody_can_say_that_it_i
     assert node.sequencer.state.size == 0 and "waiting for 1 more" in str(node.waiting)
     node.hear("sport", note)
     assert "sport holds 4 entries of this log, only 0 are here" in str(node.waiting)
-    assert not node.found(HOUR)
+    assert not node.start_log(HOUR)
     node.close()
 
 
@@ -310,9 +310,9 @@ def test_a_new_log_is_founded_once_others_hold_nothing_of_it(tmp_path: Path) -> 
     )
     with pytest.raises(Unproven):
         node.hear("sport", forged)
-    assert not node.found(HOUR)
+    assert not node.start_log(HOUR)
     node.hear("sport", None)
-    assert node.found(HOUR) and node.waiting is None
+    assert node.start_log(HOUR) and node.waiting is None
     node.close()
 
 

@@ -77,7 +77,7 @@ class SummarySchool(LocalAgency):
         names = (*NODE_SECRETS, *(f"log.{era}" for era in range(2, self.era + 1)))
         secrets = {name: seed(f"{self.agency.name} {name}") for name in names}
         node = Node(self.agency.config(), secrets, os.urandom, on_word=True, host=socket.gethostname())
-        node.found(HOUR)
+        node.start_log(HOUR)
         return node
 
     def begin_era(self) -> None:
