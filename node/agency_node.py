@@ -208,7 +208,7 @@ class Node(Outlook, OwnLog):
         return self._data_keys
 
     def _open_stores(self, config: Config) -> None:
-        """Open the stores of the logs, and find the era in which this node continues."""
+        """Open the stores of logs, copies and forks, and find the own log's current name (``origin``)."""
         self.stored = StoredLogs(
             self.store, self.ledger_id, lambda: {roster.hash: roster for roster in self.rosters}
         )
@@ -244,7 +244,7 @@ class Node(Outlook, OwnLog):
         return None if placed is None else placed.card
 
     def _verifier_of(self, state: ChainState, signing: SequencerKeys) -> NoteVerifier:
-        """Return the verifier for the checkpoints of the own log in its present era."""
+        """Return the verifier for the signatures on the own log's checkpoints."""
         placed = state.authority.card
         return verifier_of(str(self.origin), placed.card.log_key if placed else signing.log.public_key)
 

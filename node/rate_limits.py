@@ -41,6 +41,7 @@ class TokenBuckets:
     """A token bucket for each key, all with the same rate. Times are seconds of a clock that only grows."""
 
     def __init__(self, rate: Rate) -> None:
+        """Begin without buckets. The bucket of a new key starts full."""
         self._rate = rate
         self._left: OrderedDict[Hashable, tuple[float, float]] = OrderedDict()
 
@@ -64,6 +65,7 @@ class Limits:
     """All token buckets of a node."""
 
     def __init__(self) -> None:
+        """Create the token buckets for requests, bytes, batches and reads of each log."""
         self._requests = TokenBuckets(ASKER_REQUESTS)
         self._bytes = TokenBuckets(ASKER_BYTES)
         self._strangers = TokenBuckets(STRANGER_BYTES)

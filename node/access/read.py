@@ -284,7 +284,7 @@ def _may_read_own(record_schema: RecordSchema, record: Record, scopes: Iterable[
 
 
 def _reader_of(portfolio: Portfolio, record: Record, scopes: Sequence[Scope]) -> Reader | None:
-    """Return the scope and purpose by which a record may be shown, or None. Teaching is tried first."""
+    """Return the reader's right and purpose by which a record may be shown, or None. Teaching is first."""
     kind = portfolio.record_schema.kinds.get(record.kind)
     purposes = sorted({purpose for _, purpose in kind.readers}, key=PURPOSES.index) if kind else []
     for scope in scopes:

@@ -42,7 +42,7 @@ class Outlook:
         raise NotImplementedError
 
     def lacks(self, origin: Origin) -> bool:
-        """Return whether this node should ask for a log because it has no copy of this era.
+        """Return whether a repaired log is not copied here yet, and should be fetched.
 
         Only agencies in the newest roster count. The number of eras for each agency is limited.
         """
@@ -96,7 +96,7 @@ class Outlook:
         return row.size > mirror.state.size or own_row is None or row.certified_size > own_row.certified_size
 
     def _is_news(self, origin: Origin, row: HeadRow) -> bool:
-        """Return whether a head shows leaves, a history or a certified size that this node does not have."""
+        """Return whether a peer's row shows leaves, a history or a certified size that this node lacks."""
         if origin != self.origin and self.copy_of(origin) is None:
             return self.lacks(origin)
         own_row = self.head_list.row(row.log)

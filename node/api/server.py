@@ -59,6 +59,7 @@ class Unread(Exception):
     """A body that was not read to its end. ``problem`` is the answer for the sender."""
 
     def __init__(self, problem: ProblemDocument) -> None:
+        """Keep the answer that tells the sender why the body was not read."""
         super().__init__(problem.detail)
         self.problem = problem
 
@@ -80,6 +81,7 @@ class Bodies:
     """Reads bodies, and counts the bytes of all bodies in memory."""
 
     def __init__(self) -> None:
+        """Begin with no request bodies in memory."""
         self._held = Counter[BodySender]()
 
     @property
@@ -166,6 +168,7 @@ class Connections:
     """The open connections of a server."""
 
     def __init__(self) -> None:
+        """Begin with no open connections."""
         self._open: dict[asyncio.Protocol, Connection] = {}
 
     def gate(self, serve: Callable[[], asyncio.Protocol]) -> asyncio.Protocol:
@@ -249,6 +252,7 @@ class Connection(asyncio.Protocol):
     """A connection. Its data go to the protocol that speaks HTTP, if there is room for the connection."""
 
     def __init__(self, inner: asyncio.Protocol, connections: Connections) -> None:
+        """Wrap the HTTP protocol ``inner``; ``connections`` decides whether there is room for it."""
         self.inner = inner
         self.network = ""
         self.is_at_work = False

@@ -162,6 +162,7 @@ class Debts:
     """The late entries of a node's log, as the last search found them."""
 
     def __init__(self) -> None:
+        """Begin with no missing entries known; `refresh` searches for them."""
         self._waiting: dict[bytes, Entry] = {}
         self._refused: dict[bytes, str] = {}
         self._changes = -1
@@ -203,7 +204,7 @@ class Debts:
 
 
 def _branch_heads(promises: Promises, own: Origin) -> list[tuple[Head | None, bool]]:
-    """Return the head of each stored branch, and whether the branch is certified.
+    """Return size and root of each stored branch of a log, and whether a quorum has cosigned it.
 
     The growing branch has no head. If the result is the same as before, there are no new late entries.
     """
@@ -481,7 +482,7 @@ def _valid_size(stored: StoredLogs, branch: StoredBranch, hour: int, branches: B
 
 
 def first_leaf_hour(stored: StoredLogs, own: Origin) -> int:
-    """Return the hour of the first leaf in an era of a log, 0 if the leaf is not stored."""
+    """Return the hour at which a log was begun or last repaired, 0 if that leaf is not stored."""
     leaf = stored.leaf(own, Place(own.era, 0))
     return 0 if leaf is None else leaf.received_hour
 

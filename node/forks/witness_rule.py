@@ -78,7 +78,7 @@ class Promises:
         return heads
 
     def _own_cosigned_heads(self, eras: Sequence[Origin]) -> Iterator[Head]:
-        """Yield the last checkpoints that this node has cosigned, for each era and each witness key."""
+        """Yield size and root of the last checkpoint of these logs that each key of this node cosigned."""
         for origin in eras:
             rows = self.database.rows("SELECT size, root FROM cosigned WHERE origin = ?", (str(origin),))
             yield from (Head(origin.era, size, bytes(root)) for size, root in rows if size)

@@ -211,6 +211,7 @@ class _Tree:
     """Lets the verifier read the logs of a node (`ledger.log.layout.Source`)."""
 
     def __init__(self, node: Node) -> None:
+        """Read the files that ``node`` publishes."""
         self._node = node
 
     def read(self, path: str, offset: int = 0, *, bytes_max: int) -> bytes | None:
@@ -334,6 +335,7 @@ class _Locked:
     """
 
     def __init__(self, stream: BinaryIO, key: bytes) -> None:
+        """Begin encrypting with ``key``, and write the header to ``stream``."""
         self._stream, self._lock, self._piece = stream, crypto.StreamLock(key), b""
         stream.write(self._lock.header)
 

@@ -62,7 +62,7 @@ class Files:
 
     @cached_property
     def state(self) -> ChainState:
-        """State of the own log in its newest era."""
+        """The current state of the agency's own log: size, root, and who may write."""
         logs, rosters = self.promises.logs, self.rosters
         eras = logs.eras(self.promises.agency)
         return logs.state(eras[-1] if eras else Origin(rosters[0].ledger, self.promises.agency))

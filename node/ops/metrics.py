@@ -43,6 +43,7 @@ class Refusals:
     """Counts refusals by rule or error code."""
 
     def __init__(self) -> None:
+        """Begin with no refusals counted."""
         self._hour = 0
         self._now, self._told = Counter[str](), Counter[str]()
 
@@ -116,6 +117,7 @@ class _Attention(Collector):
     """Shows the findings of ``pledger node doctor``."""
 
     def __init__(self, found: Container[str]) -> None:
+        """Report the kinds of problems in ``found``."""
         self._found = found
 
     def collect(self) -> Iterator[Metric]:
@@ -132,6 +134,7 @@ class _Metrics(Collector):
     """Computes the numbers of a node at a single moment."""
 
     def __init__(self, node: Node, observed: Observed, now_ms: int) -> None:
+        """Read the node's status at ``now_ms``, from which the metrics are computed."""
         self._node, self._observed, self._now_ms = node, observed, now_ms
         self._status = status_of(node, now_ms // HOUR_MS)
 

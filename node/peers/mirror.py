@@ -279,7 +279,7 @@ class Mirror:
         check_history(checkpoint, root)
 
     def _has_entry(self, entry_id: bytes) -> bool:
-        """Return whether an entry is already in this branch or in an earlier era."""
+        """Return whether an entry is already in this branch, or in the log from before its last repair."""
         return (
             self.is_before(entry_id)
             or self._store.find_entry(str(self.origin), entry_id, self.branch) is not None
@@ -357,7 +357,7 @@ class Copies:
         return next((mirror for mirror in mirrors if mirror.origin not in self._cut_off), mirrors[-1])
 
     def note_cut_off(self, rosters: Sequence[Roster]) -> None:
-        """Note which copied eras no longer count, because a roster version ends the log before them."""
+        """Note which copied logs no longer count, because a roster version ends the agency's log earlier."""
         ended = {name for roster in rosters for name in roster.ends}
         eras = (origin for name in ended for origin in self._eras.get(name, ()))
         self._cut_off = frozenset(origin for origin in eras if self._logs.is_cut_off(origin, rosters))
@@ -370,7 +370,7 @@ class Copies:
         return is_room and origin.era <= newest + ERAS_AHEAD_MAX
 
     def branch(self, origin: Origin, name: str = MAIN) -> Mirror:
-        """Return a copy that continues a stored branch, or an empty copy of era 1."""
+        """Return a `Mirror` that continues a stored branch of a log; it is empty for a new log."""
         state = self._logs.state(origin, name)
 
         def is_before(entry_id: bytes) -> bool:  # a list for each of n eras would have n² items in all
@@ -445,14 +445,17 @@ class NewestCopies(Mapping[str, Mirror]):
         self._copies = copies
 
     def __getitem__(self, agency: str) -> Mirror:
+        """Return the copy of an agency's current log; raise `KeyError` for an unknown agency."""
         if agency not in self._agencies:
             raise KeyError(agency)
         return self._copies.newest(agency)
 
     def __iter__(self) -> Iterator[str]:
+        """Iterate over the names of the agencies."""
         return iter(self._agencies)
 
     def __len__(self) -> int:
+        """Return the number of agencies."""
         return len(self._agencies)
 
 

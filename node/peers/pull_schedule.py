@@ -49,6 +49,7 @@ class Backoff(Generic[Key]):
     """
 
     def __init__(self, random: Random, *, base_s: float, pause_max_s: float) -> None:
+        """Pause ``base_s`` seconds after a first failure, doubling each time up to ``pause_max_s``."""
         self._random = random
         self._base_s = base_s
         self._pause_max_s = pause_max_s

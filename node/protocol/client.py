@@ -254,6 +254,7 @@ class MissingTile(Exception):
     """Says which tile a proof needs next. `fetch_consistency` fetches the tile and tries again."""
 
     def __init__(self, tile: Tile) -> None:
+        """Name the tile of hashes that must be fetched."""
         super().__init__(tile)
         self.tile = tile
 
@@ -264,6 +265,7 @@ class FetchedTiles:
     level_bits = LEVEL_BITS
 
     def __init__(self, size: int) -> None:
+        """Begin without tiles, for a Merkle tree of ``size`` leaves."""
         self._size = size
         self._tiles: dict[Tile, list[bytes]] = {}
 

@@ -71,7 +71,7 @@ class HeadRow:
 
     @property
     def log(self) -> tuple[str, int]:
-        """Agency and era of the log."""
+        """The pair that identifies the log: agency, and era (a number that each repair raises)."""
         return self.agency, self.era
 
 
@@ -168,7 +168,7 @@ def merge(before: HeadList | None, answer: HeadList) -> HeadList:
 
 
 def rows_that_fit(rows: Sequence[HeadRow]) -> tuple[HeadRow, ...]:
-    """Return the rows that fit into an answer: the newest eras of each agency first, then older eras.
+    """Cut a list of logs to the size limit of an answer; keep each agency's newest logs first.
 
     The result is in the order of ``rows``. An agency may open a thousand eras. Without this limit a few
     agencies with very many eras would make the answer too large for every reader.
@@ -187,6 +187,7 @@ class HeadListHistory:
     """Keeps the present and the last heads of a node, to answer clients with changes only."""
 
     def __init__(self, ledger_id: bytes) -> None:
+        """Begin with an empty list of logs for this ledger."""
         self._ledger_id = ledger_id
         self._rows: tuple[HeadRow, ...] = ()
         self._by_log: dict[tuple[str, int], HeadRow] = {}
@@ -241,7 +242,7 @@ class HeadListHistory:
 
 
 def parse_query(query: str) -> tuple[bytes | None, int]:
-    """Return the digest and the seconds to wait from the query of a request for heads.
+    """Parse the URL query of a long poll: the digest that the client knows, and the seconds to wait.
 
     Raise `Malformed` if invalid.
     """

@@ -70,6 +70,7 @@ class _Unpublished:
     """
 
     def __init__(self, source: Source, published: Source) -> None:
+        """Read from ``source``, and skip the tiles that ``published`` has already."""
         self._source, self._published = source, published
         self._held: dict[LogPath, tuple[set[str], bool]] = {}
         """By checkpoint path: published tiles, and whether the source has less than is published."""
@@ -117,6 +118,7 @@ class _Tiles:
     level_bits = LEVEL_BITS
 
     def __init__(self, source: Source, log: LogPath, size: int) -> None:
+        """Read the hashes of ``log``, which has ``size`` leaves, from the tiles in ``source``."""
         self._source, self._log, self._size = source, log, size
 
     def hashes(self, level: int, start: int, count: int) -> list[bytes]:

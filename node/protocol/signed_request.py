@@ -116,6 +116,7 @@ class Check:
     records: tuple[Record, ...] = field(repr=False)
 
     def __post_init__(self) -> None:
+        """Raise `Malformed` if there are no records, or too many."""
         if not 1 <= len(self.records) <= RECORDS_MAX:
             raise Malformed(
                 "a check is about 1 to {most} records, not {size}", RECORDS_MAX, len(self.records)
@@ -129,6 +130,7 @@ class Read:
     record: bytes
 
     def __post_init__(self) -> None:
+        """Raise `Malformed` unless the record hash has 32 bytes."""
         if len(self.record) != 32:
             raise Malformed("read has {record}: a record hash of 32 bytes")
 

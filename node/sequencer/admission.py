@@ -84,7 +84,7 @@ class Admission:
         waiting: Callable[[], Iterable[Record]] = tuple,
         stolen_among: Callable[[Sequence[Record]], frozenset[bytes]] = lambda _: frozenset(),
     ) -> None:
-        """Read bodies from ``bodies``, and make blind tags with ``keys``.
+        """Read stored records from ``bodies``, and compute their keyed hashes for lookups with ``keys``.
 
         ``moved`` computes portfolios in a log with several eras. ``waiting`` returns the records that wait
         for the next hourly entry, because a family's wish binds the staff at once. ``stolen_among`` returns

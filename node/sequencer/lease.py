@@ -121,7 +121,7 @@ def begin_copy(database: Database) -> None:
 
 
 def stored_refusal(database: Database, era: int = 1) -> str | None:
-    """Return the stored reason why this database must never continue this era of its log, or None.
+    """Return the stored reason why this database must not write to its log before a repair, or None.
 
     `store_refusal` writes the reason.
     """
@@ -130,7 +130,7 @@ def stored_refusal(database: Database, era: int = 1) -> str | None:
 
 
 def store_refusal(database: Database, reason: str, era: int = 1) -> None:
-    """Store that this database must never continue this era of its log. An earlier reason stays.
+    """Store that this database must not write to its log before a repair. An earlier reason stays.
 
     Without this note, a log that was fetched back from other agencies would pass every later check.
     """

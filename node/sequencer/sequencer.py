@@ -195,7 +195,7 @@ class Sequencer:
 
     @property
     def record_schema(self) -> RecordSchema:
-        """The record schema in the roster version that this log has adopted."""
+        """The list of allowed kinds of records, from the roster version that is in force in this log."""
         return _schema_of(self.state.authority)
 
     def report_commit(self) -> None:
@@ -216,7 +216,7 @@ class Sequencer:
         return None if place is None else self._leaf_at(place)
 
     def receipt(self, entry_id: bytes) -> bytes | None:
-        """Return the receipt of an entry in its present era, or None if the log lacks the entry.
+        """Return the proof that an entry stands in this log, or None if the log lacks the entry.
 
         The receipt has the newest certified checkpoint if that covers the entry, otherwise the newest
         checkpoint.
@@ -457,7 +457,7 @@ class Sequencer:
         return parse_leaf(self._store.leaf(str(stretch.origin), place.index, stretch.branch))
 
     def _part_of_era(self, era: int) -> BranchPrefix | None:
-        """Return the branch and the number of leaves that this log keeps of an era, or None."""
+        """Return branch and size of an era of this log (a part between two repairs), or None."""
         if era == self.origin.era:
             return BranchPrefix(self.origin, MAIN, self._store.size(str(self.origin)))
         return next((stretch for stretch in self._before if stretch.origin.era == era), None)
@@ -472,6 +472,7 @@ class _Notes:
     def __init__(
         self, store: LogStore, stretch: Callable[[int], BranchPrefix | None], *, is_certified: bool
     ) -> None:
+        """Build receipts from ``store``; with ``is_certified``, prefer checkpoints that have a quorum."""
         self._store = store
         self._stretch = stretch
         self._is_certified = is_certified

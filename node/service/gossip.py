@@ -434,6 +434,7 @@ class Gossip:
         origin, end, new = state.origin, _now() + PARTS_S, 0
 
         async def pull_after(part: Pulled) -> Pulled | None:
+            """Fetch the leaves that follow ``part`` ahead of time; return None after an error."""
             start = part.start + len(part.leaves)  # a part ends with a whole bundle
             with contextlib.suppress(LedgerError):  # the next pull meets the error again, and handles it
                 return await self.drive(agency, lambda: pull(state, 0, bundles_max, start=start))

@@ -75,11 +75,13 @@ class Database(ABC):
     _snapshot = "BEGIN"
 
     def __enter__(self) -> Self:
+        """Return the database, which is closed when the block ends."""
         return self
 
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
+        """Close the connection."""
         self.close()
 
     @abstractmethod

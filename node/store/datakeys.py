@@ -203,7 +203,7 @@ class KeyStore:
         return mac.digest()
 
     def masked(self, entry_id: bytes, seed: bytes) -> bytes:
-        """Encrypt an entry's padding seed with the tag secrets, or decrypt an encrypted seed.
+        """Encrypt or decrypt the seed of the dummy hashes that hide an entry's number of records.
 
         The mask is combined with the seed by XOR, so the length stays the same. Each mask is used for a
         single seed, because the entry's id depends on the seed.

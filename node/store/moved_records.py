@@ -160,7 +160,7 @@ class MovedRecords:
         return branches
 
     def _find_on_any_branch(self, entry_id: bytes, *, before: int) -> BranchPrefix | None:
-        """Return the place of an entry on any branch of the eras before era ``before``, or None."""
+        """Search all branches from before the repair that began era ``before`` for an entry's place."""
         for origin in self._logs.eras(self._origin.agency):
             for name in self._store.branches(str(origin)) if origin.era < before else ():
                 whole = BranchPrefix(origin, name, self._store.size(str(origin), name))
@@ -193,6 +193,7 @@ class _PortfolioHistory:
     def __init__(
         self, logs: MovedRecords, record_schema: RecordSchema, written: Sequence[StoredRecord]
     ) -> None:
+        """Take ``written``, the stored records of a single pupil, and begin with an empty cache."""
         self._logs = logs
         self._record_schema = record_schema
         self._written = written

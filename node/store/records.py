@@ -427,7 +427,7 @@ class BodyStore:
         return self._scopes[commitment]
 
     def erase(self, record_hashes: Iterable[bytes], *, is_misfiled: bool = False) -> None:
-        """Destroy the bodies, data keys and tags of these records. On return no file has a byte of them.
+        """Destroy the content, keys and index rows of these records. On return no file has a byte of them.
 
         The journal makes sure that the work is finished after a crash, and repeated in an older copy of a
         database. Hashes that were never stored are marked too, so that a body that is sent later is refused.
@@ -471,7 +471,7 @@ class BodyStore:
         return of_bodies.end
 
     def _destroy(self, hashes: Sequence[bytes], *, is_misfiled: bool) -> None:
-        """Erase the records' data keys, delete bodies and tags, and mark the records as erased."""
+        """Erase the records' data keys, delete their content and index rows, and mark them as erased."""
         with self._database.transaction():
             self._keys.blank(self._find_keys(hashes))
             if is_misfiled:
@@ -582,7 +582,7 @@ class BodyStore:
         bodies: Sequence[tuple[int, StoredBody]],
         data_keys: Iterator[DataKey],
     ) -> None:
-        """Store places and hashes, encrypted bodies, and tags, each table in the order of its keys.
+        """Encrypt and insert records, with the rows that index them by hash and by pupil.
 
         The row of a lost body is filled again. Only `SLICE` bodies are processed at a time, so that they stay
         in the processor's cache until they are written.
