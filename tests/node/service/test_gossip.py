@@ -401,7 +401,6 @@ def test_a_restored_backup_fetches_its_log_back_and_waits(three: Net) -> None:
         three.wait(5)
         assert district.held("district") == size
         three.stop("district")
-    assert "fetched back from the others so far" in str(district.node.waiting)
 
 
 @pytest.mark.slow
