@@ -426,13 +426,9 @@ def search(rules: Rules, cast: str, acts: int) -> dict[str, tuple[Act, ...]]:
     for _ in range(acts):
         further = []
         for world, way in edge:
-            possible = {*_honest(world), *_dishonest(world)}
-            results = {
-                act: do(rules, world, act) for act in possible if act[0] in verbs and actor_of(act) in actors
-            }
-            new = {act: after for act, after in results.items() if after is not None and after not in known}
-            for act in sorted(new, key=repr):
-                if (after := new[act]) not in known:
+            for act in options(world):
+                after = do(rules, world, act) if act[0] in verbs and actor_of(act) in actors else None
+                if after is not None and after not in known:
                     known.add(after)
                     found |= dict.fromkeys({*wrongs(rules, after)} - found.keys(), (*way, act))
                     further.append((after, (*way, act)))
