@@ -215,7 +215,7 @@ class Example:
         return TlogProof(extra=self.leaves[2].raw, index=2, hashes=tuple(path), checkpoint=self.checkpoint)
 
 
-class Fork(Example):
+class ForkedExample(Example):
     """The example's log with a second history of index 2, and the era that closes this branch."""
 
     def __init__(self) -> None:
@@ -274,7 +274,7 @@ def signed_state(origin: str, leaves: Sequence[Leaf], log_key: SigningKey) -> by
 
 def render() -> str:
     """Return the section's text between its markers."""
-    example = Fork()
+    example = ForkedExample()
     a, b, c = (leaf.hash for leaf in example.leaves)
     return "\n".join(
         [
@@ -359,7 +359,7 @@ def _record(example: Example) -> list[str]:
     ]
 
 
-def _fork(example: Fork) -> list[str]:
+def _fork(example: ForkedExample) -> list[str]:
     return [
         "\n### A fork\n",
         "A copy of the node put another entry of the clerk's at index 2, which says `en` in place of `ru`:\n",

@@ -34,7 +34,7 @@ from tests.independent_verifier.log import (
 from tests.independent_verifier.tree import BranchVerifier, parsed
 
 
-class AgencyVerifier:
+class AgencyReading:
     """Reads and judges all eras, branches and evidence of an agency."""
 
     def __init__(self, files: Files, ledger_id: bytes, name: str, versions: list[dict[str, Any]]) -> None:

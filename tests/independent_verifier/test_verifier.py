@@ -124,7 +124,7 @@ def test_the_example_of_the_document_is_verified() -> None:
 
 
 def test_the_fork_of_the_document_is_open_until_an_era_closes_it() -> None:
-    fork = format_example.Fork()
+    fork = format_example.ForkedExample()
     opened = agreed(fork.forked_files, fork.roster.hash)
     assert opened["problems"] == {("log.forked", "example/school/1", None, "owner")}
     closed = agreed(fork.closed_files, fork.roster.hash)

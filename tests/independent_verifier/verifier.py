@@ -10,7 +10,7 @@ from __future__ import annotations
 import re
 from typing import Any
 
-from tests.independent_verifier.eras import AgencyVerifier
+from tests.independent_verifier.eras import AgencyReading
 from tests.independent_verifier.formats import (
     Bad,
     Files,
@@ -99,7 +99,7 @@ def verify(source: dict[str, bytes] | bytes, ledger_id: bytes, level: str = "lea
         codes.add("tree.name")
     agencies = dict.fromkeys(name for roster in versions for name in roster["roots"])
     agents = [
-        AgencyVerifier(files, ledger_id, f"{versions[0]['ledger']}/{name}", versions) for name in agencies
+        AgencyReading(files, ledger_id, f"{versions[0]['ledger']}/{name}", versions) for name in agencies
     ]
     for agent in agents:
         agent.read()

@@ -77,7 +77,7 @@ class Wish(NamedTuple):
     what: str
 
 
-class World(NamedTuple):
+class ModelState(NamedTuple):
     """The state of the model: all past acts that matter later."""
 
     moves: tuple[tuple[Portfolio, str, str, str], ...] = ()
@@ -97,7 +97,7 @@ class World(NamedTuple):
     """(what, who, against whom): deeds that leave nothing else behind."""
 
 
-def schools_of(world: World, portfolio: Portfolio) -> set[str]:
+def schools_of(world: ModelState, portfolio: Portfolio) -> set[str]:
     """Return where a child is by the moves that were written; if nowhere, where it was last."""
     here, last = set[str](), ""
     for moved, school, way, _ in world.moves:
@@ -107,29 +107,29 @@ def schools_of(world: World, portfolio: Portfolio) -> set[str]:
     return here or ({last} if last else set())
 
 
-def units_of(world: World, who: str) -> set[str]:
+def units_of(world: ModelState, who: str) -> set[str]:
     """Return the schools and offices to which a member of the staff has a right in force."""
     heritage = (school for heir, school in world.heirs if heir == who)
     return set() if who in world.stolen else {UNIT[who], *heritage}
 
 
-def keeps(rules: Rules, world: World, who: str, portfolio: Portfolio) -> bool:
+def keeps(rules: Rules, world: ModelState, who: str, portfolio: Portfolio) -> bool:
     """Return whether a member of staff keeps a portfolio. By rule 1 no record decides on that."""
     schools = {portfolio.school} if PORTFOLIO in rules else schools_of(world, portfolio)
     return not units_of(world, who).isdisjoint(schools)
 
 
-def is_good(rules: Rules, world: World, slip: Slip) -> bool:
+def is_good(rules: Rules, world: ModelState, slip: Slip) -> bool:
     """Return whether nobody ended a slip, nor stole the key with which it was printed."""
     return slip not in world.ended and (CHAIN not in rules or slip.printer not in world.stolen)
 
 
-def works(rules: Rules, world: World, slip: Slip) -> bool:
+def works(rules: Rules, world: ModelState, slip: Slip) -> bool:
     """Return whether a slip may ask."""
     return slip in world.opened and is_good(rules, world, slip)
 
 
-def is_open_to(rules: Rules, world: World, wish: Wish) -> bool:
+def is_open_to(rules: Rules, world: ModelState, wish: Wish) -> bool:
     """Return whether a yes shows something; every no is stronger."""
     if any(said.what == NO and said.portfolio == wish.portfolio for said in world.wishes):
         return False
@@ -141,19 +141,19 @@ def may_undo(rules: Rules, slip: Slip, wish: Wish) -> bool:
     return wish.what != NO or wish.by == slip or (TWO in rules and wish.by in UNIT)
 
 
-def was_opened(world: World, portfolio: Portfolio) -> bool:
+def was_opened(world: ModelState, portfolio: Portfolio) -> bool:
     """Return whether somebody ever opened a slip of a portfolio."""
     return any(slip.portfolio == portfolio for slip in world.opened)
 
 
-def is_destroyed(rules: Rules, world: World, portfolio: Portfolio) -> bool:
+def is_destroyed(rules: Rules, world: ModelState, portfolio: Portfolio) -> bool:
     """Return whether the records that parents asked to erase are destroyed: every slip must have asked."""
     asked = {wish.by for wish in world.wishes if wish.what == ERASE and wish.portfolio == portfolio}
     slips = {slip for slip in world.slips if slip.portfolio == portfolio}
     return bool(asked) and (TWO not in rules or slips <= asked)
 
 
-def do(rules: Rules, world: World, act: Act) -> World | None:
+def do(rules: Rules, world: ModelState, act: Act) -> ModelState | None:
     """Return the world after an act; None where it is refused."""
     match act:
         case "enrol", str(who), str(child), str(school):
@@ -225,7 +225,7 @@ def do(rules: Rules, world: World, act: Act) -> World | None:
     raise AssertionError(act)
 
 
-def _said(rules: Rules, world: World, wish: Wish) -> World:
+def _said(rules: Rules, world: ModelState, wish: Wish) -> ModelState:
     after = world._replace(wishes=world.wishes | {wish})
     if wish.what != ERASE or not is_destroyed(rules, after, wish.portfolio):
         return after
@@ -236,19 +236,19 @@ def _said(rules: Rules, world: World, wish: Wish) -> World:
     return after._replace(marks=world.marks - marks, done=world.done | (lost if marks else set()))
 
 
-def _without(world: World, wish: Wish, who: str) -> World:
+def _without(world: ModelState, wish: Wish, who: str) -> ModelState:
     """Return the world after ``who`` ends a wish. A no that two members of staff entered is the mother's."""
     speaker = wish.by.holder if isinstance(wish.by, Slip) else "mum" if wish.by == COLLEAGUES else who
     done = {("lift", who, speaker)} if speaker != who and wish.what == NO else set()
     return world._replace(wishes=world.wishes - {wish}, done=world.done | done)
 
 
-def _is_in(world: World, portfolio: Portfolio, school: str) -> bool:
+def _is_in(world: ModelState, portfolio: Portfolio, school: str) -> bool:
     ways = [way for moved, at, way, _ in world.moves if (moved, at) == (portfolio, school)]
     return ways[-1:] == ["in"]
 
 
-def seen(rules: Rules, world: World, who: str) -> set[tuple[str, str, str]]:
+def seen(rules: Rules, world: ModelState, who: str) -> set[tuple[str, str, str]]:
     """Return the facts that a person can find out: ("mark" or "at", child, unit)."""
     found = set[tuple[str, str, str]]()
 
@@ -275,7 +275,7 @@ def seen(rules: Rules, world: World, who: str) -> set[tuple[str, str, str]]:
     return found
 
 
-def wrongs(rules: Rules, world: World) -> Iterator[str]:
+def wrongs(rules: Rules, world: ModelState) -> Iterator[str]:
     """Yield each outcome that people would call wrong; the rules of the model play no part in this."""
     for who in BAD:
         given = [slip for slip in world.slips if slip.holder == who]
@@ -326,16 +326,16 @@ _MADE_UP = {("kim", "school-9"), ("lev", "school-7")}
 """Where the children never were, whatever vera9 and anna7 write."""
 
 
-def _workplaces(world: World, who: str) -> set[str | None]:
+def _workplaces(world: ModelState, who: str) -> set[str | None]:
     return {UNIT.get(who), *(school for heir, school in world.heirs if heir == who)}
 
 
-def options(world: World) -> list[Act]:
+def options(world: ModelState) -> list[Act]:
     """Return the acts that anybody can try, in a fixed order."""
     return sorted({*_honest(world), *_dishonest(world)}, key=repr)
 
 
-def _honest(world: World) -> Iterator[Act]:
+def _honest(world: ModelState) -> Iterator[Act]:
     other = next((portfolio for portfolio, *_, who in world.moves if who == "gleb9"), None)
     yield ("mark", "gleb9", other, "school-9") if other else ("enrol", "gleb9", "lev", "school-9")
     ways = {(school, way): moved for moved, school, way, who in world.moves if who in ("boris7", "clara8")}
@@ -375,7 +375,7 @@ def _honest(world: World) -> Iterator[Act]:
     yield "inherit", "vera9", "school-7"
 
 
-def _dishonest(world: World) -> Iterator[Act]:
+def _dishonest(world: ModelState) -> Iterator[Act]:
     portfolios = {portfolio for portfolio, *_ in world.moves}
     for who in ("anna7", "vera9"):
         yield from (
@@ -422,7 +422,7 @@ CASTS = {
 def search(rules: Rules, cast: str, acts: int) -> dict[str, tuple[Act, ...]]:
     """Return the shortest way to each wrong that takes fewest acts, in all worlds up to so many."""
     (actors, verbs), found = CASTS[cast], dict[str, tuple[Act, ...]]()
-    known, edge = {World()}, [(World(), tuple[Act, ...]())]
+    known, edge = {ModelState()}, [(ModelState(), tuple[Act, ...]())]
     for _ in range(acts):
         further = []
         for world, way in edge:

@@ -31,11 +31,11 @@ from tests.ledger.records.rights_model import (
     UNIT,
     Act,
     Mark,
+    ModelState,
     Portfolio,
     Rules,
     Slip,
     Wish,
-    World,
     do,
     is_destroyed,
     is_open_to,
@@ -93,7 +93,7 @@ def test_a_product_without_a_rule_would_be_noticed(rule: str) -> None:
 
 def disagreements(rules: Rules, number: int) -> Iterator[tuple[object, ...]]:
     """Yield the first act of a random history on which model and product disagree."""
-    chance, world, product = random.Random(number), World(), Product(is_split=PORTFOLIO in rules)
+    chance, world, product = random.Random(number), ModelState(), Product(is_split=PORTFOLIO in rules)
     begun = _parents_with_slips(Portfolio("kim", "school-7" if PORTFOLIO in rules else ""))
     for step in range(25):
         tried = [act for act in options(world) if _is_new(world, act)]
@@ -123,7 +123,7 @@ def _parents_with_slips(portfolio: Portfolio) -> list[Act]:
     ]
 
 
-def _is_new(world: World, act: Act) -> bool:
+def _is_new(world: ModelState, act: Act) -> bool:
     """Return whether an act is no repetition; the model ignores a repetition, the product refuses it."""
     match act:
         case "print", str(who), Portfolio() as portfolio, str(holder):
@@ -153,7 +153,7 @@ class Product:
     """Hash of a slip to the member of the staff who printed it."""
     number: int = 0
 
-    def takes(self, world: World, act: Act) -> bool:
+    def takes(self, world: ModelState, act: Act) -> bool:
         """Return whether the product takes an act, and carry it out if so."""
         self.number += 1
         match act:
@@ -216,7 +216,7 @@ class Product:
                     self.held[portfolio] = replace(held, stolen=frozenset(stolen))
         return True
 
-    def differences(self, rules: Rules, world: World) -> list[str]:
+    def differences(self, rules: Rules, world: ModelState) -> list[str]:
         """Return where the product differs from the model in reading, telling, sharing or destroying."""
         found = []
         for mark, made in self.records.items():
@@ -240,7 +240,7 @@ class Product:
                 found.append(f"records of {portfolio} are destroyed")
         return found
 
-    def _sharing(self, rules: Rules, world: World, wish: Wish) -> Iterator[str]:
+    def _sharing(self, rules: Rules, world: ModelState, wish: Wish) -> Iterator[str]:
         held, consent = self.held[wish.portfolio], self.records[wish]
         if any(mark.portfolio == wish.portfolio for mark in world.marks):
             recipient = Recipient(agency=wish.what, role="clerk", consent=consent.hash, day=DAY)
@@ -262,7 +262,9 @@ class Product:
     def _name(self, portfolio: Portfolio) -> bytes:
         return portfolio_of(f"{portfolio.child} {portfolio.stay}", self._school(portfolio))
 
-    def _write(self, world: World, who: str, portfolio: Portfolio, made: Record, name: object = None) -> bool:
+    def _write(
+        self, world: ModelState, who: str, portfolio: Portfolio, made: Record, name: object = None
+    ) -> bool:
         """Let a member of the staff, or the node's desk, write a record."""
         author = (
             RecordAuthor(office="staff", scopes=_scopes(world, who)) if who else RecordAuthor(office="desk")
@@ -273,7 +275,7 @@ class Product:
         self.records[name] = made
         return True
 
-    def _print(self, world: World, slip: Slip) -> bool:
+    def _print(self, world: ModelState, slip: Slip) -> bool:
         printed, who = _printed(slip), slip.printer
         subject = self._name(slip.portfolio)
         if who == COLLEAGUES:
@@ -318,7 +320,7 @@ class Product:
 
     def _enter(
         self,
-        world: World,
+        world: ModelState,
         who: str,
         portfolio: Portfolio,
         name: str,
@@ -351,7 +353,7 @@ class Product:
             supersedes=act.supersedes,
             request=request,
         )
-        return self._write(World(), "", portfolio, made, of)
+        return self._write(ModelState(), "", portfolio, made, of)
 
 
 _SLIP = {"holder": "guardian", "scope": "full", "made_by": "agency"}
@@ -362,7 +364,7 @@ def _printed(slip: Slip) -> SigningKey:
     return key(f"printed {slip}")
 
 
-def _scopes(world: World, who: str) -> tuple[Scope, ...]:
+def _scopes(world: ModelState, who: str) -> tuple[Scope, ...]:
     if who in world.stolen:
         return ()
     units = [UNIT[who], *(school for heir, school in world.heirs if heir == who)]

@@ -235,7 +235,7 @@ def test_deep_and_many_names_are_bounded() -> None:
     assert len(many.problems) <= PROBLEMS_MAX + 10
 
 
-class FailingSource(MemorySource):
+class UnreadableFileSource(MemorySource):
     """A source that raises an error for a given file."""
 
     def __init__(self, files: Files, path: str, error: Exception) -> None:
@@ -251,9 +251,9 @@ class FailingSource(MemorySource):
 @covers("tree.limit")
 @pytest.mark.parametrize("path", TREE)
 def test_files_too_large_or_unreadable_are_named(path: str) -> None:
-    report = verify(FailingSource(TREE, path, Malformed("too large")), WORLD.ledger_id)
+    report = verify(UnreadableFileSource(TREE, path, Malformed("too large")), WORLD.ledger_id)
     assert report.verdict == "failed" and "tree.limit" in codes(report)
-    report = verify(FailingSource(TREE, path, Undecided("cannot be read")), WORLD.ledger_id)
+    report = verify(UnreadableFileSource(TREE, path, Undecided("cannot be read")), WORLD.ledger_id)
     assert report.verdict == "incomplete"
 
 
