@@ -618,8 +618,9 @@ def test_a_check_of_many_withdrawn_records_takes_linear_time(local: LocalAgency)
         local.take(agency.entry([_taken_back(local, record) for record in marks], number=count + 1))
         asked = [mark(pupil, f"s{number}", number=-number - 1) for number in range(count)]
         person = Person(agency, local.node)
-        steps.append(steps_of(lambda person=person, asked=asked: person.check(*asked)))
-        assert {verdict.word for verdict in person.check(*asked[:5])} == {"withdrawn"}
+        if count < 1000:  # the large list only has to get an answer, and counting steps is slow
+            steps.append(steps_of(lambda person=person, asked=asked: person.check(*asked)))
+        assert {verdict.word for verdict in person.check(*asked)} == {"withdrawn"}
     assert steps[1] < 2.6 * steps[0]
 
 

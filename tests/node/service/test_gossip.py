@@ -400,6 +400,7 @@ def test_a_restored_backup_fetches_its_log_back_and_waits(three: Net) -> None:
         assert district.submit(district.agency.grant("other")) == 503
         three.wait(5)
         assert district.held("district") == size
+        assert number == 3 or "fetched back from the others so far" in str(district.node.waiting)
         three.stop("district")
 
 
