@@ -131,7 +131,7 @@ AnyForm = TypeVar("AnyForm")
 
 
 def typed(form: type[AnyForm], value: Value, what: str) -> AnyForm:
-    """Return a decoded ``value`` as an instance of the type ``form``.
+    """Convert a decoded ``value`` to an instance of the type ``form``.
 
     Raise `Malformed` if the value has another form; the message names ``what`` and the place in the value.
     Types are never converted: a text of digits is no integer, and base64 is not accepted as bytes.
@@ -144,9 +144,7 @@ def typed(form: type[AnyForm], value: Value, what: str) -> AnyForm:
 
 
 def plain(value: object) -> Value:
-    """Return an instance of a `MapForm` or `ListForm` as the maps and lists from which `typed` makes the
-    instance again.
-    """
+    """Convert a `MapForm` or `ListForm` to plain maps and lists for `encode`; the reverse of `typed`."""
     return msgspec.to_builtins(value, builtin_types=(bytes,))
 
 
@@ -196,6 +194,7 @@ def _counter(limit: int) -> Callable[[Value], Value]:
     remaining = limit
 
     def counted(container: Value) -> Value:
+        """Count the values of a decoded list or map against the limit."""
         nonlocal remaining
         remaining -= len(container) + CONTAINER_VALUES
         if remaining < 0:

@@ -64,6 +64,7 @@ class SigningKey:
     _expanded: bytes = field(init=False, repr=False)
 
     def __post_init__(self) -> None:
+        """Derive the key pair from the seed; raise `Malformed` if the seed has a wrong length."""
         if len(self.seed) != SEED_BYTES:
             raise Malformed("an Ed25519 seed has {wanted} bytes, not {size}", SEED_BYTES, len(self.seed))
         public_key, expanded = bindings.crypto_sign_seed_keypair(self.seed)
@@ -120,7 +121,7 @@ def _sealing_key(seed: bytes) -> X25519PrivateKey:
 
 
 def sealing_key_of(signing_public_key: bytes) -> bytes:
-    """Return the X25519 key that belongs to an Ed25519 public key, to seal data for the key's owner.
+    """Convert an Ed25519 public key to X25519, so that `seal` can encrypt data for the key's owner.
 
     Raise `Malformed` if the Ed25519 key is not valid.
     """
@@ -132,16 +133,13 @@ def sealing_key_of(signing_public_key: bytes) -> bytes:
 
 
 def sealing_seed_of(key: SigningKey) -> bytes:
-    """Return the X25519 secret that belongs to an Ed25519 key, to open data sealed to the key of
-    `sealing_key_of`.
-    """
+    """Convert an Ed25519 private key to the X25519 secret that decrypts data for `sealing_key_of`."""
     converted: bytes = bindings.crypto_sign_ed25519_sk_to_curve25519(key.seed + key.public_key)
     return converted
 
 
 def seal(recipient: bytes, plaintext: bytes) -> bytes:
-    """Return ``plaintext`` sealed to the X25519 key ``recipient``: HPKE (RFC 9180) in base mode, without
-    info.
+    """Encrypt ``plaintext`` for the X25519 key ``recipient``: HPKE (RFC 9180), base mode, without info.
 
     Raise `Malformed` if ``recipient`` is no key, or a key of small order: anybody could open data sealed to a
     key of small order. Keys of recipients come from the cards of other agencies, so they are not trusted.
@@ -153,7 +151,7 @@ def seal(recipient: bytes, plaintext: bytes) -> bytes:
 
 
 def open_sealed(seed: bytes, sealed: bytes) -> bytes:
-    """Return the plaintext of data that was sealed to the key of ``seed``.
+    """Decrypt data that `seal` encrypted for the public key of the secret ``seed``.
 
     Raise `Unproven` if the data was sealed to another key, or was changed.
     """

@@ -171,7 +171,7 @@ def _unique(pairs: list[tuple[str, Json]]) -> dict[str, Json]:
 
 
 def _integer(text: str) -> int:
-    """Return an integer of at most 64 bits; refuse ``-0``.
+    """Parse a JSON integer; raise `Malformed` for more than 64 bits, and for ``-0``.
 
     Other JSON readers take ``-0`` for a fraction, and round integers of more than 64 bits.
     """

@@ -52,13 +52,13 @@ class Origin:
 
     @property
     def path(self) -> str:
-        """Path of the log's folder in a static tree."""
+        """Path of the log's folder among the ledger's published files."""
         return f"log/{self.agency}/{self.era}"
 
 
 @lru_cache(maxsize=ORIGINS_KEPT)
 def parse_origin(text: str) -> Origin:
-    """Return the origin that ``text`` names; raise `Malformed` if the text is no origin."""
+    """Parse a log's name ``ledger/agency/era``; raise `Malformed` for any other text."""
     parts = text.split("/")
     if len(parts) != 3 or not _ERA.fullmatch(parts[2]):
         raise Malformed("origin {text} is not <ledger>/<agency>/<era>", repr(text[:80]))
@@ -66,7 +66,7 @@ def parse_origin(text: str) -> Origin:
 
 
 def is_era(text: str) -> bool:
-    """Return whether ``text`` is the number of an era as paths write it: 1 to 9999, without leading zeros."""
+    """Return whether ``text`` numbers an era (a log's part between repairs): 1 to 9999, no leading zeros."""
     return _ERA.fullmatch(text) is not None
 
 

@@ -248,7 +248,7 @@ def violation(
 
 
 def in_order(violations: Iterable[Violation]) -> list[Violation]:
-    """Return ``violations`` sorted as the table is; violations of the same rule keep their order."""
+    """Sort ``violations`` in the order of the table of rules; those of the same rule keep their order."""
     return sorted(violations, key=lambda breach: _ORDER[breach.rule.name])
 
 

@@ -59,6 +59,7 @@ class Sentence(str):
         return self
 
     def __getnewargs_ex__(self) -> tuple[tuple[str], dict[str, Any]]:
+        """Return template and values, so that copying and pickling keep them."""
         return (self.template,), {"plural": self.plural, **self.values}
 
 
@@ -89,7 +90,7 @@ def to_value(text: str) -> Any:
 
 
 def from_value(value: object, depth: int = DEPTH_MAX) -> str:
-    """Return the text from which `to_value` made ``value``.
+    """Rebuild a text or `Sentence` from the JSON value that `to_value` made.
 
     Raise `ValueError` for any other value, and for a text that is too long: an attacker could name a value a
     thousand times in a template, and nest eight such templates.
@@ -111,12 +112,12 @@ def from_value(value: object, depth: int = DEPTH_MAX) -> str:
 
 
 def pack(text: str) -> str:
-    """Return a text from which `unpack` makes the same `Sentence` again, to store a sentence as a text."""
+    """Serialise a `Sentence` with template and values as JSON for storage; leave other texts unchanged."""
     return json.dumps(to_value(text), ensure_ascii=False) if isinstance(text, Sentence) else text
 
 
 def unpack(text: str) -> str:
-    """Return the `Sentence` that `pack` made a text of; return any other text unchanged."""
+    """Rebuild a `Sentence` from the JSON text of `pack`; return any other text unchanged."""
     if text.startswith("["):
         with suppress(ValueError, RecursionError):
             return from_value(json.loads(text))
@@ -142,7 +143,7 @@ def sentences_in(value: object) -> dict[str, Any]:
 
 
 def heard(text: str, sentences: object) -> Sentence:
-    """Return a text of an answer as a `Sentence`, with template and values if the answer has them.
+    """Rebuild the translatable `Sentence` for a text in a node's answer, if the answer has the template.
 
     ``sentences`` is what `sentences_in` returned. A dishonest node could send a template that says something
     else than ``text``. So the template and values are used only if they give exactly ``text``.

@@ -34,12 +34,12 @@ class BranchReader(Protocol):
 
     @property
     def head(self) -> Head:
-        """Era, size and root of the checkpoint."""
+        """The branch's last state, as signed in the checkpoint: era, size and Merkle root."""
         ...
 
     @property
     def kept(self) -> Head | None:
-        """The earlier state that the opening keeps; None in era 1."""
+        """The earlier log state that this era continues after a fork's repair; None in era 1."""
         ...
 
     def root_at(self, size: int) -> bytes | None:
@@ -63,6 +63,7 @@ class Branches:
     """Some branches of a log. The methods compare their states by the roots."""
 
     def __init__(self, branches: Iterable[BranchReader]) -> None:
+        """Sort the branches of a forked log by era and size, and index them by their last state."""
         self.all: tuple[BranchReader, ...] = tuple(sorted(branches, key=_place))
         self._by_head = {branch.head: branch for branch in self.all}
         self._by_state: dict[tuple[int, int], tuple[dict[bytes, BranchReader], Iterator[BranchReader]]] = {}
@@ -70,7 +71,7 @@ class Branches:
         read yet. The signer of a log decides how many branches there are, so no root is read twice."""
 
     def holding(self, head: Head) -> BranchReader | None:
-        """Return a branch that contains the state ``head``, or None if there is none in hand."""
+        """Return a branch that contains the log state ``head`` (era, size, root), or None."""
         if head in self._by_head or not head.size:
             return self._by_head.get(head)
         place = head.era, head.size
@@ -84,7 +85,7 @@ class Branches:
         return by_root.get(head.root)
 
     def cut(self, heads: Iterable[Head]) -> Branches:
-        """Return the branches that contain any of these states, each branch up to the last such state."""
+        """Return the branches that contain any of these log states, each shortened to the last such state."""
         ends: dict[Head, _Cut] = {}
         for head in heads:
             branch = self.holding(head)
@@ -93,7 +94,10 @@ class Branches:
         return Branches(ends.values())
 
     def history(self, head: Head) -> History:
-        """Return the history of the state ``head``; raise `Undecided` if a branch on the way is missing."""
+        """Return the log states that lead to ``head``: the last kept state of each era, the oldest first.
+
+        An era is the part of a log between two repairs. Raise `Undecided` if a branch on the way is missing.
+        """
         history = [head]
         while head.era > 1:
             branch = self.holding(head)
@@ -112,12 +116,12 @@ class Branches:
         return head == state or (head.size < state.size and self._root(state, head.size) == head.root)
 
     def contradict(self, one: Head, two: Head) -> bool:
-        """Return whether two states contradict each other: neither is in the history of the other."""
+        """Return whether two log states are on different sides of a fork: neither continues the other."""
         first, second = self.history(one), self.history(two)
         return not self.contains(first, two) and not self.contains(second, one)
 
     def parting(self, one: History, two: History) -> Position | None:
-        """Return where two histories part, or None if one history is the beginning of the other."""
+        """Return the position where two histories of a log first differ; None if one continues the other."""
         before = Position(1, 0)
         for mine, theirs in zip(one, two, strict=False):
             if mine.era != theirs.era:
@@ -135,7 +139,7 @@ class Branches:
     def next_leaf(self, history: History, at: Position) -> bytes | None:
         """Return the hash of the leaf that ``history`` has at the position ``at``, or None at its end.
 
-        If the era ends before ``at``, return the hash of the next era's opening.
+        If a repair started a new era before ``at``, return the hash of that era's first leaf.
         """
         for state in history:
             if state.era == at.era and state.size > at.index:
@@ -145,11 +149,11 @@ class Branches:
         return None
 
     def head_at(self, branch: BranchReader, size: int) -> Head:
-        """Return the state of ``branch`` after its first ``size`` leaves (1 or more)."""
+        """Return the log state (era, size, root) of ``branch`` after ``size`` leaves (1 or more)."""
         return Head(branch.head.era, size, self._root_of(branch, size))
 
     def covers(self, closed: Head, head: Head) -> bool:
-        """Return whether the branch up to ``closed`` contains the state ``head``; False if unknown."""
+        """Return whether the log state ``closed`` includes ``head``, of the same era; False if unknown."""
         is_known = head == closed or self.holding(closed) is not None
         return is_known and head.era == closed.era and self.contains((closed,), head)
 
@@ -159,7 +163,7 @@ class Branches:
         return leaf_hash(leaf)
 
     def _common(self, one: Head, two: Head) -> int:
-        """Return how many leaves two states have in common at their beginning.
+        """Return how many first leaves two log states share.
 
         This is a binary search, because a root binds all leaves below.
         """
@@ -174,11 +178,11 @@ class Branches:
         return branch
 
     def _root(self, own: Head, size: int) -> bytes:
-        """Return the root of the first ``size`` leaves of the state ``own``."""
+        """Return the Merkle root of the first ``size`` leaves of the log state ``own``."""
         return EMPTY_ROOT if not size else self._root_of(self._branch(own), size)
 
     def _at_least(self, era: int, size: int) -> Iterator[BranchReader]:
-        """Yield the branches of an era that have at least ``size`` leaves."""
+        """Yield the branches with at least ``size`` leaves in an era (a log's part between two repairs)."""
         first, end = (bisect_left(self.all, at, key=_place) for at in ((era, size, b""), (era + 1, 0, b"")))
         return map(self.all.__getitem__, range(first, end))
 
@@ -199,19 +203,23 @@ class _Cut:
 
     @property
     def kept(self) -> Head | None:
+        """See `BranchReader.kept`."""
         return self.branch.kept
 
     def root_at(self, size: int) -> bytes | None:
+        """Return the branch's root at ``size``, or None beyond the shortened end."""
         return self.branch.root_at(size) if size <= self.head.size else None
 
     def leaves(self, start: int, end: int) -> Iterable[bytes]:
+        """See `BranchReader.leaves`."""
         return self.branch.leaves(start, end)
 
 
 def _place(branch: BranchReader) -> tuple[int, int, bytes]:
-    """Return the key by which branches are sorted."""
+    """Return era, size and root of a branch, by which branches are sorted."""
     return branch.head.era, branch.head.size, branch.head.root
 
 
 def _era(head: Head) -> int:
+    """Return the era number of a log state, as a search key."""
     return head.era

@@ -98,7 +98,7 @@ class Suspects:
 
 
 def prove_fork(ours: History, theirs: History, log_key: bytes) -> bytes | None:
-    """Return the evidence that two histories of a log part, or None if one history contains the other.
+    """Build the evidence that a log signed two diverging histories; None if one continues the other.
 
     ``log_key`` must have signed both notes. Needs one or two reads of each tree for each level of tiles.
     Raise `Unproven` if the hashes of a reader do not give the root of its note. Raise `Malformed` if the
@@ -127,7 +127,7 @@ def prove_fork(ours: History, theirs: History, log_key: bytes) -> bytes | None:
 
 
 def prove_notes(one: bytes, two: bytes, log_key: bytes) -> bytes | None:
-    """Return the evidence that two notes of the same size have different roots, or None if they do not."""
+    """Build fork evidence from two signed checkpoints of equal size; None if their roots are equal."""
     first, second = sorted(_plain(note, log_key) for note in (one, two))
     left, right = _checkpoint(first), _checkpoint(second)
     if (left.origin, left.size) != (right.origin, right.size):
@@ -136,7 +136,7 @@ def prove_notes(one: bytes, two: bytes, log_key: bytes) -> bytes | None:
 
 
 def prove_openings(one: Leaf, two: Leaf) -> bytes | None:
-    """Return the evidence that two openings of the same era name different log keys, or None."""
+    """Build fork evidence from two first leaves of the same era that name different log keys, or None."""
     cards = [_card_of(leaf) for leaf in (one, two)]
     if cards[0].origin != cards[1].origin or cards[0].log_key == cards[1].log_key:
         return None
@@ -166,7 +166,7 @@ def parse_evidence(raw: bytes) -> Fork:
 
 
 def check_evidence(raw: bytes, suspects: Suspects) -> Fork:
-    """Return the fork that ``raw`` proves against a key of the ``suspects``.
+    """Verify encoded fork evidence against the keys of ``suspects``, and return the proven fork.
 
     Raise `Malformed` or `Unproven` if ``raw`` proves no fork.
     """
@@ -182,7 +182,7 @@ def check_evidence(raw: bytes, suspects: Suspects) -> Fork:
 
 
 def kept_evidence(pieces: Iterable[Fork]) -> list[Fork]:
-    """Return the pieces of evidence that are kept for an era.
+    """Select the pieces of fork evidence to store for an era of a log.
 
     Equal pieces are kept once. If there are more than 64, the smallest by (index, bytes) are kept.
     """
@@ -191,7 +191,7 @@ def kept_evidence(pieces: Iterable[Fork]) -> list[Fork]:
 
 
 def _plain(raw: bytes, log_key: bytes) -> bytes:
-    """Return a note with only one signature line of the log's key: the accusation needs no cosignatures."""
+    """Check a signed checkpoint, and return it with only the signature line of the log's key."""
     note = parse_note(raw)
     verifier = verifier_of(parse_checkpoint(note.text).origin, log_key)
     check_note(note, [verifier])
@@ -214,13 +214,13 @@ _Side: TypeAlias = tuple[bytes, History]
 
 
 def _by_size(first: _Side, second: _Side) -> tuple[_Side, _Side]:
-    """Return two sides in the order of their sizes."""
+    """Return two pairs of signed checkpoint and history, the smaller checkpoint first."""
     is_ordered = _checkpoint(first[0]).size <= _checkpoint(second[0]).size
     return (first, second) if is_ordered else (second, first)
 
 
 def _leaf_side(reader: HashReader, index: int, checkpoint: Checkpoint) -> list[Any]:
-    """Return a side of a *leaf* piece: the hash of leaf ``index``, and the path to the checkpoint's root."""
+    """Build one branch's half of fork evidence: the hash of leaf ``index``, and its inclusion proof."""
     [leaf] = reader.hashes(0, index, 1)
     path = prove_inclusion(reader, index, checkpoint.size)
     check_inclusion(leaf, index, checkpoint.size, path, checkpoint.root)
@@ -228,7 +228,7 @@ def _leaf_side(reader: HashReader, index: int, checkpoint: Checkpoint) -> list[A
 
 
 def _opening_side(leaf: Leaf) -> list[Any]:
-    """Return the side of an *opening* piece."""
+    """Build one half of fork evidence from an era's first leaf: header, signature, card, card's proof."""
     hashes = [public_hash(body) for body in leaf.entry.bodies]
     place = next(at for at, body in enumerate(leaf.entry.bodies) if isinstance(parse_governance(body), Card))
     path = prove_inclusion_in(hashes, place)
@@ -236,7 +236,7 @@ def _opening_side(leaf: Leaf) -> list[Any]:
 
 
 def _card_of(leaf: Leaf) -> Card:
-    """Return the card in an opening."""
+    """Return the card (the agency's keys) in an era's first leaf; raise `Malformed` if there is none."""
     records = map(parse_governance, leaf.entry.bodies)
     card = next((record for record in records if isinstance(record, Card)), None)
     if card is None:
@@ -245,7 +245,7 @@ def _card_of(leaf: Leaf) -> Card:
 
 
 def _bounded(value: list[Any]) -> bytes:
-    """Return the bytes of a piece of evidence; raise `Malformed` if there are too many."""
+    """Encode a piece of fork evidence; raise `Malformed` if the result exceeds `EVIDENCE_BYTES_MAX`."""
     raw = codec.encode(value)
     if len(raw) > EVIDENCE_BYTES_MAX:
         raise Malformed("evidence of {size} bytes, at most {most} are accepted", len(raw), EVIDENCE_BYTES_MAX)
@@ -253,7 +253,7 @@ def _bounded(value: list[Any]) -> bytes:
 
 
 def _claimed_by_notes(raw: bytes, one: bytes, two: bytes, index: int | None) -> Fork:
-    """Return the fork that two notes claim; raise `Malformed` if the notes do not fit together."""
+    """Return the fork that two signed checkpoints claim; raise `Malformed` if they do not fit together."""
     if any(len(parse_note(note).lines) != 1 for note in (one, two)):
         raise Malformed("a note in evidence bears the log's signature alone")
     left, right = _checkpoint(one), _checkpoint(two)
@@ -269,7 +269,7 @@ def _claimed_by_notes(raw: bytes, one: bytes, two: bytes, index: int | None) -> 
 
 
 def _check_signed(one: bytes, two: bytes, origin: Origin, log_keys: Collection[bytes]) -> None:
-    """Raise `Unproven` unless the same log key signed both notes."""
+    """Raise `Unproven` unless the same log key signed both checkpoints."""
     notes = [parse_note(raw) for raw in (one, two)]
     verifiers = (verifier_of(str(origin), key) for key in log_keys)
     if not any(all(is_signed(note, verifier) for note in notes) for verifier in verifiers):
@@ -294,7 +294,7 @@ def _check_leaves(value: list[Any], index: int) -> None:
 
 
 def _read_leaf_side(side: list[Any]) -> tuple[bytes, list[bytes]]:
-    """Return leaf hash and path from a side of a *leaf* piece; raise `Malformed` if the form is wrong."""
+    """Parse one half of *leaf* evidence into leaf hash and inclusion proof; raise `Malformed` if invalid."""
     match side:
         case [bytes(leaf), list(path)] if _are_hashes([leaf, *path]):
             return leaf, path
@@ -302,7 +302,7 @@ def _read_leaf_side(side: list[Any]) -> tuple[bytes, list[bytes]]:
 
 
 def _left_of(index: int, size: int, path: Sequence[bytes]) -> list[bytes]:
-    """Return the hashes of a path that stand to the left of the path.
+    """Return the hashes of an inclusion proof that lie to the left of leaf ``index``.
 
     They are the roots of complete subtrees, which contain all leaves before ``index``.
     """
@@ -322,7 +322,7 @@ def _are_hashes(values: list[Any]) -> bool:
 
 
 def _read_card(side: list[Any]) -> Card:
-    """Return the card from a side of an *opening* piece; raise `Malformed` if the form is wrong."""
+    """Parse the agency's card from one half of *opening* evidence; raise `Malformed` if invalid."""
     match side:
         case [bytes(header), bytes(signature), bytes(body), int(), list(path)] if len(
             signature
@@ -335,14 +335,17 @@ def _read_card(side: list[Any]) -> Card:
 
 
 def _check_openings(one: list[Any], two: list[Any], origin: Origin, suspects: Suspects) -> None:
-    """Raise `Unproven` unless a root key signed both openings, and they name different log keys."""
+    """Raise `Unproven` unless a root key signed both first leaves of an era, with different log keys."""
     cards = [_check_opening(side, origin, suspects) for side in (one, two)]
     if cards[0].log_key == cards[1].log_key:
         raise Unproven("both openings name one log key: its checkpoints are what could differ")
 
 
 def _check_opening(side: list[Any], origin: Origin, suspects: Suspects) -> Card:
-    """Check a side of an *opening* piece, and return the card; raise `Unproven` if the proof is wrong."""
+    """Verify that a root key signed the card in one half of fork evidence, and return the card.
+
+    Raise `Unproven` if the signature or the card's inclusion proof is wrong.
+    """
     raw, signature, body, place, path = side
     header = parse_header(raw)
     if (header.ledger_id, header.agency) != (suspects.ledger_id, origin.agency) or not header.is_public:
@@ -372,7 +375,7 @@ class Branch(Protocol):
 def false_witnesses(
     branches: Iterable[Branch], witnesses: Mapping[KeyName, NoteVerifier]
 ) -> dict[str, tuple[Note, Note]]:
-    """Return the names of false witness keys, each with two contradicting checkpoints that the key cosigned.
+    """Find the witness keys that cosigned both sides of a fork; return two such checkpoints by key name.
 
     ``branches`` are the branches of an era. An honest witness cosigns only one history of an era
     (``ledger.forks.witness_rule``). If a key has cosigned both sides of a fork, the agency is dishonest, or
@@ -390,7 +393,7 @@ def false_witnesses(
 
 
 def _contradicting(cosigned: list[tuple[Checkpoint, Note, Branch]]) -> tuple[Note, Note] | None:
-    """Return two checkpoints that no single history has, or None.
+    """Return two of a witness's cosigned checkpoints that lie on different sides of a fork, or None.
 
     Each checkpoint is compared only with the next smaller checkpoint. A root binds all leaves below, so if
     neighbours agree, all checkpoints agree.

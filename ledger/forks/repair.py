@@ -105,13 +105,14 @@ class Facts:
 
 
 def choose_kept(branches: Branches, facts: Facts) -> Head:
-    """Return the state that a new era keeps; raise `Undecided` if a certified checkpoint lacks leaves.
+    """Choose the state from which a forked log continues after its repair.
 
-    If a roster ends the log (``facts.ends``), the era keeps the state that the roster names. Otherwise the
-    era keeps everything that is known to be certified, and then a branch to the end. Where branches part, the
-    era keeps the branch with the last cosignatures of most agencies. If two branches have equally many, the
-    longer branch is kept, then the branch with the smaller next leaf hash. The kept state is the newest
-    signed checkpoint before the first leaf that is not sound.
+    Raise `Undecided` if a certified checkpoint lacks leaves. If a roster ends the log (``facts.ends``), the
+    era keeps the state that the roster names. Otherwise the era keeps everything that is known to be
+    certified, and then a branch to the end. Where branches part, the era keeps the branch with the last
+    cosignatures of most agencies. If two branches have equally many, the longer branch is kept, then the
+    branch with the smaller next leaf hash. The kept state is the newest signed checkpoint before the first
+    leaf that is not sound.
     """
     if facts.ends is not None:
         return facts.ends.head
@@ -122,11 +123,11 @@ def choose_kept(branches: Branches, facts: Facts) -> Head:
 
 
 def choose_closes(branches: Branches, kept: Head) -> list[Head]:
-    """Return the branches that an opening closes if the era keeps the state ``kept``, sorted by root.
+    """Return the branches that a fork's repair abandons if the log continues from ``kept``, sorted by root.
 
-    They are all branches with leaves that ``kept`` lacks, except branches that an opening of the kept history
-    closed already. At most `HEADS_MAX` branches are closed, the longest first. The rest is late: their
-    entries are late entries until a later opening closes the branches.
+    They are all branches with leaves that ``kept`` lacks, except branches that an earlier repair of the kept
+    history closed already. At most `HEADS_MAX` branches are closed, the longest first. The rest is late:
+    their entries are late entries until a later repair closes the branches.
     """
     history = branches.history(kept)
     earlier = [
@@ -153,7 +154,7 @@ def choose_lists(
     seen: Seen,
     verify_many: crypto.VerifyMany = crypto.verify_many,
 ) -> Lists:
-    """Return which entries of the branches ``closes`` are moved, and which are rejected.
+    """Decide which entries of the abandoned branches ``closes`` a fork's repair moves, and which it rejects.
 
     The branches are read in the order of their roots. Each entry that the kept history lacks is judged once,
     by the leaf rules alone, at the hour of the opening. Valid entries are moved. All others are rejected
@@ -194,10 +195,10 @@ def check_lists(
     seen: Seen,
     verify_many: crypto.VerifyMany = crypto.verify_many,
 ) -> tuple[list[Violation], Lists | None]:
-    """Check the lists of a valid opening; return the violations, and the lists that the closed branches give.
+    """Recompute the moved and rejected entries of a fork's repair, and compare them with ``reconcile``.
 
-    If a closed branch is missing, there is no verdict: return the violation ``reconcile.missing``, and no
-    lists.
+    Return the violations, and the recomputed lists. If a closed branch is missing, there is no verdict:
+    return the violation ``reconcile.missing``, and no lists.
     """
     try:
         lists = choose_lists(opened, branches, reconcile.closes, seen, verify_many)
@@ -227,11 +228,12 @@ def branch_status(
     closed: Branches,
     ends: Iterable[Ends] = (),
 ) -> BranchStatus:
-    """Return the status of the branch ``head`` in relation to the ``log``.
+    """Classify the branch ``head`` of a forked log.
 
-    ``settled`` are the eras of the log with a certified opening (in a ledger with a single agency: a
-    sequenced opening). ``closed`` has the branches that these openings name (`Branches.cut`). ``ends`` are
-    all ``ends`` for this agency.
+    It is ``part`` of the ``log``, ``ended`` by a roster, an ``open`` fork, ``closed`` by a repair, or was
+    found too ``late`` for the repair. ``settled`` are the eras of the log with a certified opening (in a
+    ledger with a single agency: a sequenced opening). ``closed`` has the branches that these openings name
+    (`Branches.cut`). ``ends`` are all ``ends`` for this agency.
     """
     if any(is_ended(head, end) for end in ends):
         return "ended"
@@ -243,7 +245,7 @@ def branch_status(
 
 
 def is_ended(head: Head, end: Ends) -> bool:
-    """Return whether a state lies beyond the place where a roster version ends the log.
+    """Return whether a log state lies beyond the place where a roster (list of agencies) ends the log.
 
     The leaves beyond are stored and shown, but are no part of the log.
     """
@@ -251,7 +253,7 @@ def is_ended(head: Head, end: Ends) -> bool:
 
 
 def is_cut_off(era: int, adopted: int, version: int, end: Ends) -> bool:
-    """Return whether an opening is invalid because a roster version ends the log.
+    """Return whether a repaired log's first leaf (the opening) is invalid because a roster ended the log.
 
     ``era`` is the era of the opening, and ``adopted`` the roster version that the opening adopts. ``version``
     is the roster version with the ``ends``. An opening is cut off if ``era`` lies between the ended era and
@@ -267,7 +269,7 @@ def late_entries(
     is_set_aside: Seen,
     verify_many: crypto.VerifyMany = crypto.verify_many,
 ) -> dict[bytes, Entry]:
-    """Return the late entries among some ``leaves`` of a late branch, by entry id.
+    """Return, by entry id, the valid entries that the log lacks from a branch found after the fork's repair.
 
     A branch of an earlier era is late if the opening of a later era is certified, and no opening has closed
     the branch. A late entry stands in a late branch, the log lacks the entry, and the log would accept the
@@ -290,7 +292,7 @@ def late_entries(
 
 
 def _newest_certified(branches: Branches, facts: Facts) -> Head:
-    """Return the newest certified checkpoint; raise `Undecided` if the history is not in hand.
+    """Return the newest checkpoint that a quorum cosigned; raise `Undecided` if its leaves are missing.
 
     If false witnesses certified two contradicting checkpoints, the later checkpoint is kept.
     """
@@ -300,7 +302,7 @@ def _newest_certified(branches: Branches, facts: Facts) -> Head:
 
 
 def _histories(branches: Branches, facts: Facts) -> Iterator[History]:
-    """Yield the histories that a new era could keep."""
+    """Yield the history of each branch from which the repaired log could continue."""
     for branch in branches.all:
         is_cut = any(is_ended(branch.head, end) for end in facts.cut_off)
         if not is_cut and facts.sound.get(branch.head) != 0:
@@ -309,7 +311,7 @@ def _histories(branches: Branches, facts: Facts) -> Iterator[History]:
 
 
 def _follow(branches: Branches, facts: Facts, candidates: list[History]) -> History:
-    """Follow the branch with the most last cosignatures from parting to parting, and return the history."""
+    """Choose the history to keep: at each fork, take the side that most agencies cosigned last."""
     reference, at = candidates[0], dict[History, Position | None]()
     while True:
         if reference not in at or reference not in candidates:
@@ -340,12 +342,13 @@ def _longest(candidates: Iterable[History], branches: Branches) -> History:
 def _most_cosigned(
     branches: Branches, facts: Facts, groups: Mapping[bytes, Sequence[History]], at: Position
 ) -> bytes:
-    """Return the next leaf hash whose histories have the last cosignatures of most agencies.
+    """Choose a side at a fork: return the hash of the next leaf on the side that most agencies cosigned last.
 
     ``groups`` has the histories for each leaf hash that follows the parting ``at``.
     """
 
     def votes(histories: Sequence[History]) -> int:
+        """Count the agencies whose last cosigned checkpoint lies in these histories, after the fork."""
         beyond = [head for head in facts.last_cosigned.values() if (head.era, head.size) > (at.era, at.index)]
         return sum(any(branches.contains(history, head) for history in histories) for head in beyond)
 
@@ -356,7 +359,7 @@ def _most_cosigned(
 
 
 def _sound_end(branches: Branches, facts: Facts, chosen: History, certified: Head) -> Head:
-    """Return the newest signed checkpoint of ``chosen`` with only sound leaves, at least ``certified``."""
+    """Return the last signed checkpoint of ``chosen`` before any invalid leaf, at least ``certified``."""
     end = chosen[-1]
     branch = branches.holding(end)
     if branch is None:
@@ -372,7 +375,10 @@ def _sound_end(branches: Branches, facts: Facts, chosen: History, certified: Hea
 
 
 def _reconcile_of(branches: Branches, head: Head) -> Reconcile | None:
-    """Return the reconcile of the era of ``head``; None in era 1, or if the branch is missing."""
+    """Return the repair record (`Reconcile`) in the first leaf of the branch with ``head``.
+
+    Return None if the log was never repaired (era 1), or if the branch is missing.
+    """
     branch = branches.holding(head)
     if head.era == 1 or branch is None:
         return None
@@ -381,7 +387,7 @@ def _reconcile_of(branches: Branches, head: Head) -> Reconcile | None:
 
 
 def _closed(branches: Branches, closes: Iterable[Head]) -> list[tuple[BranchReader, int]]:
-    """Return each closed branch with the number of leaves that are closed, in the order of judging."""
+    """Return a reader and the size of each branch that a repair abandons, sorted by root."""
     closed = []
     for head in sorted(closes, key=_by_root):
         branch = branches.holding(head)
@@ -392,9 +398,9 @@ def _closed(branches: Branches, closes: Iterable[Head]) -> list[tuple[BranchRead
 
 
 def _true_leaves(raws: Iterable[bytes], is_known: Seen, verify_many: crypto.VerifyMany) -> Iterator[Leaf]:
-    """Yield the leaves that are valid by their own bytes, without entries that ``is_known`` knows.
+    """Parse ``raws``, and yield the leaves with a valid signature and record root.
 
-    Leaves with a bad signature or false bodies are left out: they show no entry.
+    Entries for which ``is_known`` returns True are left out.
     """
     rest = iter(raws)
     while batch := list(islice(rest, BATCH)):
@@ -414,7 +420,7 @@ def _parsed(raw: bytes) -> Leaf | None:
 
 
 def _judge_at(state: ChainState, leaf: Leaf, hour: int, seen: Seen) -> tuple[ChainState, str | None]:
-    """Judge an entry in a new leaf after ``state``.
+    """Check whether the entry of ``leaf`` could be appended to the log ``state`` at ``hour``.
 
     Return the new state and None, or the old state and the name of the first rule that the entry breaks.
     """
@@ -432,7 +438,7 @@ def _judge_at(state: ChainState, leaf: Leaf, hour: int, seen: Seen) -> tuple[Cha
 
 
 def _by_root(head: Head) -> tuple[bytes, int, int]:
-    """Return the key by which closed branches are sorted."""
+    """Return root, era and size of a log state, by which abandoned branches are sorted."""
     return head.root, head.era, head.size
 
 
@@ -462,7 +468,10 @@ class OpeningPlan:
     lists: Lists
 
     def lost_revokes(self) -> list[Revoke]:
-        """Return the rejected revocations. They lose their effect unless the opening states them again."""
+        """Return the key revocations in entries that the repair rejects.
+
+        They lose their effect unless the first leaf of the repaired log states them again.
+        """
         bodies = (body for entry in self.lists.rejected for body in entry.leaf.entry.bodies)
         return [record for body in bodies if isinstance(record := _governance(body), Revoke)]
 
@@ -474,6 +483,7 @@ class _NoKey:
     public_key: bytes
 
     def sign(self, message: bytes) -> bytes:
+        """Return zeros in place of a signature."""
         return bytes(SIGNATURE_BYTES)
 
 
@@ -485,13 +495,13 @@ def plan_opening(
     seen: Seen,
     verify_many: crypto.VerifyMany = crypto.verify_many,
 ) -> OpeningPlan:
-    """Return the plan of an opening after ``state`` (see `open_era`) that closes the branches ``closes``.
+    """Plan a fork's repair: draft the opening (first leaf), and list the moved and rejected entries.
 
-    The plan needs no secret key. So the plan can be made on the machine with the branches, signed on the
-    machine with the root key, and taken back. The draft has an empty signature and is judged by the same
-    rules as the opening later, so each plan that is returned is valid. ``seen`` says whether an entry id
-    stands in the kept log. Raise `Refused` if the opening itself breaks a rule, and `Undecided` if a closed
-    branch is missing.
+    ``state`` comes from `open_era`, and ``closes`` are the abandoned branches. The plan needs no secret key.
+    So the plan can be made on the machine with the branches, signed on the machine with the root key, and
+    taken back. The draft has an empty signature and is judged by the same rules as the opening later, so each
+    plan that is returned is valid. ``seen`` says whether an entry id stands in the kept log. Raise `Refused`
+    if the opening itself breaks a rule, and `Undecided` if a closed branch is missing.
     """
     if state.kept is None:
         raise Malformed("era 1 reconciles nothing")
@@ -518,7 +528,7 @@ def plan_opening(
 
 
 def opening_leaves(state: ChainState, opening: Entry, moved: Iterable[Entry], hour: int) -> list[bytes]:
-    """Return the encoded leaves that begin the new era: the opening, then the moved entries in their order.
+    """Build the encoded leaves that restart a repaired log: ``opening``, then the moved entries in order.
 
     The caller judges them by `extend` as all leaves, and stores them in a single transaction.
     """
@@ -531,13 +541,13 @@ def opening_leaves(state: ChainState, opening: Entry, moved: Iterable[Entry], ho
 
 
 def _bodies(terms: OpeningTerms, reconcile: Reconcile) -> tuple[bytes, ...]:
-    """Return the encoded public records of an opening."""
+    """Encode the records for the first leaf of a repaired log: card, adopt, reconcile and revocations."""
     records: tuple[Governance, ...] = (terms.card, terms.adopt, reconcile, *terms.revokes)
     return tuple(map(format_governance, records))
 
 
 def _opened(state: ChainState, draft: Entry, hour: int) -> ChainState:
-    """Return the state after the draft of an opening; raise `Refused` if the draft breaks a rule."""
+    """Return the state after the unsigned first entry of a repaired log; raise `Refused` if invalid."""
     leaf = make_leaf(draft, prev=state.head, received_hour=hour)
     opened, [judged] = extend(state, [leaf.raw], lambda entry_id: False, lambda batch: [True] * len(batch))
     check_none(judged.violations)
@@ -568,7 +578,7 @@ class FirstPlace:
 def judge_moved(
     portfolio: Portfolio, record: Record, author: RecordAuthor, *, day: int, first: FirstPlace
 ) -> list[Violation]:
-    """Return the rules that a moved record breaks after the records of ``portfolio``.
+    """Return the rules that a record breaks in ``portfolio`` after a fork's repair moved the record.
 
     If the record was valid at the ``first`` place, each breach becomes ``record.displaced``, and nobody is at
     fault. For example, another branch has recorded the same fact, or corrected the same record. If the record
@@ -582,14 +592,17 @@ def judge_moved(
 
 
 def add_moved(portfolio: Portfolio, record: Record, found: list[Violation]) -> Portfolio:
-    """Return the portfolio after a moved record; ``found`` is the result of `judge_moved`."""
+    """Return the portfolio with a record that a fork's repair moved; ``found`` comes from `judge_moved`.
+
+    An invalid record is left out, unless only the move broke it and it restricts something.
+    """
     if not found:
         return add(portfolio, record)
     return _stop(portfolio, record) if is_displaced(found) else portfolio
 
 
 def add_rejected(portfolio: Portfolio, record: Record, first: FirstPlace) -> Portfolio:
-    """Return the portfolio after a record whose entry was rejected.
+    """Return the portfolio after a record that a fork's repair rejected: only restrictions take effect.
 
     Call this function when the entry's turn comes in the order in which the opening's lists were judged.
     """
@@ -598,12 +611,12 @@ def add_rejected(portfolio: Portfolio, record: Record, first: FirstPlace) -> Por
 
 
 def is_displaced(found: list[Violation]) -> bool:
-    """Return whether all breaches come from the move alone, so that nobody is at fault."""
+    """Return whether a record breaks rules only because a fork's repair moved it, so nobody is at fault."""
     return bool(found) and all(breach.rule.name == "record.displaced" for breach in found)
 
 
 def _displaced(breach: Violation) -> Violation:
-    """Return the violation ``record.displaced`` for a rule that the record breaks at the new place."""
+    """Convert a violation that only a move between branches caused into ``record.displaced``."""
     text = Sentence("valid in its first place, and broken only by the move: {value}", breach)
     return replace(
         violation("record.displaced", text, record=breach.record),
@@ -613,7 +626,7 @@ def _displaced(breach: Violation) -> Violation:
 
 
 def _stop(portfolio: Portfolio, record: Record) -> Portfolio:
-    """Return the portfolio after a record that is displaced, or whose entry was rejected.
+    """Add a record that a fork's repair refused to the portfolio only if it stops or limits something.
 
     Records that stop or limit something take effect nevertheless: the withdrawal of a record or a consent, a
     restriction, an objection, and a family's request to erase. A family that told the agency to stop need not

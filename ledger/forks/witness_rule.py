@@ -72,7 +72,7 @@ def is_given_up(
     node: str,
     owner: str,
 ) -> bool:
-    """Return whether a checkpoint ``own`` that the agency ``node`` has cosigned is given up.
+    """Return whether the witness ``node`` is released from ``own``, a checkpoint of a losing branch.
 
     A checkpoint is given up, for ever, once n - q + 1 agencies have cosigned a contradicting checkpoint of
     the same or a later era. n is the number of ``agencies`` in the roster version under which the checkpoint
@@ -83,6 +83,7 @@ def is_given_up(
     others = [name for name in agencies if name not in (node, owner)]
 
     def is_against(head: Head) -> bool:
+        """Return whether ``head`` is known to contradict ``own``, in the same or a later era."""
         with suppress(Undecided):  # a checkpoint with missing leaves contradicts nothing yet
             return head.era >= own.era and branches.contradict(own, head)
         return False
@@ -92,15 +93,12 @@ def is_given_up(
 
 
 def contradicting_needed(count: int) -> int:
-    """Return n - q + 1 for ``count`` agencies.
-
-    If so many agencies contradict a checkpoint, too few are left to certify it.
-    """
+    """Return how many of ``count`` agencies must contradict a checkpoint to rule out a quorum: n - q + 1."""
     return count - quorum_of(count) + 1
 
 
 def _agrees(branches: Branches, candidate: Head, own: Head) -> bool:
-    """Return whether the histories of ``candidate`` and ``own`` agree.
+    """Return whether a witness that cosigned ``own`` can cosign ``candidate`` without contradicting itself.
 
     The history of the candidate must contain ``own``. In the same era, the reverse is enough too.
     """

@@ -72,7 +72,7 @@ class AdoptedRosters:
     card: PlacedCard | None
 
     def terms(self) -> Iterator[PlacedAdopt]:
-        """Yield the last adopt of each roster version, the newest version first."""
+        """Yield, for each roster version that the log accepted, the last record that did so; newest first."""
         term = self.adopts[-1] if self.adopts else None
         while term is not None:
             yield term
@@ -116,12 +116,12 @@ class Authority:
 
     @property
     def card(self) -> PlacedCard | None:
-        """The newest card."""
+        """The newest card: the record with the agency's keys and addresses."""
         return self.cards[-1] if self.cards else None
 
     @property
     def adopt(self) -> PlacedAdopt | None:
-        """The newest adopt."""
+        """The newest record by which the log accepted a roster version."""
         return self.adopts.last
 
     @property
@@ -137,9 +137,10 @@ class Authority:
         return None if roster is None else roster.agencies.get(self.origin.agency)
 
     def adopted_at(self, size: int) -> AdoptedRosters:
-        """Return the adopts and the card that applied when the log had ``size`` leaves in this era.
+        """Return the accepted rosters and the agency's card (its keys) as they were at ``size`` leaves.
 
-        The state itself may be newer. Grants are not part of the result.
+        ``size`` counts within the current era. The state itself may be newer. Grants are not part of the
+        result.
         """
         end = Place(self.origin.era, size)
         adopts = self.adopts.first(bisect_left(self.adopts, end, key=_place))
@@ -147,7 +148,7 @@ class Authority:
         return AdoptedRosters(adopts=adopts, card=self.cards[cards - 1] if cards else None)
 
     def office_of(self, key: bytes) -> Office | None:
-        """Return the office of a root or card key, or None for another key.
+        """Return the role of an agency's own key (root, registrar or desk); None for any other key.
 
         Only the first desk key of a card may sign new entries.
         """
@@ -197,7 +198,7 @@ def judge_author(authority: Authority, key: bytes, *, day: int, index: int) -> A
 def judge_moved_author(
     authority: Authority, key: bytes, records: Sequence[Governance], *, day: int, index: int
 ) -> Author | Violation:
-    """Return the author of an entry that is moved into a new era, or the violation if the key may not write.
+    """Return the author of an entry that a fork's repair moves, or the violation if the key may not write.
 
     Two rules differ from `judge_author`. Every desk key of the card may sign, because the entry may be older
     than the newest desk key. An entry that has only revocations is valid if the author was ever registrar or
@@ -211,7 +212,7 @@ def judge_moved_author(
 
 
 def gives_no_right(authority: Authority, key: bytes, place: Place, covers: Callable[[Grant], bool]) -> bool:
-    """Return whether a staff key's signature at ``place`` gives nobody a right.
+    """Return whether a staff key's signature at ``place`` in the log must be disregarded.
 
     This is so if the key was already stolen, or if a grant of the key is void and no valid grant ``covers``
     the signed record.
@@ -244,7 +245,7 @@ def judge_governance(
 
 
 def apply(authority: Authority, record: Governance, body: bytes, author: bytes, place: Place) -> Authority:
-    """Return the state after a valid public record.
+    """Return who may write in the log after a valid card, roster adoption, grant or revocation.
 
     ``body`` is the encoded record, and ``author`` the key that signed the entry.
     """
@@ -276,6 +277,7 @@ def apply(authority: Authority, record: Governance, body: bytes, author: bytes, 
 
 
 def _judge_card(authority: Authority, card: Card, place: Place) -> list[Violation]:
+    """Return the rules that a new card (the agency's keys) breaks: wrong predecessor, or reused keys."""
     before = authority.card
     number, hash_before = (1, None) if before is None else (before.card.number + 1, before.hash)
     findings: list[tuple[str, str]] = []
@@ -303,6 +305,7 @@ def _judge_card(authority: Authority, card: Card, place: Place) -> list[Violatio
 
 
 def _judge_adopt(authority: Authority, adopt: Adopt, place: Place) -> list[Violation]:
+    """Return the rules that a record breaks by accepting a roster version and naming the agencies' cards."""
     roster = authority.rosters.get(adopt.hash)
     if roster is None:
         text = Sentence("roster version {version} ({hash}…) is missing", adopt.version, adopt.hash.hex()[:16])
@@ -343,6 +346,7 @@ def _judge_adopt(authority: Authority, adopt: Adopt, place: Place) -> list[Viola
 
 
 def _judge_grant(authority: Authority, grant: Grant, place: Place) -> list[Violation]:
+    """Return the rules that a staff key's grant breaks: unusable key, too many grants, reversed dates."""
     findings = []
     if grant.key in authority.revoked:
         findings.append(("grant.key", "a revoked key is never granted again"))
@@ -390,12 +394,12 @@ def _judge_revoke(authority: Authority, revoke: Revoke, place: Place) -> list[Vi
 
 
 def _had_office(authority: Authority, key: bytes) -> bool:
-    """Return whether ``key`` was ever a registrar's, or signed a card."""
+    """Return whether ``key`` was ever a registrar's key, or signed a card as the agency's root key."""
     return authority.uses.get(key) == "registrar" or any(key == card.author for card in authority.cards)
 
 
 def _void_after(authority: Authority, placed: PlacedCard) -> dict[bytes, tuple[Span, ...]]:
-    """Return the void spans of each registrar key that a card drops, with the new span at the end.
+    """Return, for each registrar key that a new card drops, the log ranges in which its grants are void.
 
     Older spans within the new span are left out, so that the starts and the ends of a key's spans both
     ascend.
@@ -416,9 +420,10 @@ def _is_void(authority: Authority, placed: PlacedGrant) -> bool:
 
 
 def _number(pin: tuple[int, bytes] | None) -> int:
-    """Return the number of a pinned card, or 0 if no card is pinned."""
+    """Return the number in a (number, hash) reference to an agency's card; 0 for None."""
     return pin[0] if pin else 0
 
 
 def _place(placed: PlacedAdopt | PlacedCard) -> Place:
+    """Return the log position of a record, as a search key."""
     return placed.place

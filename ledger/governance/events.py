@@ -168,12 +168,13 @@ PUBLIC: Mapping[str, type[Governance]] = {
 
 
 def marks_of(record: Governance) -> list[str]:
-    """Return descriptions of the entries that a public record marks as suspect.
+    """Describe the earlier entries that a revocation or a card marks as suspect, because a key was misused.
 
     Suspect entries stay valid, but readers are warned.
     """
 
     def since(place: Place) -> str:
+        """Describe a log position as the start of the suspect entries."""
         return Sentence("since index {index} of era {era}", place.index, place.era)
 
     match record:
@@ -228,7 +229,7 @@ def encode_governance(record: Governance) -> bytes:
 
 
 def _by_key(void_from: codec.Value) -> codec.Value:
-    """Return ``[[key, era, index]...]`` as a map by key. Values of another form are returned unchanged."""
+    """Convert a card's ``void_from`` rows ``[key, era, index]`` to a map; leave other values unchanged."""
     if not isinstance(void_from, list) or not all(codec.is_array(row, bytes, int, int) for row in void_from):
         return void_from
     return {key: [era, index] for key, era, index in void_from}
@@ -251,7 +252,7 @@ def _check(record: Governance) -> None:
 
 
 def make_scope(scope: Scope, salt: bytes) -> bytes:
-    """Return the encoded scope of a grant. ``salt`` is 16 fresh random bytes."""
+    """Encode a grant's scope (role, school or office, kinds) with ``salt``, 16 fresh random bytes."""
     value = {"salt": salt, "role": scope.role, "kinds": sorted(scope.kinds)}
     opening = codec.encode(value | {"office" if scope.is_office else "school": scope.unit})
     parse_scope(opening)
@@ -260,7 +261,7 @@ def make_scope(scope: Scope, salt: bytes) -> bytes:
 
 @lru_cache(maxsize=SCOPES_KEPT)
 def parse_scope(opening: bytes) -> Scope:
-    """Parse the canonical bytes of a scope; raise `Malformed` if the bytes are invalid."""
+    """Parse a grant's encoded scope (role, school or office, kinds); raise `Malformed` if invalid."""
     match codec.decode(opening, bytes_max=SCOPE_BYTES_MAX):
         case {"salt": bytes(salt), "role": str(role), "kinds": list(kinds), "school": str(unit), **rest} if (
             not rest

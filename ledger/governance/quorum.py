@@ -82,7 +82,7 @@ _ADOPT = codec.encode("kind") + codec.encode(Adopt.kind)
 
 
 def format_card_entries(entries: Iterable[Entry]) -> bytes:
-    """Return the bytes of a file of card entries, for `parse_card_entries` and `parse_era_keys`."""
+    """Encode the signed entries with agencies' cards (their keys) as a file for `parse_card_entries`."""
     return codec.encode(
         [
             [
@@ -96,7 +96,7 @@ def format_card_entries(entries: Iterable[Entry]) -> bytes:
 
 
 def parse_card_entries(data: bytes, roster: Roster, ledger_id: bytes) -> dict[str, SignedCard]:
-    """Return the newest card of each agency, by agency.
+    """Verify a file of signed card entries, and return each agency's newest card (its keys), by agency.
 
     ``roster`` is the newest version that the caller has. Entries that the agency's root key in ``roster`` did
     not sign are ignored: the agency may have left or changed the key. Raises `Malformed` if the bytes are
@@ -115,7 +115,7 @@ def parse_card_entries(data: bytes, roster: Roster, ledger_id: bytes) -> dict[st
 
 
 def parse_era_keys(data: bytes, rosters: Sequence[Roster], ledger_id: bytes) -> dict[str, EraKeys]:
-    """Return the newest card and the opening of each era in the file, by origin.
+    """Verify a file of signed card entries; return each log's newest keys and last repair, by log name.
 
     Entries that no root key of the agency in ``rosters`` signed are ignored. Raises the same errors as
     `parse_card_entries`. Only the log itself proves that an opening is valid.
@@ -137,7 +137,7 @@ def parse_era_keys(data: bytes, rosters: Sequence[Roster], ledger_id: bytes) -> 
 
 
 def _signed(data: bytes, ledger_id: bytes) -> list[Entry]:
-    """Return the entries in the file; raise `Unproven` if a signature is false."""
+    """Parse a file of card entries and return them; raise `Unproven` if a signature is false."""
     entries = [_parse(item, ledger_id) for item in _items(data)]
     if not all(verify_many([entry.signed_message for entry in entries])):
         raise Unproven("a card entry is not signed by the key that it names")
@@ -145,7 +145,7 @@ def _signed(data: bytes, ledger_id: bytes) -> list[Entry]:
 
 
 def _items(data: bytes) -> list[object]:
-    """Return the items of the file; raise `Malformed` if the bytes are invalid."""
+    """Decode a file of card entries to a list of unchecked items; raise `Malformed` if invalid."""
     value = codec.decode(data, bytes_max=CARD_ENTRIES_BYTES_MAX)
     if not isinstance(value, list) or len(value) > ENTRIES_MAX:
         raise Malformed("card entries are a list of at most {most}", ENTRIES_MAX)
@@ -153,7 +153,7 @@ def _items(data: bytes) -> list[object]:
 
 
 def _parse(item: object, ledger_id: bytes) -> Entry:
-    """Return a card entry without the hashes of adopts.
+    """Parse an item of a file of card entries; drop the records that the file gives only as hashes.
 
     Raises `Unproven` if the bodies do not match the header, or if the entry is private or of another ledger.
     """
@@ -197,7 +197,7 @@ def is_certified(
     cards: Mapping[bytes, SignedCard],
     transitions: Mapping[int, Note] = NO_TRANSITIONS,
 ) -> bool:
-    """Return whether a checkpoint is certified.
+    """Return whether a quorum of agencies has cosigned the checkpoint ``note`` with the keys that count.
 
     ``note`` must have the signature of the log's key and the root of the log's leaves. ``authority`` is the
     state of the log at the note's size or later, and no adopt below the note's size may be undecided.
@@ -213,9 +213,9 @@ def is_certified(
 
 
 def transition_of(note: Note, authority: Authority) -> int | None:
-    """Return the roster version under which ``note`` stands; None for the first version that the log adopted.
+    """Return the roster version in force at the checkpoint ``note``; None if the log never changed versions.
 
-    Callers keep the first certified note of each version as the transition into the version.
+    Callers keep the first certified checkpoint of each version as the *transition* into the version.
     """
     terms = list(islice(_adopted_rosters(note, authority).terms(), 2))
     return terms[0].roster.version if len(terms) > 1 else None
@@ -227,10 +227,11 @@ def certify(
     cards: Mapping[bytes, SignedCard],
     before: Mapping[int, Note] = NO_TRANSITIONS,
 ) -> Certified:
-    """Return the size and the transitions that ``notes``, in any order, certify together.
+    """Return the largest log size that a quorum cosigned in ``notes``, which can be in any order.
 
-    ``before`` has the transitions of the earlier eras, as far as this era continues them. `is_certified`
-    explains the remaining parameters.
+    The result also has the first such checkpoint of each roster version: the transitions. ``before`` has the
+    transitions of the earlier eras, as far as this era continues them. `is_certified` explains the remaining
+    parameters.
     """
     size, transitions = 0, dict(before)
     for note in sorted(notes, key=_size):
@@ -262,7 +263,7 @@ def uncounted(
     cards: Mapping[bytes, SignedCard],
     transitions: Mapping[int, Note] = NO_TRANSITIONS,
 ) -> list[str]:
-    """Return the names on the signature lines of ``note`` that do not count.
+    """Return the signers' names on the checkpoint ``note`` whose signatures are invalid or do not count.
 
     Lines that count are the signature of the log's own key, and the cosignatures by the keys of
     `counting_cards`.
@@ -283,10 +284,10 @@ def counting_cards(
     cards: Mapping[bytes, SignedCard],
     transitions: Mapping[int, Note] = NO_TRANSITIONS,
 ) -> dict[str, Card]:
-    """Return, by agency, the card with the witness key that counts for the agency on ``note``.
+    """Return, by agency, the card whose witness key counts for cosignatures on the checkpoint ``note``.
 
-    For the owner this is the last card below the note's size. For every other agency it is the card that the
-    newest adopt with this agency pins.
+    For the log's owner this is the last card below the checkpoint's size. For every other agency it is the
+    card that the log named when it last accepted a roster with this agency.
     """
     return _counting(note, authority, cards, _terms(note, authority, transitions))
 
@@ -294,7 +295,7 @@ def counting_cards(
 def _counting(
     note: Note, authority: Authority, cards: Mapping[bytes, SignedCard], terms: Sequence[PlacedAdopt]
 ) -> dict[str, Card]:
-    """Return the result of `counting_cards`. ``terms`` is the result of `_terms`."""
+    """Return, by agency, the card whose witness key counts on ``note``. ``terms`` comes from `_terms`."""
     own = authority.origin
     voters = {name for roster in _needed(terms) for name in roster.agencies} - {own.agency}
     placed = _adopted_rosters(note, authority).card
@@ -316,7 +317,7 @@ def witness_verifier(ledger: str, agency: str, card: Card) -> NoteVerifier:
 
 
 def _terms(note: Note, authority: Authority, transitions: Mapping[int, Note]) -> list[PlacedAdopt]:
-    """Return the last adopt of each roster version below the note's size, back to the last certified version.
+    """Return the roster adoptions that decide about a checkpoint, back to the last certified roster version.
 
     The newest version is first. If ``note`` is itself the transition into the newest version, the result also
     has the version before, because the agencies of both versions count on a transition.
@@ -331,7 +332,7 @@ def _terms(note: Note, authority: Authority, transitions: Mapping[int, Note]) ->
 
 
 def _needed(terms: Sequence[PlacedAdopt]) -> list[Roster]:
-    """Return the roster versions that must agree to a note with a quorum, the newest first."""
+    """Return the roster versions that must each supply a quorum for a checkpoint, the newest first."""
     later = [
         before.roster for after, before in pairwise(terms) if not only_drops(before.roster, after.roster)
     ]
@@ -339,7 +340,7 @@ def _needed(terms: Sequence[PlacedAdopt]) -> list[Roster]:
 
 
 def only_drops(before: Roster, after: Roster) -> bool:
-    """Return whether all agencies of ``after`` were in ``before`` with the same root keys.
+    """Return whether the roster ``after`` adds no agency to ``before``, and changes no root key.
 
     Then the transition does not need the quorum of ``before``.
     """
@@ -347,7 +348,7 @@ def only_drops(before: Roster, after: Roster) -> bool:
 
 
 def _believed(term: PlacedAdopt, agency: str, ledger: str, cards: Mapping[bytes, SignedCard]) -> Card | None:
-    """Return the card that an adopt pins for an agency.
+    """Look up the card (keys) that the log named for ``agency`` when it accepted a roster version.
 
     Returns None if the card is unknown, or not signed by the agency's root key in the adopted version.
     """
@@ -382,7 +383,7 @@ def _has_quorum(roster: Roster, signed: Mapping[str, bytes]) -> bool:
 
 
 def _adopted_rosters(note: Note, authority: Authority) -> AdoptedRosters:
-    """Return the adopts and the card that apply at the note's size; none for a checkpoint of another log."""
+    """Return the rosters and the agency's card in force at a checkpoint; none if it is another log's."""
     checkpoint = parse_checkpoint(note.text)
     is_own = checkpoint.origin == str(authority.origin)
     return authority.adopted_at(checkpoint.size if is_own else 0)
@@ -395,11 +396,12 @@ def _place(note: Note) -> Place:
 
 
 def _size(note: Note) -> int:
+    """Return the number of leaves that a signed checkpoint states."""
     return parse_checkpoint(note.text).size
 
 
 def is_beyond(transition: Note, kept: Head) -> bool:
-    """Return whether a transition lies after the state that a later era continues."""
+    """Return whether a checkpoint lies after ``kept``, the state from which a repaired log continues."""
     checkpoint = parse_checkpoint(transition.text)
     era = int(checkpoint.origin.rpartition("/")[2])
     return (era, checkpoint.size) > (kept.era, kept.size)

@@ -127,7 +127,7 @@ class Membership:
 
 
 def members_of(rosters: Iterable[Roster]) -> dict[str, Membership]:
-    """Return the agencies that ``rosters`` name, in the order of their first mention.
+    """Return each agency that ``rosters`` name, with root keys and log ends, in order of first mention.
 
     ``rosters`` are all versions from version 1 on.
     """
@@ -156,6 +156,7 @@ def parse_roster(raw: bytes) -> Roster:
 
 
 def _parse(raw: bytes) -> Roster:
+    """Parse and check the JSON of a roster version, without the cache of `parse_roster`."""
     if len(raw) > ROSTER_BYTES_MAX:
         raise Malformed("a roster of {size} bytes; at most {most}", len(raw), ROSTER_BYTES_MAX)
     value = typed(_Version, parse_json(raw, "roster"), "roster")
@@ -230,9 +231,9 @@ def format_roster(
 
 
 def check_usable(roster: Roster) -> None:
-    """Raise `Malformed` unless the record schema is valid and agencies can adopt the version.
+    """Raise `Malformed` unless a roster's record schema is valid and agencies can accept the roster.
 
-    To adopt a version, an agency writes a public record that names the cards of all agencies. This record
+    To accept a version, an agency writes a public record that names the cards of all agencies. This record
     must fit in a leaf.
     """
     assert roster.record_schema
@@ -271,7 +272,7 @@ def check_first(roster: Roster, signatures: bytes) -> None:
 
 
 def check_chain(before: Roster, after: Roster, former: Collection[str]) -> None:
-    """Raise `Unproven` unless ``after`` is a correct next version, apart from the signatures.
+    """Raise `Unproven` unless the roster ``after`` correctly follows ``before``; signatures are not checked.
 
     ``former`` has all agency ids that any version so far has named (`members_of`). A new agency never gets
     the id of a former agency: the entries of the former agency would seem to be those of the new agency.
@@ -322,7 +323,7 @@ def check_next(before: Roster, after: Roster, signatures: bytes) -> None:
 
 
 def _signers(by: Roster, of: Roster, signatures: bytes) -> set[str]:
-    """Return the names of the keys in version ``by`` that signed version ``of``."""
+    """Return the names of the keys in the roster ``by`` that signed the roster ``of``."""
     signed_note = note.parse_note(signatures)
     if signed_note.text != signing_text(of):
         raise Unproven("the signatures are not over this version {version}", of.version)
@@ -330,7 +331,7 @@ def _signers(by: Roster, of: Roster, signatures: bytes) -> set[str]:
 
 
 def shown_eras(rosters: Iterable[Roster], agency: str, is_shown: Callable[[int], bool]) -> list[int]:
-    """Return the eras of an agency's log that a source has, in ascending order.
+    """Find the eras (parts between repairs) of an agency's log that a source has, by asking for each in turn.
 
     This function is for sources that cannot list their files. ``is_shown`` returns whether the source has an
     era. The search goes up from era 1, and from the next era after each ``ends`` in ``rosters``, until an era
@@ -347,7 +348,7 @@ def shown_eras(rosters: Iterable[Roster], agency: str, is_shown: Callable[[int],
 
 
 def voters(before: Roster, after: Roster) -> tuple[list[str], int]:
-    """Return the names of the keys that may sign ``after``, and the number of signatures that are needed."""
+    """Return the names of the keys that may sign the roster ``after``, and how many signatures are needed."""
     everyone = [root_key_name(before.ledger, name) for name in before.agencies]
     target = _only_changed_agency(before, after)
     if target is not None and len(before.agencies) > 1:  # a single agency may vote on its own change
@@ -375,7 +376,7 @@ def _only_changed_agency(before: Roster, after: Roster) -> str | None:
 
 
 def _check_ends(before: Roster, after: Roster) -> None:
-    """Raise `Unproven` unless ``ends`` names exactly the agencies that are dropped or have a new root key."""
+    """Raise `Unproven` unless a new roster ends the logs of exactly the dropped and re-keyed agencies."""
     changed = {name for name, key in before.agencies.items() if after.agencies.get(name) != key}
     if set(after.ends) != changed:
         raise Unproven(

@@ -79,7 +79,7 @@ class ListsBranches(Protocol):
     """A source that cannot list files, but knows the branches of each era: a node."""
 
     def branches(self, origin: Origin) -> list[str]:
-        """Return the names of all branches except the main branch; raise `LedgerError` without an answer."""
+        """Return the names of a forked log's side branches; raise `LedgerError` without an answer."""
         ...
 
 
@@ -111,14 +111,14 @@ def transition_file(version: int) -> str:
 
 
 def transition_version(file: str | Tile) -> int | None:
-    """Return the roster version that belongs to a `transition_file`, or None for any other file."""
+    """Return the roster version in a file name ``certified/N``, or None for any other file."""
     if isinstance(file, Tile) or not file.startswith("certified/"):
         return None
     return int(file.removeprefix("certified/"))
 
 
 def piece_file(kind: PieceKind, number: int) -> str:
-    """Return the name of the file with piece ``number`` (0 to 63) of this kind."""
+    """Return the file name of fork evidence, or of a checkpoint without leaves, by ``number`` (0 to 63)."""
     return f"{kind}/{number}"
 
 
@@ -128,7 +128,7 @@ def is_branch(name: str) -> bool:
 
 
 def parse_tree_path(path: str) -> RosterPath | LogPath:
-    """Return the file that ``path`` names; raise `Malformed` if a static tree cannot have this path."""
+    """Parse the path of a published roster or log file; raise `Malformed` if a ledger has no such path."""
     match path.split("/"):
         case ["roster", name]:
             version, _, suffix = name.rpartition(".")
@@ -142,7 +142,7 @@ def parse_tree_path(path: str) -> RosterPath | LogPath:
 
 
 def format_tree_path(path: RosterPath | LogPath) -> str:
-    """Return the text of a path, from which `parse_tree_path` makes the same path again."""
+    """Return the path of a published roster or log file as text; the reverse of `parse_tree_path`."""
     if isinstance(path, RosterPath):
         return f"roster/{path.version}.{'note' if path.is_note else 'json'}"
     file = format_path(path.file) if isinstance(path.file, Tile) else path.file
@@ -175,5 +175,5 @@ def _log_path(path: str, agency: str, era: str, branch: str, file: str) -> LogPa
 
 
 def read_file(source: Source, path: RosterPath | LogPath) -> bytes | None:
-    """Return a file of a static tree, or None if the file does not exist. `bytes_max` limits the size."""
+    """Read a published roster or log file from ``source``, up to `bytes_max`; None if there is none."""
     return source.read(format_tree_path(path), bytes_max=bytes_max(path))

@@ -35,6 +35,7 @@ class Leaf:
     hash: bytes = field(init=False)
 
     def __post_init__(self) -> None:
+        """Compute the leaf hash."""
         object.__setattr__(self, "hash", merkle.leaf_hash(self.raw))
 
     @property
@@ -72,7 +73,7 @@ def parse_leaf(raw: bytes) -> Leaf:
 
 
 def _checked(raw: bytes, prev: bytes, hour: int, entry: Entry) -> Leaf:
-    """Return the leaf with the given parts; raise `Malformed` if a part exceeds the limits."""
+    """Build a `Leaf`; raise `Malformed` for a wrong link length, hour or number of public records."""
     if len(prev) != 32 or hour > HOUR_MAX:
         raise Malformed("prev has 32 bytes, and received_hour must be a plausible hour")
     header, bodies = entry.header, entry.bodies
@@ -82,7 +83,7 @@ def _checked(raw: bytes, prev: bytes, hour: int, entry: Entry) -> Leaf:
 
 
 def own_violations(leaf: Leaf, *, is_signed: bool, index: int | None = None) -> list[Violation]:
-    """Return the rules that a leaf breaks alone, without regard to earlier leaves.
+    """Return the rules that a leaf breaks by itself: a bad signature, or records that miss the signed root.
 
     ``is_signed`` says whether the signature of the entry is valid. ``index`` is the place of the leaf, for
     the report.

@@ -68,7 +68,7 @@ class Moving:
 
     @property
     def is_complete(self) -> bool:
-        """Whether all moved entries stand in the log."""
+        """Whether the repaired log has all entries that the repair moves from abandoned branches."""
         return self.tree.size == self.count
 
 
@@ -120,7 +120,7 @@ def open_log(ledger_id: bytes, origin: Origin, rosters: Mapping[bytes, Roster]) 
 
 
 def open_era(kept: ChainState, era: int) -> ChainState:
-    """Return the state of a later ``era`` without leaves. The era continues the log from the state ``kept``.
+    """Return the empty state of a new ``era``, which continues a forked log from ``kept`` after a repair.
 
     Raise `Malformed` unless ``era`` is later than the era of ``kept``. Also raise `Malformed` if ``kept`` is
     a later era without leaves: keep the state that this era continues instead. An era 1 without leaves can be
@@ -147,7 +147,7 @@ def head_of(state: ChainState) -> Head:
 
 
 def reconcile_of(leaf: Leaf) -> Reconcile | None:
-    """Return the ``log.reconcile`` in the opening of a later era, or None. The record is not checked yet."""
+    """Return the repair record (``log.reconcile``) in a leaf, still unchecked, or None."""
     for body in leaf.entry.bodies:
         with suppress(Malformed):
             record = parse_governance(body)
@@ -157,16 +157,16 @@ def reconcile_of(leaf: Leaf) -> Reconcile | None:
 
 
 def is_bound(leaf: Leaf) -> bool:
-    """Return whether an entry is bound to its place, so that no opening can move the entry."""
+    """Return whether a leaf has a card, adopt or reconcile record, which a fork's repair must not move."""
     violations: list[Violation] = []
     return any(record.is_bound for record, _ in _parse_bodies(leaf, 0, violations))
 
 
 def choosing(state: ChainState) -> ChainState:
-    """Return the state after an opening, changed so that any entry may be moved next.
+    """Return a copy of a just repaired log's state that treats every further leaf as a moved entry.
 
-    ``ledger.forks.repair`` uses this state to choose the moved entries. Raise `Malformed` if the last leaf is
-    no valid opening of a later era.
+    ``ledger.forks.repair`` uses this state to try which entries of abandoned branches can be moved. Raise
+    `Malformed` if the last leaf is no valid opening of a later era.
     """
     if state.moving is None or state.size != 1:
         raise Malformed("entries are chosen right after a valid opening of a later era")
@@ -220,6 +220,7 @@ class _NextState:
     """The state of the log while `extend` runs, as a copy, so that the caller's state never changes."""
 
     def __init__(self, state: ChainState, seen: Seen) -> None:
+        """Copy the changing parts of ``state``. ``seen`` says whether the log has an entry id already."""
         self._base = state
         self._seen = seen
         self._new: set[bytes] = set()
@@ -271,9 +272,10 @@ class _NextState:
         )
 
     def _shape_violations(self, kinds: list[str], index: int) -> list[Violation]:
-        """Return the rules that an entry breaks by the kinds of the public records in it.
+        """Return the rules that an entry breaks by its combination of public records.
 
-        Some kinds must stand together in an opening, some only in an opening, and some only once in an entry.
+        Some kinds must stand together in an era's first leaf, some only there, and some only once in an
+        entry.
         """
         violations = []
         is_later = self._base.origin.era > 1
@@ -296,11 +298,11 @@ class _NextState:
         return violations
 
     def _is_moving(self) -> bool:
-        """Return whether the next leaf is a moved entry."""
+        """Return whether the next leaf must be an entry that a fork's repair moves from another branch."""
         return self._moving is not None and not self._moving.is_complete
 
     def _move(self, name: bytes, index: int) -> list[Violation]:
-        """Count a moved entry by its hash. After the last, compare all moved entries with the opening."""
+        """Count an entry that a repair moved; after the last, compare the list with the announced root."""
         moving = self._moving
         assert moving is not None
         moving.tree.append(name)
@@ -312,7 +314,7 @@ class _NextState:
         return [violation("reconcile.moved", text, index=index)]
 
     def _moved_violations(self, leaf: Leaf, kinds: list[str], index: int) -> list[Violation]:
-        """Return the rules that an entry breaks as a moved entry."""
+        """Count an entry that a fork's repair moved, and return the violations: wrong list, hour or kind."""
         assert self._moving is not None
         violations = self._move(leaf_hash(leaf.header.entry_id), index)
         if leaf.received_hour != self._moving.hour:
@@ -331,7 +333,7 @@ class _NextState:
         self._head = hash_
 
     def _prefix_violations(self, leaf: Leaf, index: int) -> list[Violation]:
-        """Return the rules that a leaf breaks because of the leaves before."""
+        """Return the rules that a leaf breaks here: wrong link, hour, ledger or agency, repeated entry."""
         header, base = leaf.header, self._base
         checks: tuple[tuple[bool, str, Callable[[], str]], ...] = (
             (
@@ -409,9 +411,9 @@ class _NextState:
         return author
 
     def _judge_reconcile(self, record: Reconcile, leaf: Leaf, opening: Authority) -> list[Violation]:
-        """Return the rules that the reconcile of an opening breaks.
+        """Return the rules that a fork's repair record breaks: wrong kept state, branches, hour or root.
 
-        ``opening`` is the authority by which the opening is judged.
+        ``opening`` says who may write, by the roster version that this leaf accepts.
         """
         breaches = []
         era = self._base.origin.era
@@ -443,7 +445,7 @@ class _NextState:
         return [violation(rule, text, index=0) for rule, text in breaches]
 
     def _undecided(self, unknown: list[Adopt], index: int) -> Violation:
-        """Return the violation for an entry that cannot be judged, because a roster version is missing.
+        """Note that a missing roster version stops the judging of this log, and return the violation.
 
         ``unknown`` has the adopts of the entry that name a missing version.
         """
@@ -462,11 +464,11 @@ class _NextState:
         return violation("adopt.undecided", text, index=index)
 
     def _knows(self, adopt: Adopt) -> bool:
-        """Return whether the adopted roster version is in hand."""
+        """Return whether the roster version that the record ``adopt`` accepts is available."""
         return adopt.hash in self._authority.rosters
 
     def _opening_authority(self, leaf: Leaf, records: list[tuple[Governance, bytes]]) -> Authority:
-        """Return the authority by which the author of an opening is judged.
+        """Return who may write an era's first leaf, by the roster version that this leaf itself accepts.
 
         The author must have the root key that the adopted roster version names.
         """
@@ -480,7 +482,7 @@ class _NextState:
 def office_violations(
     author: Author, authority: Authority, *, is_public: bool, day: int, index: int
 ) -> list[Violation]:
-    """Return the rules that an author's office breaks on this day, whatever the entry contains.
+    """Return the rules that an author breaks by the key's role on this day, whatever the entry contains.
 
     ``day`` is in days since 1970. Only staff and the node key write private entries, and staff write nothing
     after the ledger has ended.
@@ -498,7 +500,7 @@ def office_violations(
 
 
 def _announced(records: list[Governance]) -> Moving | None:
-    """Return the entries that a valid opening moves, or None if there is no reconcile."""
+    """Start the count of entries that a fork's repair promises to move; None without a repair record."""
     for record in records:
         if isinstance(record, Reconcile):
             count, root = record.moved
@@ -507,9 +509,9 @@ def _announced(records: list[Governance]) -> Moving | None:
 
 
 def _end_between(kept: Authority, opening: Authority) -> Ends | None:
-    """Return the newest ``ends`` of this agency between two roster versions, or None.
+    """Return where a roster last ended this agency's log between two roster versions, or None.
 
-    The versions are the version in force in the ``kept`` state, and the version that the opening adopts.
+    The versions are those in force before the repair (``kept``) and after it (``opening``).
     """
     before = kept.roster.version if kept.roster else 0
     after = opening.roster.version if opening.roster else 0

@@ -70,12 +70,12 @@ def is_open_to_all(kind: Kind) -> bool:
 
 
 def is_barred(portfolio: Portfolio) -> bool:
-    """Return whether the family forbids the school to show any record outside."""
+    """Return whether the family forbids the school to show any of the child's records to outsiders."""
     return any(portfolio.live[wish].fields.get("scope") == "showing" for wish in portfolio.wishes)
 
 
 def _open_to_others(portfolio: Portfolio) -> Iterator[tuple[Kind, Record]]:
-    """Yield the live records that may be shown outside the school, each after its kind.
+    """Yield (kind, record) for each current record that may be shown outside the school.
 
     Records are left out if the family disputes them, has asked to erase them, or forbids all showing.
     """

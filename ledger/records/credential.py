@@ -135,23 +135,23 @@ def status_list(issuer: str, url: str, in_force: Iterable[int], valid: tuple[str
 
 
 def evidence_of(proof: bytes) -> list[Document]:
-    """Return the ledger's own proof as the ``evidence`` of a credential."""
+    """Wrap the ledger's proof of a record as the ``evidence`` member of a W3C credential."""
     data = _DATA + base64.b64encode(proof).decode()
     return [{"id": data, "type": ["Evidence"], "name": "Proof that the record stands in the ledger"}]
 
 
 def is_award(data: bytes) -> bool:
-    """Return whether a file is an award, given the first bytes of the file. Wallets write such files too."""
+    """Return whether a file's first bytes look like a W3C credential in JSON, ours or a wallet's."""
     return re.match(rb'\s*\{\s*"@context"', data) is not None
 
 
 def award_text(document: Document) -> str:
-    """Return a document as the text of a file."""
+    """Return a credential as indented JSON, for a file."""
     return json.dumps(document, ensure_ascii=False, indent=1) + "\n"
 
 
 def proof_in(data: bytes) -> bytes:
-    """Return the ledger's own proof from the file of an award; return all other files unchanged.
+    """Extract the ledger's record proof from a credential's file; return all other files unchanged.
 
     Raises `Malformed` if the award is damaged.
     """
@@ -167,7 +167,7 @@ def proof_in(data: bytes) -> bytes:
 
 
 def _hash(document: Mapping[str, Any]) -> bytes:
-    """Return the SHA-256 of a document's RDF statements in canonical order."""
+    """Return the SHA-256 of a JSON-LD document's RDF statements in canonical order."""
     return hashlib.sha256("".join(sorted(set(_statements(document)))).encode()).digest()
 
 

@@ -55,6 +55,7 @@ class Header:
     """SHA-256 of the signed bytes. Logs, receipts and databases name the entry by this id."""
 
     def __post_init__(self) -> None:
+        """Compute the entry id."""
         object.__setattr__(self, "entry_id", hashlib.sha256(DOMAIN + self.raw).digest())
 
     @property
@@ -196,6 +197,7 @@ def _sign(
     created_day: int,
     signer: Signer,
 ) -> Entry:
+    """Build the header over the record ``hashes``, sign it, and return the entry."""
     root = records_root(hashes)
     fields = [VERSION, ledger_id, agency, signer.public_key, created_day, audience, len(hashes), root]
     raw = codec.encode(fields)
@@ -203,6 +205,7 @@ def _sign(
 
 
 def _check_count(audience: int, count: int) -> None:
+    """Raise `Malformed` unless a public or private entry (``audience``) may have ``count`` records."""
     if audience == AUDIENCE_PUBLIC:
         if not 1 <= count <= RECORDS_PUBLIC_MAX:
             raise Malformed("a public entry holds 1 to {most} records, not {size}", RECORDS_PUBLIC_MAX, count)

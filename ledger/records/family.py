@@ -60,7 +60,7 @@ RESULTS: Mapping[str, str] = {
 
 
 def is_possible(kind: Kind, record: Record, right: str) -> bool:
-    """Return whether ``right`` is a valid result for a record.
+    """Return whether ``right``, the result that a family claims in an objection, is valid for the record.
 
     A family can only name valid results, so that no free text enters a record.
     """
@@ -81,12 +81,12 @@ class RequestedRecord(NamedTuple):
 
 
 def is_act(record: Record) -> bool:
-    """Return whether only a family's request may create this record."""
+    """Return whether a record is a family's decision (an *act*), which needs a signed request."""
     return record.kind in ACTS or (record.kind == KEY_KIND and record.fields.get("made_by") == "family")
 
 
 def act_of(asked: Envelope, held: PortfolioRecords) -> RequestedRecord | None:
-    """Return the record that a request creates.
+    """Build the record that a family's signed request asks for, such as an objection or a consent.
 
     Returns None if the key has no right to the action, or if the arguments are invalid.
     """
@@ -98,7 +98,7 @@ def act_of(asked: Envelope, held: PortfolioRecords) -> RequestedRecord | None:
 
 
 def act_fault(record: Record, held: PortfolioRecords) -> str:
-    """Return why a family's request does not justify a record; "" if nothing is wrong.
+    """Return why the family's signed request in a record does not justify the record; "" if it does.
 
     A record that has no request and needs none is correct. Keys that ended after the request are valid,
     because the node writes acts only once an hour.
@@ -121,9 +121,9 @@ def act_fault(record: Record, held: PortfolioRecords) -> str:
 
 
 def _open(asked: Envelope, _: PortfolioRecords, key: Record | None) -> RequestedRecord | None:
-    """Replace the key of a slip by the key that the family chose.
+    """Build the record that replaces the key of a printed access slip by the key that the family chose.
 
-    An unopened slip lapses at the end of the school year.
+    Return None for invalid arguments, and for an unopened slip after the end of its school year.
     """
     match asked.arguments:
         case {"key": bytes(new), "proof": bytes(proof), **rest} if key and not rest and len(new) == KEY_BYTES:
@@ -137,7 +137,7 @@ def _open(asked: Envelope, _: PortfolioRecords, key: Record | None) -> Requested
 
 
 def _dispute(asked: Envelope, held: PortfolioRecords, _: Record | None) -> RequestedRecord | None:
-    """Create an objection to a record.
+    """Build the record of a family's objection to a record; None for invalid arguments.
 
     The record may be unknown here: the node checked that the record was live when the family asked, but the
     content may have been destroyed since.
@@ -155,7 +155,7 @@ def _dispute(asked: Envelope, held: PortfolioRecords, _: Record | None) -> Reque
 
 
 def _restrict(asked: Envelope, _: PortfolioRecords, __: Record | None) -> RequestedRecord | None:
-    """Create a restriction on showing records to other agencies, or on recording what no law requires."""
+    """Build the record by which a family forbids showing records, or recording what no law requires."""
     match asked.arguments:
         case {"scope": "showing" | "recording" as scope, **rest} if not rest:
             return RequestedRecord("restriction", {"scope": scope, "from": asked.day.isoformat()})
@@ -163,7 +163,7 @@ def _restrict(asked: Envelope, _: PortfolioRecords, __: Record | None) -> Reques
 
 
 def _allow(asked: Envelope, _: PortfolioRecords, __: Record | None) -> RequestedRecord | None:
-    """Create a consent to show records to another agency, for at most `DAYS_TO_SHARE_MAX` days."""
+    """Build a family's consent to show records to another agency, for at most `DAYS_TO_SHARE_MAX` days."""
     names = {"kinds", "purpose", "recipient", "text", "lang", "until", "share"}
     until, last = asked.arguments.get("until"), asked.day + datetime.timedelta(days=DAYS_TO_SHARE_MAX)
     if set(asked.arguments) != names or type(until) is not str or until > last.isoformat():
@@ -174,7 +174,7 @@ def _allow(asked: Envelope, _: PortfolioRecords, __: Record | None) -> Requested
 
 
 def _erase(asked: Envelope, held: PortfolioRecords, _: Record | None) -> RequestedRecord | None:
-    """Create a request to erase records. Kinds that a law requires are refused."""
+    """Build the record of a family's request to erase records; None if a law requires one of the kinds."""
     match asked.arguments:
         case {"kinds": list(kinds), "period": str(period), **rest} if not rest:
             known = {name for name, kind in held.record_schema.kinds.items() if kind.basis != "law"}
@@ -192,7 +192,7 @@ def _erase(asked: Envelope, held: PortfolioRecords, _: Record | None) -> Request
 
 
 def _withdraw(asked: Envelope, held: PortfolioRecords, key: Record | None) -> RequestedRecord | None:
-    """Withdraw an act.
+    """Build the record that takes back a family's consent, objection, restriction or request, or None.
 
     ``key`` is None for a paper form, which two members of staff enter. The withdrawal of a consent is final.
     """

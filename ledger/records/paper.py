@@ -88,10 +88,10 @@ def request_fault(record: Record, held: PortfolioRecords) -> str:
 
 
 def paper_act(first: Envelope, held: PortfolioRecords, second: Envelope | None = None) -> RequestedRecord:
-    """Return the record that a request of staff creates. ``second`` is the colleague's confirmation.
+    """Build the record that staff request for a family: a paper form, a new access slip, or a slip's end.
 
-    The record has the date of the last signature. Raises `Malformed` if no record can be made, with the
-    reason.
+    ``second`` is the colleague's confirmation. The record has the date of the last signature. Raises
+    `Malformed` if no record can be made, with the reason.
     """
     if first.name not in _MAKE:
         raise Malformed("staff cannot ask the desk for {action}", repr(first.name))
@@ -120,7 +120,7 @@ def scan_of(record: Record) -> bytes | None:
 
 
 def _check_second(first: Envelope, second: Envelope) -> None:
-    """Raise `LedgerError` unless a different key has confirmed exactly this request in time."""
+    """Raise `LedgerError` unless a second member of staff confirmed exactly the request ``first`` in time."""
     second.check()
     if (second.name, dict(second.arguments)) != (CONFIRM, {"request": first.id}):
         raise Malformed("the second member of staff confirmed something else")
@@ -131,7 +131,7 @@ def _check_second(first: Envelope, second: Envelope) -> None:
 
 
 def _paper(first: Envelope, held: PortfolioRecords, last: Envelope) -> RequestedRecord:
-    """Return the record for a form that a family signed."""
+    """Build the record for a family's signed paper form that staff entered; raise `Malformed` if invalid."""
     match first.arguments:
         case {
             "subject": bytes(),
@@ -170,7 +170,7 @@ def _check_signed_on(text: str, first: Envelope) -> None:
 
 
 def _slip(first: Envelope, _: PortfolioRecords, __: Envelope) -> RequestedRecord:
-    """Return the record of a printed slip."""
+    """Build the record that registers the key of a family's printed access slip."""
     match first.arguments:
         case {
             "subject": bytes(subject),
@@ -194,7 +194,7 @@ def _slip(first: Envelope, _: PortfolioRecords, __: Envelope) -> RequestedRecord
 
 
 def _end_slip(first: Envelope, held: PortfolioRecords, _: Envelope) -> RequestedRecord:
-    """Return the record that ends a slip."""
+    """Build the record that cancels a family's access slip; raise `Malformed` if the slip is not in force."""
     match first.arguments:
         case {"subject": bytes(), "record": bytes(name), "reason": str(reason), **rest} if (
             not rest and reason in _REASONS

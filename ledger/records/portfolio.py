@@ -99,7 +99,7 @@ class Portfolio:
 
     @property
     def enrolments(self) -> tuple[Record, ...]:
-        """The live enrolments by date. The log can have them in another order."""
+        """The pupil's current enrolment records by date. The log can have them in another order."""
         enrolments = (move for move in self.moves if move.kind == "enrolment")
         return tuple(sorted(enrolments, key=lambda enrolment: str(enrolment.fields["date"])))
 
@@ -115,7 +115,7 @@ class Portfolio:
 
     @property
     def has_notice(self) -> bool:
-        """Whether the school recorded that the family was informed."""
+        """Whether the school recorded that it informed the family about the ledger."""
         return bool(self.notices)
 
     @property
@@ -150,18 +150,18 @@ class Portfolio:
         )
 
     def with_identity(self, identity: bytes) -> Record | None:
-        """Return the live record with this identity (`record_identity`), or None."""
+        """Return the current record with this kind and these key fields (`record_identity`), or None."""
         record_hash = self.identities.get(identity)
         return None if record_hash is None else self.live[record_hash]
 
     def ended_identities(self) -> dict[bytes | None, Record]:
-        """Return, by identity, the correction or withdrawal that ended the last record with the identity."""
+        """Map each fact (`record_identity`) to the correction or withdrawal that last replaced its record."""
         pairs = ((old, after) for old, after in self.ended.values() if old is not None)
         return {record_identity(self.record_schema, old): after for old, after in pairs}
 
 
 def format_summary(summary: PortfolioSummary) -> bytes:
-    """Return the canonical bytes of a summary."""
+    """Encode a pupil's `PortfolioSummary` as canonical bytes."""
     flags = map(int, (summary.is_enrolled, summary.is_declined, summary.has_notice))
     erased = [list(kind_and_period) for kind_and_period in sorted(summary.erased)]
     return codec.encode([*flags, summary.first_enrolled, erased])
@@ -195,7 +195,7 @@ def order_in_entry(records: Iterable[Record]) -> list[Record]:
 
 
 def is_plain(record: Record) -> bool:
-    """Return whether the identity and `Portfolio.summary` are enough to judge a record.
+    """Return whether a record can be checked from `Portfolio.summary` and a search for duplicates alone.
 
     A plain record also leaves the summary of the portfolio unchanged. Most records of a school are plain.
     """
@@ -208,10 +208,11 @@ def is_plain(record: Record) -> bool:
 
 
 def record_identity(record_schema: RecordSchema, record: Record) -> bytes | None:
-    """Return the identity of a record, or None for a withdrawal and for a kind without identity.
+    """Return the bytes that say which fact a record states (kind and key fields), to find duplicates.
 
-    The results of an office have separate identities, so that an office does not learn what the school
-    recorded. The requests of two parents have separate identities too.
+    Return None for a withdrawal, and for a kind without key fields. The results of an office have separate
+    identities, so that an office does not learn what the school recorded. The requests of two parents have
+    separate identities too.
     """
     kind = record_schema.kinds.get(record.kind)
     if kind is None or not kind.identity or is_withdrawal(record.fields):
@@ -223,7 +224,7 @@ def record_identity(record_schema: RecordSchema, record: Record) -> bytes | None
 
 
 def add(portfolio: Portfolio, record: Record) -> Portfolio:
-    """Return the portfolio with a new record. The record must be valid."""
+    """Return a copy of the portfolio with a valid new record, and without the record that it replaces."""
     old = portfolio.live.get(record.supersedes) if record.supersedes else None
     if old is not None:
         portfolio = _without(portfolio, old)
@@ -247,7 +248,7 @@ def add(portfolio: Portfolio, record: Record) -> Portfolio:
 
 
 def _keys_of_guardians(portfolio: Portfolio) -> list[Record]:
-    """Return the live keys of the guardians.
+    """Return the records of the guardians' access keys that are in force.
 
     The keys of the guardians end when a pupil who is of age gets a slip.
     """
@@ -255,7 +256,7 @@ def _keys_of_guardians(portfolio: Portfolio) -> list[Record]:
 
 
 def _with(portfolio: Portfolio, record: Record) -> Portfolio:
-    """Return the portfolio with a new live record."""
+    """Return a copy of the portfolio with ``record`` among the current records and in their indexes."""
     identity, identities = record_identity(portfolio.record_schema, record), portfolio.identities
     if identity is not None and identity not in identities:
         identities = identities.with_item(identity, record.hash)
@@ -266,7 +267,7 @@ def _with(portfolio: Portfolio, record: Record) -> Portfolio:
 
 
 def _without(portfolio: Portfolio, record: Record) -> Portfolio:
-    """Return the portfolio without a live record."""
+    """Return a copy of the portfolio with ``record`` removed from the current records and their indexes."""
     identity, identities = record_identity(portfolio.record_schema, record), portfolio.identities
     if identity is not None and identities.get(identity) == record.hash:
         identities = identities.without(identity)
@@ -312,7 +313,7 @@ def judge(portfolio: Portfolio, record: Record, author: RecordAuthor, *, day: in
 def judge_unread(
     record_schema: RecordSchema, record: Record, author: RecordAuthor, *, day: int
 ) -> list[Violation]:
-    """Return the violations if the verdict does not depend on the portfolio's records, else an empty list.
+    """Return the violations that refuse a record without a look at the pupil's other records; else [].
 
     Staff without a right to a portfolio get the same answer, after the same work, whether the portfolio
     exists or not.
@@ -326,15 +327,16 @@ Finding = tuple[str, str]
 
 
 def _named(findings: list[Finding], record: Record) -> list[Violation]:
+    """Convert pairs of rule name and text into violations of ``record``."""
     return [violation(rule, text, record=record.hash) for rule, text in findings]
 
 
 def _judge_unread(
     record_schema: RecordSchema, record: Record, author: RecordAuthor, day: int
 ) -> tuple[list[Finding], bool]:
-    """Return the rules that a record breaks by the content or the subject, and whether the verdict is final.
+    """Check a record's kind, fields and school without reading the pupil's other records.
 
-    The function does not read the portfolio.
+    Return the broken rules, and whether they already decide the verdict.
     """
     kind = record_schema.kinds.get(record.kind)
     if kind is None:
@@ -363,6 +365,7 @@ def _judge_unread(
 
 
 def _judge_fields(kind: Kind, record: Record, day: int) -> list[Finding]:
+    """Check a record's fields against the schema, then the school year, retention time and dates."""
     if is_withdrawal(record.fields):
         problems = check_withdrawal_fields(record.fields)
         if record.supersedes is None:
@@ -414,12 +417,12 @@ def _judge_last_day(kind: Kind, record: Record, day: int) -> list[Finding]:
 
 @lru_cache(maxsize=1024)
 def _last_day(months: int, period: str) -> datetime.date:
-    """Return the last day of a record that was recorded on the first day of a school year."""
+    """Return the day on which ``months`` of retention end, counted from the start of a school year."""
     return kept_until(months, datetime.date(int(period[:4]), 9, 1))
 
 
 def _judge_future(kind: Kind, record: Record, day: int) -> list[Finding]:
-    """Refuse dates of past events that lie after the day that follows ``day``."""
+    """Refuse a record that dates a past event later than the day after ``day``."""
     tomorrow = _date_of(day + 1)
     dates = ((name, record.fields.get(name)) for name in kind.past_dates)
     return [
@@ -444,7 +447,7 @@ def expected_period(kind: Kind, fields: Mapping[str, Any]) -> str | None:
 
 
 def _written_before(portfolio: Portfolio, record: Record) -> tuple[Record | None, Record] | None:
-    """Return the superseded record and the successor, if the successor has the same content as ``record``.
+    """Detect a repeated correction or withdrawal: return the replaced record and the first copy, or None.
 
     This happens if a correction or withdrawal seems lost and a colleague signs the change again, although the
     first copy had reached the node.
@@ -454,7 +457,7 @@ def _written_before(portfolio: Portfolio, record: Record) -> tuple[Record | None
 
 
 def _live_before(portfolio: Portfolio, record: Record) -> Record | None:
-    """Return the live record that ``record`` supersedes, or None.
+    """Return the current record that ``record`` corrects or withdraws, or None.
 
     The school and the offices cannot supersede each other's records.
     """
@@ -534,7 +537,7 @@ def _judge_return(portfolio: Portfolio, record: Record) -> list[Finding]:
 
 
 def _applied(kind: Kind, record: Record, old: Record | None) -> Kind:
-    """Return the kind with the terms that apply to a record.
+    """Return the variant of ``kind`` whose rules (writers, legal basis, retention) apply to a record.
 
     A withdrawal has the terms of the withdrawn record: the withdrawal of an exam result is judged as an exam.
     """
@@ -544,7 +547,7 @@ def _applied(kind: Kind, record: Record, old: Record | None) -> Kind:
 
 
 def _judge_scope(kind: Kind, record: Record, author: RecordAuthor) -> list[Finding]:
-    """Check that the author's office or one of the author's grants may write this kind for this pupil."""
+    """Check that the author's role or grants allow writing this kind of record for this pupil."""
     if author.office != "staff":
         if any(role == author.office for role, _ in kind.writers):
             return []
@@ -581,7 +584,7 @@ def _judge_basis(
 
 
 def _judge_act(kind: Kind, record: Record) -> list[Finding]:
-    """Check the legal basis of a record that names a legal act and no consent."""
+    """Check that a record without a consent names the law that its kind rests on, and needs no consent."""
     if kind.basis == "consent":
         return [("record.basis", Sentence("{kind} needs a consent in force", kind.name))]
     if record.basis.act != kind.act:
@@ -600,7 +603,7 @@ def _judge_act(kind: Kind, record: Record) -> list[Finding]:
 
 
 def _judge_act_of_family(portfolio: Portfolio, record: Record, author: RecordAuthor) -> list[Finding]:
-    """Check the request behind an act of the family.
+    """Check that a valid signed request backs a record of a family's decision, such as a consent.
 
     Only the node may write a key that a family chose. Staff have the keys of the slips that they print, and
     could pretend that a family opened a slip.
@@ -649,7 +652,7 @@ def consent_fault(portfolio: Portfolio, consent_hash: bytes, day: int) -> str:
 
 
 def _judge_identity(portfolio: Portfolio, record: Record) -> list[Violation]:
-    """Refuse a record if another live record of the pupil has the same identity."""
+    """Refuse a duplicate: another current record of the pupil has the same kind and key fields."""
     if portfolio.known is not None:  # a summary only judges records whose identity is free
         return []
     identity = record_identity(portfolio.record_schema, record)
@@ -664,9 +667,9 @@ def _judge_identity(portfolio: Portfolio, record: Record) -> list[Violation]:
 
 
 def _say_the_same(kind: Kind, first: Record, second: Record) -> bool:
-    """Return whether two records with the same identity agree in all other fields.
+    """Return whether two records of the same fact agree in all fields except the key fields.
 
-    The values of the identity itself may be spelled differently.
+    The key fields may be spelled differently.
     """
     return all(
         first.fields.get(name) == second.fields.get(name) for name in kind.fields if name not in kind.identity
@@ -674,6 +677,7 @@ def _say_the_same(kind: Kind, first: Record, second: Record) -> bool:
 
 
 def _identity_violation(record: Record, existing: Record, *, is_equal: bool) -> Violation:
+    """Build the violation for a record that duplicates ``existing``, with equal or different content."""
     text = (
         Sentence("already recorded")
         if is_equal

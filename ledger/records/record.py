@@ -53,7 +53,7 @@ Basis: TypeAlias = record_codec.Basis
 
 
 def hash_of_parts(owner_part: bytes, shown_part: bytes) -> bytes:
-    """Return the record hash of two encoded parts."""
+    """Return a record's hash from its two encoded parts: whose record it is, and what it says."""
     return sha256(b"\x00" + sha256(owner_part).digest() + sha256(shown_part).digest()).digest()
 
 
@@ -162,7 +162,7 @@ def parse_record(owner_part: bytes, shown_part: bytes) -> Record:
 
 
 def parse_pair(value: codec.Value) -> Record:
-    """Return the record in the decoded value ``[owner part, shown part]``; raise `Malformed` if invalid."""
+    """Parse a record from the decoded pair of its two encoded parts; raise `Malformed` if invalid."""
     if type(value) is list and len(value) == 2:
         owner_part, shown_part = value
         if type(owner_part) is type(shown_part) is bytes:
@@ -171,7 +171,7 @@ def parse_pair(value: codec.Value) -> Record:
 
 
 def _parse_owner(owner_part: bytes) -> record_codec.Owner:
-    """Parse an encoded owner part; raise `Malformed`, which explains the problem, if the part is invalid."""
+    """Parse the part of a record that names pupil and legal basis; raise `Malformed` with the reason."""
     value = codec.decode(owner_part, bytes_max=PART_BYTES_MAX)
     owner = codec.typed(record_codec.AnyOwner, value, "owner part")
     if (owner.basis.act is None) == (owner.basis.consent is None):
@@ -184,7 +184,7 @@ def _parse_owner(owner_part: bytes) -> record_codec.Owner:
 
 @lru_cache(maxsize=_HEADS_KEPT)
 def _content_of_head(head: bytes) -> record_codec.Content | None:
-    """Return the kind, period and fields of a shown part without its salt.
+    """Parse kind, period and fields from ``head``, a record's encoded content without the final salt.
 
     Returns None if ``ledger.codec`` has to decide. A class list has only a few hundred different heads, so
     most calls are answered from the cache. The fields are texts and integers, so a shallow copy is enough.
@@ -193,17 +193,18 @@ def _content_of_head(head: bytes) -> record_codec.Content | None:
 
 
 def _parse_content(shown_part: bytes) -> record_codec.Content:
+    """Parse kind, period and fields from a record's encoded content, with the full checks."""
     shown = parse_shown(shown_part)
     return shown.kind, shown.period, shown.fields
 
 
 def parse_shown(shown_part: bytes) -> record_codec.AnyShown:
-    """Parse an encoded shown part; raise `Malformed` if the part is invalid."""
+    """Parse the part of a record that outsiders see (kind, period, fields); raise `Malformed` if invalid."""
     value = codec.decode(shown_part, bytes_max=PART_BYTES_MAX)
     return codec.typed(record_codec.AnyShown, value, "shown part")
 
 
 def padding_hashes(seed: bytes, count: int) -> list[bytes]:
-    """Return the first ``count`` padding hashes of the entry with this 32-byte seed."""
+    """Derive ``count`` dummy record hashes from a 32-byte seed. They hide how many records an entry has."""
     start = _PADDING_DOMAIN + seed
     return [sha256(start + number.to_bytes(4, "big")).digest() for number in range(count)]

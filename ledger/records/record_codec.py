@@ -111,7 +111,7 @@ _BELOW_LETTERS = bytes(range(0xC2))
 
 
 def owner_of(part: bytes) -> Owner | None:
-    """Return the contents of an owner part without a request.
+    """Parse the part of a record that names pupil and legal basis, fast, if no request is attached.
 
     Returns None unless the part is certainly well formed.
     """
@@ -129,7 +129,7 @@ def owner_of(part: bytes) -> Owner | None:
 
 
 def content_of(part: bytes) -> Content | None:
-    """Return the kind, period and fields of a shown part whose fields are texts and integers.
+    """Parse kind, period and fields from a record's shown part, fast, if the fields are texts and integers.
 
     Returns None unless the part is certainly well formed. The length of the part is not checked.
     """
@@ -165,19 +165,21 @@ def is_written_so(value: Struct, part: bytes) -> bool:
 
 
 def owner_part(**members: Any) -> bytes:
-    """Return an encoded owner part without a request. Call `owner_of` to check the values."""
+    """Encode the part of a record that names pupil and legal basis. Call `owner_of` to check the values."""
     return _write(_Owner(**members))
 
 
 def shown_part(kind: str, period: str, fields: dict[str, Any], salt: bytes) -> bytes:
-    """Return an encoded shown part. Call `content_of` to check the values."""
+    """Encode the part of a record that outsiders may see. Call `content_of` to check the values."""
     return _write(_Shown(fields, kind, period, salt))
 
 
 def _are_normal(kind: str, period: str, fields: dict[str, Any]) -> bool:
+    """Return whether kind, period, field names and text values are all in Unicode form NFC."""
     texts = [kind, period, *fields, *(value for value in fields.values() if type(value) is str)]
     return all(map(_is_normal, texts))
 
 
 def _is_normal(text: str) -> bool:
+    """Return whether a text is in Unicode form NFC."""
     return text.isascii() or is_normalized("NFC", text)

@@ -156,7 +156,7 @@ class Kind:
 
     @property
     def writing_roles(self) -> set[str]:
-        """The roles that may write the kind or the variant."""
+        """The roles that may write records of this kind, or of its variant."""
         variant = self.variant.kind.writers if self.variant else ()
         return {role for role, _ in (*self.writers, *variant)}
 
@@ -258,7 +258,7 @@ def check_fields(kind: Kind, fields: object) -> list[Problem]:
 
 
 def check_shown_fields(kind: Kind, shown_part: bytes, fields: dict[str, Any]) -> list[Problem]:
-    """Return the problems that `check_fields` finds in the ``fields`` of a canonical shown part.
+    """Return the problems of a record's ``fields``, as `check_fields` does, cached by the encoded bytes.
 
     The function remembers valid shown parts without the salt, which is last: the other bytes determine the
     fields.
@@ -301,7 +301,7 @@ def check_withdrawal_fields(fields: object) -> list[Problem]:
 
 
 def applied_kind(kind: Kind, fields: Fields) -> Kind:
-    """Return the kind with the terms for these fields: the kind's variant, or ``kind`` itself.
+    """Return the variant of ``kind`` that these fields select (an exam among subject results), or ``kind``.
 
     The fields of a withdrawal do not show the variant. Pass the fields of the withdrawn record instead.
     """
@@ -312,7 +312,7 @@ def applied_kind(kind: Kind, fields: Fields) -> Kind:
 
 
 def identity_of(kind: Kind, fields: Fields) -> bytes:
-    """Return the identity of a record: the canonical encoding of ``[kind, identity values...]``.
+    """Encode a record's kind and key fields as its *identity*: equal bytes mean the same fact.
 
     An optional value that is absent is nil. Texts are encoded as `shape_of` returns them. The identity is
     ``b""`` for a kind without identity fields: a pupil can have any number of live records of this kind.
@@ -326,7 +326,7 @@ def identity_of(kind: Kind, fields: Fields) -> bytes:
 
 
 def kept_until(months: int, written: date) -> date:
-    """Return the last day of a record that was recorded on ``written`` and is kept for ``months`` months."""
+    """Return the last day of retention for a record from the day ``written`` that is kept ``months``."""
     return written + timedelta(days=round(months * DAYS_A_MONTH))
 
 
@@ -342,7 +342,7 @@ def _path_of(name: object) -> str:
 
 
 def _condition_problems(kind: Kind, fields: dict[str, Any]) -> Iterator[Problem]:
-    """Yield the problems of fields that break a condition of the kind."""
+    """Yield the problems of fields that break an if/then condition in the kind's JSON Schema."""
     for selector, by_word in kind.conditions.items():
         word = fields[selector]
         for name, part in by_word.get(word, ()):
@@ -352,7 +352,7 @@ def _condition_problems(kind: Kind, fields: dict[str, Any]) -> Iterator[Problem]
 
 
 def _told(path: str, part: Schema, value: object, after: str) -> list[Problem]:
-    """Return the problems of a field as pairs of path and sentence. ``after`` ends the sentence."""
+    """Describe how a field's value misses its schema, as (path, sentence). ``after`` ends each sentence."""
     problems = islice(problems_of(part, value, path), PROBLEMS_MAX)
     return [
         (place, Sentence("{value} given; it must be {expected}{after}", shown(item), expected(wanted), after))
@@ -392,6 +392,7 @@ def parse_record_schema(value: Json) -> RecordSchema:
 
 
 def _parse_act(name: str, value: Json) -> LegalAct:
+    """Parse a legal act (title, number, dates) from the record schema's JSON."""
     path = f"acts.{name}"
     members = take_members(value, path, ("title", "number", "date"), ("sha256", "ended_on"))
     return LegalAct(
@@ -405,6 +406,7 @@ def _parse_act(name: str, value: Json) -> LegalAct:
 
 
 def _day(value: Json, path: str) -> str:
+    """Check that a JSON value is a valid ISO date, and return the text."""
     text = take_text(value, path, _DAY)
     try:
         return date.fromisoformat(text).isoformat()
@@ -413,6 +415,7 @@ def _day(value: Json, path: str) -> str:
 
 
 def _parse_kind(name: str, value: Json, frame: RecordSchema) -> Kind:
+    """Parse a kind of record from JSON; ``frame`` has the legal acts, roles and purposes that it may name."""
     path = f"kinds.{name}"
     if name in ("erasure", "padding"):  # check_name refuses the other public kinds
         raise Malformed(
@@ -441,7 +444,7 @@ def _parse_kind(name: str, value: Json, frame: RecordSchema) -> Kind:
 
 
 def _parse_terms(members: dict[str, Json], path: str, frame: RecordSchema) -> dict[str, Any]:
-    """Return the members that a variant can define again."""
+    """Parse a kind's legal basis, retention and writers from JSON: the members that a variant overrides."""
     act = members["act"]
     if type(act) is not str or act not in frame.acts:
         raise Malformed("{path}.act: {act} is not in the table of acts", path, shown(act))
@@ -465,7 +468,7 @@ def _parse_terms(members: dict[str, Json], path: str, frame: RecordSchema) -> di
 
 
 def _parse_uses(members: dict[str, Json], path: str, schema: Schema) -> dict[str, Any]:
-    """Return the members that name fields of the kind."""
+    """Parse from JSON which fields of a kind are key fields, give the school year, or date past events."""
     fields, dates, period_from = tuple(schema["properties"]), date_fields(schema), members["period_from"]
     if period_from is not None:
         sources = (*dates, "school_year") if "school_year" in fields else dates
@@ -478,6 +481,7 @@ def _parse_uses(members: dict[str, Json], path: str, schema: Schema) -> dict[str
 
 
 def _parse_variant(value: Json, path: str, kind: Kind, frame: RecordSchema) -> Variant:
+    """Parse a kind's variant from JSON: other terms for records with certain values in one field."""
     members = take_members(value, path, ("field", "values", *_TERMS))
     selector = take_word(members["field"], f"{path}.field", kind.required)
     words = kind.schema["properties"][selector].get("enum", ())
@@ -489,6 +493,7 @@ def _parse_variant(value: Json, path: str, kind: Kind, frame: RecordSchema) -> V
 
 
 def _parse_explanation(value: Json, path: str) -> Mapping[str, str]:
+    """Parse the Russian and English texts that explain a kind of record."""
     members = take_members(value, path, ("ru", "en"))
     texts = {key: take_text(text, f"{path}.{key}", _PROSE) for key, text in members.items()}
     if not re.search("[а-я]", texts["ru"]):

@@ -50,7 +50,7 @@ class Envelope:
 
     @property
     def id(self) -> bytes:
-        """SHA-256 of the signed bytes."""
+        """The request's id: SHA-256 of the signed bytes."""
         return hashlib.sha256(DOMAIN + self.raw).digest()
 
     @property
@@ -112,7 +112,7 @@ class PortfolioRecords:
 
     @property
     def known(self) -> dict[bytes, Record]:
-        """All records with known content, live and ended, by hash."""
+        """All of the pupil's records whose content is available, current or replaced, by hash."""
         return {name: old for name, (old, _) in self.ended.items() if old is not None} | dict(self.live)
 
     def misfiled(self) -> set[bytes]:
@@ -151,9 +151,9 @@ class PortfolioRecords:
 
     @property
     def ever(self) -> PortfolioRecords:
-        """The same records, as if no record had been corrected or withdrawn.
+        """A copy in which the corrected and withdrawn records count as current too.
 
-        The node writes acts once an hour. An act stays valid if the key that signed the request ends
+        The node writes families' requests once an hour. A request stays valid if the key that signed it ends
         meanwhile.
         """
         return replace(self, live=self.known, ended={})
@@ -175,7 +175,7 @@ class PortfolioRecords:
                 yield old, after
 
     def slip_of(self, key: bytes) -> Record | None:
-        """Return the record of the printed slip that a family's key belongs to, or None.
+        """Return the record of the printed access slip from which a family's key descends, or None.
 
         A slip gets a new key when the family opens the slip or chooses new digits. All keys of the slip have
         the same result.
@@ -188,27 +188,27 @@ class PortfolioRecords:
         return record
 
     def is_stolen(self, key: Record) -> bool:
-        """Return whether the slip of a family's key was entered with a stolen staff key."""
+        """Return whether a family's key descends from an access slip that a stolen staff key registered."""
         slip = self.slip_of(bytes.fromhex(key.fields["key"])) if self.stolen else None
         return slip is not None and slip.hash in self.stolen
 
     def number_of_slip(self, key: bytes) -> str:
-        """Return the number that is printed on the slip of a family's key."""
+        """Return the number printed on the access slip from which a family's public key descends."""
         slip = self.slip_of(key)
         return number_of(key if slip is None else bytes.fromhex(slip.fields["key"]))
 
     def number_of_key(self, key: Record) -> str:
-        """Return the number that is printed on the slip of the key in this record."""
+        """Return the number printed on the access slip from which the key in this record descends."""
         return self.number_of_slip(bytes.fromhex(key.fields["key"]))
 
     def acts(self) -> Iterator[tuple[Record, Envelope]]:
-        """Yield each act, live or ended, with the family's or staff's request."""
+        """Yield each record, current or not, that a family's or staff's request created, with the request."""
         for record in self.known.values():
             if record.request is not None:
                 yield record, envelope_of(record)
 
     def asker_of(self, act: Record) -> str:
-        """Return the number of the slip by which the family asked for an act.
+        """Return who asked for the record ``act``: the number of that family member's access slip.
 
         For a paper form this is the number that the form names, or `PAPER` if the form names no slip.
         """
@@ -224,7 +224,7 @@ def number_of(key: bytes) -> str:
 
 
 def request_value(envelope: Envelope, second: Envelope | None = None) -> dict[str, Any]:
-    """Return the value of ``request`` for the owner part of an act.
+    """Return a signed request as the map that a record stores under ``request``.
 
     ``second`` is the request by which a colleague confirms the first request.
     """
@@ -233,17 +233,18 @@ def request_value(envelope: Envelope, second: Envelope | None = None) -> dict[st
 
 
 def envelope_of(record: Record) -> Envelope:
-    """Return the request in an act; raise `Malformed` if the act has no well-formed request."""
+    """Parse the signed request that is attached to a record; raise `Malformed` if missing or invalid."""
     return _envelope(record.request)
 
 
 def second_of(record: Record) -> Envelope | None:
-    """Return the request by which a colleague confirmed an act, or None."""
+    """Parse the colleague's confirmation that is attached to a record's request; None without one."""
     second = (record.request or {}).get("second")
     return None if second is None else _envelope(second)
 
 
 def _envelope(value: object) -> Envelope:
+    """Parse a signed request from the stored map ``{raw, signature}``; raise `Malformed` if invalid."""
     match value:
         case {"raw": bytes(raw), "signature": bytes(signature), **rest} if set(rest) <= {"second"}:
             return parse_envelope(raw, signature)

@@ -61,12 +61,12 @@ the family forbids or disputes something."""
 
 @lru_cache(maxsize=1024)
 def mark_of(unit: str) -> bytes:
-    """Return the mark of a school: the 16 bytes with which the names of the school's portfolios begin."""
+    """Hash a school's code to the 16 bytes with which the pseudonyms of the school's pupils begin."""
     return sha256(b"pledger/unit/v1\x00" + unit.encode()).digest()[:MARK_BYTES]
 
 
 def new_portfolio(unit: str, random: Callable[[int], bytes]) -> bytes:
-    """Return the name of a new portfolio of a school or office.
+    """Draw a new pupil's pseudonym (the portfolio's name) for a school or office.
 
     ``random`` returns the given number of random bytes.
     """
@@ -74,7 +74,7 @@ def new_portfolio(unit: str, random: Callable[[int], bytes]) -> bytes:
 
 
 def is_kept_by(portfolio: bytes, unit: str) -> bool:
-    """Return whether a school or office keeps a portfolio, as the portfolio's name shows."""
+    """Return whether a pupil's pseudonym (``portfolio``) begins with the mark of this school or office."""
     return portfolio.startswith(mark_of(unit))
 
 
@@ -92,14 +92,15 @@ def is_own(scope: Scope, record: Record) -> bool:
 
 
 def is_near(scope: Scope, record: Record) -> bool:
-    """Return whether a record belongs to the grant's school or office, or is in a portfolio that the school
-    keeps."""
+    """Return whether a grant's school or office wrote a record, or keeps the pupil's portfolio."""
     return is_kept_by(record.subject, scope.unit) or is_own(scope, record)
 
 
 def may_write(scope: Scope, kind: Kind, record: Record) -> bool:
-    """Return whether a grant allows writing or correcting a record. ``kind`` is the `applied_kind` of the
-    record."""
+    """Return whether a grant allows writing or correcting a record.
+
+    ``kind`` is the `applied_kind` of the record.
+    """
     is_named = kind.name in scope.kinds and scope.role in {role for role, _ in kind.writers} - {"desk"}
     return is_named and is_own(scope, record) and (record.office is None or not kind.unit_bound)
 
@@ -137,7 +138,7 @@ def takes_two(asked: Envelope, kind: str, fields: dict[str, object]) -> bool:
 
 
 def decides(key: Record) -> bool:
-    """Return whether a family's key may decide for the family.
+    """Return whether a family's key has full rights: to consent, restrict and ask for erasure too.
 
     This includes the key of an unopened slip whose holder may decide after opening the slip.
     """
@@ -150,14 +151,15 @@ def is_of_age(key: Record) -> bool:
 
 
 def hands_over(slip: Record) -> bool:
-    """Return whether a record is the printed slip for a pupil who comes of age. This record ends the parents'
-    slips."""
+    """Return whether a record registers the access slip of a pupil who came of age.
+
+    This record ends the parents' slips.
+    """
     return is_of_age(slip) and slip.fields["made_by"] == "agency" and slip.request is not None
 
 
 def last_day_of(slip: Record) -> datetime.date:
-    """Return the last day on which a slip can be opened: the end of the school year in which the slip was
-    made."""
+    """Return the last day on which a family can activate a printed access slip: the school year's end."""
     return datetime.date(int(slip.period[-4:]), 8, 31)
 
 
@@ -172,7 +174,7 @@ def may_ask(action: str, key: Record) -> bool:
 
 
 def may_take_back(act: Record, key: Record, held: PortfolioRecords) -> bool:
-    """Return whether a family's key may end an act.
+    """Return whether a family's key may withdraw ``act``: a consent, objection, restriction or request.
 
     Each key may end the acts that its own slip asked for. A key that `decides` may also end all consents and
     requests to erase, and each act that one member of staff entered alone. The key of a pupil of age may end
@@ -186,11 +188,10 @@ def may_take_back(act: Record, key: Record, held: PortfolioRecords) -> bool:
 
 
 def other_opened_on(slip: Record, held: PortfolioRecords) -> str:
-    """Return the day (ISO) on which the family first opened another slip, if this slip can therefore not be
-    opened.
+    """Return the day (ISO) on which the family activated another access slip, which blocks ``slip``.
 
-    Returns "" if the slip can be opened. One member of staff prints a child's first slip. After the family
-    has opened a slip, a further slip needs two members.
+    Returns "" if nothing blocks the slip. One member of staff prints a child's first slip. After the family
+    has activated a slip, a further slip needs two members.
     """
     if slip.request is not None or slip.fields["made_by"] == "family":
         return ""
@@ -199,7 +200,7 @@ def other_opened_on(slip: Record, held: PortfolioRecords) -> str:
 
 
 def slip_fault(slip: Record, held: PortfolioRecords, day: int) -> str:
-    """Return why the record of a printed slip is not allowed; "" if it is allowed.
+    """Return why the record of a family's printed access slip is not allowed; "" if it is allowed.
 
     ``day`` is the day of the record, in days since 1970.
     """
@@ -226,7 +227,7 @@ def slip_fault(slip: Record, held: PortfolioRecords, day: int) -> str:
 
 
 def _has_come_of_age(held: PortfolioRecords, day: int) -> bool:
-    """Return whether the pupil has a slip that decides alone, or can still open such a slip."""
+    """Return whether the pupil has an adult's access slip that is activated, or can still be activated."""
     today = day_of(day)
     return any(
         is_of_age(key) and (key.fields["made_by"] == "family" or last_day_of(key) >= today)
@@ -243,7 +244,7 @@ def _keys_ever(held: PortfolioRecords) -> list[Record]:
 
 
 def holds(act: Record, held: PortfolioRecords) -> bool:
-    """Return whether an act is in force.
+    """Return whether a family's consent, objection, restriction or request to erase (``act``) is in force.
 
     An objection or restriction is in force until somebody ends it. A consent or a request to erase also ends
     with the slip that asked for it, or if it was entered with a stolen staff key. If the records were
@@ -262,8 +263,7 @@ def holds(act: Record, held: PortfolioRecords) -> bool:
 
 
 def slip_ended_on(act: Record, held: PortfolioRecords) -> str:
-    """Return the day (ISO) on which staff ended the slip that asked for an act; "" if staff did not end the
-    slip."""
+    """Return the day (ISO) on which staff cancelled the access slip that asked for ``act``; "" if never."""
     days = (
         envelope_of(after).day.isoformat()
         for key, after in held.ended_keys()
@@ -273,7 +273,7 @@ def slip_ended_on(act: Record, held: PortfolioRecords) -> str:
 
 
 def is_told(act: Record, key: Record, held: PortfolioRecords) -> bool:
-    """Return whether a family's key may see to whom a consent shows records.
+    """Return whether a family's key may see to whom the consent ``act`` shows records.
 
     Only keys of the slip that gave the consent may see this.
     """
@@ -281,8 +281,7 @@ def is_told(act: Record, key: Record, held: PortfolioRecords) -> bool:
 
 
 def destroyed_on(acts: list[Record], held: PortfolioRecords, day: datetime.date) -> str:
-    """Return the day (ISO) on which the records in ``acts`` are destroyed; "" until every parent has asked
-    for it.
+    """Return the day (ISO) on which the erasure requests ``acts`` take effect; "" until all parents ask.
 
     Each parent's slip counts from the day of printing, even if a thief printed it. A slip that nobody opens
     counts until it expires. If the school has ended a parent's slip, the parent gets `DAYS_TO_PROTEST` more

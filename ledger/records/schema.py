@@ -165,7 +165,7 @@ def is_good(part: Schema, value: Any) -> bool:
 
 
 def conditions_of(schema: Schema) -> Conditions:
-    """Return the conditions in the (checked) schema of a kind."""
+    """Collect the if/then conditions of a kind's JSON Schema, by the tested field and its value."""
     conditions: dict[str, dict[str, list[tuple[str, Schema]]]] = {}
     for condition in schema.get("allOf", ()):
         ((selector, premise),) = condition["if"]["properties"].items()
@@ -194,6 +194,7 @@ def _whole(pattern: str) -> re.Pattern[str]:
 
 
 def _is_date(text: str) -> bool:
+    """Return whether a text is a valid date in the form 2026-09-01."""
     if not _DATE.fullmatch(text):
         return False
     try:
@@ -204,6 +205,7 @@ def _is_date(text: str) -> bool:
 
 
 def _check_object(schema: Schema, path: str, *, depth: int) -> None:
+    """Raise `Malformed` unless an object's schema forbids unknown fields and has valid field schemas."""
     if schema["additionalProperties"] is not False:
         raise Malformed("{path}: is not closed, additionalProperties must be false", path)
     if schema["type"] != "object":
@@ -240,6 +242,7 @@ def _check_part(part: Json, path: str, *, depth: int) -> None:
 
 
 def _check_words(value: Json, path: str) -> None:
+    """Raise `Malformed` unless an ``enum`` is a list of one or more different, well-formed words."""
     words = take_distinct(value, path)
     if not words:
         raise Malformed("{path}: a vocabulary has at least one word", path)
@@ -248,6 +251,7 @@ def _check_words(value: Json, path: str) -> None:
 
 
 def _check_string(part: Schema, path: str) -> None:
+    """Raise `Malformed` unless a text's schema has a valid maximum length, format and pattern."""
     take_integer(part["maxLength"], f"{path}.maxLength", 1, TEXT_MAX)
     if part.get("format", "date") != "date":
         raise Malformed(
@@ -261,6 +265,7 @@ def _check_string(part: Schema, path: str) -> None:
 
 
 def _check_bounds(part: Schema, path: str, low: str, high: str, most: int) -> None:
+    """Raise `Malformed` unless the schema's limits ``low`` and ``high`` are in order, from 0 to ``most``."""
     take_integer(part[low], f"{path}.{low}", 0, most)
     take_integer(part[high], f"{path}.{high}", part[low], most)
 
@@ -279,7 +284,7 @@ _TOKEN = re.compile(
 
 
 def is_closed_pattern(pattern: str) -> bool:
-    """Return whether a pattern consists of ``^``, supported tokens and ``$``.
+    """Return whether a regular expression is in the allowed subset: ``^``, supported tokens and ``$``.
 
     Alternatives are allowed only within ``(?:...)``.
     """
@@ -332,7 +337,7 @@ _SCHOOL_YEAR = re.compile("(20[0-9]{2})/(20[0-9]{2})")
 
 
 def rules_for(schema: Mapping[str, Any]) -> tuple[Rule, ...]:
-    """Return the field rules that apply to a kind with this (checked) schema."""
+    """Return the checks beyond JSON Schema (sums, order of dates) that apply to a kind with these fields."""
     properties = schema["properties"]
     return tuple(
         rule
@@ -375,6 +380,7 @@ def _attendance_adds_up(fields: Fields) -> Problem | None:
 
 
 def _is_one_school_year(fields: Fields) -> Problem | None:
+    """Return a problem unless the field ``school_year`` is absent or two years in a row."""
     value = fields.get("school_year", "2000/2001")
     if _are_years_in_a_row(value):
         return None
@@ -385,6 +391,7 @@ def _is_one_school_year(fields: Fields) -> Problem | None:
 
 @lru_cache(maxsize=256)  # a ledger has a few dozen school years
 def _are_years_in_a_row(text: str) -> bool:
+    """Return whether a text is a school year such as 2026/2027."""
     years = _SCHOOL_YEAR.fullmatch(text)
     return years is not None and int(years[1]) + 1 == int(years[2])
 

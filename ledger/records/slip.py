@@ -47,18 +47,18 @@ _CHECK = 11
 
 
 def groups_of(seed: bytes) -> str:
-    """Return a seed as it is printed: 8 groups of 6 digits."""
+    """Format the secret seed of a family's access slip for printing: 8 groups of 6 digits."""
     numbers = (int.from_bytes(seed[at : at + 2]) for at in range(0, SEED_BYTES, 2))
     return " ".join(f"{number * _CHECK:06}" for number in numbers)
 
 
 def slip_key(seed: bytes) -> SigningKey:
-    """Return the key that opens a slip, computed from the seed."""
+    """Derive the signing key of a family's printed access slip from the seed on the slip."""
     return SigningKey(hashlib.sha256(_SLIP + seed).digest())
 
 
 def name_secret(seed: bytes) -> bytes:
-    """Return the 16 secret bytes for the `name_hash` of a slip.
+    """Derive from a slip's seed the 16 secret bytes that salt the hash of the pupil's name (`name_hash`).
 
     Without the slip nobody knows these bytes, and nobody can test which name has the hash.
     """
@@ -80,7 +80,7 @@ def draw_digits(random: Callable[[int], bytes]) -> str:
 
 
 def share_of(number: str, ledger_id: bytes, agency: str) -> bytes:
-    """Return the 32 bytes with which staff ask an agency's node for the records behind a family's number.
+    """Derive a 32-byte access token from the 16-digit number that a family gave to another agency's staff.
 
     The computation is slow, as for a family's key, so that nobody can find the number from the consent.
     Raises `Malformed` if the number is mistyped.
@@ -92,7 +92,7 @@ def share_of(number: str, ledger_id: bytes, agency: str) -> bytes:
 
 
 def share_mark(share: bytes) -> str:
-    """Return the hash that a consent contains. The node uses this hash to find the consent for a share."""
+    """Hash an access token from `share_of`. The node finds the family's consent by this hash."""
     return hashlib.sha256(share).hexdigest()
 
 
@@ -114,10 +114,10 @@ _LINK = b"pledger/link/v1\x00"
 
 
 def link_key(secret: bytes) -> SigningKey:
-    """Return the key of a link, computed from the link's secret."""
+    """Derive the signing key of a link that shows records to anybody, from the secret in the link."""
     return SigningKey(hashlib.sha256(_LINK + secret).digest())
 
 
 def seal_name(link: bytes, name: str, secret: bytes) -> bytes:
-    """Encrypt a name, and the secret of the name's hash, for a link's public key."""
+    """Encrypt a pupil's name and the salt of its hash, so that only the holder of a link can read them."""
     return crypto.seal(crypto.sealing_key_of(link), codec.encode([secret, name]))

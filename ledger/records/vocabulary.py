@@ -175,6 +175,7 @@ def take_readers(value: Json, path: str, roles: Sequence[str], purposes: Sequenc
 
 
 def _take_pairs(value: Json, path: str, roles: Sequence[str], purposes: Sequence[str]) -> Pairs:
+    """Parse a JSON list of different [role, purpose] pairs; raise `Malformed` for unknown words."""
     pairs = []
     for index, pair in enumerate(take_distinct(value, path)):
         place = f"{path}[{index}]"

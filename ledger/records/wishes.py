@@ -13,7 +13,7 @@ from ledger.records.rights import destroyed_on, holds
 
 
 def open_objections(portfolio: Portfolio) -> dict[bytes, Record]:
-    """Return an open objection to each disputed record, by the hash of the record."""
+    """Return the family's unresolved objection to each disputed record, by the hash of the record."""
     return {record.hash: objection for record, objection in disputes(portfolio)}
 
 
@@ -66,7 +66,7 @@ def _now(portfolio: Portfolio, name: bytes) -> Record | None:
 
 
 def erased_on(portfolio: Portfolio, today: datetime.date) -> dict[bytes, str]:
-    """Return when the records are destroyed that the family has asked to erase.
+    """Return the day of destruction for each record that the family has asked to erase.
 
     The result maps record hashes to days (ISO). A day is "" until every parent with a slip has asked.
     """

@@ -46,6 +46,7 @@ class Checkpoint:
     extensions: tuple[str, ...] = ()
 
     def __post_init__(self) -> None:
+        """Raise `Malformed` for an empty or broken line, a size out of range, or a root of wrong length."""
         if not all(line and "\n" not in line for line in (self.origin, *self.extensions)):
             raise Malformed("origin and extensions of a checkpoint are lines, none of them empty")
         if not 0 <= self.size <= SIZE_MAX:

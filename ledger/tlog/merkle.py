@@ -92,6 +92,7 @@ class CompactRange:
     __slots__ = ("_hashes", "_size")
 
     def __init__(self) -> None:
+        """Start an empty tree."""
         self._size = 0
         self._hashes: list[bytes] = []
 
@@ -178,6 +179,7 @@ class Prover:
     """Proves the inclusion of many leaves in the same tree. Shared hashes are read and computed only once."""
 
     def __init__(self, reader: HashReader, size: int) -> None:
+        """Prepare proofs for the tree of the first ``size`` leaves of ``reader``."""
         self._size = size
         self._tiles = _WholeTiles(reader, size)
         self._roots: dict[Range, bytes] = {}
@@ -293,12 +295,14 @@ class _WholeTiles:
     """A `HashReader` that reads whole tiles and keeps them, so that a proof reads each tile only once."""
 
     def __init__(self, reader: HashReader, size: int) -> None:
+        """Wrap ``reader`` for a tree of ``size`` leaves, with an empty cache."""
         self.level_bits = reader.level_bits
         self._reader = reader
         self._size = size
         self._tiles: dict[Range, list[bytes]] = {}
 
     def hashes(self, level: int, start: int, count: int) -> list[bytes]:
+        """Return hashes as `HashReader.hashes` does, from the cached tile; read the tile at first use."""
         bits = self.level_bits
         first = start >> bits << bits
         tile = self._tiles.get((level, first))

@@ -74,6 +74,7 @@ class NoteVerifier:
     key_id: bytes = field(init=False)
 
     def __post_init__(self) -> None:
+        """Check name, type and length of the key, and compute the key id."""
         check_name(self.name)
         if self.type not in (TYPE_ED25519, TYPE_COSIGNATURE):
             raise Malformed(

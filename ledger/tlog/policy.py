@@ -77,6 +77,7 @@ class _Reader:
     """Collects the definitions of a policy, line by line."""
 
     def __init__(self) -> None:
+        """Start with an empty policy."""
         self.logs: dict[str, NoteVerifier] = {}
         self.witnesses: dict[str, NoteVerifier] = {}
         self.groups: dict[str, WitnessGroup] = {}
@@ -87,7 +88,7 @@ class _Reader:
         """Names of witnesses and groups that are not yet a member of a group."""
 
     def take(self, words: list[str]) -> None:
-        """Read the words of a line; raise `Malformed` if the line is wrong."""
+        """Add the log, witness, group or quorum that a policy line defines; raise `Malformed` if invalid."""
         match words:
             case ["log", vkey] | ["log", vkey, _]:
                 verifier = self._new_key(vkey)

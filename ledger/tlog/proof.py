@@ -43,6 +43,7 @@ class TlogProof:
     checkpoint: bytes
 
     def __post_init__(self) -> None:
+        """Raise `Malformed` if a part of the proof exceeds its limit, or the checkpoint has a wrong form."""
         if self.extra is not None and not 1 <= len(self.extra) <= EXTRA_BYTES_MAX:
             raise Malformed("extra data of a proof has 1 to {most} bytes, or is left out", EXTRA_BYTES_MAX)
         if not 0 <= self.index <= SIZE_MAX:

@@ -43,6 +43,7 @@ class Tile:
     width: int = TILE_WIDTH
 
     def __post_init__(self) -> None:
+        """Raise `Malformed` if level, index or width is out of range."""
         if self.level is not None and not 0 <= self.level <= LEVEL_MAX:
             raise Malformed("a tile's level is 0 to {most}, not {level}", LEVEL_MAX, self.level)
         if not 0 <= self.index <= INDEX_MAX or not 1 <= self.width <= TILE_WIDTH:

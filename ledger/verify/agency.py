@@ -122,19 +122,19 @@ class AgencyVerifier:
 
     @property
     def mains(self) -> list[LogVerifier]:
-        """The main branch of each era that could be judged."""
+        """The verifier of the main branch in each era (a log's part between repairs) that was judged."""
         return [log for log in self.logs if not log.branch]
 
     def main(self, era: int) -> LogVerifier | None:
-        """Return the main branch of an era, or None if the era could not be judged."""
+        """Return the verifier of the main branch in an era (part of the log between repairs), or None."""
         return next((log for log in self.of_era.get(era, ())[:1] if not log.branch), None)
 
     def showing(self, head: Head) -> LogVerifier | None:
-        """Return the first branch that contains the state ``head``, or else the main branch of the era."""
+        """Return the verifier of the first branch with the log state ``head``, else of the main branch."""
         return self._holding(head) or self.main(head.era)
 
     def run(self) -> None:
-        """Read and judge all branches of all eras, the earliest era first."""
+        """Read and check the leaves of all branches of the agency's log, the earliest era first."""
         peeks = list(self._peeks())
         asked = self._asked(peeks)
         # A single branch is compared with no other branch, so nobody asks which entries stand in it.
@@ -144,7 +144,7 @@ class AgencyVerifier:
             self._run_one(peek, asked[peek.era], entries)
 
     def newest(self) -> LogVerifier | None:
-        """Return the branch at the end of the log: the first branch of the last era that can belong to it.
+        """Return the verifier of the branch on which the log continues: the last era's first valid branch.
 
         Call `run` first.
         """
@@ -218,7 +218,7 @@ class AgencyVerifier:
         return self.log is None or self.log.has_before(self.log.end, entry_id)
 
     def reports(self) -> list[LogReport]:
-        """Return the lines of the report, a line for each era."""
+        """Return the summary (size, root, certified size) of each era of the agency's log, for the report."""
         return [line for log in self.mains if (line := log.report()) is not None]
 
     def problems(self) -> list[Problem]:
@@ -243,7 +243,10 @@ class AgencyVerifier:
         return None
 
     def pieces(self, era: int, kind: PieceKind) -> Iterator[tuple[str, bytes]]:
-        """Yield path and content of the pieces of an era, in order, until a number is missing."""
+        """Yield path and content of an era's files with fork evidence, or with checkpoints that lack leaves.
+
+        Stops at the first missing number. A file that is too large is reported as a problem.
+        """
         for number in range(layout.PIECES_MAX):
             path = LogPath(self.agency, era, "", piece_file(kind, number))
             name = format_tree_path(path)
@@ -261,7 +264,7 @@ class AgencyVerifier:
             yield name, raw
 
     def origin(self, era: int) -> Origin:
-        """Return the origin of the agency's log in ``era``."""
+        """Return the name (ledger, agency, era) of the agency's log in ``era``."""
         return replace(self.empty.origin, era=era)
 
     def _check_ends(self) -> None:
@@ -280,10 +283,10 @@ class AgencyVerifier:
                 self.of_era[end.head.era][0].add("checkpoint.root", text)
 
     def _may_be_log(self, log: LogVerifier) -> bool:
-        """Return whether a branch can belong to the log.
+        """Return whether a branch can be the valid history of the agency's log.
 
-        The branch must be proven and have a valid opening. It must not be cut off, nor contradict a state at
-        which a roster ended the log.
+        The branch must be proven and have a valid first leaf. It must not be cut off, nor contradict a state
+        at which a roster ended the log.
         """
         if not log.is_whole or not (log.state.moving or log.origin.era == 1) or self.is_cut_off(log):
             return False
@@ -291,7 +294,7 @@ class AgencyVerifier:
         return all(log.root_at(head.size) == head.root for head in heads if head in self._holders)
 
     def is_cut_off(self, log: LogVerifier) -> bool:
-        """Return whether a roster's ``ends`` cuts off the opening of this branch: see `repair.is_cut_off`."""
+        """Return whether a whole branch is invalid, because a roster ended the log before the branch."""
         roster = log.opened.authority.roster if log.opened else None
         if log.kept is None or roster is None:
             return False
@@ -304,7 +307,7 @@ class AgencyVerifier:
         return self.agency not in self.rosters[-1].agencies
 
     def _peeks(self) -> Iterator[_Peek]:
-        """Yield the claims of all branches, the earliest era first."""
+        """Yield the unverified checkpoint sizes and repair record of each branch, the earliest era first."""
         for era, branch in self._found():
             listed = self._transition_files(era, branch) if self.places is not None else ()
             files = ("checkpoint.certified", *map(transition_file, listed))
@@ -314,7 +317,7 @@ class AgencyVerifier:
             yield _Peek(era=era, branch=branch, sizes=sizes, reconcile=opening)
 
     def _transition_files(self, era: int, branch: str) -> list[int]:
-        """Return the roster versions with possible transition files of a branch.
+        """Return the roster versions for which a branch may have a file with the first certified checkpoint.
 
         The agency's first roster version has none, because there is no earlier version.
         """
@@ -333,7 +336,7 @@ class AgencyVerifier:
         return 0
 
     def _asked(self, peeks: Iterable[_Peek]) -> dict[int, BranchNotes]:
-        """Return what the branches of each era are asked for, from the claims of all files."""
+        """Work out, by era, at which log sizes the verifier must remember roots and states to compare."""
         sizes: dict[int, set[int]] = {}
         for peek in peeks:
             sizes.setdefault(peek.era, set()).update(peek.sizes)
@@ -358,7 +361,7 @@ class AgencyVerifier:
         }
 
     def _found(self) -> list[tuple[int, str]]:
-        """Return the eras and branches that have files. Without a list of files, try the eras in order."""
+        """Return (era, branch) for each branch with files. Without a file list, probe the eras in order."""
         if self.places is None:
             is_shown = lambda era: self.read(era, "", "checkpoint") is not None  # noqa: E731
             eras = shown_eras(self.rosters, self.agency, is_shown)
@@ -366,14 +369,14 @@ class AgencyVerifier:
         return sorted({(1, ""), *self.places, *((era, "") for era, _ in self.places)})
 
     def _branches_told(self, era: int) -> list[str]:
-        """Return the branches of an era that a node names."""
+        """Ask the source for the names of a forked log's side branches; empty unless a node answers."""
         if isinstance(self.source, layout.ListsBranches):
             with suppress(LedgerError):
                 return self.source.branches(self.origin(era))
         return []
 
     def _opening(self, era: int, branch: str, size: int) -> Reconcile | None:
-        """Return the reconcile in the first leaf of a branch, or None."""
+        """Read the repair record (`Reconcile`) from the first leaf of a branch; None if that fails."""
         tile = next(bundles_of(0, size))
         with suppress(LedgerError):
             leaves = decode_bundle(self.read(era, branch, tile) or b"", tile.width)
@@ -381,7 +384,7 @@ class AgencyVerifier:
         return None
 
     def _noted_sizes(self, eras: Iterable[int]) -> Iterator[tuple[int, int]]:
-        """Yield era and size of each checkpoint without leaves."""
+        """Yield era and size of each stored checkpoint that lacks leaves; mark evidence files as read."""
         for era in eras:
             # Reports pieces that are too long, even if there is no log.
             deque(self.pieces(era, "evidence"), maxlen=0)
@@ -390,7 +393,7 @@ class AgencyVerifier:
                     yield era, parse_checkpoint(note.parse_note(raw).text).size
 
     def _run_one(self, peek: _Peek, asked: BranchNotes, entries: EntryIndex) -> None:
-        """Read and judge a branch."""
+        """Read and check a branch's leaves, and add the branch's verifier to ``logs``."""
         try:
             start, earlier = self._start(peek)
         except LedgerError as error:
@@ -417,7 +420,7 @@ class AgencyVerifier:
             self._proven.append(log)
 
     def _start(self, peek: _Peek) -> tuple[ChainState, Earlier]:
-        """Return the state from which a branch is judged, and the entries of earlier eras."""
+        """Return the log state before a branch's first leaf, and the entries that the log had by then."""
         if peek.era == 1:
             return self.empty, Earlier()
         if peek.reconcile is None:
@@ -440,11 +443,11 @@ class AgencyVerifier:
         return open_era(state, peek.era), log.earlier(kept.size)
 
     def _holding(self, head: Head) -> LogVerifier | None:
-        """Return the first branch that contains the state ``head``, or None."""
+        """Return the verifier of the first proven branch that contains the log state ``head``, or None."""
         return next(iter(self._holders.get(head, ())), None)
 
     def _transitions(self, kept: Head) -> dict[int, note.Note]:
-        """Return the valid transitions of an era that keeps the state ``kept``, by roster version."""
+        """Return the first certified checkpoint of each roster version, up to the log state ``kept``."""
         transitions: dict[int, note.Note] = {}
         for log in self._holders.get(kept, ()):
             ascending = list(log.certified.transitions.items())
@@ -453,9 +456,10 @@ class AgencyVerifier:
         return dict(sorted(transitions.items()))
 
     def is_settled(self, log: LogVerifier) -> bool:
-        """Return whether the opening of this branch is certified, here or in a branch with the same opening.
+        """Return whether the repair that began this branch is final: a quorum certified the first leaf.
 
-        In a ledger with a single agency, it is enough that the opening is sequenced.
+        The certified checkpoint can be on another branch with the same first leaf. In a ledger with a single
+        agency, it is enough that the leaf is in the log.
         """
         if log.opened is None:
             return False
@@ -470,6 +474,7 @@ class _Judgement:
     """Judges all branches of an agency by their relation to the log, which ends with the branch ``log``."""
 
     def __init__(self, agency: AgencyVerifier, log: LogVerifier) -> None:
+        """Work out the history that leads to the branch ``log``, and which repairs in it are final."""
         self._agency = agency
         self._log = log
         self._reads = [branch for branch in agency.logs if branch.is_whole]
@@ -484,7 +489,7 @@ class _Judgement:
         self._rejected: set[bytes] = set()
 
     def judge(self, witnesses: Mapping[KeyName, NoteVerifier]) -> None:
-        """Judge lists of openings, branches, evidence and witnesses, and report the problems."""
+        """Check the log's repairs, side branches, fork evidence and witnesses, and report the problems."""
         for era, log in self._eras.items():
             if era > 1 and log is not None:
                 self._judge_lists(log)
@@ -497,12 +502,12 @@ class _Judgement:
             self._name_false_witnesses([log for log in logs if log.is_whole], witnesses)
 
     def _era_log(self, head: Head) -> LogVerifier | None:
-        """Return the branch that contains the state ``head``, or None."""
+        """Return the verifier of the branch that contains the log state ``head``, or None."""
         branch = self._branches.holding(head)
         return branch if isinstance(branch, LogVerifier) else None
 
     def _judge_lists(self, log: LogVerifier) -> None:
-        """Compare the lists in an era's opening with the closed branches."""
+        """Report a problem unless a fork's repair moved and rejected exactly the right entries."""
         opened = log.opened
         [raw] = log.leaves(0, 1)
         reconcile = reconcile_of(parse_leaf(raw))
@@ -531,7 +536,7 @@ class _Judgement:
             self._rejected |= {entry.entry_id for entry in lists.rejected}
 
     def _judge_branch(self, log: LogVerifier, closed: Branches) -> None:
-        """Find the status of a branch, and report an open fork.
+        """Report a branch that contradicts the log: a problem if the fork is unrepaired, else a warning.
 
         Problems in leaves that are no part of the log become warnings.
         """
@@ -582,7 +587,7 @@ class _Judgement:
         return state.size
 
     def _name_late_entries(self, log: LogVerifier, start: int, end: int) -> None:
-        """Report each late entry in leaves [start, end) of a late branch."""
+        """Report the valid entries that the log lacks, from a part of a branch found after the repair."""
         leaves, check = log.leaves(start, end), self._agency.check_signatures
         is_aside = self._rejected.__contains__
         for entry_id in repair.late_entries(leaves, self._log.state, self._in_log, is_aside, check):
@@ -598,7 +603,7 @@ class _Judgement:
 
     @cached_property
     def _is_gone(self) -> bool:
-        """Whether a roster dropped the agency at a state of this history: nobody can open another era."""
+        """Whether a roster dropped the agency at a state of this history, so nobody can repair the log."""
         heads = [end.head for end in self._agency.membership.ends.values()][-1:]
         return self._agency.is_dropped and any(self._branches.contains(self._history, head) for head in heads)
 
@@ -647,7 +652,7 @@ class _Judgement:
             self._report(era, "log.forked", f"evidence of a fork: {first.kind} {first.index}")
 
     def _suspects(self, era: int) -> Suspects:
-        """Return the keys that evidence of this era may convict."""
+        """Return the agency's log keys and root keys against which fork evidence of this era is checked."""
         keys = {key for log in self._agency.of_era[era] for key in log.log_keys()}
         roots = set(self._agency.membership.root_keys.values())
         return Suspects(ledger_id=self._agency.empty.ledger_id, log_keys=keys, root_keys=roots)
@@ -670,7 +675,7 @@ class _Judgement:
                     self._report(era, "log.unproven", text)
 
     def _report(self, era: int, rule: str, text: str) -> None:
-        """Add a problem that an era's evidence shows."""
+        """Add a violation of ``rule`` to the problems that come from an era's fork evidence."""
         self._agency.evidence.append((era, violation(rule, text)))
 
 
@@ -681,7 +686,7 @@ def witnesses_of(cards: Iterable[SignedCard]) -> dict[KeyName, NoteVerifier]:
 
 
 def _signed_head(raw: bytes, origin: Origin, keys: Mapping[KeyName, NoteVerifier]) -> Head | None:
-    """Return the state in a checkpoint that one of the ``keys`` signed, or None for any other note."""
+    """Return era, size and root of a checkpoint that any of the ``keys`` signed; None for other notes."""
     with suppress(LedgerError):
         signed = note.parse_note(raw)
         checkpoint = parse_checkpoint(signed.text)

@@ -70,12 +70,12 @@ result."""
 
 
 def judge_later(bundle: bytes, width: int) -> Judge:
-    """Return a function that judges the bundle when it is called: the simplest `JudgeAhead`."""
+    """Return a function that runs `stretch_of` on the bundle when it is called: the simplest `JudgeAhead`."""
     return lambda: stretch_of(bundle, width)
 
 
 def stretch_of(bundle: bytes, width: int) -> PlainLeaves | None:
-    """Return the result for a bundle of ``width`` plain leaves, or None if any leaf may be invalid."""
+    """Check a bundle of ``width`` ordinary private leaves fast; return a summary, or None if in doubt."""
     try:
         raws = decode_bundle(bundle, width)
     except Malformed:
@@ -84,7 +84,7 @@ def stretch_of(bundle: bytes, width: int) -> PlainLeaves | None:
 
 
 def stretch_of_leaves(raws: Sequence[bytes]) -> PlainLeaves | None:
-    """Return the result for 1 to 256 plain leaves of a bundle, or None if any leaf may be invalid.
+    """Check form, links and signatures of 1 to 256 private leaves; return a summary, or None if in doubt.
 
     The leaves need not be a whole bundle.
     """
@@ -139,14 +139,14 @@ def _are_linked(raws: Sequence[bytes], hashes: list[bytes], hours: list[bytes]) 
 
 
 def _header_behind(head: bytes) -> Header | None:
-    """Return the header that begins with ``head``, without the two bytes that give the header's length."""
+    """Parse an entry's header from two length bytes and the header without its root; None if invalid."""
     length = len(head) - 2 + HASH_BYTES
     return header_of(head[2:]) if length < 256 and head[:2] == bytes((0xC4, length)) else None
 
 
 @lru_cache(maxsize=_HEADERS_KEPT)
 def header_of(head: bytes) -> Header | None:
-    """Return the header of private entries that begins with ``head``, or None for any other bytes.
+    """Parse the header of a private entry from its first bytes, ``head``; None for any other bytes.
 
     The last 32 bytes of a header are the root of the records. They are missing in ``head``, and zeros in the
     result.
@@ -159,7 +159,7 @@ def header_of(head: bytes) -> Header | None:
 
 
 def extend_plain(state: ChainState, stretch: PlainLeaves) -> ChainState | None:
-    """Return the state after a stretch, or None if any leaf may be invalid.
+    """Return the log state after leaves that `stretch_of` checked, or None if any leaf may be invalid here.
 
     The caller makes sure that the log does not have the entries yet.
     """
@@ -188,7 +188,7 @@ def _may_write(state: ChainState, key: bytes, day: int) -> bool:
 
 
 def split(hashes: bytes) -> list[bytes]:
-    """Return the single hashes from ``hashes``, which has them one after the other."""
+    """Split concatenated hashes into a list of 32-byte hashes."""
     return [hashes[at : at + HASH_BYTES] for at in range(0, len(hashes), HASH_BYTES)]
 
 
@@ -197,7 +197,7 @@ def bundles_ahead(
     peek: Callable[[Tile], bytes | None],
     judge_ahead: JudgeAhead,
 ) -> Iterator[tuple[Tile, PlainLeaves | None]]:
-    """Yield each bundle of a log with the result of the fast path; None if any leaf may be invalid.
+    """Yield each bundle of a log's leaves with its summary from the fast check, or with None if in doubt.
 
     ``size`` is the number of leaves. Some bundles are judged ahead, so that all cores work. How many does not
     depend on the machine, so the same files are read everywhere. ``peek`` returns the content of a file, or
@@ -226,4 +226,4 @@ def bundles_ahead(
 
 
 def _unsure() -> None:
-    """Return None, the result for a bundle that was not judged ahead."""
+    """Return None, which sends a bundle of leaves to the full check."""

@@ -85,7 +85,7 @@ class Saved:
 
     @property
     def is_whole(self) -> bool:
-        """Whether the file shows all records of the signed inventory.
+        """Whether the family's file shows every record of the node's signed list (the inventory).
 
         The owner of the file can delete a record, for example a correction, and leave only the hash.
         """
@@ -106,7 +106,7 @@ def sign_inventory(
     request_id: bytes,
     head: tuple[int, bytes],
 ) -> Inventory:
-    """Return the signed inventory of the records with these ``hashes``.
+    """Sign an inventory: the node's statement that a child's records are exactly those with these ``hashes``.
 
     ``head`` is the size and root of the log.
     """
@@ -118,7 +118,7 @@ def sign_inventory(
 
 
 def parse_inventory(raw: bytes, signature: bytes) -> Inventory:
-    """Return the inventory that ``raw`` encodes; raise `Malformed` for any other form."""
+    """Parse a node's signed list of a child's records, unverified; raise `Malformed` for any other form."""
     check_parts(signature)
     value = codec.decode(raw)
     if not codec.is_array(value, int, bytes, str, bytes, int, bytes, int, bytes):
@@ -144,7 +144,7 @@ def parse_inventory(raw: bytes, signature: bytes) -> Inventory:
 
 
 def parse_saved(data: bytes) -> Saved:
-    """Return the content of a family's file; raise `Malformed` if the file is of another kind, or damaged.
+    """Parse a file of records and proofs that a family saved; raise `Malformed` for any other file.
 
     The file is a node's answer to ``see`` with proofs, or a record proof that says whose record it shows. The
     answer is JSON, with bytes in hex; the parts without proofs are for people.
@@ -175,7 +175,7 @@ def parse_saved(data: bytes) -> Saved:
 
 
 def _read_row(row: Sequence[str]) -> tuple[Record, RecordProof]:
-    """Return the record and the proof in a row of the file."""
+    """Parse a record and its proof from a row of a family's saved file; raise `Malformed` if they differ."""
     owner, shown, proof = row
     record = parse_record(bytes.fromhex(owner), bytes.fromhex(shown))
     record_proof = parse_record_proof(str(proof).encode())
@@ -188,7 +188,7 @@ class LogNotes:
     """Facts about a log, collected from all leaves: where entries stand, and which era had which state."""
 
     def __init__(self, entries: Set[bytes], heads: Set[tuple[int, bytes]]) -> None:
-        """Take the entry ids and the states that the caller will ask about."""
+        """Take the entry ids and the log states (size, root) to look for while the log is read."""
         self._entries, self._heads = entries, heads
         self._sizes = {size for size, _ in heads}
         self._trees: dict[int, CompactRange] = {}
@@ -200,7 +200,10 @@ class LogNotes:
         """The day of the last leaf below a state."""
 
     def take(self, place: Place, raw: bytes, *, is_valid: bool) -> None:
-        """Take the next leaf. A leaf that breaks a rule counts only for the tree."""
+        """Read the next leaf: note the position of a wanted entry, and the era and day of a wanted log state.
+
+        A leaf that breaks a rule counts only for the Merkle root.
+        """
         tree = self._trees.setdefault(place.era, CompactRange())
         leaf = parse_leaf(raw) if is_valid else None
         if leaf is not None and leaf.header.entry_id in self._entries:
@@ -231,7 +234,7 @@ def check_saved(saved: Saved, desk_keys: Set[bytes], notes: LogNotes) -> None:
 
 
 def contradiction(one: Saved, other: Saved) -> set[bytes]:
-    """Return the hashes of records that only one of two inventories has.
+    """Return the hashes of the records in which two of a node's signed lists of a child's records differ.
 
     The result is empty unless both inventories are of the same child at the same state of the log.
     """
@@ -245,7 +248,7 @@ def contradiction(one: Saved, other: Saved) -> set[bytes]:
 def kept_back(
     saved: Saved, shown: Saved, notes: LogNotes, statutes: Sequence[RecordSchema]
 ) -> Iterator[bytes]:
-    """Yield the hashes of ``shown`` records that the inventory leaves out, though the log had them.
+    """Yield the hashes of records that ``shown`` proves, but the node's signed list in ``saved`` omits.
 
     Records that may have been destroyed by right are passed over. The family may have had records of the kind
     erased. A record of the kind may have been withdrawn as misfiled, which also destroys the records that it
@@ -280,7 +283,7 @@ class Conviction:
 def convictions(
     files: Mapping[str, Saved], notes: LogNotes, statutes: Sequence[RecordSchema]
 ) -> list[Conviction]:
-    """Compare each checked file with each other, and return what convicts the node.
+    """Compare families' saved files in pairs, and return each proof that the node hides records.
 
     ``files`` has the files by name. ``statutes`` are the record schemas of all roster versions: a record may
     have been destroyed by any of them.
@@ -295,7 +298,7 @@ def convictions(
 
 
 def _is_over(record: Record, leaf: Leaf, day: int, statutes: Iterable[RecordSchema]) -> bool:
-    """Return whether a record's last day was before ``day``, by the schema with the shortest retention."""
+    """Return whether a record's retention ended before ``day``, by the schema with the shortest retention."""
     kinds = [
         record_schema.kinds[record.kind] for record_schema in statutes if record.kind in record_schema.kinds
     ]
@@ -304,7 +307,7 @@ def _is_over(record: Record, leaf: Leaf, day: int, statutes: Iterable[RecordSche
 
 
 def _kinds_destroyed(records: Iterable[Record]) -> set[str]:
-    """Return the kinds of records that may have been destroyed by right."""
+    """Return the kinds of records that the node may have destroyed lawfully: on request, or as misfiled."""
     destroyed = set[str]()
     for record in records:
         if record.kind == "request" and record.fields.get("type") == "erase":

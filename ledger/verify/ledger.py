@@ -42,7 +42,7 @@ OTHER_LEDGER = "roster.ledger_id"
 
 
 def quiet(origin: str, done: int, size: int) -> None:
-    """Show no progress."""
+    """Ignore a progress report: the default callback of `verify`."""
 
 
 def verify(
@@ -55,7 +55,7 @@ def verify(
     judge_ahead: JudgeAhead = judge_later,
     scratch: Scratch = BytesIO,
 ) -> Report:
-    """Verify the static tree in ``source``, and return the report.
+    """Verify all rosters and logs among a ledger's published files in ``source``, and return the report.
 
     ``ledger_id`` is the hash of roster version 1. At the ``level`` ``certified``, each log must also be
     certified to its end. The same input and options give the same report, with any ``check_signatures`` and
@@ -139,13 +139,13 @@ def open_agencies(
 
 
 def cards_of(agencies: Iterable[AgencyVerifier]) -> dict[bytes, SignedCard]:
-    """Return all cards in the logs of these agencies, by record hash. The agencies must have run."""
+    """Return all cards (records of an agency's keys) by record hash. The verifiers must have run."""
     logs = [log for agency in agencies for log in agency.logs]
     return {placed.hash: placed for log in logs for placed in log.own_cards()}
 
 
 def _name_violations(names: list[str]) -> list[Violation]:
-    """Return the violations for file names that lead outside the tree, or stand twice.
+    """Return the violations for file names that lead outside the ledger's folder, or stand twice.
 
     Names that differ only in capitals count as equal: some systems make them the same file.
     """
@@ -190,7 +190,7 @@ def _later_versions(names: list[str], rosters: list[Roster]) -> list[Violation]:
 
 
 def _paths(names: list[str]) -> list[RosterPath | LogPath]:
-    """Return the paths in ``names`` that a static tree can have."""
+    """Parse the file names that are paths of roster or log files, and skip the rest."""
     paths = []
     for name in names:
         with suppress(Malformed):
@@ -199,7 +199,7 @@ def _paths(names: list[str]) -> list[RosterPath | LogPath]:
 
 
 def _unread(names: list[str], rosters: list[Roster], agencies: list[AgencyVerifier]) -> list[str]:
-    """Return a warning for each file that no verdict rests on; after 1,000 warnings, only their number."""
+    """Return a warning for each file that the verifier did not read; after 1,000, only their number."""
     read = {path for agency in agencies for log in agency.logs for path in log.paths_read}
     read |= {path for agency in agencies for path in agency.paths_read}
     for version in range(1, len(rosters) + 2):
@@ -210,7 +210,7 @@ def _unread(names: list[str], rosters: list[Roster], agencies: list[AgencyVerifi
 
 
 def _has_grown(name: str, read: Collection[str]) -> bool:
-    """Return whether ``name`` is an old partial bundle, and a longer version was read.
+    """Return whether ``name`` is an old, partly filled bundle of leaves, and a longer version was read.
 
     Published trees keep some old bundles.
     """

@@ -68,11 +68,12 @@ class EntryIndex:
     """Finds the first place of an entry in the log, by the entry id."""
 
     def __init__(self) -> None:
+        """Start an empty index."""
         self._buckets: dict[int, bytearray] = {}
         self._size = 0
 
     def add(self, entry_id: bytes, index: int, *, is_public: bool = True) -> None:
-        """Add an entry that the index does not have yet."""
+        """Note the position (``index``) of an entry in the log. The entry id must be new."""
         bucket = self._buckets.setdefault(hash(entry_id) % _BUCKETS, bytearray())
         bucket += entry_id[:_PRINT] + index.to_bytes(_PLACE)
         self._size += 1
@@ -88,7 +89,7 @@ class EntryIndex:
         return None if at < 0 else int.from_bytes(bucket[at + _PRINT : at + _ROW])
 
     def below(self, size: int) -> dict[bytes, int] | None:
-        """Return the entries below index ``size``, by the kept bytes of their ids; None for a long era."""
+        """Map id prefix to position for the log's first ``size`` entries; None if the index is too large."""
         if self._size > _SHORT:
             return None
         rows = [
@@ -126,7 +127,7 @@ class LateIndex(EntryIndex):
         self._waiting = 0
 
     def add(self, entry_id: bytes, index: int, *, is_public: bool = True) -> None:
-        """Add an entry. A public entry must be new."""
+        """Note the position of an entry in the log. A public entry must be new."""
         if is_public:
             super().add(entry_id, index)
         else:
@@ -168,7 +169,7 @@ class LateIndex(EntryIndex):
         self._waiting = 0
 
     def _rows(self, share: int) -> Iterator[bytes]:
-        """Yield the entries of a share as bytes, in the order of the log."""
+        """Yield the packed ids and positions in the hash partition ``share``, from file and memory."""
         for starts in self._written:
             assert self._file is not None
             self._file.seek(starts[share])
@@ -199,14 +200,14 @@ class Earlier:
     """The entries of each longer era, and how many of its leaves are kept."""
 
     def has(self, entry_id: bytes) -> bool:
-        """Return whether an entry stands in an earlier era."""
+        """Return whether an entry stands in the part of the log before the last repair."""
         if entry_id[:_PRINT] in self.short:
             return True
         places = ((entries.find(entry_id), size) for entries, size in self.long)
         return any(index is not None and index < size for index, size in places)
 
     def with_era(self, entries: EntryIndex, size: int) -> Earlier:
-        """Return a copy that also has the first ``size`` entries of another era."""
+        """Return a copy of this set of entries that also has the first ``size`` entries of ``entries``."""
         short = entries.below(size)
         if short is None:
             return Earlier(self.short, (*self.long, (entries, size)))
@@ -244,7 +245,7 @@ class LogVerifier:
         asked: BranchNotes,
         entries: EntryIndex,
     ) -> None:
-        """Take the state before the first leaf (``start``), and the entries that it keeps (``earlier``).
+        """Prepare to verify a branch from the log state ``start``; ``earlier`` has the entries before.
 
         ``branch`` is empty for the main branch. ``transitions`` are the roster versions for which the log may
         have a transition file. ``entries`` can be a `LateIndex` if nobody calls `has_before`.
@@ -284,7 +285,7 @@ class LogVerifier:
         """Whether the log's key signed these leaves. Only then is the owner at fault for problems in them."""
 
     def run(self) -> None:
-        """Read and judge all leaves below the checkpoint."""
+        """Read and check all leaves and checkpoints of this branch, and collect the problems."""
         files = {
             file: self._read(file) for file in (*self._transitions, "checkpoint.certified", "checkpoint")
         }
@@ -317,12 +318,12 @@ class LogVerifier:
         return [signed for _, signed, _ in self._notes]
 
     def has_before(self, size: int, entry_id: bytes) -> bool:
-        """Return whether an entry stands below index ``size``, or in an earlier era that the log keeps."""
+        """Return whether the log has an entry below index ``size``, or in the part before the last repair."""
         index = self._seen.find(entry_id)
         return (index is not None and index < size) or self._earlier.has(entry_id)
 
     def earlier(self, size: int) -> Earlier:
-        """Return the earlier entries for an era that keeps the first ``size`` leaves of this era."""
+        """Return the set of all entries up to leaf ``size``, for a repaired log that continues from there."""
         return self._earlier.with_era(self._seen, size)
 
     def leaves(self, start: int, end: int) -> Iterator[bytes]:
@@ -336,12 +337,12 @@ class LogVerifier:
             yield from raws[max(0, start - first) : end - first]
 
     def own_cards(self) -> Iterator[PlacedCard]:
-        """Yield the cards that stand in this era, the newest first."""
+        """Yield the agency's cards (records of its keys) since the log's last repair, the newest first."""
         cards = reversed(self.state.authority.cards)
         return takewhile(lambda placed: placed.place.era == self.origin.era, cards)
 
     def log_keys(self) -> list[bytes]:
-        """Return the log key that a valid opening of this era names; an empty list without an opening."""
+        """Return a list with the key that signs this branch's checkpoints; empty if no leaf names it."""
         card = self.state.authority.card
         return [card.card.log_key] if card and card.place.era == self.origin.era else []
 
@@ -376,7 +377,7 @@ class LogVerifier:
         return certified
 
     def check_level(self) -> None:
-        """Report a problem unless the log is certified to its end."""
+        """Report a problem unless a quorum of agencies has cosigned the log up to its last leaf."""
         if self.certified.size < self.end:
             text = Sentence(
                 "certified up to {size} of {end} entries{lacking}",
@@ -392,7 +393,7 @@ class LogVerifier:
         cards: Mapping[bytes, SignedCard],
         transitions: Mapping[int, note.Note] = NO_TRANSITIONS,
     ) -> Certified:
-        """Return what the checkpoints in hand certify, together with the checkpoints in ``more``.
+        """Return how far a quorum has cosigned the log, by this branch's checkpoints and ``more``.
 
         The caller makes sure that the leaves give the roots of ``more``.
         """
@@ -411,7 +412,7 @@ class LogVerifier:
         return claimed if self._asked.ended is None else min(claimed, self._asked.ended)
 
     def _lacking(self, found: Certified) -> str:
-        """Return a text that names the missing transition, without which no later checkpoint counts."""
+        """Return a text that names the first roster version without a certified checkpoint; "" if none."""
         terms = list(self.state.authority.adopted_at(self.state.size).terms())[:-1]
         lacking = [
             term.roster.version for term in reversed(terms) if term.roster.version not in found.transitions
@@ -469,7 +470,7 @@ class LogVerifier:
         self._keep([violation(rule, text, index=index)])
 
     def _keep(self, found: Sequence[Violation]) -> None:
-        """Keep the violations with the smallest indexes, at most `PROBLEMS_MAX` of each sort.
+        """Store the violations with the smallest indexes, at most `PROBLEMS_MAX` of each sort.
 
         Undecided rules and false data are two sorts, so a thousand missing files cannot hide a false file.
         Problems at the end of the log, which may be no part of the log (`demote`), cannot hide earlier
@@ -506,7 +507,7 @@ class LogVerifier:
         return None
 
     def _claim(self, file: str, raw: bytes) -> Checkpoint | None:
-        """Return the checkpoint in a file, before anything is checked. Report a problem for another form."""
+        """Parse a checkpoint file without verifying it; report a problem and return None if malformed."""
         try:
             claim = parse_checkpoint(note.parse_note(raw).text)
             if claim.extensions:  # they would not fit into evidence of a fork
@@ -537,7 +538,7 @@ class LogVerifier:
         return True
 
     def _stop_at(self, stops: Collection[int]) -> None:
-        """Keep the root at this size if the size is in ``stops``.
+        """Remember the log's Merkle root if the current size is in ``stops``.
 
         The whole state is kept only if a later era continues it.
         """
@@ -557,7 +558,7 @@ class LogVerifier:
         return None
 
     def _take_stretch(self, tile: Tile, stretch: PlainLeaves) -> bool:
-        """Add a bundle of plain leaves. Return False and change nothing if any leaf may be invalid."""
+        """Append a bundle that passed the fast check. Return False and change nothing if in doubt."""
         start = self.state.size
         is_wanted = self._asked.wanted is not None and start <= self._asked.wanted < start + stretch.width
         after = None if is_wanted else extend_plain(self.state, stretch)
@@ -585,7 +586,7 @@ class LogVerifier:
             return None
 
     def _take(self, raws: Sequence[bytes]) -> None:
-        """Judge some leaves of a bundle one by one, and add them."""
+        """Check encoded leaves by all rules, append them to the log state, and store their violations."""
         self.state, judged = extend(self.state, raws, self._has_seen, self._check_signatures)
         for leaf in judged:
             self._keep(leaf.violations)
@@ -624,7 +625,7 @@ class LogVerifier:
                 )
 
     def _log_key(self) -> note.NoteVerifier | None:
-        """Return the key that must have signed the checkpoints, or None without a valid opening."""
+        """Return the key that must have signed the checkpoints, or None without a valid first leaf."""
         keys = self.log_keys()
         return note.verifier_of(str(self.origin), keys[0]) if keys else None
 
@@ -663,7 +664,7 @@ class LogVerifier:
             self.add("log.missing", text)
 
     def _check_moved(self, file: str, checkpoint: Checkpoint) -> None:
-        """Report a problem unless a checkpoint covers the opening and all moved entries."""
+        """Report a problem if a checkpoint ends before the last entry that a fork's repair moved."""
         moving = self.state.moving
         if moving is not None and checkpoint.size < 1 + (moving.count or 0):
             text = Sentence(
@@ -675,7 +676,7 @@ class LogVerifier:
             self.add("checkpoint.moved", text)
 
     def _name_lacking_opening(self, file: str, *, is_whole: bool) -> None:
-        """Report that the key of a checkpoint is not known, because only a valid opening names the key."""
+        """Report that a checkpoint cannot be verified, because no valid first leaf names the log's key."""
         if self.state.undecided_at is not None:
             text = Sentence(
                 "{path}: the roster version under which its key was named is missing", self._path(file)

@@ -154,7 +154,7 @@ def _origin_of(proof: TlogProof) -> Origin:
 
 
 def _judge(data: bytes, ledger_id: bytes, key: NoteVerifier, log: LogVerifier | None) -> Report:
-    """Judge the proof itself, and whether the log in hand has the same leaf.
+    """Verify a receipt or record proof, compare its leaf with the log's files, and return the report.
 
     ``log`` is None if there is no static tree.
     """
@@ -211,7 +211,7 @@ def _judge(data: bytes, ledger_id: bytes, key: NoteVerifier, log: LogVerifier | 
 
 
 def _check(data: bytes, key: NoteVerifier) -> tuple[Leaf, Checkpoint, RecordProof | None]:
-    """Return the leaf, the checkpoint and the shown record, if any; raise `LedgerError` for a false proof."""
+    """Verify a proof with the log's key; return leaf, checkpoint and any record proof, or raise an error."""
     proof = parse_proof(data)
     try:
         leaf = parse_leaf(proof.extra or b"")
@@ -226,7 +226,7 @@ def _check(data: bytes, key: NoteVerifier) -> tuple[Leaf, Checkpoint, RecordProo
 
 
 def _with(report: Report, own: AgencyVerifier, shown: Judged | None = None) -> Report:
-    """Return the report with the problems of the agency's log, and whether the log has the entry ``shown``.
+    """Add the problems of the agency's log to the report, and a problem if the log lacks the entry ``shown``.
 
     An entry that was left behind is no part of the log, which is a problem of the proof. Rules that the entry
     breaks are only warnings then. While anything in the log is undecided, the entry may still become a part

@@ -56,7 +56,7 @@ class RecordProof:
 
     @property
     def record_hash(self) -> bytes:
-        """The hash that names the record everywhere."""
+        """The hash of the proven record, computed from the hashes of its two parts."""
         return join_hashes(self.owner_hash, hashlib.sha256(self.shown_part).digest())
 
     @property
@@ -72,7 +72,7 @@ class RecordProof:
 def make_record_proof(
     receipt: TlogProof, record: Record, hashes: Sequence[bytes], *, for_family: bool = False
 ) -> bytes:
-    """Return a record proof of ``record`` for an outsider, or for the child's family.
+    """Build the file that proves to an outsider, or to the child's family, that ``record`` stands in the log.
 
     ``receipt`` is the receipt of the entry, with the leaf as ``extra``. ``hashes`` are the hashes of all
     records in the entry, in ascending order, with padding. Raise `Malformed` if the record is not in the
@@ -157,7 +157,7 @@ def check_record_proof(record_proof: RecordProof, verifier: NoteVerifier) -> Che
 
 
 def check_among(record_proof: RecordProof) -> None:
-    """Raise `Unproven` unless the shown record is in the private entry of its leaf."""
+    """Raise `Unproven` unless the proven record is among the records that the entry's author signed."""
     header = record_proof.leaf.header
     if header.is_public:
         raise _unproven("its entry is public: what it says stands in the log itself")
@@ -194,5 +194,5 @@ def _check_hashes(hashes: Sequence[object]) -> None:
 
 
 def _unproven(text: str) -> Unproven:
-    """Return the error for a proof that does not hold."""
+    """Build an `Unproven` error for the rule ``record.proof`` with this text."""
     return Unproven(str(violation("record.proof", text)))

@@ -121,7 +121,7 @@ class Report:
 
 
 def count_bodies(**counts: int) -> dict[str, int]:
-    """Return the number of bodies in each of the five states, 0 for states that are not given."""
+    """Return the report's count of record contents for each of `BODY_STATES`, 0 for states not given."""
     return {state: counts.get(state, 0) for state in BODY_STATES}
 
 
