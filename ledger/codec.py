@@ -69,7 +69,7 @@ _ENCODER = msgspec.msgpack.Encoder(order="sorted")
 
 def encode(value: Value) -> bytes:
     """Return the canonical encoding of ``value``; raise `Malformed` if there is none."""
-    _check(value, 0)
+    _check_encodable(value, 0)
     return _ENCODER.encode(value)
 
 
@@ -157,7 +157,7 @@ def is_array(value: Value, *types: type) -> bool:
     return type(value) is list and tuple(map(type, value)) == types
 
 
-def _check(value: Value, depth: int) -> None:
+def _check_encodable(value: Value, depth: int) -> None:
     """Raise `Malformed` unless ``value`` and all values in it can be encoded in canonical msgpack."""
     kind = type(value)
     if kind is str:
@@ -180,7 +180,7 @@ def _check(value: Value, depth: int) -> None:
             return
         for item in value:
             if type(item) is not bytes:
-                _check(item, depth + 1)
+                _check_encodable(item, depth + 1)
     elif value is not None and kind is not bytes:
         raise Malformed("a {name} is not allowed in canonical msgpack", kind.__name__)
 

@@ -49,8 +49,8 @@ def parse_json(data: bytes, path: str) -> Json:
     try:
         value = json.loads(
             data.decode(),
-            object_pairs_hook=_unique,
-            parse_int=_integer,
+            object_pairs_hook=_unique_members,
+            parse_int=_parse_integer,
             parse_float=_refuse_number,
             parse_constant=_refuse_number,
         )
@@ -162,7 +162,7 @@ def _depth(value: Json) -> int:
     return 1 + max(map(_depth, parts), default=0) if type(value) in (dict, list) else 0
 
 
-def _unique(pairs: list[tuple[str, Json]]) -> dict[str, Json]:
+def _unique_members(pairs: list[tuple[str, Json]]) -> dict[str, Json]:
     """Return the members of an object as a dictionary; raise `Malformed` if a key stands twice."""
     value = dict(pairs)
     if len(value) != len(pairs):
@@ -170,7 +170,7 @@ def _unique(pairs: list[tuple[str, Json]]) -> dict[str, Json]:
     return value
 
 
-def _integer(text: str) -> int:
+def _parse_integer(text: str) -> int:
     """Parse a JSON integer; raise `Malformed` for more than 64 bits, and for ``-0``.
 
     Other JSON readers take ``-0`` for a fraction, and round integers of more than 64 bits.

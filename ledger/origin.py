@@ -58,7 +58,7 @@ class Origin:
 
 @lru_cache(maxsize=ORIGINS_KEPT)
 def parse_origin(text: str) -> Origin:
-    """Parse a log's name ``ledger/agency/era``; raise `Malformed` for any other text."""
+    """Parse a log's name ``<ledger>/<agency>/<era>``; raise `Malformed` for any other text."""
     parts = text.split("/")
     if len(parts) != 3 or not _ERA.fullmatch(parts[2]):
         raise Malformed("origin {text} is not <ledger>/<agency>/<era>", repr(text[:80]))

@@ -127,7 +127,8 @@ def unpack(text: str) -> str:
 def sentences_in(value: object) -> dict[str, Any]:
     """Return the template and values of each `Sentence` in a JSON value, by the text of the sentence.
 
-    A node sends them in the same answer as the texts. With them the reader can translate the texts (`heard`).
+    A node sends them in the same answer as the texts. With them the reader can translate the texts
+    (`restore_sentence`).
     """
     sentences: dict[str, Any] = {}
     waiting = [value]
@@ -142,7 +143,7 @@ def sentences_in(value: object) -> dict[str, Any]:
     return sentences
 
 
-def heard(text: str, sentences: object) -> Sentence:
+def restore_sentence(text: str, sentences: object) -> Sentence:
     """Rebuild the translatable `Sentence` for a text in a node's answer, if the answer has the template.
 
     ``sentences`` is what `sentences_in` returned. A dishonest node could send a template that says something

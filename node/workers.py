@@ -22,7 +22,14 @@ from typing import TYPE_CHECKING
 
 from ledger import crypto
 from ledger.errors import Undecided
-from ledger.verify.fast_path import Judge, JudgeAhead, PlainLeaves, judge_later, stretch_of, stretch_of_leaves
+from ledger.verify.fast_path import (
+    Judge,
+    JudgeAhead,
+    PlainLeaves,
+    judge_bundle,
+    judge_later,
+    judge_plain_leaves,
+)
 from node.system import CORES
 from node.version import PACKAGE, VERSION
 
@@ -46,7 +53,7 @@ def verify_many(batch: Sequence[crypto.SignedMessage]) -> list[bool]:
 
 def judge_soon(leaves: Sequence[bytes]) -> Judge:
     """Start judging the leaves of a bundle in a thread; return a function that waits for the result."""
-    return _threads().submit(stretch_of_leaves, leaves).result
+    return _threads().submit(judge_plain_leaves, leaves).result
 
 
 def _process_pool() -> Executor:
@@ -84,7 +91,7 @@ def judging_by(executor: Executor) -> JudgeAhead:
         """Pass a bundle to the executor; return a function that waits for the result."""
         future: Future[PlainLeaves | None] | None = None
         with suppress(Exception):  # any error: each executor has its own classes
-            future = executor.submit(stretch_of, bundle, width)
+            future = executor.submit(judge_bundle, bundle, width)
 
         def judge() -> PlainLeaves | None:
             """Return the result for the bundle; None after any error."""

@@ -21,7 +21,7 @@ from cli.terminal import output
 from cli.terminal.options import command, directory_option, group, now, passphrase_option, yes_option
 from cli.terminal.prompts import check_wanted, take_passphrase
 from ledger.errors import LedgerError, Malformed, StoreError
-from ledger.sentence import Sentence, heard
+from ledger.sentence import Sentence, restore_sentence
 from node.config import Config, load_config
 from node.keyfile import read_passphrase
 from node.ops.health import (
@@ -211,7 +211,7 @@ def _said(finding: HealthFinding, directory: Path, url: str, sentences: object) 
     """Return a finding as a JSON value, with its sentences in the user's language."""
     return {
         "state": finding.state,
-        "text": say(DOCTOR[finding.state], detail=translated(heard(finding.detail, sentences))),
+        "text": say(DOCTOR[finding.state], detail=translated(restore_sentence(finding.detail, sentences))),
         "do": say(DOCTOR_DO[finding.state], dir=directory, url=url),
         "detail": finding.detail,
     }

@@ -35,7 +35,7 @@ from cli.workspace.pupil import Change, Pupil, change_line, parse_change
 from ledger import codec, crypto
 from ledger.crypto import SigningKey
 from ledger.errors import Conflict, Malformed, StoreError, Unproven
-from ledger.records.entry import RECORDS_MAX, Entry, PrivateBodies, check_parts, parse_header
+from ledger.records.entry import RECORDS_MAX, Entry, PrivateBodies, check_signature_length, parse_header
 from ledger.records.record import Record, parse_record
 from ledger.records.record_types import RecordSchema, is_misfiled
 from ledger.sentence import Sentence, pack, unpack
@@ -722,7 +722,7 @@ def _parse(value: object, records: bytes) -> Stored:
             pass
         case _:
             raise Malformed("not an entry of an outbox")
-    check_parts(signature)
+    check_signature_length(signature)
     entry = Entry(header=parse_header(header), signature=signature, bodies=tuple(bodies))
     bodies_in_hand = None if private is None else _parse_private(private, records)
     return Stored(

@@ -32,7 +32,7 @@ from ledger.records.rights import SLIP_DOMAIN
 from ledger.records.slip import (
     SECRET_BYTES,
     SEED_BYTES,
-    groups_of,
+    format_seed,
     link_key,
     name_hash,
     name_secret,
@@ -64,7 +64,7 @@ class Slip:
     @property
     def groups(self) -> str:
         """The seed as digits that the family can type."""
-        return groups_of(self.seed)
+        return format_seed(self.seed)
 
     @property
     def number(self) -> str:

@@ -64,7 +64,7 @@ class Branches:
 
     def __init__(self, branches: Iterable[BranchReader]) -> None:
         """Sort the branches of a forked log by era and size, and index them by their last state."""
-        self.all: tuple[BranchReader, ...] = tuple(sorted(branches, key=_place))
+        self.all: tuple[BranchReader, ...] = tuple(sorted(branches, key=_sort_key))
         self._by_head = {branch.head: branch for branch in self.all}
         self._by_state: dict[tuple[int, int], tuple[dict[bytes, BranchReader], Iterator[BranchReader]]] = {}
         """For each era and size: the branch for each root found there, and the branches whose root was not
@@ -76,7 +76,7 @@ class Branches:
             return self._by_head.get(head)
         place = head.era, head.size
         if place not in self._by_state:
-            self._by_state[place] = {}, self._at_least(*place)
+            self._by_state[place] = {}, self._with_min_size(*place)
         by_root, rest = self._by_state[place]
         while head.root not in by_root and (branch := next(rest, None)) is not None:
             root = branch.root_at(head.size)
@@ -126,7 +126,7 @@ class Branches:
         for mine, theirs in zip(one, two, strict=False):
             if mine.era != theirs.era:
                 return before
-            common = self._common(mine, theirs)
+            common = self._common_size(mine, theirs)
             if common < min(mine.size, theirs.size):
                 return Position(mine.era, common)
             if mine.size != theirs.size:
@@ -143,9 +143,9 @@ class Branches:
         """
         for state in history:
             if state.era == at.era and state.size > at.index:
-                return self._leaf(state, at.index)
+                return self._leaf_hash(state, at.index)
             if state.era > at.era:
-                return self._leaf(state, 0)
+                return self._leaf_hash(state, 0)
         return None
 
     def head_at(self, branch: BranchReader, size: int) -> Head:
@@ -157,12 +157,12 @@ class Branches:
         is_known = head == closed or self.holding(closed) is not None
         return is_known and head.era == closed.era and self.contains((closed,), head)
 
-    def _leaf(self, head: Head, index: int) -> bytes:
+    def _leaf_hash(self, head: Head, index: int) -> bytes:
         """Return the hash of leaf ``index`` in the state ``head``."""
         [leaf] = self._branch(head).leaves(index, index + 1)
         return leaf_hash(leaf)
 
-    def _common(self, one: Head, two: Head) -> int:
+    def _common_size(self, one: Head, two: Head) -> int:
         """Return how many first leaves two log states share.
 
         This is a binary search, because a root binds all leaves below.
@@ -181,9 +181,11 @@ class Branches:
         """Return the Merkle root of the first ``size`` leaves of the log state ``own``."""
         return EMPTY_ROOT if not size else self._root_of(self._branch(own), size)
 
-    def _at_least(self, era: int, size: int) -> Iterator[BranchReader]:
+    def _with_min_size(self, era: int, size: int) -> Iterator[BranchReader]:
         """Yield the branches with at least ``size`` leaves in an era (a log's part between two repairs)."""
-        first, end = (bisect_left(self.all, at, key=_place) for at in ((era, size, b""), (era + 1, 0, b"")))
+        first, end = (
+            bisect_left(self.all, at, key=_sort_key) for at in ((era, size, b""), (era + 1, 0, b""))
+        )
         return map(self.all.__getitem__, range(first, end))
 
     def _root_of(self, branch: BranchReader, size: int) -> bytes:
@@ -215,7 +217,7 @@ class _Cut:
         return self.branch.leaves(start, end)
 
 
-def _place(branch: BranchReader) -> tuple[int, int, bytes]:
+def _sort_key(branch: BranchReader) -> tuple[int, int, bytes]:
     """Return era, size and root of a branch, by which branches are sorted."""
     return branch.head.era, branch.head.size, branch.head.root
 

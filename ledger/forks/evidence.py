@@ -104,9 +104,9 @@ def prove_fork(ours: History, theirs: History, log_key: bytes) -> bytes | None:
     Raise `Unproven` if the hashes of a reader do not give the root of its note. Raise `Malformed` if the
     evidence would be too large: both logs would need more than 2^40 leaves, and nobody has so many.
     """
-    sides = [(_plain(history.note, log_key), history) for history in (ours, theirs)]
+    sides = [(_without_cosignatures(history.note, log_key), history) for history in (ours, theirs)]
     first, second = sorted(sides, key=lambda side: side[0])
-    (small_note, left), (large_note, right) = _by_size(first, second)
+    (small_note, left), (large_note, right) = _sorted_by_size(first, second)
     small, large = _checkpoint(small_note), _checkpoint(large_note)
     if small.origin != large.origin:
         raise Malformed(
@@ -115,7 +115,9 @@ def prove_fork(ours: History, theirs: History, log_key: bytes) -> bytes | None:
             repr(large.origin),
         )
     if small.size == large.size:
-        return None if small.root == large.root else _bounded([VERSION, "size", small_note, large_note])
+        return (
+            None if small.root == large.root else _encode_evidence([VERSION, "size", small_note, large_note])
+        )
     for claim, history in ((small, left), (large, right)):
         if root_at(history.reader, claim.size) != claim.root:
             raise Unproven("the hashes do not lead to the root of the checkpoint of size {size}", claim.size)
@@ -123,16 +125,16 @@ def prove_fork(ours: History, theirs: History, log_key: bytes) -> bytes | None:
     if index == small.size:
         return None
     shown = [_leaf_side(history.reader, index, claim) for claim, history in ((small, left), (large, right))]
-    return _bounded([VERSION, "leaf", small_note, large_note, index, *shown])
+    return _encode_evidence([VERSION, "leaf", small_note, large_note, index, *shown])
 
 
 def prove_notes(one: bytes, two: bytes, log_key: bytes) -> bytes | None:
     """Build fork evidence from two signed checkpoints of equal size; None if their roots are equal."""
-    first, second = sorted(_plain(note, log_key) for note in (one, two))
+    first, second = sorted(_without_cosignatures(note, log_key) for note in (one, two))
     left, right = _checkpoint(first), _checkpoint(second)
     if (left.origin, left.size) != (right.origin, right.size):
         raise Malformed("two notes prove a fork by themselves only if they are of one origin and size")
-    return None if left.root == right.root else _bounded([VERSION, "size", first, second])
+    return None if left.root == right.root else _encode_evidence([VERSION, "size", first, second])
 
 
 def prove_openings(one: Leaf, two: Leaf) -> bytes | None:
@@ -140,7 +142,7 @@ def prove_openings(one: Leaf, two: Leaf) -> bytes | None:
     cards = [_card_of(leaf) for leaf in (one, two)]
     if cards[0].origin != cards[1].origin or cards[0].log_key == cards[1].log_key:
         return None
-    return _bounded([VERSION, "opening", *sorted(map(_opening_side, (one, two)))])
+    return _encode_evidence([VERSION, "opening", *sorted(map(_opening_side, (one, two)))])
 
 
 def parse_evidence(raw: bytes) -> Fork:
@@ -190,7 +192,7 @@ def kept_evidence(pieces: Iterable[Fork]) -> list[Fork]:
     return sorted(unique.values(), key=lambda fork: (fork.index, fork.evidence))[:EVIDENCE_OF_ERA_MAX]
 
 
-def _plain(raw: bytes, log_key: bytes) -> bytes:
+def _without_cosignatures(raw: bytes, log_key: bytes) -> bytes:
     """Check a signed checkpoint, and return it with only the signature line of the log's key."""
     note = parse_note(raw)
     verifier = verifier_of(parse_checkpoint(note.text).origin, log_key)
@@ -213,7 +215,7 @@ def _checkpoint(raw: bytes) -> Checkpoint:
 _Side: TypeAlias = tuple[bytes, History]
 
 
-def _by_size(first: _Side, second: _Side) -> tuple[_Side, _Side]:
+def _sorted_by_size(first: _Side, second: _Side) -> tuple[_Side, _Side]:
     """Return two pairs of signed checkpoint and history, the smaller checkpoint first."""
     is_ordered = _checkpoint(first[0]).size <= _checkpoint(second[0]).size
     return (first, second) if is_ordered else (second, first)
@@ -244,7 +246,7 @@ def _card_of(leaf: Leaf) -> Card:
     return card
 
 
-def _bounded(value: list[Any]) -> bytes:
+def _encode_evidence(value: list[Any]) -> bytes:
     """Encode a piece of fork evidence; raise `Malformed` if the result exceeds `EVIDENCE_BYTES_MAX`."""
     raw = codec.encode(value)
     if len(raw) > EVIDENCE_BYTES_MAX:
@@ -286,7 +288,7 @@ def _check_leaves(value: list[Any], index: int) -> None:
         checkpoint = _checkpoint(note)
         leaf, path = _read_leaf_side(side)
         check_inclusion(leaf, index, checkpoint.size, path, checkpoint.root)
-        lefts.append(_left_of(index, checkpoint.size, path))
+        lefts.append(_left_siblings(index, checkpoint.size, path))
     if value[5][0] == value[6][0]:
         raise Unproven("both histories have the same leaf at index {index}", index)
     if lefts[0] != lefts[1]:
@@ -301,7 +303,7 @@ def _read_leaf_side(side: list[Any]) -> tuple[bytes, list[bytes]]:
     raise Malformed("a side is a leaf hash and a path of hashes")
 
 
-def _left_of(index: int, size: int, path: Sequence[bytes]) -> list[bytes]:
+def _left_siblings(index: int, size: int, path: Sequence[bytes]) -> list[bytes]:
     """Return the hashes of an inclusion proof that lie to the left of leaf ``index``.
 
     They are the roots of complete subtrees, which contain all leaves before ``index``.
@@ -388,11 +390,11 @@ def false_witnesses(
         for note in branch.notes:
             for name in cosigners(note, witnesses):
                 cosigned.setdefault(name, []).append((parse_checkpoint(note.text), note, branch))
-    pairs = [(name, _contradicting(checkpoints)) for (name, _), checkpoints in cosigned.items()]
+    pairs = [(name, _contradicting_pair(checkpoints)) for (name, _), checkpoints in cosigned.items()]
     return {name: pair for name, pair in pairs if pair is not None}
 
 
-def _contradicting(cosigned: list[tuple[Checkpoint, Note, Branch]]) -> tuple[Note, Note] | None:
+def _contradicting_pair(cosigned: list[tuple[Checkpoint, Note, Branch]]) -> tuple[Note, Note] | None:
     """Return two of a witness's cosigned checkpoints that lie on different sides of a fork, or None.
 
     Each checkpoint is compared only with the next smaller checkpoint. A root binds all leaves below, so if

@@ -11,7 +11,8 @@ checkpoint.
 A moved record was made at its *first place*: in a branch that the author saw, and that is closed now. At the
 new place, other records may stand before. If a record breaks a rule only because of the move, nobody is at
 fault: the record is **displaced**. A displaced record is shown, but is not live (`judge_moved`). Records that
-stop or limit something can take effect even if they are displaced or their entry was rejected (`_stop`).
+stop or limit something can take effect even if they are displaced or their entry was rejected
+(`_add_if_restricting`).
 """
 
 from __future__ import annotations
@@ -38,14 +39,14 @@ from ledger.governance.events import (
 )
 from ledger.governance.roster import Ends
 from ledger.log.leaf import Leaf, make_leaf, own_violations, parse_leaf
-from ledger.log.state import ChainState, Seen, choosing, extend, is_bound, reconcile_of
+from ledger.log.state import ChainState, Seen, extend, is_bound, reconcile_of, with_any_entry_movable
 from ledger.origin import Head
 from ledger.records.entry import Entry, sign_public
 from ledger.records.portfolio import Portfolio, RecordAuthor, add, judge
 from ledger.records.record import Record
 from ledger.records.record_types import is_withdrawal
 from ledger.records.requests import KEY_KIND
-from ledger.records.rights import hands_over
+from ledger.records.rights import is_coming_of_age_slip
 from ledger.rules import Violation, check_none, violation
 from ledger.sentence import Sentence
 from ledger.tlog.merkle import EMPTY_ROOT, leaf_hash, root_of
@@ -118,7 +119,7 @@ def choose_kept(branches: Branches, facts: Facts) -> Head:
         return facts.ends.head
     certified = _newest_certified(branches, facts)
     candidates = [history for history in _histories(branches, facts) if branches.contains(history, certified)]
-    chosen = _follow(branches, facts, candidates) if candidates else branches.history(certified)
+    chosen = _choose_history(branches, facts, candidates) if candidates else branches.history(certified)
     return _sound_end(branches, facts, chosen, certified)
 
 
@@ -169,18 +170,18 @@ def choose_lists(
     history or in the opening. Raise `Undecided` if a closed branch is missing, or if nobody knows who may
     write.
     """
-    state = choosing(opened)
+    state = with_any_entry_movable(opened)
     met: set[bytes] = set()
     moved: list[Leaf] = []
     rejected: list[RejectedEntry] = []
-    raws = chain.from_iterable(branch.leaves(0, size) for branch, size in _closed(branches, closes))
-    for leaf in _true_leaves(raws, lambda entry_id: entry_id in met or seen(entry_id), verify_many):
+    raws = chain.from_iterable(branch.leaves(0, size) for branch, size in _closed_branches(branches, closes))
+    for leaf in _valid_leaves(raws, lambda entry_id: entry_id in met or seen(entry_id), verify_many):
         entry_id = leaf.header.entry_id
         if entry_id in met or is_bound(leaf):
             continue
         met.add(entry_id)
         assert state.moving is not None
-        state, broken = _judge_at(state, leaf, state.moving.hour, seen)
+        state, broken = _try_append(state, leaf, state.moving.hour, seen)
         if broken is None:
             moved.append(leaf)
         else:
@@ -281,11 +282,11 @@ def late_entries(
     ``is_set_aside`` whether an opening rejected the entry.
     """
     late: dict[bytes, Entry] = {}
-    lacking = _true_leaves(leaves, lambda entry_id: in_log(entry_id) or is_set_aside(entry_id), verify_many)
+    lacking = _valid_leaves(leaves, lambda entry_id: in_log(entry_id) or is_set_aside(entry_id), verify_many)
     for leaf in lacking:
         if leaf.header.entry_id in late or is_bound(leaf):
             continue
-        state, broken = _judge_at(state, leaf, state.hour, in_log)
+        state, broken = _try_append(state, leaf, state.hour, in_log)
         if broken is None:
             late[leaf.header.entry_id] = leaf.entry
     return late
@@ -310,7 +311,7 @@ def _histories(branches: Branches, facts: Facts) -> Iterator[History]:
                 yield branches.history(branch.head)
 
 
-def _follow(branches: Branches, facts: Facts, candidates: list[History]) -> History:
+def _choose_history(branches: Branches, facts: Facts, candidates: list[History]) -> History:
     """Choose the history to keep: at each fork, take the side that most agencies cosigned last."""
     reference, at = candidates[0], dict[History, Position | None]()
     while True:
@@ -386,7 +387,7 @@ def _reconcile_of(branches: Branches, head: Head) -> Reconcile | None:
     return reconcile_of(parse_leaf(opening))
 
 
-def _closed(branches: Branches, closes: Iterable[Head]) -> list[tuple[BranchReader, int]]:
+def _closed_branches(branches: Branches, closes: Iterable[Head]) -> list[tuple[BranchReader, int]]:
     """Return a reader and the size of each branch that a repair abandons, sorted by root."""
     closed = []
     for head in sorted(closes, key=_by_root):
@@ -397,21 +398,21 @@ def _closed(branches: Branches, closes: Iterable[Head]) -> list[tuple[BranchRead
     return closed
 
 
-def _true_leaves(raws: Iterable[bytes], is_known: Seen, verify_many: crypto.VerifyMany) -> Iterator[Leaf]:
+def _valid_leaves(raws: Iterable[bytes], is_known: Seen, verify_many: crypto.VerifyMany) -> Iterator[Leaf]:
     """Parse ``raws``, and yield the leaves with a valid signature and record root.
 
     Entries for which ``is_known`` returns True are left out.
     """
     rest = iter(raws)
     while batch := list(islice(rest, BATCH)):
-        parsed = (leaf for leaf in map(_parsed, batch) if leaf is not None)
+        parsed = (leaf for leaf in map(_leaf_or_none, batch) if leaf is not None)
         leaves = [leaf for leaf in parsed if not is_known(leaf.header.entry_id)]
         signed = verify_many([leaf.entry.signed_message for leaf in leaves])
         pairs = zip(leaves, signed, strict=True)
         yield from (leaf for leaf, is_signed in pairs if not own_violations(leaf, is_signed=is_signed))
 
 
-def _parsed(raw: bytes) -> Leaf | None:
+def _leaf_or_none(raw: bytes) -> Leaf | None:
     """Return the leaf that ``raw`` encodes, or None if the bytes are no leaf."""
     try:
         return parse_leaf(raw)
@@ -419,7 +420,7 @@ def _parsed(raw: bytes) -> Leaf | None:
         return None
 
 
-def _judge_at(state: ChainState, leaf: Leaf, hour: int, seen: Seen) -> tuple[ChainState, str | None]:
+def _try_append(state: ChainState, leaf: Leaf, hour: int, seen: Seen) -> tuple[ChainState, str | None]:
     """Check whether the entry of ``leaf`` could be appended to the log ``state`` at ``hour``.
 
     Return the new state and None, or the old state and the name of the first rule that the entry breaks.
@@ -473,7 +474,7 @@ class OpeningPlan:
         They lose their effect unless the first leaf of the repaired log states them again.
         """
         bodies = (body for entry in self.lists.rejected for body in entry.leaf.entry.bodies)
-        return [record for body in bodies if isinstance(record := _governance(body), Revoke)]
+        return [record for body in bodies if isinstance(record := _governance_or_none(body), Revoke)]
 
 
 @dataclass(frozen=True, slots=True)
@@ -514,17 +515,17 @@ def plan_opening(
         reason_code=terms.reason_code,
     )
     entry = sign_public(
-        _bodies(terms, draft),
+        _opening_bodies(terms, draft),
         ledger_id=state.ledger_id,
         agency=state.origin.agency,
         created_day=terms.hour // 24,
         signer=_NoKey(terms.root_key),
     )
-    opened = _opened(state, entry, terms.hour)
+    opened = _state_after_draft(state, entry, terms.hour)
     lists = choose_lists(opened, branches, closes, seen, verify_many)
     moved, rejected = lists.commitments()
     final = replace(draft, moved=moved, rejected=rejected)
-    return OpeningPlan(bodies=_bodies(terms, final), reconcile=final, lists=lists)
+    return OpeningPlan(bodies=_opening_bodies(terms, final), reconcile=final, lists=lists)
 
 
 def opening_leaves(state: ChainState, opening: Entry, moved: Iterable[Entry], hour: int) -> list[bytes]:
@@ -540,13 +541,13 @@ def opening_leaves(state: ChainState, opening: Entry, moved: Iterable[Entry], ho
     return leaves
 
 
-def _bodies(terms: OpeningTerms, reconcile: Reconcile) -> tuple[bytes, ...]:
+def _opening_bodies(terms: OpeningTerms, reconcile: Reconcile) -> tuple[bytes, ...]:
     """Encode the records for the first leaf of a repaired log: card, adopt, reconcile and revocations."""
     records: tuple[Governance, ...] = (terms.card, terms.adopt, reconcile, *terms.revokes)
     return tuple(map(format_governance, records))
 
 
-def _opened(state: ChainState, draft: Entry, hour: int) -> ChainState:
+def _state_after_draft(state: ChainState, draft: Entry, hour: int) -> ChainState:
     """Return the state after the unsigned first entry of a repaired log; raise `Refused` if invalid."""
     leaf = make_leaf(draft, prev=state.head, received_hour=hour)
     opened, [judged] = extend(state, [leaf.raw], lambda entry_id: False, lambda batch: [True] * len(batch))
@@ -554,7 +555,7 @@ def _opened(state: ChainState, draft: Entry, hour: int) -> ChainState:
     return opened
 
 
-def _governance(body: bytes) -> Governance | None:
+def _governance_or_none(body: bytes) -> Governance | None:
     """Return the public record that ``body`` encodes, or None for any other bytes."""
     try:
         return parse_governance(body)
@@ -588,7 +589,7 @@ def judge_moved(
     violations = judge(portfolio, record, author, day=day)
     if not violations or judge(first.portfolio, record, first.author, day=first.day):
         return violations
-    return [_displaced(breach) for breach in violations]
+    return [_as_displaced(breach) for breach in violations]
 
 
 def add_moved(portfolio: Portfolio, record: Record, found: list[Violation]) -> Portfolio:
@@ -598,7 +599,7 @@ def add_moved(portfolio: Portfolio, record: Record, found: list[Violation]) -> P
     """
     if not found:
         return add(portfolio, record)
-    return _stop(portfolio, record) if is_displaced(found) else portfolio
+    return _add_if_restricting(portfolio, record) if is_displaced(found) else portfolio
 
 
 def add_rejected(portfolio: Portfolio, record: Record, first: FirstPlace) -> Portfolio:
@@ -607,7 +608,7 @@ def add_rejected(portfolio: Portfolio, record: Record, first: FirstPlace) -> Por
     Call this function when the entry's turn comes in the order in which the opening's lists were judged.
     """
     stood = not judge(first.portfolio, record, first.author, day=first.day)
-    return _stop(portfolio, record) if stood else portfolio
+    return _add_if_restricting(portfolio, record) if stood else portfolio
 
 
 def is_displaced(found: list[Violation]) -> bool:
@@ -615,7 +616,7 @@ def is_displaced(found: list[Violation]) -> bool:
     return bool(found) and all(breach.rule.name == "record.displaced" for breach in found)
 
 
-def _displaced(breach: Violation) -> Violation:
+def _as_displaced(breach: Violation) -> Violation:
     """Convert a violation that only a move between branches caused into ``record.displaced``."""
     text = Sentence("valid in its first place, and broken only by the move: {value}", breach)
     return replace(
@@ -625,7 +626,7 @@ def _displaced(breach: Violation) -> Violation:
     )
 
 
-def _stop(portfolio: Portfolio, record: Record) -> Portfolio:
+def _add_if_restricting(portfolio: Portfolio, record: Record) -> Portfolio:
     """Add a record that a fork's repair refused to the portfolio only if it stops or limits something.
 
     Records that stop or limit something take effect nevertheless: the withdrawal of a record or a consent, a
@@ -646,7 +647,7 @@ def _stop(portfolio: Portfolio, record: Record) -> Portfolio:
         is_stop = old is not None and old.kind == record.kind and record.kind not in _STOPS
         return add(portfolio, record) if is_stop else portfolio
     if record.kind == KEY_KIND and record.request is not None:
-        is_stop = record.supersedes in portfolio.live or hands_over(record)
+        is_stop = record.supersedes in portfolio.live or is_coming_of_age_slip(record)
         return add(portfolio, record) if is_stop and record.hash not in portfolio.live else portfolio
     is_new = record.supersedes is None and record.hash not in portfolio.live
     return add(portfolio, record) if record.kind in _STOPS and is_new else portfolio

@@ -204,7 +204,7 @@ def judge_moved_author(
     than the newest desk key. An entry that has only revocations is valid if the author was ever registrar or
     root: otherwise a thief could drop a registrar and so undo the registrar's revocations.
     """
-    if records and all(isinstance(record, Revoke) for record in records) and _had_office(authority, key):
+    if records and all(isinstance(record, Revoke) for record in records) and _could_revoke(authority, key):
         return Author(key=key, office="registrar")
     if authority.card is not None and key in authority.card.card.desk_keys:
         return Author(key=key, office="desk")
@@ -256,7 +256,7 @@ def apply(authority: Authority, record: Governance, body: bytes, author: bytes, 
                 authority,
                 cards=(*authority.cards, card),
                 uses=authority.uses.with_items(record.uses),
-                void=authority.void.with_items(_void_after(authority, card)),
+                void=authority.void.with_items(_void_spans_after(authority, card)),
             )
         case Adopt():
             roster, last = authority.rosters[record.hash], authority.adopt
@@ -335,11 +335,11 @@ def _judge_adopt(authority: Authority, adopt: Adopt, place: Place) -> list[Viola
         findings.append(("adopt.cards", "pins must name every other agency of the roster version"))
     pinned = authority.adopt.adopt.cards if authority.adopt else {}
     for name, pin in adopt.cards.items():
-        if _number(pin) < _number(pinned.get(name)):
+        if _card_number(pin) < _card_number(pinned.get(name)):
             findings.append(
                 (
                     "adopt.cards",
-                    Sentence("the pin of {name} falls below card {number}", name, _number(pinned[name])),
+                    Sentence("the pin of {name} falls below card {number}", name, _card_number(pinned[name])),
                 )
             )
     return [violation(rule, text, index=place.index) for rule, text in findings]
@@ -393,12 +393,12 @@ def _judge_revoke(authority: Authority, revoke: Revoke, place: Place) -> list[Vi
     return [violation(rule, text, index=place.index) for rule, text in findings]
 
 
-def _had_office(authority: Authority, key: bytes) -> bool:
+def _could_revoke(authority: Authority, key: bytes) -> bool:
     """Return whether ``key`` was ever a registrar's key, or signed a card as the agency's root key."""
     return authority.uses.get(key) == "registrar" or any(key == card.author for card in authority.cards)
 
 
-def _void_after(authority: Authority, placed: PlacedCard) -> dict[bytes, tuple[Span, ...]]:
+def _void_spans_after(authority: Authority, placed: PlacedCard) -> dict[bytes, tuple[Span, ...]]:
     """Return, for each registrar key that a new card drops, the log ranges in which its grants are void.
 
     Older spans within the new span are left out, so that the starts and the ends of a key's spans both
@@ -419,7 +419,7 @@ def _is_void(authority: Authority, placed: PlacedGrant) -> bool:
     return later < len(spans) and spans[later].start <= placed.place
 
 
-def _number(pin: tuple[int, bytes] | None) -> int:
+def _card_number(pin: tuple[int, bytes] | None) -> int:
     """Return the number in a (number, hash) reference to an agency's card; 0 for None."""
     return pin[0] if pin else 0
 

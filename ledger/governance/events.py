@@ -167,7 +167,7 @@ PUBLIC: Mapping[str, type[Governance]] = {
 """Name of a kind to its class. The records of an entry are judged and take effect in this order."""
 
 
-def marks_of(record: Governance) -> list[str]:
+def describe_suspect_entries(record: Governance) -> list[str]:
     """Describe the earlier entries that a revocation or a card marks as suspect, because a key was misused.
 
     Suspect entries stay valid, but readers are warned.
@@ -203,9 +203,9 @@ def parse_governance(body: bytes) -> Governance:
                 len(body),
                 CARD_BYTES_MAX,
             )
-        value["void_from"] = _by_key(value.get("void_from"))
+        value["void_from"] = _void_from_as_map(value.get("void_from"))
     record = codec.typed(PUBLIC[kind], value, kind)
-    _check(record)
+    _check_constraints(record)
     if encode_governance(record) != body:
         raise Malformed("{kind} has wrong keys, or a list out of order", kind)
     return record
@@ -228,14 +228,14 @@ def encode_governance(record: Governance) -> bytes:
     return codec.encode(value)
 
 
-def _by_key(void_from: codec.Value) -> codec.Value:
+def _void_from_as_map(void_from: codec.Value) -> codec.Value:
     """Convert a card's ``void_from`` rows ``[key, era, index]`` to a map; leave other values unchanged."""
     if not isinstance(void_from, list) or not all(codec.is_array(row, bytes, int, int) for row in void_from):
         return void_from
     return {key: [era, index] for key, era, index in void_from}
 
 
-def _check(record: Governance) -> None:
+def _check_constraints(record: Governance) -> None:
     """Raise `Malformed` if a record breaks a rule that types cannot express."""
     match record:
         case Card():

@@ -102,7 +102,7 @@ def parse_card_entries(data: bytes, roster: Roster, ledger_id: bytes) -> dict[st
     not sign are ignored: the agency may have left or changed the key. Raises `Malformed` if the bytes are
     invalid, and `Unproven` if an entry has a false signature or root, or belongs to another ledger or agency.
     """
-    entries = _signed(data, ledger_id)
+    entries = _verified_entries(data, ledger_id)
     newest: dict[str, SignedCard] = {}
     for entry in entries:
         agency, earlier = entry.header.agency, newest.get(entry.header.agency)
@@ -121,7 +121,7 @@ def parse_era_keys(data: bytes, rosters: Sequence[Roster], ledger_id: bytes) -> 
     `parse_card_entries`. Only the log itself proves that an opening is valid.
     """
     eras: dict[str, EraKeys] = {}
-    for entry in _signed(data, ledger_id):
+    for entry in _verified_entries(data, ledger_id):
         card = _card(entry, rosters[0].ledger).card
         if all(roster.agencies.get(entry.header.agency) != entry.header.author for roster in rosters):
             continue
@@ -136,9 +136,9 @@ def parse_era_keys(data: bytes, rosters: Sequence[Roster], ledger_id: bytes) -> 
     return eras
 
 
-def _signed(data: bytes, ledger_id: bytes) -> list[Entry]:
+def _verified_entries(data: bytes, ledger_id: bytes) -> list[Entry]:
     """Parse a file of card entries and return them; raise `Unproven` if a signature is false."""
-    entries = [_parse(item, ledger_id) for item in _items(data)]
+    entries = [_parse_card_entry(item, ledger_id) for item in _items(data)]
     if not all(verify_many([entry.signed_message for entry in entries])):
         raise Unproven("a card entry is not signed by the key that it names")
     return entries
@@ -152,7 +152,7 @@ def _items(data: bytes) -> list[object]:
     return value
 
 
-def _parse(item: object, ledger_id: bytes) -> Entry:
+def _parse_card_entry(item: object, ledger_id: bytes) -> Entry:
     """Parse an item of a file of card entries; drop the records that the file gives only as hashes.
 
     Raises `Unproven` if the bodies do not match the header, or if the entry is private or of another ledger.
@@ -208,8 +208,8 @@ def is_certified(
     if not newest or len(newest[0].roster.agencies) == 1 or len(note.lines) < newest[0].roster.quorum:
         return False
     terms = _terms(note, authority, transitions)
-    signed = _cosigned(note, authority.origin.ledger, _counting(note, authority, cards, terms))
-    return all(_has_quorum(roster, signed) for roster in _needed(terms))
+    signed = _cosigning_keys(note, authority.origin.ledger, _counting_cards(note, authority, cards, terms))
+    return all(_has_quorum(roster, signed) for roster in _rosters_needed(terms))
 
 
 def transition_of(note: Note, authority: Authority) -> int | None:
@@ -254,10 +254,10 @@ def is_certified_by_cards(note: Note, roster: Roster, cards: Mapping[str, Card])
     own = parse_origin(parse_checkpoint(note.text).origin)
     if len(roster.agencies) == 1 or own.ledger != roster.ledger or own.agency not in roster.agencies:
         return False
-    return _has_quorum(roster, _cosigned(note, roster.ledger, cards))
+    return _has_quorum(roster, _cosigning_keys(note, roster.ledger, cards))
 
 
-def uncounted(
+def uncounted_signers(
     note: Note,
     authority: Authority,
     cards: Mapping[bytes, SignedCard],
@@ -289,20 +289,20 @@ def counting_cards(
     For the log's owner this is the last card below the checkpoint's size. For every other agency it is the
     card that the log named when it last accepted a roster with this agency.
     """
-    return _counting(note, authority, cards, _terms(note, authority, transitions))
+    return _counting_cards(note, authority, cards, _terms(note, authority, transitions))
 
 
-def _counting(
+def _counting_cards(
     note: Note, authority: Authority, cards: Mapping[bytes, SignedCard], terms: Sequence[PlacedAdopt]
 ) -> dict[str, Card]:
     """Return, by agency, the card whose witness key counts on ``note``. ``terms`` comes from `_terms`."""
     own = authority.origin
-    voters = {name for roster in _needed(terms) for name in roster.agencies} - {own.agency}
+    voters = {name for roster in _rosters_needed(terms) for name in roster.agencies} - {own.agency}
     placed = _adopted_rosters(note, authority).card
     counting = {} if placed is None else {own.agency: placed.card}
     for term in terms:
         for name in voters.intersection(term.adopt.cards):
-            card = _believed(term, name, own.ledger, cards)
+            card = _pinned_card(term, name, own.ledger, cards)
             if card is not None:
                 counting[name] = card
         voters -= set(term.adopt.cards)
@@ -331,7 +331,7 @@ def _terms(note: Note, authority: Authority, transitions: Mapping[int, Note]) ->
     return terms
 
 
-def _needed(terms: Sequence[PlacedAdopt]) -> list[Roster]:
+def _rosters_needed(terms: Sequence[PlacedAdopt]) -> list[Roster]:
     """Return the roster versions that must each supply a quorum for a checkpoint, the newest first."""
     later = [
         before.roster for after, before in pairwise(terms) if not only_drops(before.roster, after.roster)
@@ -347,7 +347,9 @@ def only_drops(before: Roster, after: Roster) -> bool:
     return after.agencies.items() <= before.agencies.items()
 
 
-def _believed(term: PlacedAdopt, agency: str, ledger: str, cards: Mapping[bytes, SignedCard]) -> Card | None:
+def _pinned_card(
+    term: PlacedAdopt, agency: str, ledger: str, cards: Mapping[bytes, SignedCard]
+) -> Card | None:
     """Look up the card (keys) that the log named for ``agency`` when it accepted a roster version.
 
     Returns None if the card is unknown, or not signed by the agency's root key in the adopted version.
@@ -366,7 +368,7 @@ def _witnesses(ledger: str, cards: Mapping[str, Card]) -> dict[str, NoteVerifier
     return {name: witness_verifier(ledger, name, card) for name, card in cards.items()}
 
 
-def _cosigned(note: Note, ledger: str, cards: Mapping[str, Card]) -> dict[str, bytes]:
+def _cosigning_keys(note: Note, ledger: str, cards: Mapping[str, Card]) -> dict[str, bytes]:
     """Return the witness key of each agency that has cosigned ``note``."""
     witnesses = _witnesses(ledger, cards)
     signers = cosigners(note, named(witnesses.values()))

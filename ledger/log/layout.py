@@ -111,7 +111,7 @@ def transition_file(version: int) -> str:
 
 
 def transition_version(file: str | Tile) -> int | None:
-    """Return the roster version in a file name ``certified/N``, or None for any other file."""
+    """Return the roster version in a file name such as "certified/2", or None for any other file."""
     if isinstance(file, Tile) or not file.startswith("certified/"):
         return None
     return int(file.removeprefix("certified/"))

@@ -58,7 +58,7 @@ def make_leaf(entry: Entry, *, prev: bytes, received_hour: int) -> Leaf:
     raw = codec.encode(fields)
     if len(raw) > ENTRY_BYTES_MAX:
         raise Malformed("a leaf of {size} bytes, at most {most} fit a bundle", len(raw), ENTRY_BYTES_MAX)
-    return _checked(raw, prev, received_hour, entry)
+    return _checked_leaf(raw, prev, received_hour, entry)
 
 
 def parse_leaf(raw: bytes) -> Leaf:
@@ -69,10 +69,10 @@ def parse_leaf(raw: bytes) -> Leaf:
     version, prev, hour, *entry = value
     if version != VERSION:
         raise Malformed("leaf version {version}, only {known} is known", version, VERSION)
-    return _checked(raw, prev, hour, entry_of(entry))
+    return _checked_leaf(raw, prev, hour, entry_of(entry))
 
 
-def _checked(raw: bytes, prev: bytes, hour: int, entry: Entry) -> Leaf:
+def _checked_leaf(raw: bytes, prev: bytes, hour: int, entry: Entry) -> Leaf:
     """Build a `Leaf`; raise `Malformed` for a wrong link length, hour or number of public records."""
     if len(prev) != 32 or hour > HOUR_MAX:
         raise Malformed("prev has 32 bytes, and received_hour must be a plausible hour")

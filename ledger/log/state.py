@@ -162,7 +162,7 @@ def is_bound(leaf: Leaf) -> bool:
     return any(record.is_bound for record, _ in _parse_bodies(leaf, 0, violations))
 
 
-def choosing(state: ChainState) -> ChainState:
+def with_any_entry_movable(state: ChainState) -> ChainState:
     """Return a copy of a just repaired log's state that treats every further leaf as a moved entry.
 
     ``ledger.forks.repair`` uses this state to try which entries of abandoned branches can be moved. Raise
@@ -184,7 +184,7 @@ def extend(
     ``raws`` are the encoded leaves. ``state`` is not changed. All signatures are checked as a batch:
     ``verify_many`` may use several threads. Memory grows only with the number of ``raws``.
     """
-    parsed = [_parse(raw, state.size + place) for place, raw in enumerate(raws)]
+    parsed = [_leaf_or_violation(raw, state.size + place) for place, raw in enumerate(raws)]
     signed = [leaf.entry.signed_message for leaf in parsed if isinstance(leaf, Leaf)]
     outcomes = iter(verify_many(signed))
     fold = _NextState(state, seen)
@@ -208,7 +208,7 @@ def repeated_text(entry_id: bytes) -> str:
     return Sentence("entry {entry_id}… is in this log already", entry_id.hex()[:16])
 
 
-def _parse(raw: bytes, index: int) -> Leaf | Violation:
+def _leaf_or_violation(raw: bytes, index: int) -> Leaf | Violation:
     """Return the leaf that ``raw`` encodes, or a violation if the bytes are no leaf."""
     try:
         return parse_leaf(raw)
@@ -248,7 +248,7 @@ class _NextState:
         index = self._tree.size
         if isinstance(leaf, Violation):
             hash_ = leaf_hash(raw)
-            moved = self._move(hash_, index) if self._is_moving() else []
+            moved = self._count_moved(hash_, index) if self._is_moving() else []
             self._link(hash_)
             return Judged(index=index, hash=hash_, leaf=None, author=None, violations=(leaf, *moved))
         is_moved = self._is_moving()
@@ -301,7 +301,7 @@ class _NextState:
         """Return whether the next leaf must be an entry that a fork's repair moves from another branch."""
         return self._moving is not None and not self._moving.is_complete
 
-    def _move(self, name: bytes, index: int) -> list[Violation]:
+    def _count_moved(self, name: bytes, index: int) -> list[Violation]:
         """Count an entry that a repair moved; after the last, compare the list with the announced root."""
         moving = self._moving
         assert moving is not None
@@ -316,7 +316,7 @@ class _NextState:
     def _moved_violations(self, leaf: Leaf, kinds: list[str], index: int) -> list[Violation]:
         """Count an entry that a fork's repair moved, and return the violations: wrong list, hour or kind."""
         assert self._moving is not None
-        violations = self._move(leaf_hash(leaf.header.entry_id), index)
+        violations = self._count_moved(leaf_hash(leaf.header.entry_id), index)
         if leaf.received_hour != self._moving.hour:
             text = Sentence(
                 "a moved entry at hour {received_hour}, not {hour}", leaf.received_hour, self._moving.hour
@@ -379,9 +379,11 @@ class _NextState:
 
         What is wrong is added to ``violations``. The records take effect only if the list stays empty.
         """
-        unknown = [record for record, _ in records if isinstance(record, Adopt) and not self._knows(record)]
+        unknown = [
+            record for record, _ in records if isinstance(record, Adopt) and not self._has_roster(record)
+        ]
         if self._undecided_at is not None or (index == 0 and unknown):
-            violations.append(self._undecided(unknown, index))
+            violations.append(self._mark_undecided(unknown, index))
             return None
         state = self._opening_authority(leaf, records) if index == 0 else self._authority
         key, governance = leaf.header.author, [record for record, _ in records]
@@ -405,7 +407,7 @@ class _NextState:
                 authority = authorization.apply(authority, record, body, author.key, place)
         if not violations:
             self._authority = authority
-            self._moving = self._moving or _announced([record for record, _ in records])
+            self._moving = self._moving or _announced_moves([record for record, _ in records])
         elif unknown and all(breach.rule.error is Undecided for breach in violations):
             self._undecided_at = index
         return author
@@ -444,7 +446,7 @@ class _NextState:
             )
         return [violation(rule, text, index=0) for rule, text in breaches]
 
-    def _undecided(self, unknown: list[Adopt], index: int) -> Violation:
+    def _mark_undecided(self, unknown: list[Adopt], index: int) -> Violation:
         """Note that a missing roster version stops the judging of this log, and return the violation.
 
         ``unknown`` has the adopts of the entry that name a missing version.
@@ -463,7 +465,7 @@ class _NextState:
             )
         return violation("adopt.undecided", text, index=index)
 
-    def _knows(self, adopt: Adopt) -> bool:
+    def _has_roster(self, adopt: Adopt) -> bool:
         """Return whether the roster version that the record ``adopt`` accepts is available."""
         return adopt.hash in self._authority.rosters
 
@@ -499,7 +501,7 @@ def office_violations(
     return violations
 
 
-def _announced(records: list[Governance]) -> Moving | None:
+def _announced_moves(records: list[Governance]) -> Moving | None:
     """Start the count of entries that a fork's repair promises to move; None without a repair record."""
     for record in records:
         if isinstance(record, Reconcile):

@@ -51,14 +51,14 @@ def shared_with(portfolio: Portfolio, recipient: Recipient) -> dict[bytes, Recor
         return {}
     return {
         record.hash: record
-        for kind, record in _open_to_others(portfolio)
+        for kind, record in _showable_records(portfolio)
         if record.kind in consent["kinds"] and (recipient.role, consent["purpose"]) in kind.readers
     }
 
 
 def shown_to_anybody(portfolio: Portfolio) -> dict[bytes, Record]:
     """Return the live records that may be shown to anybody, by record hash."""
-    return {record.hash: record for kind, record in _open_to_others(portfolio) if is_open_to_all(kind)}
+    return {record.hash: record for kind, record in _showable_records(portfolio) if is_open_to_all(kind)}
 
 
 def is_open_to_all(kind: Kind) -> bool:
@@ -69,17 +69,17 @@ def is_open_to_all(kind: Kind) -> bool:
     return any(purpose == "admission" for _, purpose in kind.readers)
 
 
-def is_barred(portfolio: Portfolio) -> bool:
+def is_showing_forbidden(portfolio: Portfolio) -> bool:
     """Return whether the family forbids the school to show any of the child's records to outsiders."""
     return any(portfolio.live[wish].fields.get("scope") == "showing" for wish in portfolio.wishes)
 
 
-def _open_to_others(portfolio: Portfolio) -> Iterator[tuple[Kind, Record]]:
+def _showable_records(portfolio: Portfolio) -> Iterator[tuple[Kind, Record]]:
     """Yield (kind, record) for each current record that may be shown outside the school.
 
     Records are left out if the family disputes them, has asked to erase them, or forbids all showing.
     """
-    if is_barred(portfolio):
+    if is_showing_forbidden(portfolio):
         return
     disputed = open_objections(portfolio)
     for name, record in portfolio.live.items():

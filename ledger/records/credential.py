@@ -173,14 +173,14 @@ def _hash(document: Mapping[str, Any]) -> bytes:
 
 def _statements(node: Mapping[str, Any]) -> Iterator[str]:
     """Yield all statements about an object and the objects inside it, in canonical N-Quads (RDFC-1.0)."""
-    name = _name(node)
-    for type_name in _listed(node.get("type", [])):
+    name = _rdf_name(node)
+    for type_name in _as_list(node.get("type", [])):
         yield f"{name} <{_TYPE}> <{_TYPES.get(type_name, _BADGE)}{type_name}> .\n"
     for term in node.keys() - {"@context", "id", "type"}:
         start, form = _TERMS[term]
-        for value in _listed(node[term]):
+        for value in _as_list(node[term]):
             if isinstance(value, dict):
-                written = _name(value)
+                written = _rdf_name(value)
                 yield from _statements(value)
             elif form == _LINK:
                 written = f"<{_SECURITY if term == 'proofPurpose' else ''}{value}>"
@@ -189,12 +189,12 @@ def _statements(node: Mapping[str, Any]) -> Iterator[str]:
             yield f"{name} <{start}{_OTHER_NAMES.get(term, term)}> {written} .\n"
 
 
-def _name(node: Mapping[str, Any]) -> str:
+def _rdf_name(node: Mapping[str, Any]) -> str:
     """Return an object's id as RDF writes it, or the name of the only object without an id."""
     return f"<{node['id']}>" if "id" in node else "_:c14n0"
 
 
-def _listed(value: Any) -> Sequence[Any]:
+def _as_list(value: Any) -> Sequence[Any]:
     """Return a list unchanged, and any other value as a list."""
     return value if isinstance(value, list) else [value]
 

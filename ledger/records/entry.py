@@ -130,7 +130,7 @@ def entry_of(value: codec.Value) -> Entry:
     if not codec.is_array(value, bytes, bytes, list) or not set(map(type, value[2])) <= {bytes}:
         raise Malformed("an entry is [header, signature, bodies]")
     header, signature, bodies = value
-    check_parts(signature)
+    check_signature_length(signature)
     return Entry(header=parse_header(header), signature=signature, bodies=tuple(bodies))
 
 
@@ -182,7 +182,7 @@ def records_root(hashes: Sequence[bytes]) -> bytes:
     return merkle.subtree_of(hashes) if is_complete else merkle.root_of(hashes)
 
 
-def check_parts(signature: bytes) -> None:
+def check_signature_length(signature: bytes) -> None:
     """Raise `Malformed` unless ``signature`` has 64 bytes."""
     if len(signature) != SIGNATURE_BYTES:
         raise Malformed("a signature has {wanted} bytes, not {size}", SIGNATURE_BYTES, len(signature))

@@ -59,7 +59,7 @@ RESULTS: Mapping[str, str] = {
 """Kind to the field with the result. A family that disputes a record may say which result is right."""
 
 
-def is_possible(kind: Kind, record: Record, right: str) -> bool:
+def is_valid_result(kind: Kind, record: Record, right: str) -> bool:
     """Return whether ``right``, the result that a family claims in an objection, is valid for the record.
 
     A family can only name valid results, so that no free text enters a record.
@@ -110,7 +110,7 @@ def act_fault(record: Record, held: PortfolioRecords) -> str:
     try:
         asked = envelope_of(record)
         asked.check()
-        act = act_of(asked, held.ever)
+        act = act_of(asked, held.including_ended)
     except LedgerError as error:
         return Sentence("{problem}", error)
     if act != (record.kind, record.fields, record.supersedes) or record.request != request_value(asked):
@@ -120,7 +120,7 @@ def act_fault(record: Record, held: PortfolioRecords) -> str:
     return ""
 
 
-def _open(asked: Envelope, _: PortfolioRecords, key: Record | None) -> RequestedRecord | None:
+def _open_slip(asked: Envelope, _: PortfolioRecords, key: Record | None) -> RequestedRecord | None:
     """Build the record that replaces the key of a printed access slip by the key that the family chose.
 
     Return None for invalid arguments, and for an unopened slip after the end of its school year.
@@ -147,7 +147,7 @@ def _dispute(asked: Envelope, held: PortfolioRecords, _: Record | None) -> Reque
             right, record = rest.get("right", ""), held.known.get(target)
             if type(right) is not str:
                 return None
-            if right and record and not is_possible(held.record_schema.kinds[record.kind], record, right):
+            if right and record and not is_valid_result(held.record_schema.kinds[record.kind], record, right):
                 return None
             fields = {"target": target.hex(), "reason_code": reason, "date": asked.day.isoformat()}
             return RequestedRecord("objection", fields | ({"right": right} if right else {}))
@@ -214,7 +214,7 @@ def _withdraw(asked: Envelope, held: PortfolioRecords, key: Record | None) -> Re
 
 
 ACTIONS = {
-    "open": _open,
+    "open": _open_slip,
     "dispute": _dispute,
     "restrict": _restrict,
     "allow": _allow,

@@ -36,7 +36,7 @@ from ledger.records.requests import (
     request_value,
     second_of,
 )
-from ledger.records.rights import SLIP_DOMAIN, takes_two
+from ledger.records.rights import SLIP_DOMAIN, needs_confirmation
 from ledger.sentence import Sentence
 
 ON_PAPER = ("dispute", "restrict", "allow", "erase", "withdraw")
@@ -69,7 +69,7 @@ def request_fault(record: Record, held: PortfolioRecords) -> str:
         second = second_of(record)
         if second is not None:
             _check_second(first, second)
-        act = paper_act(first, held.ever, second)
+        act = paper_act(first, held.including_ended, second)
     except LedgerError as error:
         return Sentence("{problem}", error)
     is_said = (
@@ -84,7 +84,7 @@ def request_fault(record: Record, held: PortfolioRecords) -> str:
         return Sentence("this request of the staff is in another record already")
     if first.name == PAPER and any(scan_of(other) == scan_of(record) for other, _ in others):
         return Sentence("this form is recorded already: the family must sign a new one")
-    return TAKES_TWO if second is None and takes_two(first, act.kind, act.fields) else ""
+    return TAKES_TWO if second is None and needs_confirmation(first, act.kind, act.fields) else ""
 
 
 def paper_act(first: Envelope, held: PortfolioRecords, second: Envelope | None = None) -> RequestedRecord:
@@ -130,7 +130,7 @@ def _check_second(first: Envelope, second: Envelope) -> None:
         raise Malformed("it had to be confirmed within {count} days: enter it again", DAYS_TO_CONFIRM)
 
 
-def _paper(first: Envelope, held: PortfolioRecords, last: Envelope) -> RequestedRecord:
+def _record_of_form(first: Envelope, held: PortfolioRecords, last: Envelope) -> RequestedRecord:
     """Build the record for a family's signed paper form that staff entered; raise `Malformed` if invalid."""
     match first.arguments:
         case {
@@ -169,7 +169,7 @@ def _check_signed_on(text: str, first: Envelope) -> None:
         )
 
 
-def _slip(first: Envelope, _: PortfolioRecords, __: Envelope) -> RequestedRecord:
+def _record_of_slip(first: Envelope, _: PortfolioRecords, __: Envelope) -> RequestedRecord:
     """Build the record that registers the key of a family's printed access slip."""
     match first.arguments:
         case {
@@ -206,6 +206,6 @@ def _end_slip(first: Envelope, held: PortfolioRecords, _: Envelope) -> Requested
     raise Malformed("end_slip has {subject, record, reason}")
 
 
-_MAKE = {PAPER: _paper, "slip": _slip, "end_slip": _end_slip}
+_MAKE = {PAPER: _record_of_form, "slip": _record_of_slip, "end_slip": _end_slip}
 STAFF_ACTIONS = tuple(_MAKE)
 """Actions that staff can ask the node to record."""

@@ -35,7 +35,14 @@ from ledger.records.record_types import (
     school_year,
 )
 from ledger.records.requests import KEY_KIND, PortfolioRecords, envelope_of
-from ledger.records.rights import hands_over, holds, is_kept_by, is_own, may_write, slip_fault
+from ledger.records.rights import (
+    is_coming_of_age_slip,
+    is_in_force,
+    is_kept_by,
+    is_own,
+    may_write,
+    slip_fault,
+)
 from ledger.records.vocabulary import Office, Scope
 from ledger.rules import Violation, in_order, violation
 from ledger.sentence import Sentence, joined
@@ -129,7 +136,7 @@ class Portfolio:
         return frozenset(
             (kind, request.fields.get("period", ""))
             for request in requests
-            if request.fields.get("type") == "erase" and holds(request, held)
+            if request.fields.get("type") == "erase" and is_in_force(request, held)
             for kind in request.fields.get("kinds", ())
         )
 
@@ -227,10 +234,10 @@ def add(portfolio: Portfolio, record: Record) -> Portfolio:
     """Return a copy of the portfolio with a valid new record, and without the record that it replaces."""
     old = portfolio.live.get(record.supersedes) if record.supersedes else None
     if old is not None:
-        portfolio = _without(portfolio, old)
+        portfolio = _without_live(portfolio, old)
     added = () if is_withdrawal(record.fields) else (record,)
     for new_record in added:
-        portfolio = _with(portfolio, new_record)
+        portfolio = _with_live(portfolio, new_record)
     moves = portfolio.moves
     if any(move.hash == record.supersedes for move in moves):
         moves = tuple(
@@ -241,9 +248,9 @@ def add(portfolio: Portfolio, record: Record) -> Portfolio:
     ended = portfolio.ended
     if record.supersedes is not None:
         ended = ended.with_item(record.supersedes, (old, record))
-    if hands_over(record):
+    if is_coming_of_age_slip(record):
         for key in _keys_of_guardians(portfolio):
-            portfolio, ended = _without(portfolio, key), ended.with_item(key.hash, (key, record))
+            portfolio, ended = _without_live(portfolio, key), ended.with_item(key.hash, (key, record))
     return replace(portfolio, moves=moves, ended=ended)
 
 
@@ -255,7 +262,7 @@ def _keys_of_guardians(portfolio: Portfolio) -> list[Record]:
     return [record for record in portfolio.live.values() if record.fields.get("holder") == "guardian"]
 
 
-def _with(portfolio: Portfolio, record: Record) -> Portfolio:
+def _with_live(portfolio: Portfolio, record: Record) -> Portfolio:
     """Return a copy of the portfolio with ``record`` among the current records and in their indexes."""
     identity, identities = record_identity(portfolio.record_schema, record), portfolio.identities
     if identity is not None and identity not in identities:
@@ -266,7 +273,7 @@ def _with(portfolio: Portfolio, record: Record) -> Portfolio:
     return replace(portfolio, live=live, identities=identities, notices=notices, wishes=wishes)
 
 
-def _without(portfolio: Portfolio, record: Record) -> Portfolio:
+def _without_live(portfolio: Portfolio, record: Record) -> Portfolio:
     """Return a copy of the portfolio with ``record`` removed from the current records and their indexes."""
     identity, identities = record_identity(portfolio.record_schema, record), portfolio.identities
     if identity is not None and identities.get(identity) == record.hash:
@@ -288,14 +295,14 @@ def judge(portfolio: Portfolio, record: Record, author: RecordAuthor, *, day: in
     """
     findings, is_decided = _judge_unread(portfolio.record_schema, record, author, day)
     if is_decided:
-        return _named(findings, record)
+        return _as_violations(findings, record)
     listed = portfolio.record_schema.kinds[record.kind]
     before = _written_before(portfolio, record)
-    old = before[0] if before else _live_before(portfolio, record)
-    kind = _applied(listed, record, old)
+    old = before[0] if before else _superseded_record(portfolio, record)
+    kind = _kind_for_record(listed, record, old)
     scope = _judge_scope(kind, record, author)
     if scope:  # otherwise an author without this right finds a grade by trying all grades
-        return _named(scope, record)
+        return _as_violations(scope, record)
     findings += [] if before else _judge_supersedes(portfolio, record)
     findings += _judge_pupil(portfolio.summary, kind, record)
     findings += _judge_return(portfolio, record)
@@ -307,7 +314,7 @@ def judge(portfolio: Portfolio, record: Record, author: RecordAuthor, *, day: in
         fault = slip_fault(record, portfolio_records(portfolio), day)
         findings += [("record.family_key", fault)] if fault else []
     repeated = [_identity_violation(record, before[1], is_equal=True)] if before else []
-    return in_order([*_named(findings, record), *(repeated or _judge_identity(portfolio, record))])
+    return in_order([*_as_violations(findings, record), *(repeated or _judge_identity(portfolio, record))])
 
 
 def judge_unread(
@@ -319,14 +326,14 @@ def judge_unread(
     exists or not.
     """
     findings, is_decided = _judge_unread(record_schema, record, author, day)
-    return _named(findings, record) if is_decided else []
+    return _as_violations(findings, record) if is_decided else []
 
 
 Finding = tuple[str, str]
 """(name of the broken rule, explanation)."""
 
 
-def _named(findings: list[Finding], record: Record) -> list[Violation]:
+def _as_violations(findings: list[Finding], record: Record) -> list[Violation]:
     """Convert pairs of rule name and text into violations of ``record``."""
     return [violation(rule, text, record=record.hash) for rule, text in findings]
 
@@ -456,7 +463,7 @@ def _written_before(portfolio: Portfolio, record: Record) -> tuple[Record | None
     return ended if ended is not None and ended[1].content() == record.content() else None
 
 
-def _live_before(portfolio: Portfolio, record: Record) -> Record | None:
+def _superseded_record(portfolio: Portfolio, record: Record) -> Record | None:
     """Return the current record that ``record`` corrects or withdraws, or None.
 
     The school and the offices cannot supersede each other's records.
@@ -469,7 +476,7 @@ def _judge_supersedes(portfolio: Portfolio, record: Record) -> list[Finding]:
     """Check that the superseded record is live and of the same kind."""
     if record.supersedes is None:
         return []
-    old = _live_before(portfolio, record)
+    old = _superseded_record(portfolio, record)
     if old is None:
         return [
             (
@@ -536,7 +543,7 @@ def _judge_return(portfolio: Portfolio, record: Record) -> list[Finding]:
     return [("record.enrolment", text)]
 
 
-def _applied(kind: Kind, record: Record, old: Record | None) -> Kind:
+def _kind_for_record(kind: Kind, record: Record, old: Record | None) -> Kind:
     """Return the variant of ``kind`` whose rules (writers, legal basis, retention) apply to a record.
 
     A withdrawal has the terms of the withdrawn record: the withdrawal of an exam result is judged as an exam.
@@ -580,10 +587,10 @@ def _judge_basis(
                 )
             ]
         return _judge_consent(portfolio, kind, record.basis.consent, day)
-    return _judge_act(kind, record)
+    return _judge_legal_act(kind, record)
 
 
-def _judge_act(kind: Kind, record: Record) -> list[Finding]:
+def _judge_legal_act(kind: Kind, record: Record) -> list[Finding]:
     """Check that a record without a consent names the law that its kind rests on, and needs no consent."""
     if kind.basis == "consent":
         return [("record.basis", Sentence("{kind} needs a consent in force", kind.name))]
@@ -644,7 +651,7 @@ def consent_fault(portfolio: Portfolio, consent_hash: bytes, day: int) -> str:
         for record in portfolio.live.values()
     )
     first, last = consent.fields["valid_from"], consent.fields["valid_until"]
-    if withdrawn or not holds(consent, portfolio_records(portfolio)):
+    if withdrawn or not is_in_force(consent, portfolio_records(portfolio)):
         return Sentence("the consent was withdrawn")
     if not first <= _date_of(day) <= last:
         return Sentence("the consent is valid from {valid_from} to {valid_until}", first, last)
@@ -661,12 +668,12 @@ def _judge_identity(portfolio: Portfolio, record: Record) -> list[Violation]:
         return []
     is_equal = existing.content() == record.content() or (
         record.supersedes is None
-        and _say_the_same(portfolio.record_schema.kinds[record.kind], existing, record)
+        and _have_equal_values(portfolio.record_schema.kinds[record.kind], existing, record)
     )
     return [_identity_violation(record, existing, is_equal=is_equal)]
 
 
-def _say_the_same(kind: Kind, first: Record, second: Record) -> bool:
+def _have_equal_values(kind: Kind, first: Record, second: Record) -> bool:
     """Return whether two records of the same fact agree in all fields except the key fields.
 
     The key fields may be spelled differently.

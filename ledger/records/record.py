@@ -176,7 +176,7 @@ def _parse_owner(owner_part: bytes) -> record_codec.Owner:
     owner = codec.typed(record_codec.AnyOwner, value, "owner part")
     if (owner.basis.act is None) == (owner.basis.consent is None):
         raise Malformed("basis must be {act: <id of a legal act>} or {consent: <record hash>}")
-    if not record_codec.is_written_so(owner, owner_part):
+    if not record_codec.is_canonical_encoding(owner, owner_part):
         raise Malformed("owner part: an absent value must have no key")
     optional = owner.source, owner.supersedes, owner.office, owner.proof, owner.request
     return owner.subject, owner.basis, *optional

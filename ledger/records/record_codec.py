@@ -156,7 +156,7 @@ def bodies_of(sealed: bytes) -> tuple[bytes, list[list[bytes]]] | None:
     return (bodies.padding_seed, bodies.records) if _write(bodies) == sealed else None
 
 
-def is_written_so(value: Struct, part: bytes) -> bool:
+def is_canonical_encoding(value: Struct, part: bytes) -> bool:
     """Return whether ``part`` is the canonical encoding of ``value``.
 
     A part in which a key has the value nil is refused: the key must be left out.

@@ -245,7 +245,7 @@ def check_fields(kind: Kind, fields: object) -> list[Problem]:
                 continue
             if not is_good(part, value):
                 hint = "" if name in kind.required else Sentence(", or left out")
-                problems += _told(name, part, value, hint)
+                problems += _describe_problems(name, part, value, hint)
             elif is_text and len(kind.good_texts) < GOOD_MAX:
                 kind.good_texts.add((name, value))
         elif name in kind.required:
@@ -348,10 +348,10 @@ def _condition_problems(kind: Kind, fields: dict[str, Any]) -> Iterator[Problem]
         for name, part in by_word.get(word, ()):
             if name in fields and not is_good(part, fields[name]):
                 where = Sentence(" where {field} is {word}", selector, word)
-                yield from _told(name, part, fields[name], where)
+                yield from _describe_problems(name, part, fields[name], where)
 
 
-def _told(path: str, part: Schema, value: object, after: str) -> list[Problem]:
+def _describe_problems(path: str, part: Schema, value: object, after: str) -> list[Problem]:
     """Describe how a field's value misses its schema, as (path, sentence). ``after`` ends each sentence."""
     problems = islice(problems_of(part, value, path), PROBLEMS_MAX)
     return [
@@ -399,13 +399,13 @@ def _parse_act(name: str, value: Json) -> LegalAct:
         id=take_text(name, path, _ACT_ID),
         title=take_text(members["title"], f"{path}.title", LINE),
         number=take_text(members["number"], f"{path}.number", LINE),
-        date=_day(members["date"], f"{path}.date"),
+        date=_take_date(members["date"], f"{path}.date"),
         sha256=take_text(members["sha256"], f"{path}.sha256", _SHA256) if "sha256" in members else None,
-        ended_on=_day(members["ended_on"], f"{path}.ended_on") if "ended_on" in members else None,
+        ended_on=_take_date(members["ended_on"], f"{path}.ended_on") if "ended_on" in members else None,
     )
 
 
-def _day(value: Json, path: str) -> str:
+def _take_date(value: Json, path: str) -> str:
     """Check that a JSON value is a valid ISO date, and return the text."""
     text = take_text(value, path, _DAY)
     try:

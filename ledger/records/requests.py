@@ -18,7 +18,7 @@ from ledger.crypto import KEY_BYTES, check_signature
 from ledger.days import day_of
 from ledger.errors import Malformed
 from ledger.origin import check_name
-from ledger.records.entry import check_parts
+from ledger.records.entry import check_signature_length
 from ledger.records.record import Record
 from ledger.records.record_types import RecordSchema, applied_kind, is_misfiled, is_withdrawal
 
@@ -65,7 +65,7 @@ class Envelope:
 
 def parse_envelope(raw: bytes, signature: bytes, *, bytes_max: int = codec.BYTES_MAX) -> Envelope:
     """Parse the canonical bytes of a request; raise `Malformed` if the bytes are invalid."""
-    check_parts(signature)
+    check_signature_length(signature)
     match codec.decode(raw, bytes_max=bytes_max):
         case [
             int(version),
@@ -150,7 +150,7 @@ class PortfolioRecords:
         return [*covered.values(), *(after for after in ends if is_withdrawal(after.fields))]
 
     @property
-    def ever(self) -> PortfolioRecords:
+    def including_ended(self) -> PortfolioRecords:
         """A copy in which the corrected and withdrawn records count as current too.
 
         The node writes families' requests once an hour. A request stays valid if the key that signed it ends

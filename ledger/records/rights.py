@@ -91,7 +91,7 @@ def is_own(scope: Scope, record: Record) -> bool:
     return keeps if record.office is None else scope.is_office and record.office == scope.unit and not keeps
 
 
-def is_near(scope: Scope, record: Record) -> bool:
+def is_own_or_kept(scope: Scope, record: Record) -> bool:
     """Return whether a grant's school or office wrote a record, or keeps the pupil's portfolio."""
     return is_kept_by(record.subject, scope.unit) or is_own(scope, record)
 
@@ -108,7 +108,7 @@ def may_write(scope: Scope, kind: Kind, record: Record) -> bool:
 def may_read(scope: Scope, kind: Kind, record: Record, purpose: str) -> bool:
     """Return whether a grant allows reading a record for a purpose."""
     is_named = kind.name in scope.kinds and (scope.role, purpose) in kind.readers
-    return is_named and is_near(scope, record) and scope.role not in FAMILY_ROLES
+    return is_named and is_own_or_kept(scope, record) and scope.role not in FAMILY_ROLES
 
 
 def may_speak_for(scope: Scope, kind: Kind, portfolio: bytes) -> bool:
@@ -126,7 +126,7 @@ def may_confirm(scope: Scope, portfolio: bytes) -> bool:
     return scope.role not in OUTSIDE_ROLES and is_kept_by(portfolio, scope.unit)
 
 
-def takes_two(asked: Envelope, kind: str, fields: dict[str, object]) -> bool:
+def needs_confirmation(asked: Envelope, kind: str, fields: dict[str, object]) -> bool:
     """Return whether a colleague has to confirm a request of staff.
 
     One member of staff is enough for a new objection or restriction, and to end a slip or a share.
@@ -137,7 +137,7 @@ def takes_two(asked: Envelope, kind: str, fields: dict[str, object]) -> bool:
 # Slips
 
 
-def decides(key: Record) -> bool:
+def has_full_rights(key: Record) -> bool:
     """Return whether a family's key has full rights: to consent, restrict and ask for erasure too.
 
     This includes the key of an unopened slip whose holder may decide after opening the slip.
@@ -147,10 +147,10 @@ def decides(key: Record) -> bool:
 
 def is_of_age(key: Record) -> bool:
     """Return whether a key belongs to a pupil of age, who decides alone."""
-    return key.kind == KEY_KIND and key.fields.get("holder") == "pupil" and decides(key)
+    return key.kind == KEY_KIND and key.fields.get("holder") == "pupil" and has_full_rights(key)
 
 
-def hands_over(slip: Record) -> bool:
+def is_coming_of_age_slip(slip: Record) -> bool:
     """Return whether a record registers the access slip of a pupil who came of age.
 
     This record ends the parents' slips.
@@ -170,21 +170,21 @@ def may_ask(action: str, key: Record) -> bool:
     """
     if key.fields["made_by"] == "agency":
         return action == "open"
-    return action in _OF_ALL_SLIPS or decides(key)
+    return action in _OF_ALL_SLIPS or has_full_rights(key)
 
 
 def may_take_back(act: Record, key: Record, held: PortfolioRecords) -> bool:
     """Return whether a family's key may withdraw ``act``: a consent, objection, restriction or request.
 
-    Each key may end the acts that its own slip asked for. A key that `decides` may also end all consents and
-    requests to erase, and each act that one member of staff entered alone. The key of a pupil of age may end
-    every act.
+    Each key may end the acts that its own slip asked for. A key that `has_full_rights` may also end all
+    consents and requests to erase, and each act that one member of staff entered alone. The key of a pupil of
+    age may end every act.
     """
     asked = envelope_of(act)
     if asked.name != PAPER and held.asker_of(act) == held.number_of_key(key):
         return True
     is_by_one_clerk = asked.name == PAPER and second_of(act) is None
-    return is_of_age(key) or (decides(key) and (act.kind in _YES or is_by_one_clerk))
+    return is_of_age(key) or (has_full_rights(key) and (act.kind in _YES or is_by_one_clerk))
 
 
 def other_opened_on(slip: Record, held: PortfolioRecords) -> str:
@@ -221,7 +221,7 @@ def slip_fault(slip: Record, held: PortfolioRecords, day: int) -> str:
     signed = SLIP_DOMAIN + slip.subject
     if slip.proof is None or not is_signature(bytes.fromhex(printed), signed, slip.proof):
         return Sentence("the slip's key has not signed the portfolio's name")
-    if other_opened_on(slip, held) or is_of_age(slip) or any(map(hands_over, others)):
+    if other_opened_on(slip, held) or is_of_age(slip) or any(map(is_coming_of_age_slip, others)):
         return Sentence("the family has opened a slip: a further slip needs a second member of staff")
     return ""
 
@@ -243,7 +243,7 @@ def _keys_ever(held: PortfolioRecords) -> list[Record]:
 # Acts of a family
 
 
-def holds(act: Record, held: PortfolioRecords) -> bool:
+def is_in_force(act: Record, held: PortfolioRecords) -> bool:
     """Return whether a family's consent, objection, restriction or request to erase (``act``) is in force.
 
     An objection or restriction is in force until somebody ends it. A consent or a request to erase also ends
@@ -272,7 +272,7 @@ def slip_ended_on(act: Record, held: PortfolioRecords) -> str:
     return max(days, default="")
 
 
-def is_told(act: Record, key: Record, held: PortfolioRecords) -> bool:
+def may_see_recipient(act: Record, key: Record, held: PortfolioRecords) -> bool:
     """Return whether a family's key may see to whom the consent ``act`` shows records.
 
     Only keys of the slip that gave the consent may see this.
@@ -291,7 +291,7 @@ def destroyed_on(acts: list[Record], held: PortfolioRecords, day: datetime.date)
     parents = {
         held.number_of_key(key)
         for key in held.live.values()
-        if key.kind == KEY_KIND and decides(key)
+        if key.kind == KEY_KIND and has_full_rights(key)
         if key.fields["made_by"] == "family" or last_day_of(key) >= day
     }
     if not parents <= asked.keys():
@@ -299,6 +299,6 @@ def destroyed_on(acts: list[Record], held: PortfolioRecords, day: datetime.date)
     protests = (
         (envelope_of(after).day + datetime.timedelta(days=DAYS_TO_PROTEST)).isoformat()
         for key, after in held.ended_keys()
-        if decides(key) and not hands_over(after) and held.number_of_key(key) not in asked
+        if has_full_rights(key) and not is_coming_of_age_slip(after) and held.number_of_key(key) not in asked
     )
     return max([*asked.values(), *protests])

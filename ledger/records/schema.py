@@ -132,7 +132,7 @@ def problems_of(part: Schema, value: object, path: str) -> Iterator[tuple[str, o
     form, inner = part.get("type"), list[tuple[str, Schema, object]]()
     if form == "array" and type(value) is list and len(value) <= MEMBERS_MAX:
         inner = [(f"{path}[{index}]", part["items"], item) for index, item in enumerate(value)]
-        is_own = not _is_long_enough(part, value)
+        is_own = not _has_valid_length(part, value)
     elif form == "object" and type(value) is dict:
         properties = part["properties"]
         inner = [(f"{path}.{name}", properties[name], value[name]) for name in properties if name in value]
@@ -153,7 +153,7 @@ def is_good(part: Schema, value: Any) -> bool:
         case "string":
             if type(value) is not str or len(value) > part["maxLength"]:
                 return False
-            is_match = _whole(part["pattern"]).fullmatch(value) is not None
+            is_match = _compile_pattern(part["pattern"]).fullmatch(value) is not None
             return is_match and ("format" not in part or _is_date(value))
         case "integer":
             return type(value) is int and part["minimum"] <= value <= part["maximum"]
@@ -175,7 +175,7 @@ def conditions_of(schema: Schema) -> Conditions:
     return conditions
 
 
-def _is_long_enough(part: Schema, value: list[Any]) -> bool:
+def _has_valid_length(part: Schema, value: list[Any]) -> bool:
     """Return whether a list has an allowed length and, where the schema forbids it, no repeated item."""
     if not part["minItems"] <= len(value) <= part["maxItems"]:
         return False
@@ -185,7 +185,7 @@ def _is_long_enough(part: Schema, value: list[Any]) -> bool:
 
 
 @lru_cache(maxsize=1024)
-def _whole(pattern: str) -> re.Pattern[str]:
+def _compile_pattern(pattern: str) -> re.Pattern[str]:
     """Return a compiled pattern for ``fullmatch``, without ``^`` and ``$``.
 
     Python's ``$`` would also match before a last newline.
@@ -379,7 +379,7 @@ def _attendance_adds_up(fields: Fields) -> Problem | None:
     )
 
 
-def _is_one_school_year(fields: Fields) -> Problem | None:
+def _school_year_problem(fields: Fields) -> Problem | None:
     """Return a problem unless the field ``school_year`` is absent or two years in a row."""
     value = fields.get("school_year", "2000/2001")
     if _are_years_in_a_row(value):
@@ -396,7 +396,7 @@ def _are_years_in_a_row(text: str) -> bool:
     return years is not None and int(years[1]) + 1 == int(years[2])
 
 
-def _in_order(first: str, last: str, fields: Fields) -> Problem | None:
+def _date_order_problem(first: str, last: str, fields: Fields) -> Problem | None:
     """Return a problem if the date in the field ``last`` is earlier than the date in the field ``first``."""
     if first not in fields or last not in fields or fields[first] <= fields[last]:
         return None
@@ -410,9 +410,17 @@ def _in_order(first: str, last: str, fields: Fields) -> Problem | None:
 
 _RULES: tuple[tuple[Rule, tuple[str, ...], tuple[str, str]], ...] = (
     (_attendance_adds_up, ("days_possible", "present", "excused", "unexcused"), ("type", "integer")),
-    (_is_one_school_year, ("school_year",), ("type", "string")),
-    (partial(_in_order, "valid_from", "valid_until"), ("valid_from", "valid_until"), ("format", "date")),
-    (partial(_in_order, "from", "until"), ("from", "until"), ("format", "date")),
-    (partial(_in_order, "received_on", "deadline"), ("received_on", "deadline"), ("format", "date")),
+    (_school_year_problem, ("school_year",), ("type", "string")),
+    (
+        partial(_date_order_problem, "valid_from", "valid_until"),
+        ("valid_from", "valid_until"),
+        ("format", "date"),
+    ),
+    (partial(_date_order_problem, "from", "until"), ("from", "until"), ("format", "date")),
+    (
+        partial(_date_order_problem, "received_on", "deadline"),
+        ("received_on", "deadline"),
+        ("format", "date"),
+    ),
 )
 """(rule, fields that the rule reads, keyword and value that the schema of each of these fields must have)."""

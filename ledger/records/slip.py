@@ -46,7 +46,7 @@ _NAME, _NAME_SECRET = b"pledger/name/v1\x00", b"pledger/name-secret/v1\x00"
 _CHECK = 11
 
 
-def groups_of(seed: bytes) -> str:
+def format_seed(seed: bytes) -> str:
     """Format the secret seed of a family's access slip for printing: 8 groups of 6 digits."""
     numbers = (int.from_bytes(seed[at : at + 2]) for at in range(0, SEED_BYTES, 2))
     return " ".join(f"{number * _CHECK:06}" for number in numbers)
@@ -85,7 +85,7 @@ def share_of(number: str, ledger_id: bytes, agency: str) -> bytes:
     The computation is slow, as for a family's key, so that nobody can find the number from the consent.
     Raises `Malformed` if the number is mistyped.
     """
-    typed = _typed(number)
+    typed = _clean_digits(number)
     if typed is None:
         raise Malformed("the number is mistyped: it has 16 digits, as the family gave them")
     return hashlib.pbkdf2_hmac("sha256", typed, _SHARE + ledger_id + agency.encode(), ROUNDS)
@@ -96,7 +96,7 @@ def share_mark(share: bytes) -> str:
     return hashlib.sha256(share).hexdigest()
 
 
-def _typed(digits: str) -> bytes | None:
+def _clean_digits(digits: str) -> bytes | None:
     """Return 16 typed digits without spaces and hyphens; None if the number is mistyped."""
     typed = re.sub(r"[\s-]", "", digits)
     is_whole = re.fullmatch(f"[0-9]{{{DIGITS}}}", typed) and _luhn(typed) % 10 == 0

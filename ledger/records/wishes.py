@@ -9,7 +9,7 @@ from ledger.records.family import RESULTS
 from ledger.records.portfolio import Portfolio, portfolio_records
 from ledger.records.record import Record
 from ledger.records.record_types import is_withdrawal
-from ledger.records.rights import destroyed_on, holds
+from ledger.records.rights import destroyed_on, is_in_force
 
 
 def open_objections(portfolio: Portfolio) -> dict[bytes, Record]:
@@ -26,7 +26,7 @@ def disputes(portfolio: Portfolio) -> Iterator[tuple[Record, Record]]:
     """
     for objection in portfolio.live.values():
         if objection.kind == "objection":
-            record = _now(portfolio, bytes.fromhex(objection.fields["target"]))
+            record = _current_version(portfolio, bytes.fromhex(objection.fields["target"]))
             right = objection.fields.get("right")
             if record is not None and (
                 right is None or str(record.fields.get(RESULTS.get(record.kind, ""))) != right
@@ -47,7 +47,7 @@ def answered_on(records: Iterable[Record], asked: Mapping[bytes, str]) -> dict[b
     return {name: day for name, day in sorted(replies) if name in asked and day >= asked[name]}
 
 
-def _now(portfolio: Portfolio, name: bytes) -> Record | None:
+def _current_version(portfolio: Portfolio, name: bytes) -> Record | None:
     """Return the live version of the record with this hash, or None if the record was withdrawn."""
     while name not in portfolio.live:
         old, after = portfolio.ended.get(name, (None, None))
@@ -73,6 +73,6 @@ def erased_on(portfolio: Portfolio, today: datetime.date) -> dict[bytes, str]:
     held, asked = portfolio_records(portfolio), dict[bytes, list[Record]]()
     for wish in portfolio.wishes:
         act = portfolio.live[wish]
-        for record in held.to_erase(act) if act.kind == "request" and holds(act, held) else ():
+        for record in held.to_erase(act) if act.kind == "request" and is_in_force(act, held) else ():
             asked.setdefault(record.hash, []).append(act)
     return {name: destroyed_on(acts, held, today) for name, acts in asked.items()}

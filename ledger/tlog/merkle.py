@@ -258,11 +258,11 @@ def check_consistency(old: int, new: int, proof: Sequence[bytes], old_root: byte
         if old_root != new_root:
             raise Unproven("two roots for one size {old}", old)
         return
-    if (_joined(old, new, proof, old_root)) != (old_root, new_root):
+    if (_roots_from_proof(old, new, proof, old_root)) != (old_root, new_root):
         raise Unproven("consistency proof does not lead from size {old} to size {new}", old, new)
 
 
-def _joined(old: int, new: int, proof: Sequence[bytes], old_root: bytes) -> tuple[bytes, bytes]:
+def _roots_from_proof(old: int, new: int, proof: Sequence[bytes], old_root: bytes) -> tuple[bytes, bytes]:
     """Return the old root and the new root that a consistency proof leads to. Needs 0 < old < new."""
     first, *rest = proof if old & (old - 1) else [old_root, *proof]
     node, last = old - 1, new - 1

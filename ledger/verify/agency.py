@@ -129,19 +129,19 @@ class AgencyVerifier:
         """Return the verifier of the main branch in an era (part of the log between repairs), or None."""
         return next((log for log in self.of_era.get(era, ())[:1] if not log.branch), None)
 
-    def showing(self, head: Head) -> LogVerifier | None:
+    def branch_or_main(self, head: Head) -> LogVerifier | None:
         """Return the verifier of the first branch with the log state ``head``, else of the main branch."""
-        return self._holding(head) or self.main(head.era)
+        return self._branch_with(head) or self.main(head.era)
 
     def run(self) -> None:
         """Read and check the leaves of all branches of the agency's log, the earliest era first."""
-        peeks = list(self._peeks())
-        asked = self._asked(peeks)
+        peeks = list(self._read_claims())
+        asked = self._notes_by_era(peeks)
         # A single branch is compared with no other branch, so nobody asks which entries stand in it.
         is_alone = len(peeks) == 1 and self.wanted is None
         for peek in peeks:
             entries = LateIndex(self.scratch) if is_alone else EntryIndex()
-            self._run_one(peek, asked[peek.era], entries)
+            self._verify_branch(peek, asked[peek.era], entries)
 
     def newest(self) -> LogVerifier | None:
         """Return the verifier of the branch on which the log continues: the last era's first valid branch.
@@ -157,7 +157,7 @@ class AgencyVerifier:
         The number says how many leaves at the beginning of the branch belong to the log.
         """
         parts, kept = [(log, log.state.size)], log.kept
-        while kept and kept != START and (before := self._holding(kept)) is not None:
+        while kept and kept != START and (before := self._branch_with(kept)) is not None:
             parts.insert(0, (before, kept.size))
             kept = before.kept
         return parts
@@ -306,14 +306,14 @@ class AgencyVerifier:
         """Whether the newest roster version in hand does not have this agency any more."""
         return self.agency not in self.rosters[-1].agencies
 
-    def _peeks(self) -> Iterator[_Peek]:
+    def _read_claims(self) -> Iterator[_Peek]:
         """Yield the unverified checkpoint sizes and repair record of each branch, the earliest era first."""
-        for era, branch in self._found():
+        for era, branch in self._find_branches():
             listed = self._transition_files(era, branch) if self.places is not None else ()
             files = ("checkpoint.certified", *map(transition_file, listed))
-            size = self._claimed(era, branch, "checkpoint")
-            sizes = {size, *(self._claimed(era, branch, file) for file in files)}
-            opening = self._opening(era, branch, size) if era > 1 and size else None
+            size = self._claimed_size(era, branch, "checkpoint")
+            sizes = {size, *(self._claimed_size(era, branch, file) for file in files)}
+            opening = self._read_reconcile(era, branch, size) if era > 1 and size else None
             yield _Peek(era=era, branch=branch, sizes=sizes, reconcile=opening)
 
     def _transition_files(self, era: int, branch: str) -> list[int]:
@@ -329,13 +329,13 @@ class AgencyVerifier:
             version for version in sorted(named) if version > first and version in self.membership.root_keys
         ]
 
-    def _claimed(self, era: int, branch: str, file: str) -> int:
+    def _claimed_size(self, era: int, branch: str, file: str) -> int:
         """Return the size that a checkpoint file claims, or 0 without a well-formed checkpoint."""
         with suppress(LedgerError):
             return parse_checkpoint(note.parse_note(self.read(era, branch, file) or b"").text).size
         return 0
 
-    def _asked(self, peeks: Iterable[_Peek]) -> dict[int, BranchNotes]:
+    def _notes_by_era(self, peeks: Iterable[_Peek]) -> dict[int, BranchNotes]:
         """Work out, by era, at which log sizes the verifier must remember roots and states to compare."""
         sizes: dict[int, set[int]] = {}
         for peek in peeks:
@@ -344,7 +344,7 @@ class AgencyVerifier:
                 self._kept[peek.reconcile.kept] = None
                 for head in (peek.reconcile.kept, *peek.reconcile.closes):
                     sizes.setdefault(head.era, set()).add(head.size)
-        for era, size in self._noted_sizes(sorted({peek.era for peek in peeks})):
+        for era, size in self._unproven_sizes(sorted({peek.era for peek in peeks})):
             sizes[era].add(size)
         if self.wanted:
             sizes.setdefault(self.wanted.era, set()).add(self.wanted.size)
@@ -360,22 +360,22 @@ class AgencyVerifier:
             for era, era_sizes in sizes.items()
         }
 
-    def _found(self) -> list[tuple[int, str]]:
+    def _find_branches(self) -> list[tuple[int, str]]:
         """Return (era, branch) for each branch with files. Without a file list, probe the eras in order."""
         if self.places is None:
             is_shown = lambda era: self.read(era, "", "checkpoint") is not None  # noqa: E731
             eras = shown_eras(self.rosters, self.agency, is_shown)
-            return [(era, branch) for era in eras for branch in ("", *self._branches_told(era))]
+            return [(era, branch) for era in eras for branch in ("", *self._listed_branches(era))]
         return sorted({(1, ""), *self.places, *((era, "") for era, _ in self.places)})
 
-    def _branches_told(self, era: int) -> list[str]:
+    def _listed_branches(self, era: int) -> list[str]:
         """Ask the source for the names of a forked log's side branches; empty unless a node answers."""
         if isinstance(self.source, layout.ListsBranches):
             with suppress(LedgerError):
                 return self.source.branches(self.origin(era))
         return []
 
-    def _opening(self, era: int, branch: str, size: int) -> Reconcile | None:
+    def _read_reconcile(self, era: int, branch: str, size: int) -> Reconcile | None:
         """Read the repair record (`Reconcile`) from the first leaf of a branch; None if that fails."""
         tile = next(bundles_of(0, size))
         with suppress(LedgerError):
@@ -383,7 +383,7 @@ class AgencyVerifier:
             return reconcile_of(parse_leaf(leaves[0]))
         return None
 
-    def _noted_sizes(self, eras: Iterable[int]) -> Iterator[tuple[int, int]]:
+    def _unproven_sizes(self, eras: Iterable[int]) -> Iterator[tuple[int, int]]:
         """Yield era and size of each stored checkpoint that lacks leaves; mark evidence files as read."""
         for era in eras:
             # Reports pieces that are too long, even if there is no log.
@@ -392,10 +392,10 @@ class AgencyVerifier:
                 with suppress(LedgerError):
                     yield era, parse_checkpoint(note.parse_note(raw).text).size
 
-    def _run_one(self, peek: _Peek, asked: BranchNotes, entries: EntryIndex) -> None:
+    def _verify_branch(self, peek: _Peek, asked: BranchNotes, entries: EntryIndex) -> None:
         """Read and check a branch's leaves, and add the branch's verifier to ``logs``."""
         try:
-            start, earlier = self._start(peek)
+            start, earlier = self._start_state(peek)
         except LedgerError as error:
             self.undecided.append((peek.era, violation("reconcile.missing", str(error))))
             return
@@ -419,7 +419,7 @@ class AgencyVerifier:
         if log.is_whole and not log.branch:
             self._proven.append(log)
 
-    def _start(self, peek: _Peek) -> tuple[ChainState, Earlier]:
+    def _start_state(self, peek: _Peek) -> tuple[ChainState, Earlier]:
         """Return the log state before a branch's first leaf, and the entries that the log had by then."""
         if peek.era == 1:
             return self.empty, Earlier()
@@ -428,11 +428,11 @@ class AgencyVerifier:
             last = next((log for log in reversed(self._proven) if log.origin.era < peek.era), None)
             if last is None:
                 raise Undecided("no era before {era} is available", peek.era)
-            return open_era(last.state, peek.era), last.earlier(last.state.size)
+            return open_era(last.state, peek.era), last.entries_before(last.state.size)
         kept = peek.reconcile.kept
         if kept == START:
             return open_era(self.empty, peek.era), Earlier()
-        log, state = self._holding(kept), self._kept[kept]
+        log, state = self._branch_with(kept), self._kept[kept]
         if log is None or state is None:
             raise Undecided(
                 "the {size} entries of era {era} that era {other_era} keeps are missing",
@@ -440,9 +440,9 @@ class AgencyVerifier:
                 kept.era,
                 peek.era,
             )
-        return open_era(state, peek.era), log.earlier(kept.size)
+        return open_era(state, peek.era), log.entries_before(kept.size)
 
-    def _holding(self, head: Head) -> LogVerifier | None:
+    def _branch_with(self, head: Head) -> LogVerifier | None:
         """Return the verifier of the first proven branch that contains the log state ``head``, or None."""
         return next(iter(self._holders.get(head, ())), None)
 
@@ -499,7 +499,7 @@ class _Judgement:
         for era, logs in sorted(self._agency.of_era.items()):
             self._judge_evidence(era)
             self._judge_unproven(era)
-            self._name_false_witnesses([log for log in logs if log.is_whole], witnesses)
+            self._warn_of_false_witnesses([log for log in logs if log.is_whole], witnesses)
 
     def _era_log(self, head: Head) -> LogVerifier | None:
         """Return the verifier of the branch that contains the log state ``head``, or None."""
@@ -565,7 +565,7 @@ class _Judgement:
         if status == "open":
             log.add("log.forked", f"{text} contradict the log, and no later era is certified", None)
             return
-        part = 0 if status == "ended" else self._shared(log)
+        part = 0 if status == "ended" else self._shared_size(log)
         log.demote(part, status)
         log.warn(
             Sentence(
@@ -577,16 +577,16 @@ class _Judgement:
             )
         )
         if status == "late":
-            self._name_late_entries(log, part, head.size)
+            self._report_late_entries(log, part, head.size)
 
-    def _shared(self, branch: LogVerifier) -> int:
+    def _shared_size(self, branch: LogVerifier) -> int:
         """Return how many first leaves of a branch belong to the log, as far as checkpoints show."""
         state = self._heads.get(branch.head.era)
         if state is None or branch.root_at(state.size) != state.root:
             return 0
         return state.size
 
-    def _name_late_entries(self, log: LogVerifier, start: int, end: int) -> None:
+    def _report_late_entries(self, log: LogVerifier, start: int, end: int) -> None:
         """Report the valid entries that the log lacks, from a part of a branch found after the repair."""
         leaves, check = log.leaves(start, end), self._agency.check_signatures
         is_aside = self._rejected.__contains__
@@ -607,7 +607,7 @@ class _Judgement:
         heads = [end.head for end in self._agency.membership.ends.values()][-1:]
         return self._agency.is_dropped and any(self._branches.contains(self._history, head) for head in heads)
 
-    def _name_false_witnesses(
+    def _warn_of_false_witnesses(
         self, branches: Sequence[LogVerifier], witnesses: Mapping[KeyName, NoteVerifier]
     ) -> None:
         """Warn of each witness that cosigned two contradicting checkpoints."""

@@ -2,8 +2,8 @@
 
 A plain leaf is a private entry in which nothing is wrong. Private leaves of the same author differ only in
 ``prev``, hour, root and signature, which stand at fixed places of the canonical form. The bytes around them
-decide everything else. `stretch_of` judges a bundle without the log, on any core, and `extend_plain` appends
-the result to a log. Both return None if they are *not sure* that all leaves are valid. Then
+decide everything else. `judge_bundle` judges a bundle without the log, on any core, and `extend_plain`
+appends the result to a log. Both return None if they are *not sure* that all leaves are valid. Then
 ``ledger.log.state.extend`` judges the bundle from the start and reports problems. So nothing is ever refused
 here, and a test checks that `extend` accepts everything that is accepted here.
 """
@@ -70,20 +70,20 @@ result."""
 
 
 def judge_later(bundle: bytes, width: int) -> Judge:
-    """Return a function that runs `stretch_of` on the bundle when it is called: the simplest `JudgeAhead`."""
-    return lambda: stretch_of(bundle, width)
+    """Return a function that runs `judge_bundle` only when it is called: the simplest `JudgeAhead`."""
+    return lambda: judge_bundle(bundle, width)
 
 
-def stretch_of(bundle: bytes, width: int) -> PlainLeaves | None:
+def judge_bundle(bundle: bytes, width: int) -> PlainLeaves | None:
     """Check a bundle of ``width`` ordinary private leaves fast; return a summary, or None if in doubt."""
     try:
         raws = decode_bundle(bundle, width)
     except Malformed:
         return None
-    return stretch_of_leaves(raws)
+    return judge_plain_leaves(raws)
 
 
-def stretch_of_leaves(raws: Sequence[bytes]) -> PlainLeaves | None:
+def judge_plain_leaves(raws: Sequence[bytes]) -> PlainLeaves | None:
     """Check form, links and signatures of 1 to 256 private leaves; return a summary, or None if in doubt.
 
     The leaves need not be a whole bundle.
@@ -159,7 +159,7 @@ def header_of(head: bytes) -> Header | None:
 
 
 def extend_plain(state: ChainState, stretch: PlainLeaves) -> ChainState | None:
-    """Return the log state after leaves that `stretch_of` checked, or None if any leaf may be invalid here.
+    """Return the log state after leaves that `judge_bundle` checked, or None if any leaf may be invalid here.
 
     The caller makes sure that the log does not have the entries yet.
     """

@@ -10,7 +10,7 @@ and two agencies have no hash in common. Together with the records, an inventory
 cases:
 
 - `contradiction`: two inventories of the same child at the same state of the log differ.
-- `kept_back`: the inventory leaves out a record of the child that stood in the log at that time.
+- `hidden_records`: the inventory leaves out a record of the child that stood in the log at that time.
 
 An honest node is never convicted. It signs a single inventory of a child at each state of the log. If a
 record was destroyed by right, the reason stays in the log: the family's request, or the withdrawal as
@@ -32,12 +32,12 @@ from ledger.errors import LedgerError, Malformed, Unproven
 from ledger.json_reader import parse_json
 from ledger.log.leaf import Leaf, parse_leaf
 from ledger.origin import Place, check_name
-from ledger.records.entry import check_parts, records_root
+from ledger.records.entry import check_signature_length, records_root
 from ledger.records.record import Record, parse_record
 from ledger.records.record_types import RecordSchema, applied_kind, is_misfiled, kept_until
 from ledger.tlog.merkle import HASH_BYTES, CompactRange, leaf_hash
 from ledger.tlog.proof import HEADER
-from ledger.verify.record_proof import RecordProof, check_among, parse_record_proof
+from ledger.verify.record_proof import RecordProof, check_record_in_entry, parse_record_proof
 
 VERSION = 1
 DOMAIN = b"pledger/inventory/v1\x00"
@@ -119,7 +119,7 @@ def sign_inventory(
 
 def parse_inventory(raw: bytes, signature: bytes) -> Inventory:
     """Parse a node's signed list of a child's records, unverified; raise `Malformed` for any other form."""
-    check_parts(signature)
+    check_signature_length(signature)
     value = codec.decode(raw)
     if not codec.is_array(value, int, bytes, str, bytes, int, bytes, int, bytes):
         raise Malformed(
@@ -221,7 +221,7 @@ def check_saved(saved: Saved, desk_keys: Set[bytes], notes: LogNotes) -> None:
     exactly the records in the file.
     """
     for proof in saved.proofs.values():
-        check_among(proof)
+        check_record_in_entry(proof)
         if proof.leaf.header.entry_id not in notes.places:
             raise Unproven("record {hash}… is not in the log", proof.record_hash.hex()[:16])
     inventory = saved.inventory
@@ -245,7 +245,7 @@ def contradiction(one: Saved, other: Saved) -> set[bytes]:
     return set(one.hashes ^ other.hashes) if is_same else set()
 
 
-def kept_back(
+def hidden_records(
     saved: Saved, shown: Saved, notes: LogNotes, statutes: Sequence[RecordSchema]
 ) -> Iterator[bytes]:
     """Yield the hashes of records that ``shown`` proves, but the node's signed list in ``saved`` omits.
@@ -264,7 +264,7 @@ def kept_back(
         if (
             is_there
             and record.kind not in gone
-            and not _is_over(record, leaf, notes.days[inventory.head], statutes)
+            and not _is_expired(record, leaf, notes.days[inventory.head], statutes)
         ):
             yield name
 
@@ -292,12 +292,12 @@ def convictions(
     for (name, saved), (_, shown) in permutations(files.items(), 2):
         if differ := contradiction(saved, shown):
             return [Conviction(what="contradiction", file=name, records=tuple(sorted(differ)))]
-        if records := tuple(kept_back(saved, shown, notes, statutes)):
+        if records := tuple(hidden_records(saved, shown, notes, statutes)):
             proven.append(Conviction(what="kept_back", file=name, records=records))
     return proven
 
 
-def _is_over(record: Record, leaf: Leaf, day: int, statutes: Iterable[RecordSchema]) -> bool:
+def _is_expired(record: Record, leaf: Leaf, day: int, statutes: Iterable[RecordSchema]) -> bool:
     """Return whether a record's retention ended before ``day``, by the schema with the shortest retention."""
     kinds = [
         record_schema.kinds[record.kind] for record_schema in statutes if record.kind in record_schema.kinds

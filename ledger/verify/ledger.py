@@ -95,7 +95,7 @@ def verify(
         records=public + private,
         bodies=report.count_bodies(held=public, withheld=private),
         problems=tuple(problems),
-        warnings=(*warnings, *_unread(names, rosters, agencies)),
+        warnings=(*warnings, *_unread_warnings(names, rosters, agencies)),
     )
 
 
@@ -198,18 +198,20 @@ def _paths(names: list[str]) -> list[RosterPath | LogPath]:
     return paths
 
 
-def _unread(names: list[str], rosters: list[Roster], agencies: list[AgencyVerifier]) -> list[str]:
+def _unread_warnings(names: list[str], rosters: list[Roster], agencies: list[AgencyVerifier]) -> list[str]:
     """Return a warning for each file that the verifier did not read; after 1,000, only their number."""
     read = {path for agency in agencies for log in agency.logs for path in log.paths_read}
     read |= {path for agency in agencies for path in agency.paths_read}
     for version in range(1, len(rosters) + 2):
         read |= {format_tree_path(RosterPath(version, is_note)) for is_note in (False, True)}
-    unread = [name for name in names if not (name in read or _is_for_others(name) or _has_grown(name, read))]
+    unread = [
+        name for name in names if not (name in read or _is_unneeded(name) or _is_outdated_bundle(name, read))
+    ]
     more = [f"{len(unread) - PROBLEMS_MAX} more files were not read"] if len(unread) > PROBLEMS_MAX else []
     return [Sentence("{name} was not read", repr(name[:200])) for name in unread[:PROBLEMS_MAX]] + more
 
 
-def _has_grown(name: str, read: Collection[str]) -> bool:
+def _is_outdated_bundle(name: str, read: Collection[str]) -> bool:
     """Return whether ``name`` is an old, partly filled bundle of leaves, and a longer version was read.
 
     Published trees keep some old bundles.
@@ -220,7 +222,7 @@ def _has_grown(name: str, read: Collection[str]) -> bool:
     return base in read or any(f"{base}.p/{wider}" in read for wider in range(int(width) + 1, TILE_WIDTH))
 
 
-def _is_for_others(name: str) -> bool:
+def _is_unneeded(name: str) -> bool:
     """Return whether the verifier does not need a file: a folder, a hash tile or a vkey.
 
     All leaves are in hand, so hash tiles prove nothing more.

@@ -29,7 +29,7 @@ from ledger.crypto import VerifyMany
 from ledger.errors import LedgerError, Malformed, Undecided
 from ledger.governance import quorum
 from ledger.governance.authorization import PlacedCard, SignedCard
-from ledger.governance.events import marks_of
+from ledger.governance.events import describe_suspect_entries
 from ledger.governance.quorum import NO_TRANSITIONS, Certified
 from ledger.log import layout
 from ledger.log.layout import LogPath, Progress, Source, format_tree_path, transition_file
@@ -88,7 +88,7 @@ class EntryIndex:
             at = bucket.find(entry_id[:_PRINT], at + 1)
         return None if at < 0 else int.from_bytes(bucket[at + _PRINT : at + _ROW])
 
-    def below(self, size: int) -> dict[bytes, int] | None:
+    def positions_below(self, size: int) -> dict[bytes, int] | None:
         """Map id prefix to position for the log's first ``size`` entries; None if the index is too large."""
         if self._size > _SHORT:
             return None
@@ -208,7 +208,7 @@ class Earlier:
 
     def with_era(self, entries: EntryIndex, size: int) -> Earlier:
         """Return a copy of this set of entries that also has the first ``size`` entries of ``entries``."""
-        short = entries.below(size)
+        short = entries.positions_below(size)
         if short is None:
             return Earlier(self.short, (*self.long, (entries, size)))
         return Earlier(self.short.with_items(short), self.long)
@@ -289,7 +289,7 @@ class LogVerifier:
         files = {
             file: self._read(file) for file in (*self._transitions, "checkpoint.certified", "checkpoint")
         }
-        claims = {file: self._claim(file, raw) for file, raw in files.items() if raw is not None}
+        claims = {file: self._parse_claim(file, raw) for file, raw in files.items() if raw is not None}
         self.checkpoint = claims.get("checkpoint")
         if self.checkpoint is None:
             if files["checkpoint"] is None:
@@ -299,14 +299,14 @@ class LogVerifier:
         is_whole = self._read_leaves(self.checkpoint.size, own_sizes)
         self.head = head_of(self.state)
         repeated, count = self._seen.repeated(PROBLEMS_MAX)
-        self._keep(
+        self._keep_violations(
             [violation("entry.repeated", repeated_text(entry), index=index) for index, entry in repeated]
         )
         self._dropped += count - len(repeated)
         for file, raw in files.items():
             if raw is not None and claims[file] is not None:
                 self._check_checkpoint(file, raw, is_whole=is_whole)
-        self._name_ended()
+        self._warn_of_ended_leaves()
         if is_whole:
             self.is_whole = self._is_proven
             if not self._is_named:
@@ -322,7 +322,7 @@ class LogVerifier:
         index = self._seen.find(entry_id)
         return (index is not None and index < size) or self._earlier.has(entry_id)
 
-    def earlier(self, size: int) -> Earlier:
+    def entries_before(self, size: int) -> Earlier:
         """Return the set of all entries up to leaf ``size``, for a repaired log that continues from there."""
         return self._earlier.with_era(self._seen, size)
 
@@ -359,7 +359,7 @@ class LogVerifier:
         """
         certified = self.certify_with((), cards, transitions)
         for file, signed, _ in self._notes:
-            for name in quorum.uncounted(signed, self.state.authority, cards, certified.transitions):
+            for name in quorum.uncounted_signers(signed, self.state.authority, cards, certified.transitions):
                 self.warn(
                     Sentence(
                         "{path}: the line of {name} is not a valid cosignature",
@@ -383,7 +383,7 @@ class LogVerifier:
                 "certified up to {size} of {end} entries{lacking}",
                 self.certified.size,
                 self.end,
-                self._lacking(self.certified),
+                self._missing_transition_text(self.certified),
             )
             self.add("log.level", text)
 
@@ -411,7 +411,7 @@ class LogVerifier:
         claimed = self.checkpoint.size if self.checkpoint else 0
         return claimed if self._asked.ended is None else min(claimed, self._asked.ended)
 
-    def _lacking(self, found: Certified) -> str:
+    def _missing_transition_text(self, found: Certified) -> str:
         """Return a text that names the first roster version without a certified checkpoint; "" if none."""
         terms = list(self.state.authority.adopted_at(self.state.size).terms())[:-1]
         lacking = [
@@ -467,9 +467,9 @@ class LogVerifier:
 
     def add(self, rule: str, text: str, index: int | None = None) -> None:
         """Report a problem of this log by the name of the broken rule."""
-        self._keep([violation(rule, text, index=index)])
+        self._keep_violations([violation(rule, text, index=index)])
 
-    def _keep(self, found: Sequence[Violation]) -> None:
+    def _keep_violations(self, found: Sequence[Violation]) -> None:
         """Store the violations with the smallest indexes, at most `PROBLEMS_MAX` of each sort.
 
         Undecided rules and false data are two sorts, so a thousand missing files cannot hide a false file.
@@ -506,7 +506,7 @@ class LogVerifier:
             self.add("log.missing", f"{name}: {error}")
         return None
 
-    def _claim(self, file: str, raw: bytes) -> Checkpoint | None:
+    def _parse_claim(self, file: str, raw: bytes) -> Checkpoint | None:
         """Parse a checkpoint file without verifying it; report a problem and return None if malformed."""
         try:
             claim = parse_checkpoint(note.parse_note(raw).text)
@@ -525,19 +525,19 @@ class LogVerifier:
         for tile, stretch in bundles_ahead(size, self._peek, self._judge_ahead):
             start, end = self.state.size, self.state.size + tile.width
             stops = {*_between(own, start, end), *_between(self._asked.sizes, start, end)}
-            if not stops - {end} and stretch is not None and self._take_stretch(tile, stretch):
-                self._stop_at(stops)
+            if not stops - {end} and stretch is not None and self._add_plain_leaves(tile, stretch):
+                self._remember_root(stops)
             else:
                 raws = self._read_bundle(tile)
                 if raws is None:
                     return False
                 for first, last in pairwise(sorted({start, *stops, end})):
-                    self._take(raws[first - start : last - start])
-                    self._stop_at(stops)
+                    self._add_leaves(raws[first - start : last - start])
+                    self._remember_root(stops)
             self._progress(str(self.origin), self.state.size, size)
         return True
 
-    def _stop_at(self, stops: Collection[int]) -> None:
+    def _remember_root(self, stops: Collection[int]) -> None:
         """Remember the log's Merkle root if the current size is in ``stops``.
 
         The whole state is kept only if a later era continues it.
@@ -557,7 +557,7 @@ class LogVerifier:
             return self._source.read(name, bytes_max=layout.bytes_max(layout.parse_tree_path(name)))
         return None
 
-    def _take_stretch(self, tile: Tile, stretch: PlainLeaves) -> bool:
+    def _add_plain_leaves(self, tile: Tile, stretch: PlainLeaves) -> bool:
         """Append a bundle that passed the fast check. Return False and change nothing if in doubt."""
         start = self.state.size
         is_wanted = self._asked.wanted is not None and start <= self._asked.wanted < start + stretch.width
@@ -585,11 +585,11 @@ class LogVerifier:
             self.add("bundle.form", f"{self._path(tile)}: {error}", self.state.size)
             return None
 
-    def _take(self, raws: Sequence[bytes]) -> None:
+    def _add_leaves(self, raws: Sequence[bytes]) -> None:
         """Check encoded leaves by all rules, append them to the log state, and store their violations."""
         self.state, judged = extend(self.state, raws, self._has_seen, self._check_signatures)
         for leaf in judged:
-            self._keep(leaf.violations)
+            self._keep_violations(leaf.violations)
             self._count(leaf)
 
     def _has_seen(self, entry_id: bytes) -> bool:
@@ -614,7 +614,7 @@ class LogVerifier:
         else:
             self.records_private += header.records_count
         for record in judged.governance if not judged.violations else ():
-            for mark in marks_of(record):
+            for mark in describe_suspect_entries(record):
                 self.warn(
                     Sentence(
                         "{origin}: {mark} are suspect (index {index} says so)",
@@ -637,7 +637,7 @@ class LogVerifier:
             return
         key = self._log_key()
         if key is None:
-            self._name_lacking_opening(file, is_whole=is_whole)
+            self._report_unknown_log_key(file, is_whole=is_whole)
             return
         try:
             checkpoint, signed = open_checkpoint(raw, key)
@@ -675,7 +675,7 @@ class LogVerifier:
             )
             self.add("checkpoint.moved", text)
 
-    def _name_lacking_opening(self, file: str, *, is_whole: bool) -> None:
+    def _report_unknown_log_key(self, file: str, *, is_whole: bool) -> None:
         """Report that a checkpoint cannot be verified, because no valid first leaf names the log's key."""
         if self.state.undecided_at is not None:
             text = Sentence(
@@ -685,7 +685,7 @@ class LogVerifier:
         elif self.state.size or is_whole:
             self.add("checkpoint.signature", f"{self._path(file)}: no valid opening gives its key")
 
-    def _name_ended(self) -> None:
+    def _warn_of_ended_leaves(self) -> None:
         """Warn of leaves beyond the place where a roster ended the log: they are no part of the log."""
         ended = self._asked.ended
         if ended is not None and self.state.size > ended:

@@ -72,10 +72,12 @@ def verify_proof(
     agencies = open_agencies(source, ledger_id, rosters, check_signatures, wanted=(origin.agency, wanted))
     [own] = [agency for agency in agencies if agency.agency == origin.agency]
     own.run()
-    log = own.showing(Head(origin.era, checkpoint.size, checkpoint.root))
+    log = own.branch_or_main(Head(origin.era, checkpoint.size, checkpoint.root))
     keys = log.log_keys() if log else []
     if log is None or not keys:
-        return _with(problem_report(ledger_id, "log.missing", f"no valid opening of {origin}"), own)
+        return _with_log_problems(
+            problem_report(ledger_id, "log.missing", f"no valid opening of {origin}"), own
+        )
     report = _judge(data, ledger_id, verifier_of(str(origin), keys[0]), log)
     is_asked = level == "certified" or len(parse_note(proof.checkpoint).lines) > 1
     if len(own.logs) > 1 or (report.logs and is_asked):
@@ -86,8 +88,8 @@ def verify_proof(
     own.certify(cards)
     own.judge("leaf", witnesses_of(cards.values()))
     if report.logs and is_asked:
-        report = _certified(report, proof, own, log, cards, level)
-    return _with(report, own, log.wanted_leaf)
+        report = _with_certified_size(report, proof, own, log, cards, level)
+    return _with_log_problems(report, own, log.wanted_leaf)
 
 
 def verify_with_key(data: bytes, ledger_id: bytes, policy_text: str, level: Level = "leaf") -> Report:
@@ -110,10 +112,10 @@ def verify_with_key(data: bytes, ledger_id: bytes, policy_text: str, level: Leve
     except LedgerError as error:
         return with_problem(report, "log.level", str(error))
     size = 0 if policy.quorum == NO_QUORUM else _checkpoint_of(proof).size
-    return _at_level(report, size, proof.index, level)
+    return _with_level_problem(report, size, proof.index, level)
 
 
-def _certified(
+def _with_certified_size(
     report: Report,
     proof: TlogProof,
     own: AgencyVerifier,
@@ -129,10 +131,10 @@ def _certified(
     is_same = log.root_at(checkpoint.size) == checkpoint.root
     certified = log.certify_with([parse_note(proof.checkpoint)] if is_same else [], cards)
     size = max(certified.size, own.certified_size(log)) if is_same else certified.size
-    return _at_level(report, min(size, checkpoint.size), proof.index, level)
+    return _with_level_problem(report, min(size, checkpoint.size), proof.index, level)
 
 
-def _at_level(report: Report, size: int, index: int, level: Level) -> Report:
+def _with_level_problem(report: Report, size: int, index: int, level: Level) -> Report:
     """Return the report with the certified size, and a problem if the entry is not certified but must be."""
     report = replace(report, logs=tuple(replace(line, certified_size=size) for line in report.logs))
     if level == "leaf" or not report.logs or index < size:
@@ -159,7 +161,7 @@ def _judge(data: bytes, ledger_id: bytes, key: NoteVerifier, log: LogVerifier | 
     ``log`` is None if there is no static tree.
     """
     try:
-        leaf, checkpoint, record_proof = _check(data, key)
+        leaf, checkpoint, record_proof = _verify_proof_bytes(data, key)
     except LedgerError as error:
         return problem_report(ledger_id, "record.proof", str(error))
     unchecked = [SINCE, NOT_OPEN] if record_proof else [NEWER]
@@ -210,7 +212,7 @@ def _judge(data: bytes, ledger_id: bytes, key: NoteVerifier, log: LogVerifier | 
     )
 
 
-def _check(data: bytes, key: NoteVerifier) -> tuple[Leaf, Checkpoint, RecordProof | None]:
+def _verify_proof_bytes(data: bytes, key: NoteVerifier) -> tuple[Leaf, Checkpoint, RecordProof | None]:
     """Verify a proof with the log's key; return leaf, checkpoint and any record proof, or raise an error."""
     proof = parse_proof(data)
     try:
@@ -225,7 +227,7 @@ def _check(data: bytes, key: NoteVerifier) -> tuple[Leaf, Checkpoint, RecordProo
     return leaf, checkpoint, None
 
 
-def _with(report: Report, own: AgencyVerifier, shown: Judged | None = None) -> Report:
+def _with_log_problems(report: Report, own: AgencyVerifier, shown: Judged | None = None) -> Report:
     """Add the problems of the agency's log to the report, and a problem if the log lacks the entry ``shown``.
 
     An entry that was left behind is no part of the log, which is a problem of the proof. Rules that the entry

@@ -142,7 +142,7 @@ def check_record_proof(record_proof: RecordProof, verifier: NoteVerifier) -> Che
     later.
     """
     header = record_proof.leaf.header
-    check_among(record_proof)
+    check_record_in_entry(record_proof)
     try:
         check_signature(*record_proof.leaf.entry.signed_message)
     except Unproven as error:
@@ -156,7 +156,7 @@ def check_record_proof(record_proof: RecordProof, verifier: NoteVerifier) -> Che
     return checkpoint
 
 
-def check_among(record_proof: RecordProof) -> None:
+def check_record_in_entry(record_proof: RecordProof) -> None:
     """Raise `Unproven` unless the proven record is among the records that the entry's author signed."""
     header = record_proof.leaf.header
     if header.is_public:

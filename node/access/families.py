@@ -28,12 +28,12 @@ from ledger.records.requests import (
     second_of,
 )
 from ledger.records.rights import (
-    hands_over,
-    holds,
+    is_coming_of_age_slip,
+    is_in_force,
     is_own,
-    is_told,
     last_day_of,
     may_ask,
+    may_see_recipient,
     other_opened_on,
 )
 from ledger.records.vocabulary import PURPOSES, Scope
@@ -130,7 +130,7 @@ class Families:
                 continue  # an older keys.db may lack the record with which the family took this back
             portfolio = self.release.portfolio(act.subject)
             held = portfolio_records(portfolio)
-            if act_hash in portfolio.live and holds(act, held):
+            if act_hash in portfolio.live and is_in_force(act, held):
                 today = day_of(day).isoformat()
                 due = {name for name, last in erased_on(portfolio, day_of(day)).items() if "" < last <= today}
                 doomed = [record.hash for record in held.to_erase(act) if record.hash in due]
@@ -365,7 +365,9 @@ def _slip_state(key: bytes, held: PortfolioRecords, today: datetime.date) -> dic
     number = held.number_of_key(slip)
     for ended, after in held.ended_keys():
         if held.number_of_key(ended) == number:
-            return _slip_state_value("of_age" if hands_over(after) else "ended", on=envelope_of(after).day)
+            return _slip_state_value(
+                "of_age" if is_coming_of_age_slip(after) else "ended", on=envelope_of(after).day
+            )
     if slip.hash in held.ended:
         opened = envelope_of(held.ended[slip.hash][1])
         return _slip_state_value("opened", on=opened.day, hour=opened.created_ms // HOUR_MS)
@@ -416,7 +418,7 @@ def key_value(record: Record, held: PortfolioRecords) -> dict[str, Any]:
 def _secret_consents(held: PortfolioRecords, key: Record) -> set[str]:
     """Return the hashes (hex) of consents whose recipient the holder of this family key may not know."""
     consents = (record for record in held.known.values() if record.kind == "consent")
-    return {consent.hash.hex() for consent in consents if not is_told(consent, key, held)}
+    return {consent.hash.hex() for consent in consents if not may_see_recipient(consent, key, held)}
 
 
 def without_recipient(consent: Record) -> dict[str, Any]:

@@ -21,7 +21,7 @@ from ledger.records.entry import RECORDS_MAX, PrivateBodies, sign_padding, sign_
 from ledger.records.portfolio import record_identity
 from ledger.records.record import Record
 from ledger.records.requests import KEY_KIND
-from ledger.records.rights import hands_over
+from ledger.records.rights import is_coming_of_age_slip
 from node.access.access_log import JournalRow
 from node.access.read import Release
 from node.protocol.environment import HOUR_MS
@@ -108,7 +108,9 @@ class HourlyEntries:
         admission = self.release.admission()
         desk = Author(key=self.signer.public_key, office="desk")
         first: dict[object, int] = {}
-        of_age = {row.record.subject for row in rows if row.record is not None and hands_over(row.record)}
+        of_age = {
+            row.record.subject for row in rows if row.record is not None and is_coming_of_age_slip(row.record)
+        }
         for row in rows:
             if row.record is not None:
                 is_in_turn = row.record.kind == KEY_KIND and row.record.subject in of_age

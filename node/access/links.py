@@ -22,7 +22,7 @@ from ledger.days import day_of
 from ledger.errors import Undecided
 from ledger.governance.authorization import gives_no_right
 from ledger.origin import Place
-from ledger.records.access import is_barred, shown_to_anybody
+from ledger.records.access import is_showing_forbidden, shown_to_anybody
 from ledger.records.portfolio import Portfolio, portfolio_records
 from ledger.records.record import Record
 from ledger.records.requests import Envelope, PortfolioRecords
@@ -170,7 +170,7 @@ class Links:
             raise Undecided("some of this family's requests are not available now: try again later")
         portfolio = self.release.portfolio(link.subject)
         held = portfolio_records(portfolio)
-        if is_barred(portfolio) or not self._is_maker_valid(link, held):
+        if is_showing_forbidden(portfolio) or not self._is_maker_valid(link, held):
             return ENDED
         records = self._visible_records(link, portfolio)
         with database.transaction():

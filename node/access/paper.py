@@ -18,7 +18,7 @@ from ledger.records.paper import CONFIRM, DAYS_TO_CONFIRM, NUMBER_DIGITS, TAKES_
 from ledger.records.portfolio import Portfolio, RecordAuthor, judge, portfolio_records
 from ledger.records.record import Record
 from ledger.records.requests import KEY_KIND, PAPER, Envelope, envelope_of, request_value
-from ledger.records.rights import hands_over, may_confirm, may_speak_for
+from ledger.records.rights import is_coming_of_age_slip, may_confirm, may_speak_for
 from ledger.rules import Violation, violation
 from ledger.sentence import Sentence
 from node.access.families import all_family_keys, is_about_live, key_value, record_of, without_recipient
@@ -74,7 +74,7 @@ class PaperRequests:
         record = record_of(act, subject, portfolio, request_value(first, second), hour, random)
         records = [record]
         is_told = any(record.kind == "handover" for record in portfolio.live.values())
-        if hands_over(record) and not is_told and "handover" in portfolio.record_schema.kinds:
+        if is_coming_of_age_slip(record) and not is_told and "handover" in portfolio.record_schema.kinds:
             # Families do not see the records of their slips. This record tells them the day.
             day = RequestedRecord("handover", {"date": day_of(hour // _HOURS_A_DAY).isoformat()})
             records.append(record_of(day, subject, portfolio, None, hour, random))
@@ -136,7 +136,7 @@ class PaperRequests:
         [(first, last)] = matches
         portfolio = self._portfolio(subject_of(first), author)
         if first.key != asked.key:
-            act = paper_act(first, portfolio_records(portfolio).ever)
+            act = paper_act(first, portfolio_records(portfolio).including_ended)
             value, random = request_value(first), self.release.random
             record = record_of(act, subject_of(first), portfolio, value, hour, random)
             self.release.note_confirmed(asked, author, [record], hour)

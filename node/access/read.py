@@ -27,7 +27,7 @@ from ledger.records.access import is_shown
 from ledger.records.portfolio import Portfolio, RecordAuthor, add, judge, portfolio_records
 from ledger.records.record import SALT_BYTES, Basis, Record, make_record, parse_record
 from ledger.records.record_types import RecordSchema, applied_kind, school_year
-from ledger.records.rights import is_kept_by, is_near, is_own, may_read
+from ledger.records.rights import is_kept_by, is_own, is_own_or_kept, may_read
 from ledger.records.vocabulary import PURPOSES, Scope
 from ledger.records.wishes import erased_on, open_objections
 from node.access.access_log import AccessJournal
@@ -79,7 +79,7 @@ class Release:
             self.count_unknown(hour)
             return None
         scopes = self.admission().scopes_of(author)
-        near = [scope for scope in scopes if is_near(scope, record)]
+        near = [scope for scope in scopes if is_own_or_kept(scope, record)]
         if not near:  # another school's portfolio: do not read it, and do not tell its family who asked
             self.count_unknown(hour)
             return None

@@ -18,7 +18,7 @@ from ledger.codec import INTEGER_MAX
 from ledger.errors import LedgerError, Malformed
 from ledger.json_reader import parse_json
 from ledger.rules import Violation
-from ledger.sentence import Sentence, heard, sentences_in
+from ledger.sentence import Sentence, restore_sentence, sentences_in
 from node.jsonlog import json_bytes
 
 OCTETS = "application/octet-stream"
@@ -263,7 +263,7 @@ def parse_problem(response: Response) -> ProblemDocument:
         obstacles = tuple(
             Obstacle(
                 code=_bounded_text(row["code"]),
-                detail=heard(_bounded_text(row["detail"]), sentences),
+                detail=restore_sentence(_bounded_text(row["detail"]), sentences),
                 record=_unhex(row.get("record")),
                 existing=_unhex(row.get("existing")),
                 is_equal=row.get("is_equal"),
@@ -273,7 +273,7 @@ def parse_problem(response: Response) -> ProblemDocument:
         return ProblemDocument(
             status=response.status,
             code=_bounded_text(value["code"]),
-            detail=heard(_bounded_text(value["detail"]), sentences),
+            detail=restore_sentence(_bounded_text(value["detail"]), sentences),
             obstacles=obstacles,
             now_ms=_whole_number(value.get("now_ms")),
         )

@@ -15,7 +15,7 @@ from nacl.bindings import crypto_scalarmult
 
 from ledger import codec, crypto
 from ledger.records.requests import number_of
-from ledger.records.slip import groups_of, share_of, slip_key
+from ledger.records.slip import format_seed, share_of, slip_key
 from node.web.page import page_at
 from tests.browser.chromium import OTHER_HOST, Browser
 from tests.browser.family_steps import (
@@ -480,7 +480,7 @@ def test_a_browser_without_scripts_gets_advice(stub: ServedStub) -> None:
 def test_digits_of_any_keyboard_open_the_slip(browser: Browser, stub: ServedStub) -> None:
     for keyboard in KEYBOARDS:
         browser.open(f"{stub.url}{FAMILY_PATH}")
-        browser.type("slip", on_keyboard(groups_of(SEED), keyboard))
+        browser.type("slip", on_keyboard(format_seed(SEED), keyboard))
         browser.press("Go on", DIGITS_ASKED)
         browser.type("digits", on_keyboard(DIGITS, keyboard))
         browser.press("Show the records", HOME)

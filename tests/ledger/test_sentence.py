@@ -17,9 +17,9 @@ from ledger.sentence import (
     SENTENCES_MAX,
     Sentence,
     from_value,
-    heard,
     joined,
     pack,
+    restore_sentence,
     sentences_in,
     to_value,
     unpack,
@@ -74,14 +74,14 @@ def test_a_sentence_survives_json_packing_copying_and_pickling(text: str) -> Non
 def test_the_texts_of_an_answer_get_their_values_back() -> None:
     answer = {"detail": OUTER, "records": [{"detail": INNER}, {"detail": "plain"}]}
     sentences = json.loads(json.dumps(sentences_in(answer)))
-    assert to_value(heard("a.csv: row 12: no date", sentences)) == to_value(OUTER)
-    assert heard("plain", sentences).values == {}
+    assert to_value(restore_sentence("a.csv: row 12: no date", sentences)) == to_value(OUTER)
+    assert restore_sentence("plain", sentences).values == {}
 
 
 def test_a_false_node_says_nothing_in_russian_that_its_english_does_not() -> None:
     """The values that a node sends beside a text must give exactly that text."""
     false = {"all is well": to_value(Sentence("{path}: the disk is full", "x"))}
-    assert heard("all is well", false).template == "all is well"
+    assert restore_sentence("all is well", false).template == "all is well"
 
 
 @pytest.mark.parametrize(
@@ -96,7 +96,7 @@ def test_a_sentence_that_would_fill_the_memory_is_none(value: object) -> None:
     """Eight nested templates that each name their value a thousand times would fill a terabyte."""
     with pytest.raises(ValueError):
         from_value(value)
-    assert heard("x", {"x": value}).values == {}
+    assert restore_sentence("x", {"x": value}).values == {}
 
 
 def test_a_list_of_refusals_does_not_double_its_answer() -> None:
@@ -108,4 +108,4 @@ def test_a_list_of_refusals_does_not_double_its_answer() -> None:
 @given(st.text(max_size=300))
 def test_any_text_is_read_and_stays_bounded(text: str) -> None:
     assert len(unpack(text)) <= max(len(text), CHARS_MAX)
-    assert heard(text, {text: text}) == text
+    assert restore_sentence(text, {text: text}) == text

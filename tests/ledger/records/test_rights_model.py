@@ -19,7 +19,14 @@ from ledger.records.portfolio import RecordAuthor, add, judge, portfolio_records
 from ledger.records.record import Basis, Record, make_record
 from ledger.records.record_types import default_schema_json, parse_record_schema
 from ledger.records.requests import KEY_KIND, request_value
-from ledger.records.rights import SLIP_DOMAIN, destroyed_on, is_told, may_read, may_speak_for, other_opened_on
+from ledger.records.rights import (
+    SLIP_DOMAIN,
+    destroyed_on,
+    may_read,
+    may_see_recipient,
+    may_speak_for,
+    other_opened_on,
+)
 from ledger.records.vocabulary import Scope
 from tests.ledger.records.rights_model import (
     ALL,
@@ -248,7 +255,7 @@ class Product:
                 yield f"{wish} shows something"
         for slip in world.opened:
             if slip.portfolio == wish.portfolio:
-                told = is_told(consent, self.records[slip], portfolio_records(held))
+                told = may_see_recipient(consent, self.records[slip], portfolio_records(held))
                 if told != (QUIET not in rules or slip == wish.by):
                     yield f"{slip} is told of {wish}"
 

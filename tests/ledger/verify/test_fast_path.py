@@ -18,7 +18,7 @@ from ledger.tlog.merkle import leaf_hash
 from ledger.tlog.tiles import decode_bundle, encode_bundle
 from ledger.verify import agency
 from ledger.verify import log as log_reader
-from ledger.verify.fast_path import extend_plain, split, stretch_of
+from ledger.verify.fast_path import extend_plain, judge_bundle, split
 from ledger.verify.ledger import verify
 from ledger.verify.log import EntryIndex, LateIndex, LogVerifier
 from node.workers import judging_ahead
@@ -43,7 +43,7 @@ BEFORE = extend(LOG.first, LOG.leaves[:OPENED], lambda _: False)[0]
 
 def quick(state: ChainState, raws: list[bytes]) -> ChainState | None:
     """Return the state after the leaves by the fast path, or None if the fast path declines."""
-    stretch = stretch_of(encode_bundle(raws), len(raws))
+    stretch = judge_bundle(encode_bundle(raws), len(raws))
     return None if stretch is None else extend_plain(state, stretch)
 
 
@@ -54,7 +54,7 @@ def same(one: ChainState, other: ChainState) -> bool:
 
 
 def test_plain_leaves_go_the_quick_way() -> None:
-    stretch = stretch_of(encode_bundle(RAWS), len(RAWS))
+    stretch = judge_bundle(encode_bundle(RAWS), len(RAWS))
     state, judged = extend(BEFORE, RAWS, lambda _: False)
     assert stretch is not None
     assert split(stretch.hashes) == [verdict.hash for verdict in judged]
@@ -140,7 +140,7 @@ def test_the_report_does_not_rest_on_who_judges(monkeypatch: pytest.MonkeyPatch)
             reports.append(verify(MemorySource(tree), log.world.ledger_id, judge_ahead=judge_ahead))
         assert reports[-1] == alone
     assert [report.verdict for report in reports] == ["verified", "failed", "failed", "incomplete", "failed"]
-    monkeypatch.setattr(LogVerifier, "_take_stretch", lambda *_: False)
+    monkeypatch.setattr(LogVerifier, "_add_plain_leaves", lambda *_: False)
     assert [verify(MemorySource(tree), log.world.ledger_id) for tree in others] == reports
 
 

@@ -19,7 +19,7 @@ from cli.errors import Usage
 from ledger.errors import LedgerError, Malformed, Unproven
 from ledger.records.record import Record, parse_record
 from ledger.tlog.proof import parse_proof
-from ledger.verify.inventory import Conviction, LogNotes, Saved, kept_back, parse_saved
+from ledger.verify.inventory import Conviction, LogNotes, Saved, hidden_records, parse_saved
 from ledger.verify.record_proof import make_record_proof
 from node.access.retention import Retention
 from node.protocol.signed_request import Asker, ask_staff
@@ -341,4 +341,4 @@ def test_no_odd_record_stops_the_check_of_a_file(school: School, parent: Parent)
     for kinds in ({}, {"kinds": 5}, {"kinds": [["notice"]]}):
         odd = odd_record("request", {"type": "erase", **kinds})
         more = replace(saved, records={**saved.records, odd.hash: odd})
-        assert list(kept_back(more, shown(school, ANNA[2]), notes, ())) == []
+        assert list(hidden_records(more, shown(school, ANNA[2]), notes, ())) == []
