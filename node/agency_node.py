@@ -478,6 +478,8 @@ class Node(Outlook, OwnLog):
         self.witness.begin(str(self.origin))
         self.tree.publish(before)
         self.publish()
+        if self.sequencer.lacking:  # the new card may have replaced a registrar
+            self._look_for_lost_contents()
 
     def take_roster(self, pair: Pair) -> Roster:
         """Store and use the next roster version; return the roster.

@@ -111,7 +111,10 @@ def load_config(directory: Path) -> Config:
             raw = path.read_bytes()
         except FileNotFoundError as error:
             raise Malformed(
-                "{path}: {strerror}: make the agency with `pledger agency new` first", path, error.strerror
+                "{path}: {strerror}: check --dir. `pledger restore` brings a lost agency back, and "
+                "`pledger agency new` makes a new one",
+                path,
+                error.strerror,
             ) from None
     return parse_config(raw, directory, str(path))
 

@@ -12,6 +12,7 @@ from datetime import UTC, datetime
 from typing import Any
 
 _logger = logging.getLogger("pledger")
+_logger.addHandler(logging.NullHandler())  # a command that runs a node for a moment shows no events
 
 
 class _JsonLines(logging.Formatter):

@@ -71,6 +71,8 @@ def test_the_installed_wheel_works_without_a_checkout(built: Path, tmp_path: Pat
     (tmp_path / "passphrase").write_text("correct horse battery")
     words = ("--ledger", "test", "--url", "http://127.0.0.1:8700", "--passphrase-file", "passphrase")
     run(pledger, "agency", "new", "district", *words, "--dir", "district", cwd=tmp_path)
+    assert version_of(pledger, founded(tmp_path / "ledger")["district"]) == wheel.name.split("-")[1]
+    run(python, "-c", "from cli.main import pledger; list(pledger.commands.values())", cwd=tmp_path)
     assert "Реестр достижений учеников" in run(pledger, "--lang", "ru", "--help", cwd=tmp_path)
 
 

@@ -152,6 +152,11 @@ def test_a_library_is_imported_in_one_place(library: str, allowed: set[str]) -> 
     assert importers(library) <= allowed
 
 
+def test_only_the_connector_loads_the_optional_postgresql_driver() -> None:
+    """An installation without the extra ``postgres`` must run a node."""
+    assert {name for name in trees() if "node.store.postgres" in imports(name)} == {"node/store/connect.py"}
+
+
 def test_html_is_written_in_templates_only() -> None:
     """The template engine escapes each value, and no template switches that off."""
     for name, tree in trees().items():

@@ -19,7 +19,7 @@ from cli.terminal.options import FILE, command, directory_option, passphrase_opt
 from cli.terminal.prompts import take_passphrase
 from ledger.crypto import SigningKey
 from ledger.origin import check_name
-from node import keyfile
+from node import keyfile, system
 from node.agency_node import NODE_KEY_FILE
 from node.config import FILE_NAME, format_config, parse_config
 from node.files import create_file, make_folder
@@ -79,16 +79,23 @@ def new(
     public = {"ledger": ledger, "agency": agency, "root_key": root_key, "url": url}
     create_file(directory / PUBLIC_FILE, (json.dumps(public, indent=1) + "\n").encode())
     create_file(directory / FILE_NAME, config.encode())
+    is_on_server = system.is_on_one_disk(root_key_file, directory)
     output.show(
-        public | {"directory": str(directory)},
+        public | {"directory": str(directory), "is_root_key_on_server": is_on_server},
         f"made agency {agency} in {directory}",
         f"  the root key is {root_key_file}: keep it and its passphrase away from the server, in two copies",
+        *(
+            ["  warning: that is the node's own disk, and no stick: move the file now"]
+            if is_on_server
+            else []
+        ),
         f"  send {directory / PUBLIC_FILE} to the colleague who drafts the roster (pledger roster draft)",
     )
 
 
 def make_keys(directory: Path, agency: str, passphrase: str) -> None:
     """Make the keys of an agency's registrar and node, and store them encrypted with a passphrase."""
+    make_folder(directory / "keys", mode=0o700)
     for path, names in ((REGISTRAR_KEY_FILE, ("registrar",)), (NODE_KEY_FILE, NODE_SECRETS)):
         secrets = {name: os.urandom(32) for name in names}
         write_key_file(directory / path, agency, secrets, passphrase, os.urandom)

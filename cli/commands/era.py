@@ -62,6 +62,7 @@ from node.ops.health import open_promises
 from node.protocol.submission import ENTRY_FILE_BYTES_MAX, format_entry_file, parse_entry_file
 from node.sequencer.keyring import needed_keys
 from node.sequencer.opening_file import card_of, save_era_opening
+from node.store.rosters import load_rosters
 
 FORK = "fork"
 SECONDS_IN_HOUR = 3600
@@ -354,6 +355,14 @@ def check_can_open(config: Config, entry: Entry) -> Origin:
     return origin
 
 
+def check_root_key(config: Config, root: SigningKey) -> None:
+    """Raise `Usage` unless the newest roster in an agency's directory names this root key for the agency."""
+    if load_rosters(config)[0][-1].agencies.get(config.agency) != root.public_key:
+        raise Usage(
+            "this is not the root key of {agency}: give the right file with --root-key", config.agency
+        )
+
+
 def sign_here(
     config: Config, wish: EraDecision, root: SigningKey, passphrase_file: Path | None, yes: bool
 ) -> tuple[Entry, list[Part]]:
@@ -361,6 +370,7 @@ def sign_here(
 
     Returns the opening and the description of the plan. The description is empty if the user has seen it.
     """
+    check_root_key(config, root)
     question = f"Open a new era of {config.agency}'s log? It cannot be taken back."
     check_wanted(question, *words_of(foresee(config, wish, None, make=False)), yes=yes)
     foreseen = foresee(config, wish, passphrase_file, make=True)

@@ -77,8 +77,8 @@ DOCTOR = {
 
 DOCTOR_DO = {
     "settings": Sentence(
-        "correct node.toml as described (a new agency: pledger agency new NAME --dir {dir}), then: pledger "
-        "node doctor --dir {dir}"
+        "correct node.toml as described, then: pledger node doctor --dir {dir}. If the folder was lost: "
+        "pledger restore --help. For a new agency: pledger agency new NAME --dir {dir}"
     ),
     "roster": Sentence(
         "install the signed roster: pledger roster finish roster.json SIGNATURES --dir {dir}; if its files "
@@ -99,10 +99,9 @@ DOCTOR_DO = {
     "owner": Sentence("as root: chown -R --reference={dir} {dir}, then: pledger node doctor --dir {dir}"),
     "start": Sentence("stop it if it runs, then: pledger node run --dir {dir}"),
     "restored": Sentence(
-        "if there is a backup, restore it into a new folder: pledger restore BACKUP --keys COPY_OF_KEYS "
-        "--root-key ROOT_KEY --dir NEW_FOLDER. If this is the restored folder: pledger era open --dir {dir} "
-        "--reason restored --root-key ROOT_KEY. Without a backup: pledger restore --dir {dir} --root-key "
-        "ROOT_KEY"
+        "with a backup: pledger restore BACKUP --keys COPY_OF_KEYS --dir {dir} --root-key ROOT_KEY. Without: "
+        "pledger restore --dir {dir} --root-key ROOT_KEY. If this folder was just restored: pledger era open "
+        "--dir {dir} --reason restored --root-key ROOT_KEY"
     ),
     "moved": Sentence(
         "stop the node, and every copy of it elsewhere; then: pledger node moved --dir {dir}, and "
@@ -194,6 +193,8 @@ def _of_directory(
     answer."""
     hour = int(now().timestamp()) // SECONDS_IN_HOUR
     files = file_findings(config, hour, passphrase)
+    if any(finding.state == "start" for finding in files):  # a signed new era waits, and ends these problems
+        files = [finding for finding in files if finding.state not in ("restored", "keys")]
     try:
         status = _ask(config.url)
     except LedgerError as error:

@@ -14,7 +14,7 @@ import click
 from cli.commands.agency import ROTATED
 from cli.commands.agency_new import NODE_KEYS, listen_of, make_keys, read_root_key, same_passphrase
 from cli.commands.backup import keys_option
-from cli.commands.era import EraDecision, check_can_open, sign_here
+from cli.commands.era import EraDecision, check_can_open, check_root_key, sign_here
 from cli.errors import Usage
 from cli.terminal import output
 from cli.terminal.options import (
@@ -29,15 +29,17 @@ from cli.terminal.options import (
 )
 from cli.terminal.prompts import check_wanted, take_passphrase
 from ledger.crypto import SigningKey, verify_many
-from ledger.errors import Unproven
+from ledger.errors import Malformed, StoreError, Unproven
 from ledger.governance.quorum import parse_card_entries
 from ledger.log.layout import RosterPath
 from ledger.log.layout import read_file as read_tree_file
 from ledger.log.leaf import parse_leaf
 from ledger.origin import Origin
 from ledger.verify.rosters import read_checked_rosters
+from node import system
+from node.api.listen_address import bind
 from node.config import FILE_NAME, format_config, load_config
-from node.files import create_file, make_folder
+from node.files import create_file, disk_errors, make_folder
 from node.keyfile import is_passphrase_of
 from node.ops.backup import check_backup, restore
 from node.peers.mirror import fetch_opening
@@ -61,7 +63,7 @@ BEHIND_A_WEB_SERVER = "127.0.0.1:8700"
 )
 @click.argument("file", type=EXISTING_FILE, required=False, metavar="[FILE]")
 @keys_option(is_required=False)
-@click.option("--dir", "directory", type=FOLDER, help="The folder of the agency; with FILE a new one.")
+@click.option("--dir", "directory", type=FOLDER, help="The folder of the agency.")
 @click.option(
     "--check",
     "is_check",
@@ -102,10 +104,11 @@ def restore_node(
             raise Usage("--check is for a backup: give FILE and --keys")
         _check(file, keys, take_passphrase(passphrase_file, NODE_KEYS))
         return
+    _check_stopped(directory)
     root = None if root_key is None else read_root_key(root_key, root_passphrase_file)
     if file is not None and keys is not None:
-        made = restore(file, keys, take_passphrase(passphrase_file, NODE_KEYS), directory)
-        is_whole, said = False, [f"restored {directory} as it was on {_text(made)} UTC"]
+        made, said = _unpack(file, keys, directory, passphrase_file, yes=yes)
+        is_whole = False
         if root is None:
             output.show(
                 {"directory": str(directory), "made": made},
@@ -121,6 +124,7 @@ def restore_node(
             if url is None or ledger_id is None:
                 raise Usage("{directory} has no {file}: add --from and --ledger", directory, FILE_NAME)
             _make_directory(url, ledger_id, root.public_key, directory, listen)
+        check_root_key(load_config(directory), root)
         is_whole, said = _renew_keys(directory, root_key, passphrase_file, yes=yes)
         wish = EraDecision(reason_code="key_lost", rotate=ROTATED, revoke=())
     origin = _open_era(directory, wish, root, passphrase_file, is_whole=is_whole)
@@ -129,6 +133,48 @@ def restore_node(
         *said,
         f"  it goes on as {origin}: pledger node run --dir {directory}",
     )
+
+
+def _check_stopped(directory: Path) -> None:
+    """Raise `Usage` if the port of the node in a directory is in use: the node probably runs."""
+    try:
+        config = load_config(directory)
+    except Malformed:
+        return  # the directory is lost too
+    try:
+        bind(config.host, config.port).close()
+    except StoreError as error:
+        raise Usage(
+            "stop the node first (systemctl stop pledger@{agency}): {problem}", config.agency, error
+        ) from None
+
+
+def _lost_suffix() -> str:
+    """Return the text that is added to the names of replaced files."""
+    return f".lost-{now():%Y-%m-%d-%H%M%S}"
+
+
+def _unpack(
+    file: Path, keys: Path, directory: Path, passphrase_file: Path | None, *, yes: bool
+) -> tuple[int, list[str]]:
+    """Unpack a backup into a directory; return its time (seconds since 1970) and the lines to show.
+
+    If an agency is in the directory, the directory is renamed first. It gets its name back after an error.
+    """
+    passphrase, directory = take_passphrase(passphrase_file, NODE_KEYS), directory.resolve()
+    if not (directory / FILE_NAME).exists():
+        made, renamed = restore(file, keys, passphrase, directory), []
+    else:
+        old = directory.with_name(directory.name + _lost_suffix())
+        check_wanted(f"Rename {directory} to {old.name}, and restore the backup in its place?", yes=yes)
+        with disk_errors(directory):
+            system.move(directory, old)
+        try:
+            made, renamed = restore(file, keys, passphrase, directory), [f"  the old folder is now {old}"]
+        except BaseException:
+            system.move(old, directory)
+            raise
+    return made, [f"restored {directory} as it was on {_text(made)} UTC", *renamed]
 
 
 def _open_era(
@@ -155,17 +201,17 @@ def _renew_keys(
 
     Returns whether the node still has its whole log, and the messages for the administrator.
     """
-    config, time = load_config(directory), now()
-    suffix = f".lost-{time:%Y-%m-%d-%H%M%S}"
+    config, suffix = load_config(directory), _lost_suffix()
     question = f"Make new keys for {config.agency}? The old files in {directory} are renamed to ...{suffix}."
     check_wanted(question, yes=yes)
     passphrase = take_passphrase(passphrase_file, NODE_KEYS, is_new=True)
     if is_passphrase_of(root_key, passphrase):
         raise same_passphrase()
-    is_whole = put_aside(config, suffix, int(time.timestamp() * 1000))
+    is_whole = put_aside(config, suffix, int(now().timestamp() * 1000))
     make_keys(directory, config.agency, passphrase)
     return is_whole, [
         f"{config.agency} has new keys; the old files in {directory} now end in {suffix}",
+        f"  write the new passphrase into /etc/pledger/{config.agency}.passphrase",
         "  once it runs, grant each member of staff the rights again (pledger staff grant); then they open "
         "pledger office, which sends the contents again",
     ]

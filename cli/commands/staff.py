@@ -21,7 +21,7 @@ import io
 import os
 from collections import Counter
 from collections.abc import Sequence
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
@@ -326,7 +326,9 @@ def key_command(
         settings = Settings(ledger_id=ledger_id.hex(), agency=str(agency), unit=unit, is_office=is_office)
         workspace = _make_new_workspace(home, settings, passphrase_file)
     else:
-        with output.progress() as progress, checked_node(url, ledger_id, progress) as node:
+        with ExitStack() as stack:
+            with output.progress() as progress:  # ends before the question, which the bar would hide
+                node = stack.enter_context(checked_node(url, ledger_id, progress))
             name = node.target.agency
             settings = Settings(ledger_id=ledger_id.hex(), agency=name, unit=unit, is_office=is_office)
             workspace = _make_new_workspace(home, settings, passphrase_file)

@@ -44,6 +44,7 @@ from node import system
 from node.files import (
     create_files,
     disk_errors,
+    make_folder,
     read_file,
     remove_files,
     replace_file,
@@ -559,8 +560,7 @@ class Outbox:
     def _make(folder: Path) -> None:
         """Create a folder if necessary."""
         if not folder.is_dir():
-            with disk_errors(folder):
-                folder.mkdir(mode=0o700, parents=True, exist_ok=True)
+            make_folder(folder, mode=0o700)
             sync_folders([folder])
 
     @staticmethod

@@ -352,12 +352,17 @@ def _judge_unread(
     if any(rule == "record.fields" for rule, _ in findings):
         return findings, True
     if author.office == "staff" and not any(is_own(scope, record) for scope in author.scopes):
-        held = ", ".join(sorted({scope.unit for scope in author.scopes})) or "no school"
+        held = ", ".join(sorted({scope.unit for scope in author.scopes}))
         text = Sentence(
             "this portfolio is not kept by {held}: each school begins a portfolio of its own", held
         )
         if record.office is not None:
             text = Sentence("only {office} records and corrects this", record.office)
+        if not held:
+            text = Sentence(
+                "the node does not know this key's rights: ask the registrar to grant them again, then "
+                "send again"
+            )
         return [("record.scope", text)], True
     schools = (record.fields[name] for name in _SCHOOL_FIELDS if name in record.fields)
     if not all(is_kept_by(record.subject, school) for school in schools):

@@ -419,6 +419,8 @@ def _key_file_findings(config: Config, passphrase: str | None) -> Iterator[Healt
         yield make_finding("keys", str(error))
         return
     try:
+        if _is_database_lost(config):
+            return
         card = card_in_force(config).card
     except LedgerError:
         return  # the checks of roster and database report the problem
@@ -427,6 +429,11 @@ def _key_file_findings(config: Config, passphrase: str | None) -> Iterator[Healt
         yield make_finding(
             "keys", f"{path} lacks the {', '.join(lacking)} key that card {card.number} of the agency names"
         )
+
+
+def _is_database_lost(config: Config) -> bool:
+    """Return whether the log's database is missing, although a key file shows that the node has run."""
+    return (config.directory / WRAPPING_KEYS_FILE).is_file() and not is_begun(config.log_database)
 
 
 def _database_findings(config: Config, hour: int) -> Iterator[HealthFinding]:
@@ -445,6 +452,8 @@ def _database_findings(config: Config, hour: int) -> Iterator[HealthFinding]:
     if not is_there:
         if record is not None:
             yield make_finding("restored", f"{log} is gone, but this node has signed {record.size} entries")
+        elif _is_database_lost(config):
+            yield make_finding("restored", f"{log} is gone, but this node has run before")
         elif not (config.directory / OPENING_FILE).is_file():
             yield make_finding(
                 "roster", f"there is no opening {config.directory / OPENING_FILE}, with which a log begins"

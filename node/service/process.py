@@ -22,7 +22,7 @@ from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import asynccontextmanager, nullcontext
 from ipaddress import ip_address
 from threading import Thread
-from typing import TypeVar
+from typing import TYPE_CHECKING, TypeVar
 
 import aiohttp
 
@@ -47,10 +47,13 @@ from node.protocol.upload import Announced
 from node.sequencer import lease
 from node.service.service import Service
 from node.store import logs
+from node.store.connect import is_begun, load_postgres
 from node.store.database import Database
 from node.store.logs import LogStore
-from node.store.postgres import PostgresDatabase
 from node.store.rosters import ROSTER_DIRECTORY, load_rosters
+
+if TYPE_CHECKING:
+    from node.store.postgres import PostgresDatabase
 
 LOOK_S = 0.5
 """Seconds between two looks at the databases."""
@@ -69,6 +72,7 @@ class Standby:
         """
         self.config, self._held = config, held
         self._rosters, self._pairs = load_rosters(config)
+        self._postgres = load_postgres(config.log_store)
         self._database: PostgresDatabase | None = None
         self._turn, self._heard_s, self._shown_s = 0, 0.0, -config.publish_interval_s
         self._tree: StaticTree | None = None
@@ -103,7 +107,7 @@ class Standby:
     def is_gone(self) -> bool:
         """Return whether the node has ended. Waits for a long commit, because the node is silent then too."""
         try:
-            with PostgresDatabase(self.config.log_store, ()) as database, database.transaction():
+            with self._postgres(self.config.log_store, ()) as database, database.transaction():
                 return database.turn == self._turn + 1
         except StoreError:
             return False  # the next call of `look` logs the reason
@@ -136,9 +140,9 @@ class Standby:
         Raise `StoreError` if the server does not answer.
         """
         if self._database is None:
-            if not PostgresDatabase.is_begun(self.config.log_store):
+            if not is_begun(self.config.log_store):
                 return True
-            self._database = PostgresDatabase.open_read_only(self.config.log_store, ())
+            self._database = self._postgres.open_read_only(self.config.log_store, ())
             self._tree = self._open_tree(self._database)
         if self._tree is not None and now_s - self._shown_s >= self.config.publish_interval_s:
             self._shown_s = now_s  # not more often than the node

@@ -21,7 +21,7 @@ def open_database(place: Path | str, schemas: Sequence[Schema]) -> Database:
     """
     if isinstance(place, Path):
         return SqliteDatabase(place, schemas)
-    return _postgres(place)(place, schemas)
+    return load_postgres(place)(place, schemas)
 
 
 def open_read_only(place: Path | str, schemas: Sequence[Schema]) -> Database:
@@ -31,7 +31,7 @@ def open_read_only(place: Path | str, schemas: Sequence[Schema]) -> Database:
     """
     if isinstance(place, Path):
         return SqliteDatabase.open_read_only(place, schemas)
-    return _postgres(place).open_read_only(place, schemas)
+    return load_postgres(place).open_read_only(place, schemas)
 
 
 def is_begun(place: Path | str) -> bool:
@@ -41,10 +41,10 @@ def is_begun(place: Path | str) -> bool:
     """
     if isinstance(place, Path):
         return place.is_file()
-    return _postgres(place).is_begun(place)
+    return load_postgres(place).is_begun(place)
 
 
-def _postgres(place: str) -> type[PostgresDatabase]:
+def load_postgres(place: str) -> type[PostgresDatabase]:
     """Return `PostgresDatabase`, imported only when needed, because its driver is an optional package."""
     try:
         from node.store.postgres import PostgresDatabase

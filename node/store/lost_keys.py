@@ -89,15 +89,16 @@ def lost_entries(database: Database, rows: Sequence[int], logs: StoredLogs, stat
 def absent_entries(store: LogStore, logs: StoredLogs, state: ChainState) -> Iterator[bytes]:
     """Yield the entries of a log of which this node has only the leaf. ``state`` is the end of the log.
 
-    These entries came back from other agencies. The node's own entries are left out, because nobody has their
-    content.
+    These entries came back from other agencies. Entries of the node itself and of former registrars are left
+    out, because nobody can send their content.
     """
-    desk = _desk_keys(state)
+    *earlier, current = [set(placed.card.registrar_keys) for placed in state.authority.cards] or [set()]
+    gone = _desk_keys(state).union(*earlier) - current
     for stretch in logs.history(state.origin):
         name = str(stretch.origin)
         for index in store.without_contents(name, stretch.size, stretch.branch):
             header = parse_leaf(store.leaf(name, index, stretch.branch)).header
-            if header.author not in desk:
+            if header.author not in gone:
                 yield header.entry_id
 
 

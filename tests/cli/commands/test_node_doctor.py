@@ -55,7 +55,7 @@ from tests.support.agencies import (
 )
 from tests.support.clerks import clerk_of, grant
 from tests.support.forking_nodes import late_branch, plan
-from tests.support.memory_ledger import HOUR, seed
+from tests.support.memory_ledger import HOUR, key, seed
 from tests.support.memory_ledger import key as key_of
 from tests.support.operator_commands import accept, answer_to, ask, founded, registrar, say
 from tests.support.source_texts import has_cyrillic
@@ -253,7 +253,22 @@ def test_files_that_root_writes_belong_to_the_owner_of_the_directory(tmp_path: P
     [backup] = here.glob("*.backup")
     say("restore", backup, "--keys", tmp_path / "apart", "--dir", here / "restored")
     say("era", "open", *folder, "--reason", "key_stolen", "--yes")
-    nodes.serve(agency).stop()
+    running = nodes.serve(agency)
+    rights = (
+        "--role",
+        "clerk",
+        "--school",
+        "s-1",
+        "--kinds",
+        "all",
+        "--from",
+        "2026-09-01",
+        "--until",
+        "2036-08-31",
+    )
+    say("staff", "grant", key("clerk").public_key.hex(), *rights, "--agency-dir", agency.directory, code=None)
+    running.stop()
+    assert (agency.directory / "outbox").is_dir()
     assert [path for path in here.rglob("*") if path.stat().st_uid != service] == []
     os.chown(agency.directory / "era.entry", 0, 0)
     assert "era.entry" in examined(agency)["owner"]["text"]

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from tests.support.agencies import Nodes, wait_for
-from tests.support.operator_commands import accept, ask, founded, say
+from tests.support.operator_commands import accept, ask, founded, say, write_secret
 
 THREE = ("centre", "district", "sport")
 
@@ -25,7 +25,7 @@ def certify(nodes: Nodes, size: int = 1) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("lost", ["keys/node.key", ".", "data"])
+@pytest.mark.parametrize("lost", ["keys", ".", "data"])
 def test_the_root_key_alone_brings_a_node_back(tmp_path: Path, nodes: Nodes, lost: str) -> None:
     """Every entry is there afterwards, and no log has forked."""
     made = founded(tmp_path, THREE)
@@ -53,8 +53,7 @@ def test_the_root_key_alone_brings_a_node_back(tmp_path: Path, nodes: Nodes, los
             finding["state"] for finding in ask("node", "doctor", "--url", again.url, code=None)["findings"]
         ]
 
-    # The scope of the grant was lost with the keys.
-    wait_for(lambda: states() == ["keys_behind"], "certification", 120)
+    wait_for(lambda: states() == [], "certification", 120)
 
 
 @pytest.mark.slow
@@ -98,8 +97,39 @@ def test_alone_with_its_database_an_agency_gets_new_keys(tmp_path: Path, nodes: 
     wait_for(lambda: again.status()["is_sequencing"], "the new era")
     assert {log["origin"]: log["size"] for log in again.status()["logs"]}["test/district/1"] == 2
     assert [path.name for path in district.directory.glob("data.lost-*/log.db")] == ["log.db"]
-    findings = ask("node", "doctor", "--dir", district.directory, code=3)["findings"]
-    assert [finding["state"] for finding in findings] == ["keys_behind"]
+    assert ask("node", "doctor", "--dir", district.directory)["healthy"]
+
+
+def test_a_running_node_and_a_foreign_root_key_change_nothing(tmp_path: Path, nodes: Nodes) -> None:
+    district, foreign = founded(tmp_path)["district"], tmp_path / "sport.key"
+    write_secret(foreign, "sport root", "root")
+    words, running = ("restore", "--dir", district.directory, "--yes", "--root-key"), nodes.serve(district)
+    assert "stop the node first" in say(*words, district.directory / "keys" / "root.key", code=2)
+    running.stop()
+    assert "not the root key of district" in say(*words, foreign, code=2)
+    assert "not the root key of district" in say("era", "open", *words[1:], foreign, code=2)
+    assert not list(district.directory.rglob("*.lost-*"))
+
+
+def test_a_backup_takes_the_place_of_a_broken_folder(tmp_path: Path, nodes: Nodes) -> None:
+    """At each step the doctor names the next; a backup that does not open leaves the folder as it was."""
+    district = founded(tmp_path)["district"]
+    nodes.serve(district).stop()
+    (tmp_path / "disk").mkdir()
+    here, keys = ("--dir", district.directory), ("--keys", tmp_path / "apart")
+    backup = ask("backup", *here, "--to", tmp_path / "disk", *keys)["backup"]
+    root = shutil.move(district.directory / "keys" / "root.key", tmp_path)
+    shutil.rmtree(district.directory / "data")
+
+    def states() -> set[str]:
+        return {finding["state"] for finding in ask("node", "doctor", *here, code=3)["findings"]}
+
+    assert states() == {"restored", "start"}
+    say("restore", root, *keys, *here, "--yes", code=2)
+    assert (district.directory / "node.toml").exists() and not list(tmp_path.glob("*.lost-*"))
+    assert ask("restore", backup, *keys, *here, "--root-key", root, "--yes")["origin"] == "test/district/2"
+    assert states() == {"start"} and len(list(tmp_path.glob("district.lost-*/node.toml"))) == 1
+    assert "pledger restore" in say("node", "doctor", "--dir", tmp_path / "gone", code=3)
 
 
 def test_new_keys_in_the_place_of_lost_ones_found_no_second_log(tmp_path: Path, nodes: Nodes) -> None:
@@ -131,7 +161,7 @@ def test_alone_without_its_database_an_agency_is_sent_to_its_backup(tmp_path: Pa
         for finding in ask("node", "doctor", "--dir", district.directory, code=3)["findings"]
         if finding["state"] == "restored"
     ]
-    assert found["do"].startswith("if there is a backup, restore it into a new folder: pledger restore")
+    assert found["do"].startswith("with a backup: pledger restore BACKUP")
     nodes.serve(district).stop()
     said = say("era", "open", "--dir", district.directory, "--reason", "restored", "--yes", code=None)
     assert "restore the newest backup (pledger restore)" in said
