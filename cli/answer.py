@@ -39,10 +39,10 @@ class Answer:
 
     @property
     def is_refused(self) -> bool:
-        """Whether a list was refused, so that a person must correct something."""
+        """Whether the errors include a refused list of records, so that a person must correct something."""
         return any(isinstance(error, ListRefused) for error in self.errors)
 
 
 def cell_problem(problem: CellProblem) -> dict[str, Any]:
-    """Return a problem of a list as a JSON value."""
+    """Return a problem in an imported list (place, value, translated message) as a JSON value."""
     return asdict(problem) | {"text": translated(problem.text)}

@@ -55,13 +55,13 @@ class ListMalformed(Malformed):
     """The form or the columns of a list cannot be read; ``problems`` has all problems."""
 
     def __init__(self, problems: Sequence[CellProblem]) -> None:
-        """``problems`` must not be empty."""
+        """Create the error from a file's ``problems``, which must not be empty."""
         super().__init__("{file} cannot be read as a list", problems[0].file)
         self.problems = tuple(problems)
 
 
 def no_list(file: str, text: str, *, row: int | None = None, value: str = "") -> ListMalformed:
-    """Return the error that a whole file is refused."""
+    """Return a `ListMalformed` that says with ``text`` why a whole file cannot be imported."""
     return ListMalformed([CellProblem(file=file, row=row, value=value, text=text)])
 
 
@@ -69,7 +69,7 @@ class ListRefused(LedgerError):
     """Some rows must not be recorded. ``problems`` has all problems, and nothing was written."""
 
     def __init__(self, problems: Sequence[CellProblem]) -> None:
-        """``problems`` must not be empty."""
+        """Create the error from the ``problems`` of a file's rows, which must not be empty."""
         file, count = problems[0].file, len(problems)
         if count == 1:
             super().__init__("a problem in {file}; nothing from it was recorded", file)
@@ -82,7 +82,7 @@ class RowsLeftOut(LedgerError):
     """Some rows were left out while the others were signed (``--skip-bad``)."""
 
     def __init__(self, problems: Sequence[CellProblem]) -> None:
-        """``problems`` has the problems of all rows that were left out."""
+        """Create the error from the problems of all rows that were left out."""
         count = len({problem.where for problem in problems})
         super().__init__("{count} place was left out", count, plural="{count} places were left out")
         self.problems = tuple(problems)

@@ -66,7 +66,7 @@ _language: ContextVar[Language] = ContextVar("language", default="en")
 def choose(typed: Sequence[str], environment: Mapping[str, str]) -> None:
     """Set the language of this run from ``--lang``, PLEDGER_LANG or the locale, in this order; default is
     English."""
-    use(_typed(typed) or _of_environment(environment))
+    use(_language_in_arguments(typed) or _language_in_environment(environment))
 
 
 def use(language: Language) -> None:
@@ -103,7 +103,9 @@ def in_language(text: str, language: Language) -> str:
         return catalogue.gettext(text)
     count = text.values.get("count")
     template = (
-        catalogue.gettext(text.template) if type(count) is not int else _counted(catalogue, text, count)
+        catalogue.gettext(text.template)
+        if type(count) is not int
+        else _plural_template(catalogue, text, count)
     )
     values = {
         name: in_language(value, language) if isinstance(value, Sentence) else value
@@ -133,7 +135,7 @@ def say_word(context: str, word: str) -> str:
 
 
 def say_label(label: str) -> str:
-    """Return the source of a record as people read it: ``results.csv row 12``, or a name for typed values."""
+    """Return a record's label, such as ``results.csv row 12``, in the current language."""
     file, _, row = label.rpartition(" row ")
     return say("{file} row {row}", file, row) if file and row.isdecimal() else translated(label)
 
@@ -143,16 +145,18 @@ def headings(columns: Sequence[str]) -> list[str]:
     return [say_word("column", name) for name in columns]
 
 
-def _counted(known: gettext.NullTranslations, text: Sentence, count: int) -> str:
+def _plural_template(known: gettext.NullTranslations, text: Sentence, count: int) -> str:
+    """Return the translated template of a sentence in the plural form for ``count``."""
     return known.ngettext(text.template, text.plural or text.template, count)
 
 
 @cache
 def _catalogue(language: Language) -> gettext.NullTranslations:
+    """Load the gettext catalogue of a language."""
     return gettext.translation(DOMAIN, LOCALE, [language])
 
 
-def _typed(words: Sequence[str]) -> Language | None:
+def _language_in_arguments(words: Sequence[str]) -> Language | None:
     """Return the language after ``--lang``, or None.
 
     This happens before click parses the arguments, so that click's errors are translated too.
@@ -166,7 +170,7 @@ def _typed(words: Sequence[str]) -> Language | None:
     return None
 
 
-def _of_environment(environment: Mapping[str, str]) -> Language:
+def _language_in_environment(environment: Mapping[str, str]) -> Language:
     """Return the language of PLEDGER_LANG, the locale or the operating system."""
     names = (VARIABLE, *LOCALE_VARIABLES)
     value = next((environment[name] for name in names if environment.get(name)), "") or user_language()

@@ -147,7 +147,7 @@ def pledger(context: click.Context, home: Path) -> None:
     """A ledger of pupils' achievements: signed, append-only, checked by anybody without a network."""
     if context.invoked_subcommand is None:
         steps = _next_steps(home)
-        output.show({"next": [{"what": step, "type": typed} for step, typed in steps]}, *_lines(steps))
+        output.show({"next": [{"what": step, "type": typed} for step, typed in steps]}, *_step_lines(steps))
 
 
 def main() -> None:
@@ -169,7 +169,7 @@ def office() -> None:
     main()
 
 
-def _lines(steps: list[tuple[str, str]]) -> list[str]:
+def _step_lines(steps: list[tuple[str, str]]) -> list[str]:
     """Return the next steps as lines of text."""
     return [
         say("What to do next:"),

@@ -26,13 +26,12 @@ _SCALES_IN_WORDS = ("ru5", "pass_fail")
 
 @cache
 def texts() -> Mapping[str, Any]:
-    """Return the English texts, by section and name."""
+    """Load the English texts for the ledger's codes from ``spoken.toml``, by section and code."""
     return tomllib.loads(Path(__file__).with_suffix(".toml").read_text(encoding="utf-8"))
 
 
 def text(section: str, name: str) -> str | None:
-    """Return an English text; None for an unknown name, because a record schema may be newer than this
-    version."""
+    """Return the English text for a code; None for an unknown code, which a newer record schema may have."""
     known_text: str | None = texts()[section].get(name)
     return known_text
 
@@ -68,11 +67,11 @@ def value_text(name: str, value: Any, fields: Mapping[str, Any]) -> str:
         return spoken(SECTIONS[name], word)
     if name == "value" and fields.get("scale") not in _SCALES_IN_WORDS:
         return word
-    title = translated(texts()["word"].get(name, {}).get(word) or _named(name, word))
+    title = translated(texts()["word"].get(name, {}).get(word) or _with_spaces(name, word))
     return f"{word} ({title})" if title != word and word.isdecimal() else title
 
 
-def _named(name: str, word: str) -> str:
+def _with_spaces(name: str, word: str) -> str:
     """Return the name of a subject, contest or course with spaces. Records have ``_`` instead of each
     space."""
     return word.replace("_", " ") if name.endswith("_code") or name == "provider" else word

@@ -28,7 +28,7 @@ from cli.commands.agency_new import (
     REGISTRAR_KEY_FILE,
     new,
     read_root_key,
-    same_passphrase,
+    same_passphrase_error,
 )
 from cli.errors import Usage
 from cli.terminal import output
@@ -113,7 +113,7 @@ def passphrase(
         raise Usage("{directory} has no keys: name the key files", directory)
     is_root = any(ROOT in read_public_keys(path).keys for path in paths)
     if is_root and len(paths) > 1:
-        raise same_passphrase()
+        raise same_passphrase_error()
     old = take_passphrase(passphrase_file, f"the keys in {paths[0]}", is_root=is_root)
     if new_passphrase_file is None and not output.is_attended():
         raise Usage("no new passphrase, and no terminal to ask for it: give --new-passphrase-file FILE")
@@ -123,7 +123,7 @@ def passphrase(
         is_passphrase_of(path, new)
         for path in (node_paths if is_root else root_key_files(directory / "keys"))
     ):
-        raise same_passphrase()
+        raise same_passphrase_error()
     to_change = [path for path in paths if not is_passphrase_of(path, new)]  # continues an interrupted change
     for path in to_change:
         read_key_file(path, old)
@@ -202,7 +202,7 @@ def card(
     config = load_config(directory)
     ledger_id = load_rosters(config)[0][0].hash
     before = card_in_force(config)
-    replaced = _registrars_in_hand(directory, before.card) if REGISTRAR in rotate else []
+    replaced = _local_registrar_keys(directory, before.card) if REGISTRAR in rotate else []
     for url in urls:
         if not is_url(url):
             raise Usage("{url} is not a plain http or https address, such as https://node.example:8700", url)
@@ -215,10 +215,10 @@ def card(
     output.show(
         {"draft": str(target), "number": following.number, "rotated": sorted(rotate)},
         f"drafted card {following.number} of {config.agency}: {target}",
-        _table(before.card, following),
+        _card_table(before.card, following),
         *([f"  start the node again now: it then reads the new {ours} key"] if ours else []),
         f"  next: pledger agency sign {target} --root-key ROOT_KEY -o card.entry "
-        f"{registrar_words(following)}",
+        f"{registrar_options(following)}",
     )
 
 
@@ -245,7 +245,7 @@ def sign(
     output.show(
         {"entry": str(target), "entry_id": entry.header.entry_id.hex(), "number": drafted.number},
         f"signed card {drafted.number} of {agency} in ledger {ledger_id.hex()}: {target}",
-        _table(None, drafted),
+        _card_table(None, drafted),
         f"  next: pledger agency post {target} --dir (the agency's directory)",
     )
 
@@ -266,7 +266,7 @@ def post(entry_file: Path, url: str | None, directory: Path) -> None:
             directory,
             config.agency,
         )
-    index = _post(entry, card_in_force(config).card, url or config.url)
+    index = _submit_entry(entry, card_in_force(config).card, url or config.url)
     output.show(
         {"entry_id": entry.header.entry_id.hex(), "index": index},
         f"sequenced at index {index} of the log of {config.agency}; it applies from now on",
@@ -278,7 +278,7 @@ COMMANDS = [group("agency", "Make an agency, and issue its cards.", new, card, s
 
 
 def check_registrars(drafted: Card, named: Sequence[bytes]) -> None:
-    """Check that the user knows the registrars on a drafted card.
+    """Ask the user to confirm the registrar keys on the draft of an agency's card of keys and addresses.
 
     Keys in ``named`` are known already. For all other keys the user is asked. Raises `click.Abort` if the
     answer is no, and `Usage` if there is no terminal to ask. The draft comes from a file, in which somebody
@@ -297,16 +297,15 @@ def check_registrars(drafted: Card, named: Sequence[bytes]) -> None:
         check_wanted("They may grant rights to staff. Are these your registrars' keys?", table, yes=False)
 
 
-def registrar_words(drafted: Card) -> str:
-    """Return the options of ``sign`` that name a card's registrars. With these options ``sign`` refuses a
-    changed draft."""
+def registrar_options(drafted: Card) -> str:
+    """Return ``--registrar KEY`` options for a card's registrars. ``sign`` then refuses a changed draft."""
     return " ".join(f"--registrar {key.hex()}" for key in drafted.registrar_keys)
 
 
 def next_card(before: PlacedCard, made: dict[str, bytes], changes: CardChanges) -> Card:
-    """Return the card that follows ``before``; raise `Usage` if the changes are invalid or change nothing.
+    """Return the agency's next card of keys and addresses: ``before`` with ``changes`` applied.
 
-    ``made`` has the new public keys by use.
+    ``made`` has the new public keys by use. Raises `Usage` if the changes are invalid or change nothing.
     """
     old = before.card
     registrars = [key for key in old.registrar_keys if key not in changes.drop]
@@ -355,14 +354,16 @@ def new_keys(
         secrets = {name: os.urandom(SEED_BYTES) for name in names.values() if name not in stored}
         if secrets:
             passphrase = take_passphrase(passphrase_file, NODE_KEYS)
-            change_key_file(path, secrets, _retired(stored, before.card, suffix), passphrase, os.urandom)
+            change_key_file(
+                path, secrets, _retired_secrets(stored, before.card, suffix), passphrase, os.urandom
+            )
         public = {**stored, **{name: public_key_of(name, seed) for name, seed in secrets.items()}}
         made |= {use: public[name] for use, name in names.items()}
     return made
 
 
-def _retired(held: Mapping[str, bytes], card: Card, suffix: str) -> list[str]:
-    """Return the names of the secrets that are no longer needed.
+def _retired_secrets(held: Mapping[str, bytes], card: Card, suffix: str) -> list[str]:
+    """Return the names of the secret signing keys that the current card no longer lists, for deletion.
 
     Secrets of sealing keys and desk keys stay, because they decrypt older content.
     """
@@ -375,22 +376,22 @@ def _retired(held: Mapping[str, bytes], card: Card, suffix: str) -> list[str]:
     ]
 
 
-def _registrars_in_hand(directory: Path, card: Card) -> list[bytes]:
+def _local_registrar_keys(directory: Path, card: Card) -> list[bytes]:
     """Return the registrar keys on a card whose secrets are in the directory."""
     stored = read_public_keys(directory / REGISTRAR_KEY_FILE).keys.values()
     return [key for key in card.registrar_keys if key in stored]
 
 
 def _parse_draft(path: Path) -> tuple[bytes, str, bytes]:
-    """Return the ledger id, agency and card in a draft; raise `Malformed` for all other files."""
+    """Return the ledger id, agency and card in a draft file; raise `Malformed` for all other files."""
     match codec.decode(read_file(path, bytes_max=ENTRY_FILE_BYTES_MAX), bytes_max=ENTRY_FILE_BYTES_MAX):
         case [int(version), bytes(ledger_id), str(agency), bytes(body)] if version == DRAFT:
             return ledger_id, agency, body
     raise Malformed("{path}: this is not a draft of a card: make one with pledger agency card", path)
 
 
-def _post(entry: Entry, in_force: Card, url: str) -> int:
-    """Submit a signed public entry. Return its index in the log, which the receipt proves."""
+def _submit_entry(entry: Entry, in_force: Card, url: str) -> int:
+    """Send a signed public entry to the node, check the receipt, and return the entry's index in the log."""
     body = format_submission(Submission(entry=entry), in_force.sealing_key)
     with HttpClient(url) as client:
         receipt = client.run(submit(body))
@@ -398,27 +399,26 @@ def _post(entry: Entry, in_force: Card, url: str) -> int:
     return check_receipt(receipt, entry.header.entry_id, verifier)[0].index
 
 
-def _table(before: Card | None, following: Card) -> Table:
-    """Return a table with the values on a card. New values are marked."""
+def _card_table(before: Card | None, following: Card) -> Table:
+    """Return a table of the keys and addresses on a card. Values that ``before`` lacks are marked as new."""
     rows = [
         [what, "" if before is None or value in was else "new", value]
-        for what, value, was in _lines(before, following)
+        for what, value, was in _card_rows(before, following)
     ]
     return Table(columns=["what", "", "value"], rows=rows)
 
 
-def _lines(before: Card | None, following: Card) -> Iterator[tuple[str, str, list[str]]]:
-    """Yield the name and text of each value on a card, with the texts that the earlier card had under this
-    name."""
+def _card_rows(before: Card | None, following: Card) -> Iterator[tuple[str, str, list[str]]]:
+    """Yield label and text of each key and address on a card, with the earlier card's texts for the label."""
     old = [before] if before else []
-    for what, values in _values(following).items():
-        earlier = [value for card in old for value in _values(card)[what]]
+    for what, values in _card_values(following).items():
+        earlier = [value for card in old for value in _card_values(card)[what]]
         yield from ((what, value, earlier) for value in values)
     for key, place in following.void_from.items():
         yield "grants end that were made by", f"{key.hex()} since {place.era}:{place.index}", []
 
 
-def _values(card: Card) -> dict[str, list[str]]:
+def _card_values(card: Card) -> dict[str, list[str]]:
     """Return the keys and addresses on a card, by their names in the table."""
     return {
         "witness key": [card.witness_key.hex()],

@@ -63,14 +63,16 @@ def new(
     check_name(ledger, "ledger")
     if (directory / FILE_NAME).exists():
         raise Usage("{directory} is an agency already: choose another --dir", directory)
-    config = format_config(ledger=ledger, agency=agency, url=url, listen=listen or listen_of(url), peers={})
+    config = format_config(
+        ledger=ledger, agency=agency, url=url, listen=listen or listen_address(url), peers={}
+    )
     parse_config(config.encode(), directory, "these options")
     if root_key_file is not None and (root_key_file.exists() or not root_key_file.parent.is_dir()):
         raise Usage("{path} must be a new file in an existing folder: is the stick mounted?", root_key_file)
     passphrase = take_passphrase(passphrase_file, NODE_KEYS, is_new=True)
     root_passphrase = take_passphrase(root_passphrase_file, "the root key", is_new=True, is_root=True)
     if normalize("NFC", passphrase) == normalize("NFC", root_passphrase):
-        raise same_passphrase()
+        raise same_passphrase_error()
     make_folder(directory / "keys", mode=0o700)
     root, root_key_file = os.urandom(32), root_key_file or directory / ROOT_KEY_FILE
     write_key_file(root_key_file, agency, {ROOT: root}, root_passphrase, os.urandom, cost=keyfile.OFFLINE)
@@ -109,14 +111,14 @@ def read_root_key(path: Path, root_passphrase_file: Path | None) -> SigningKey:
     return SigningKey(read_key_file(path, passphrase)[ROOT])
 
 
-def same_passphrase() -> Usage:
+def same_passphrase_error() -> Usage:
     """Return the error for a root key that would have the passphrase of the node."""
     return Usage(
         "the root key and the node need different passphrases, because the node's is stored on the server"
     )
 
 
-def listen_of(url: str) -> str:
+def listen_address(url: str) -> str:
     """Return the host and port on which the node with this URL listens."""
     host = url.split("://", 1)[-1].split("/", 1)[0]
     return host if ":" in host else f"{host}:{443 if url.startswith('https') else 80}"

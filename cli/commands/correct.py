@@ -34,7 +34,7 @@ from cli.workspace.corrections import (
     REASONS,
     Mend,
     check_mends,
-    open_tools,
+    prepare_corrections,
     preview,
     record_mends,
     records_of,
@@ -70,10 +70,10 @@ def correct_command(
     """
     cells = take_assignments(assignments)
     with open_session(home, passphrase_file) as session:
-        mender, find = open_tools(session, [name], offline=offline)
-        mend = mender.correct(find(name.lower()), cells, reason, _label(name))
-        answer = _carry_out(session, [mend], yes=yes, offline=offline)
-    output.show_answer(answer, mended=[_value(mend)])
+        mender, find = prepare_corrections(session, [name], offline=offline)
+        mend = mender.correct(find(name.lower()), cells, reason, _record_label(name))
+        answer = _confirm_and_record(session, [mend], yes=yes, offline=offline)
+    output.show_answer(answer, mended=[_mend_value(mend)])
 
 
 @command(
@@ -91,23 +91,23 @@ def withdraw_command(session: Session, names: tuple[str, ...], reason: str, yes:
 
     If a record belongs to another pupil, move it on the pupil's page in the office.
     """
-    mender, find = open_tools(session, names, offline=offline)
+    mender, find = prepare_corrections(session, names, offline=offline)
     mends: list[Mend] = []
     for name in map(str.lower, names):
         whole = records_of(session, name)
-        mends += [mender.take_back(record, reason, _label(record.hash.hex())) for record in whole]
-        mends += [] if whole else [mender.withdraw(find(name), reason, _label(name))]
-    answer = _carry_out(session, mends, yes=yes, offline=offline)
-    output.show_answer(answer, mended=[_value(mend) for mend in mends])
+        mends += [mender.take_back(record, reason, _record_label(record.hash.hex())) for record in whole]
+        mends += [] if whole else [mender.withdraw(find(name), reason, _record_label(name))]
+    answer = _confirm_and_record(session, mends, yes=yes, offline=offline)
+    output.show_answer(answer, mended=[_mend_value(mend) for mend in mends])
 
 
-def _label(name: str) -> str:
-    """Return the source of a corrected record, as messages show it."""
+def _record_label(name: str) -> str:
+    """Return the label by which messages name a record: "record" and the first digits of the hash."""
     return say("record {record}", name[:16])
 
 
-def _value(mend: Mend) -> dict[str, Any]:
-    """Return a correction as a JSON value."""
+def _mend_value(mend: Mend) -> dict[str, Any]:
+    """Return a correction or withdrawal, with the old and the new records, as a JSON value."""
     return {
         "action": mend.action,
         "from": mend.label,
@@ -116,8 +116,8 @@ def _value(mend: Mend) -> dict[str, Any]:
     }
 
 
-def _carry_out(session: Session, mends: Sequence[Mend], *, yes: bool, offline: bool) -> Answer:
-    """Ask the node, show the old and new records, ask the user, then sign and send."""
+def _confirm_and_record(session: Session, mends: Sequence[Mend], *, yes: bool, offline: bool) -> Answer:
+    """Check corrections with the node, show old and new values, ask the user, then sign and send them."""
     is_new = any(mend.new for mend in mends)
     if is_new and not offline:
         check_mends(session, mends)

@@ -37,7 +37,7 @@ from cli.terminal import output
 from cli.terminal.options import FOLDER, command
 from cli.terminal.prompts import open_session
 from cli.web.access import FILE, address_in
-from cli.workspace.paper import agree, countersign, enter, find_waiting
+from cli.workspace.paper import consent_arguments, countersign, enter, find_waiting
 from cli.workspace.sharing import SharingTerms
 from cli.workspace.slips import make_slips
 from ledger.errors import StoreError
@@ -173,6 +173,7 @@ class DemoRun:
             self.start(agency, "node", "run", "--dir", str(self.directory / agency), *["--alone"] * alone)
 
         def takes_entries(agency: str) -> bool:
+            """Return whether the agency's node has begun its log and accepts entries."""
             status = self.status(agency)
             return bool(status["size"] and status["is_sequencing"])
 
@@ -251,13 +252,13 @@ def demo(directory: Path | None, keep_running: bool, country_name: str | None) -
 
 
 def _demonstrate(run: DemoRun, *, keep_running: bool) -> None:
-    """Run all steps, and show the result."""
-    ledger_id = _found(run)
+    """Run the whole demonstration (found, import, fork and repair, erase, verify), and print the result."""
+    ledger_id = _found_ledger(run)
     run.start_nodes(*run.urls)
     for agency, url in run.urls.items():
         run.tell(f"the node of {agency} runs at {url} (process {run.processes[agency].pid})")
     records = sum(_record_lists(run, ledger_id, agency) for agency in AGENCIES)
-    fork = _fork_and_mend(run, ledger_id)
+    fork = _fork_and_repair(run, ledger_id)
     page = _let_family_decide(run)
     changed = _verify(run, ledger_id)
     nodes = [run.status(agency) for agency in AGENCIES]
@@ -273,11 +274,11 @@ def _demonstrate(run: DemoRun, *, keep_running: bool) -> None:
         "level": "certified",
         "fork": fork,
         "family": page,
-        "private": _private(run.country),
+        "private": _privacy_expectations(run.country),
         "office": _open_office(run) if keep_running else None,
         "seconds": round(time.monotonic() - run.start_s, 1),
     }
-    _show(run, value, changed)
+    _show_result(run, value, changed)
     if keep_running:
         run.wait("Ctrl-C", lambda: False, timeout_s=math.inf)
 
@@ -290,8 +291,8 @@ def _free_urls() -> list[str]:
         return [f"http://127.0.0.1:{listener.getsockname()[1]}" for listener in listeners]
 
 
-def _found(run: DemoRun) -> str:
-    """Make the agencies and sign their roster. Return the ledger id."""
+def _found_ledger(run: DemoRun) -> str:
+    """Create the demonstration's agencies, and sign the first list of them (roster). Return the ledger id."""
     for agency, school in run.country.schools.items():
         run.tell(f"make agency {agency} ({school.agency_title})")
         run.pledger(f"agency new {agency} --ledger demo --url {run.urls[agency]} --dir {agency}")
@@ -310,8 +311,8 @@ def _found(run: DemoRun) -> str:
     return ledger_id
 
 
-def _new_clerk(run: DemoRun, ledger_id: str, agency: str, home: str) -> None:
-    """Make a clerk's workspace, and grant the clerk's key."""
+def _make_clerk(run: DemoRun, ledger_id: str, agency: str, home: str) -> None:
+    """Create a clerk's workspace with a new key, and give the key the right to write records."""
     url, code = run.urls[agency], run.country.schools[agency].unit
     unit = f"--school {code}" if agency == "district" else f"--office {code}"
     workspace = run.pledger(f"staff key --node {url} --ledger {ledger_id} {unit} --home {home}")
@@ -322,7 +323,7 @@ def _new_clerk(run: DemoRun, ledger_id: str, agency: str, home: str) -> None:
 def _record_lists(run: DemoRun, ledger_id: str, agency: str) -> int:
     """Let a clerk enrol a class and import lists. Return the number of new records."""
     home = f"{agency}-clerk"
-    _new_clerk(run, ledger_id, agency, home)
+    _make_clerk(run, ledger_id, agency, home)
     folder, names = run.country.folder, run.country.schools[agency].samples
     class_list, *lists = [shlex.quote(str(folder / f"{name}.csv")) for name in names]
     notice = "--notice-file notice.txt --shown-on 2026-09-01"
@@ -337,7 +338,7 @@ def _record_lists(run: DemoRun, ledger_id: str, agency: str) -> int:
 
 
 def _wait_until_certified(run: DemoRun, at_least: Mapping[str, int]) -> dict[str, int]:
-    """Wait until each node has all logs, certified to the end. Return the sizes of the logs.
+    """Wait until each node has copied all logs, and a quorum has cosigned them in full. Return their sizes.
 
     ``at_least`` has the new sizes of logs with new entries, because a node's status can be a second older
     than the receipt.
@@ -345,6 +346,7 @@ def _wait_until_certified(run: DemoRun, at_least: Mapping[str, int]) -> dict[str
     sizes = dict[str, int]()
 
     def is_certified() -> bool:
+        """Update ``sizes``, and return whether each node has all logs, long enough and cosigned in full."""
         nodes = [run.status(agency) for agency in AGENCIES]
         sizes.update({node["agency"]: node["size"] for node in nodes})
         ends = {(node["origin"], node["size"]) for node in nodes}
@@ -357,8 +359,8 @@ def _wait_until_certified(run: DemoRun, at_least: Mapping[str, int]) -> dict[str
     return sizes
 
 
-def _fork_and_mend(run: DemoRun, ledger_id: str) -> dict[str, Any]:
-    """Fork a log by running its node from an old backup, then repair the log with a new era.
+def _fork_and_repair(run: DemoRun, ledger_id: str) -> dict[str, Any]:
+    """Give a log two histories by running its node from an old backup, then repair the log. Return figures.
 
     A second clerk signs in the second history. A key that signs in both histories could not record anything
     until its workspace is repaired.
@@ -375,11 +377,12 @@ def _fork_and_mend(run: DemoRun, ledger_id: str) -> dict[str, Any]:
     shutil.rmtree(data)
     system.move(backup, data)
     run.start_nodes("district", alone=True)
-    _new_clerk(run, ledger_id, "district", "district-clerk-2")
+    _make_clerk(run, ledger_id, "district", "district-clerk-2")
     run.tell("district: restored from the backup and forced to go on: its log forks")
     run.start_nodes("sport", "centre")
 
     def has_evidence(agency: str) -> bool:
+        """Return whether the agency's node has proven a fork and stored a second branch."""
         forks = [log["fork"] for log in run.status(agency)["logs"] if log["fork"]]
         return any(fork["is_proven"] and fork["branches"] for fork in forks)
 
@@ -430,7 +433,7 @@ def _let_family_decide(run: DemoRun) -> str:
         terms = SharingTerms(
             kinds=[AWARD], recipient="centre", purpose="admission", until=today + timedelta(days=1)
         )
-        arguments = agree(clerk, terms)
+        arguments = consent_arguments(clerk, terms)
         number = arguments.pop("number")
         share = enter_form("allow", **arguments)
         shared_records = run.pledger(f"query {number} --at district --home centre-clerk")["records"]
@@ -464,8 +467,8 @@ def _verify(run: DemoRun, ledger_id: str) -> str:
     return text
 
 
-def _private(country: Country) -> dict[str, Any]:
-    """Return names and document numbers that no file may contain, and the number of the family's actions."""
+def _privacy_expectations(country: Country) -> dict[str, Any]:
+    """Return sample names and numbers that must be in no file, and counts of the family's actions."""
     texts = [path.read_text("utf-8") for path in country.folder.glob("*.csv")]
     rows = [row for text in texts for row in csv.DictReader(text.replace(";", ",").splitlines())]
     secret = ("name", "document_no", "order_no")
@@ -481,14 +484,14 @@ def _private(country: Country) -> dict[str, Any]:
 
 
 def _open_office(run: DemoRun) -> str:
-    """Start the office of the district's clerk. Return the address that opens the office once."""
+    """Start the browser pages of the district's clerk as a process. Return their single-use address."""
     home = run.directory / "district-clerk"
     run.start("office", "office", "--no-browser", "--home", str(home))
     run.wait("the office", (home / FILE).exists)
     return address_in(home / FILE)
 
 
-def _show(run: DemoRun, value: Mapping[str, Any], changed: str) -> None:
+def _show_result(run: DemoRun, value: Mapping[str, Any], changed: str) -> None:
     """Print the result of the demonstration, and commands to try next."""
     fork = value["fork"]
     pledger = (

@@ -27,7 +27,7 @@ from cli.commands.agency import (
     check_registrars,
     new_keys,
     registrar_option,
-    registrar_words,
+    registrar_options,
 )
 from cli.commands.agency_new import ROOT_KEY_FILE, read_root_key
 from cli.errors import Usage
@@ -94,8 +94,8 @@ class EraDecision:
     """Staff keys to revoke."""
 
 
-def wish_options(function: Any) -> Any:
-    """Add the options for an `EraDecision` to a command."""
+def decision_options(function: Any) -> Any:
+    """Add ``--reason``, ``--rotate`` and ``--revoke``, the options for a log's repair, to a command."""
     for option in (
         click.option(
             "--reason",
@@ -117,7 +117,7 @@ def wish_options(function: Any) -> Any:
     "pledger era plan --dir district-7 -o era.draft",
     "pledger era plan --dir district-7 --reason key_stolen --rotate node --rotate witness -o era.draft",
 )
-@wish_options
+@decision_options
 @click.option(
     "-o", "target", type=FILE, help="The draft, for `pledger era sign`; without it the plan is only shown."
 )
@@ -136,14 +136,14 @@ def plan(
     With -o the new keys are made and kept in keys/node.key. Needs no root key, and works while the node runs.
     """
     wish = EraDecision(reason_code=reason_code, rotate=rotate, revoke=revoke)
-    foreseen = foresee(load_config(directory), wish, passphrase_file if target else None, make=bool(target))
+    foreseen = plan_era(load_config(directory), wish, passphrase_file if target else None, make=bool(target))
     if target is not None:
         replace_file(target, repair.format_draft(foreseen), mode=PUBLIC_MODE)
-    registrars = [key.hex() for key in _card_of(foreseen).registrar_keys]
+    registrars = [key.hex() for key in _planned_card(foreseen).registrar_keys]
     output.show(
         foreseen.value | {"draft": None if target is None else str(target), "registrars": registrars},
-        *words_of(foreseen),
-        *(_next_of_plan(directory, target, foreseen)),
+        *describe_plan(foreseen),
+        *(_next_steps(directory, target, foreseen)),
     )
 
 
@@ -171,7 +171,7 @@ def sign(
     replace_file(target, format_entry_file(entry), mode=PUBLIC_MODE)
     output.show(
         {"entry": str(target), **_opening_value(entry)},
-        *_opening_words(entry),
+        *_describe_opening(entry),
         f"signed in ledger {entry.header.ledger_id.hex()}: {target}",
         f"  next, on the node's machine: pledger era open {target} --dir (the agency's directory)",
     )
@@ -183,7 +183,7 @@ def sign(
     "pledger era open --dir district-7 --root-key /media/stick/root.key",
 )
 @click.argument("entry_file", type=EXISTING_FILE, required=False, metavar="[FILE]")
-@wish_options
+@decision_options
 @click.option(
     "--root-key", "key_file", type=EXISTING_FILE, help="Without FILE: the root key, if not in --dir."
 )
@@ -214,7 +214,7 @@ def open_command(
                 "FILE is signed already: --reason, --rotate, --revoke and --root-key cannot be used with it"
             )
         entry = parse_entry_file(read_file(entry_file, bytes_max=ENTRY_FILE_BYTES_MAX), str(entry_file))
-        shown: list[Part] = _opening_words(entry)
+        shown: list[Part] = _describe_opening(entry)
     else:
         wish = EraDecision(reason_code=reason_code, rotate=rotate, revoke=revoke)
         key_file = key_file or directory / ROOT_KEY_FILE
@@ -225,7 +225,7 @@ def open_command(
                 key_file,
             )
         root = read_root_key(key_file, root_passphrase_file)
-        entry, shown = sign_here(config, wish, root, passphrase_file, yes)
+        entry, shown = confirm_and_sign(config, wish, root, passphrase_file, yes)
     origin = check_can_open(config, entry)
     save_era_opening(config.directory, entry)
     output.show(
@@ -240,12 +240,13 @@ def open_command(
 COMMANDS = [group("era", "Repair the log with a new era: plan, sign, open.", plan, sign, open_command)]
 
 
-def foresee(
+def plan_era(
     config: Config, wish: EraDecision, passphrase_file: Path | None, *, make: bool
 ) -> repair.PlannedEra:
-    """Return the plan of a new era. With ``make``, also make the new keys and store them in the key files.
+    """Plan the repair of the agency's log: which entries a new era keeps, moves and rejects.
 
-    Raises `Undecided` if the node has nothing of its log, and `Usage` if no reason is known.
+    With ``make``, also make the new keys and store them in the key files. Raises `Undecided` if the node has
+    nothing of its log, and `Usage` if no reason is known.
     """
     with open_promises(config) as promises:
         eras = promises.logs.eras(config.agency)
@@ -261,7 +262,7 @@ def foresee(
                 "fetches it back from the other agencies",
                 config.agency,
             )
-        newest, reason = eras[-1], _reason(promises, eras, wish)
+        newest, reason = eras[-1], _repair_reason(promises, eras, wish)
         if reason in _TWO_WITNESSES:
             wish = replace(wish, rotate=tuple(dict.fromkeys((*wish.rotate, "witness"))))
         before = promises.logs.state(newest).authority.card
@@ -270,7 +271,9 @@ def foresee(
                 "{own} has no card: start the node first, so that it fetches its log back", newest
             )
         number = repair.next_number(promises.logs, newest)
-        made = _make(config, before, wish, passphrase_file, number) if make else _stand_ins(wish)
+        made = (
+            _make_era_keys(config, before, wish, passphrase_file, number) if make else _placeholder_keys(wish)
+        )
         changes = repair.EraChanges(
             log_key=made["log"],
             reason_code=reason,
@@ -280,9 +283,8 @@ def foresee(
         return repair.plan(promises, newest, int(now().timestamp()) // SECONDS_IN_HOUR, changes)
 
 
-def words_of(foreseen: repair.PlannedEra) -> list[Part]:
-    """Return the description of a plan: which entries are kept, moved and rejected, and where the branches
-    part."""
+def describe_plan(foreseen: repair.PlannedEra) -> list[Part]:
+    """Describe a planned repair: which entries are kept, moved and rejected, and where the branches part."""
     value = foreseen.value
     kept, moved, rejected = value["kept"], value["moved"], value["rejected"]
     certified = value["certified"]
@@ -290,8 +292,8 @@ def words_of(foreseen: repair.PlannedEra) -> list[Part]:
         f"{foreseen.origin} would be opened at {hour_text(value['hour'])}: {_REASON[value['reason_code']]}",
         f"  kept: the first {kept['size']} entries of era {kept['era']}, root {kept['root'][:16]}…"
         + (f"; of era {certified['era']}, {certified['size']} are certified" if certified else ""),
-        f"  moved: {_count(len(moved))} that the kept part lacks; same entries, same signatures",
-        *_rejected_words(rejected),
+        f"  moved: {_count_text(len(moved))} that the kept part lacks; same entries, same signatures",
+        *_describe_rejected(rejected),
     ]
     columns = ("size", "parts_at", "certified_size", "status")
     branches = [
@@ -320,9 +322,9 @@ def words_of(foreseen: repair.PlannedEra) -> list[Part]:
 
 
 def check_can_open(config: Config, entry: Entry) -> Origin:
-    """Return the origin of the era that an opening opens.
+    """Check that this node can restart its log with a signed first entry; return the name of the new era.
 
-    Raises `Usage` if the opening is for another node, if it is old, or if this node does not have its keys.
+    Raises `Usage` if the entry is for another node, if it is old, or if this node does not have its keys.
     """
     card = card_of(entry)
     origin = parse_origin(card.origin)
@@ -363,24 +365,24 @@ def check_root_key(config: Config, root: SigningKey) -> None:
         )
 
 
-def sign_here(
+def confirm_and_sign(
     config: Config, wish: EraDecision, root: SigningKey, passphrase_file: Path | None, yes: bool
 ) -> tuple[Entry, list[Part]]:
-    """Show the plan of a new era, ask the user, and sign the opening. Nothing changes before the user agrees.
+    """Show the plan for a log's repair, ask the user, then make new keys and sign the new era's first entry.
 
-    Returns the opening and the description of the plan. The description is empty if the user has seen it.
+    Returns this entry and the description of the plan. The description is empty if the user has seen it.
+    Nothing changes before the user agrees.
     """
     check_root_key(config, root)
     question = f"Open a new era of {config.agency}'s log? It cannot be taken back."
-    check_wanted(question, *words_of(foresee(config, wish, None, make=False)), yes=yes)
-    foreseen = foresee(config, wish, passphrase_file, make=True)
+    check_wanted(question, *describe_plan(plan_era(config, wish, None, make=False)), yes=yes)
+    foreseen = plan_era(config, wish, passphrase_file, make=True)
     entry = repair.sign_draft(repair.format_draft(foreseen), root)
-    return entry, words_of(foreseen) if yes else []
+    return entry, describe_plan(foreseen) if yes else []
 
 
-def _reason(promises: Promises, eras: Sequence[Origin], wish: EraDecision) -> str:
-    """Return the reason for a new era: the operator's reason, or a known fork. Raise `Usage` if there is
-    neither."""
+def _repair_reason(promises: Promises, eras: Sequence[Origin], wish: EraDecision) -> str:
+    """Return why the log is repaired: the operator's reason, or a known fork; else raise `Usage`."""
     if wish.reason_code is not None:
         return wish.reason_code
     if promises.forks.is_forked(eras[-1]):
@@ -392,10 +394,10 @@ def _reason(promises: Promises, eras: Sequence[Origin], wish: EraDecision) -> st
     )
 
 
-def _make(
+def _make_era_keys(
     config: Config, before: PlacedCard, wish: EraDecision, passphrase_file: Path | None, number: int
 ) -> dict[str, bytes]:
-    """Make the new keys of an era, store them in the key files, and return the public keys by use.
+    """Make new keys for the repaired log, store them in the key files, and return the public keys by use.
 
     Raises `Usage` if the node's key file is missing.
     """
@@ -410,13 +412,13 @@ def _make(
     return new_keys(config.directory, before, changes, passphrase_file, number)
 
 
-def _stand_ins(wish: EraDecision) -> dict[str, bytes]:
+def _placeholder_keys(wish: EraDecision) -> dict[str, bytes]:
     """Return random public keys for a plan that is only shown. Nobody has the secrets of these keys."""
     return {use: public_key_of(use, os.urandom(SEED_BYTES)) for use in ("log", *wish.rotate)}
 
 
 def _card_changes(card: Card, made: Mapping[str, bytes]) -> dict[str, Any]:
-    """Return the fields of the new card that contain new keys, without the log key."""
+    """Return the fields of the agency's card that change because keys were made anew, except the log key."""
     changed: dict[str, Any] = {}
     for use in ("witness", "node", SEALING):
         if use in made:
@@ -429,7 +431,7 @@ def _card_changes(card: Card, made: Mapping[str, bytes]) -> dict[str, Any]:
 
 
 def _opening_parts(entry: Entry) -> tuple[Card, Reconcile]:
-    """Return the card and the `Reconcile` record in an opening; raise `Usage` if there is no such record."""
+    """Return the card and the `Reconcile` record in the first entry of a repaired log; else raise `Usage`."""
     records = [parse_governance(body) for body in entry.bodies]
     reconcile = next((record for record in records if isinstance(record, Reconcile)), None)
     if reconcile is None:
@@ -438,7 +440,7 @@ def _opening_parts(entry: Entry) -> tuple[Card, Reconcile]:
 
 
 def _opening_value(entry: Entry) -> dict[str, Any]:
-    """Return an opening as a JSON value."""
+    """Summarise the first entry of a repaired log as JSON: reason, and kept, moved and rejected entries."""
     card, reconcile = _opening_parts(entry)
     return {
         "entry_id": entry.header.entry_id.hex(),
@@ -452,8 +454,8 @@ def _opening_value(entry: Entry) -> dict[str, Any]:
     }
 
 
-def _opening_words(entry: Entry) -> list[Part]:
-    """Return the description of an opening."""
+def _describe_opening(entry: Entry) -> list[Part]:
+    """Describe the first entry of a repaired log in words: reason, and kept, moved and rejected entries."""
     value = _opening_value(entry)
     kept = value["kept"]
     return [
@@ -464,26 +466,26 @@ def _opening_words(entry: Entry) -> list[Part]:
     ]
 
 
-def _rejected_words(entries: Sequence[Mapping[str, str]]) -> Iterator[str]:
-    """Yield a line with the number of rejected entries for each violated rule."""
+def _describe_rejected(entries: Sequence[Mapping[str, str]]) -> Iterator[str]:
+    """Yield a line for each broken rule, with the number of entries that the repair rejects for this rule."""
     if not entries:
         yield "  rejected: nothing"
     for rule, count in sorted(Counter(entry["rule"] for entry in entries).items()):
-        yield f"  rejected: {_count(count)} under {rule}; may be appended later"
+        yield f"  rejected: {_count_text(count)} under {rule}; may be appended later"
 
 
-def _count(number: int) -> str:
-    """Return a number of entries as text."""
+def _count_text(number: int) -> str:
+    """Return "1 entry" or "N entries"."""
     return f"{number} {'entry' if number == 1 else 'entries'}"
 
 
-def _card_of(foreseen: repair.PlannedEra) -> Card:
-    """Return the new card in a planned opening."""
+def _planned_card(foreseen: repair.PlannedEra) -> Card:
+    """Return the agency's new card of keys from the plan for a log's repair."""
     records = map(parse_governance, foreseen.plan.bodies)
     return next(record for record in records if isinstance(record, Card))
 
 
-def _next_of_plan(directory: Path, target: Path | None, foreseen: repair.PlannedEra) -> list[str]:
+def _next_steps(directory: Path, target: Path | None, foreseen: repair.PlannedEra) -> list[str]:
     """Return the lines that say which command to type after ``era plan``."""
     if target is None:
         return [
@@ -494,5 +496,5 @@ def _next_of_plan(directory: Path, target: Path | None, foreseen: repair.Planned
     return [
         f"drafted: {target}; the new keys are in {directory / NODE_KEY_FILE}",
         f"  next, where the root key is kept: pledger era sign {target} --root-key root.key -o era.entry "
-        f"{registrar_words(_card_of(foreseen))}",
+        f"{registrar_options(_planned_card(foreseen))}",
     ]

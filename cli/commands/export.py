@@ -54,19 +54,22 @@ class _Chosen:
     """Reads each log from the source that has the longest copy of it."""
 
     def __init__(self, sources: Sequence[Source], by_agency: dict[str, Source]) -> None:
+        """Read rosters from the first source, and each agency's log from its source in ``by_agency``."""
         self._first = sources[0]
         self._by_agency = by_agency
 
     def read(self, path: str, offset: int = 0, *, bytes_max: int) -> bytes | None:
+        """Read a file of the ledger from the source that was chosen for it; None if the file is missing."""
         parsed = parse_tree_path(path)
         source = self._by_agency.get(parsed.agency) if isinstance(parsed, LogPath) else self._first
         return None if source is None else source.read(path, offset, bytes_max=bytes_max)
 
     def names(self) -> list[str] | None:
+        """Return None, because the combined sources cannot list their files."""
         return None
 
     def branches(self, origin: Origin) -> list[str]:
-        """Return the branches of an era beside the main branch, as the log's source names them."""
+        """Name a forked log's further branches, from the source that was chosen for the log."""
         source = self._by_agency.get(origin.agency)
         return [] if source is None else branches_in(source, origin)
 
@@ -88,9 +91,9 @@ class _Gathered:
 @LEDGER
 def export(urls: Sequence[str], target: Path, ledger_id: bytes | None) -> None:
     """Copy every log of a ledger into one file (a dossier) that anyone can verify offline."""
-    with _gathered(urls, ledger_id) as gathered, output.progress() as step:
+    with _open_sources(urls, ledger_id) as gathered, output.progress() as step:
         members = archive.members_of(gathered.source, gathered.ledger_id, gathered.source.branches)
-        count = archive.write(target, _counted(members, step))
+        count = archive.write(target, _with_progress(members, step))
     output.show(
         {
             "dossier": str(target),
@@ -119,7 +122,7 @@ def publish_command(target: str, urls: Sequence[str], ledger_id: bytes | None) -
 
     Any web server or object store can serve the copy; pledger verify takes its address. Run it on a schedule.
     """
-    with _gathered(urls, ledger_id) as gathered, output.progress() as step:
+    with _open_sources(urls, ledger_id) as gathered, output.progress() as step:
         count = publish(gathered.source, gathered.ledger_id, gathered.source.branches, target, step)
     output.show(
         {
@@ -136,9 +139,8 @@ def publish_command(target: str, urls: Sequence[str], ledger_id: bytes | None) -
 
 
 @contextlib.contextmanager
-def _gathered(urls: Sequence[str], ledger_id: bytes | None) -> Iterator[_Gathered]:
-    """Open the sources, and yield all logs of their ledger. Each log is read from the source with most of
-    it."""
+def _open_sources(urls: Sequence[str], ledger_id: bytes | None) -> Iterator[_Gathered]:
+    """Open the nodes or folders at ``urls``; yield a combined source with the longest copy of each log."""
     with contextlib.ExitStack() as stack:
         sources = [stack.enter_context(open_source(url)) for url in urls]
         roster_bytes = read_file(sources[0], RosterPath(1, is_note=False))
@@ -149,7 +151,7 @@ def _gathered(urls: Sequence[str], ledger_id: bytes | None) -> Iterator[_Gathere
         names = dict.fromkeys(
             name for roster_version in (roster, *versions) for name in roster_version.agencies
         )
-        by_agency = _choose(sources, versions or [roster], list(names))
+        by_agency = _choose_sources(sources, versions or [roster], list(names))
         yield _Gathered(
             source=_Chosen(sources, by_agency),
             ledger=roster.ledger,
@@ -158,7 +160,7 @@ def _gathered(urls: Sequence[str], ledger_id: bytes | None) -> Iterator[_Gathere
         )
 
 
-def _choose(
+def _choose_sources(
     sources: Sequence[Source], rosters: Sequence[Roster], agencies: Sequence[str]
 ) -> dict[str, Source]:
     """Return for each agency the source that has most of its log.
@@ -175,7 +177,7 @@ def _choose(
         seen: dict[int, Checkpoint] = {}
         best = (0, -1)
         for source, origins in zip(sources, eras, strict=True):
-            checkpoint = _checkpoint(source, replace(first, era=newest))
+            checkpoint = _read_checkpoint(source, replace(first, era=newest))
             if checkpoint is None:
                 continue
             same_size = seen.setdefault(checkpoint.size, checkpoint)
@@ -188,14 +190,14 @@ def _choose(
                     same_size.root.hex(),
                     checkpoint.root.hex(),
                 )
-            fork_pieces = sum(_forks_in(source, origin) for origin in origins)
+            fork_pieces = sum(_count_fork_files(source, origin) for origin in origins)
             if (checkpoint.size, fork_pieces) > best:
                 chosen[agency], best = source, (checkpoint.size, fork_pieces)
     return chosen
 
 
-def _forks_in(source: Source, origin: Origin) -> int:
-    """Return the number of branches and pieces of evidence that a source has for an era."""
+def _count_fork_files(source: Source, origin: Origin) -> int:
+    """Return how many further branches and pieces of fork evidence a source has for a log."""
     pieces = takewhile(
         lambda number: read_file(
             source, LogPath(origin.agency, origin.era, "", piece_file("evidence", number))
@@ -205,15 +207,15 @@ def _forks_in(source: Source, origin: Origin) -> int:
     return len(branches_in(source, origin)) + len(list(pieces))
 
 
-def _counted(members: Iterator[tuple[str, bytes]], step: Progress) -> Iterator[tuple[str, bytes]]:
-    """Yield the members unchanged, and show their number as progress. The total is not known in advance."""
+def _with_progress(members: Iterator[tuple[str, bytes]], step: Progress) -> Iterator[tuple[str, bytes]]:
+    """Yield the files of an export unchanged, and show the count as progress. The total is unknown."""
     for number, member in enumerate(members, start=1):
         step("files", number, number)
         yield member
 
 
-def _checkpoint(source: Source, origin: Origin) -> Checkpoint | None:
-    """Return the checkpoint that a source has for an era, or None."""
+def _read_checkpoint(source: Source, origin: Origin) -> Checkpoint | None:
+    """Return the checkpoint (size and root) that a source has for the log ``origin``, or None."""
     raw = read_file(source, LogPath(origin.agency, origin.era, "", "checkpoint"))
     return None if raw is None else parse_checkpoint(note.parse_note(raw).text)
 

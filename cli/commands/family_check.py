@@ -52,7 +52,7 @@ def check_command(path: Path, other: Path | None, keys: str, ledger_id: bytes) -
     Give - as the first file to read standard input.
     """
     names = [path, *([other] if other else [])]
-    files = {str(name): parse_saved(_read(name)) for name in names}
+    files = {str(name): parse_saved(_read_saved_file(name)) for name in names}
     with open_source(keys) as source, output.progress() as progress:
         convicted = judge_saved(files, source, ledger_id, progress)
     value = [
@@ -64,7 +64,7 @@ def check_command(path: Path, other: Path | None, keys: str, ledger_id: bytes) -
     output.finish(output.FAILED if convicted else output.DONE)
 
 
-def _read(path: Path) -> bytes:
+def _read_saved_file(path: Path) -> bytes:
     """Return the content of a file, or of standard input for ``-``. Standard input is cut after the size
     limit."""
     if str(path) == "-":
@@ -73,7 +73,7 @@ def _read(path: Path) -> bytes:
 
 
 def _summary(name: str, saved: Saved) -> str:
-    """Return a line about the content of a saved file."""
+    """Summarise a family's saved file: how many records, and whether the node signed a list of them."""
     stand = say(
         "{path}: {count} record, which is in the log",
         name,
@@ -88,7 +88,7 @@ def _summary(name: str, saved: Saved) -> str:
 
 
 def _accusation(conviction: Conviction) -> str:
-    """Return a sentence about a proof that the node cheated."""
+    """Say in a sentence how the node cheated: it left records out, or signed contradicting lists."""
     names = ", ".join(record.hex()[:16] for record in conviction.records)
     if conviction.what == "contradiction":
         return say(
@@ -109,7 +109,7 @@ COMMANDS = [group("family", "Check the files that a family saved of a node's ans
 def judge_saved(
     files: Mapping[str, Saved], source: Source, ledger_id: bytes, progress: Progress
 ) -> list[Conviction]:
-    """Return the proofs in the files that the node cheated; ``files`` has the files by name.
+    """Check a family's saved ``files`` (by name) against the log; return proofs that the node hid records.
 
     Raises `Unproven` if a record is not in the log, or if another node signed an inventory. Raises `Usage` if
     the files are about different children.

@@ -58,11 +58,11 @@ class ForkReport:
 
     @property
     def value(self) -> dict[str, Any]:
-        """The same data as a JSON value."""
+        """The report on a log's forks as a JSON value."""
         return {
             "origin": str(self.origin),
             "is_proven": bool(self.evidence),
-            "accused": _accused(self.evidence),
+            "accused": _accused_key(self.evidence),
             "evidence": [
                 {"kind": evidence.kind, "index": evidence.index}
                 for evidence in map(parse_evidence, self.evidence)
@@ -82,10 +82,10 @@ url_option = click.option("--url", help="Ask the node at this address instead of
 @directory_option
 def list_command(url: str | None, directory: Path) -> None:
     """List the logs that have forked, as far as this node knows. Exit code 3: there are some."""
-    forks = _known(url, directory)
+    forks = _known_forks(url, directory)
     rows = [
         (
-            *(fork.origin, _accused(fork.evidence) or "unproven", len(fork.evidence), fork.unproven),
+            *(fork.origin, _accused_key(fork.evidence) or "unproven", len(fork.evidence), fork.unproven),
             *(len(fork.branches), "" if fork.contested_from is None else fork.contested_from),
         )
         for fork in forks
@@ -106,8 +106,8 @@ def list_command(url: str | None, directory: Path) -> None:
 @directory_option
 def show(log: str, url: str | None, directory: Path) -> None:
     """Describe one fork: which key, where the branches part, which entries are contested, what to do."""
-    fork = _find(log, _known(url, directory))
-    output.show(fork.value, *_words(fork))
+    fork = _find_fork(log, _known_forks(url, directory))
+    output.show(fork.value, *_describe_fork(fork))
 
 
 @command("export", "pledger forks export sport:1 --dir district-7 -o sport.fork")
@@ -117,7 +117,7 @@ def show(log: str, url: str | None, directory: Path) -> None:
 @directory_option
 def export(log: str, target: Path, url: str | None, directory: Path) -> None:
     """Write the evidence of one fork into a file that anybody can check without a network."""
-    fork = _find(log, _known(url, directory))
+    fork = _find_fork(log, _known_forks(url, directory))
     if not fork.evidence:
         raise Undecided(
             "{origin}: a checkpoint without its leaves proves nothing: there is no evidence yet", fork.origin
@@ -161,7 +161,7 @@ COMMANDS = [
 
 
 def suspects_of(keys: str, ledger_id: bytes, origin: Origin) -> Suspects:
-    """Return the keys of an era, as the ledger at ``keys`` proves them.
+    """Return the log keys and root keys that evidence of a fork of ``origin`` can accuse.
 
     ``keys`` is a node's directory or any source of logs. Raises `Unproven` for another ledger.
     """
@@ -196,7 +196,7 @@ def suspects_of(keys: str, ledger_id: bytes, origin: Origin) -> Suspects:
         )
 
 
-def _known(url: str | None, directory: Path) -> list[ForkReport]:
+def _known_forks(url: str | None, directory: Path) -> list[ForkReport]:
     """Return the known forks: from the node at ``url``, or from the files in ``directory``."""
     if url is not None:
         with HttpClient(url) as client:
@@ -207,7 +207,7 @@ def _known(url: str | None, directory: Path) -> list[ForkReport]:
 
 
 def _reported_forks(client: HttpClient) -> Iterator[ForkReport]:
-    """Yield the forks that a node reports. The evidence is not checked yet."""
+    """Yield a report for each forked log in a running node's status. The evidence is not checked yet."""
     logs = client.run(fetch_json("/v1/status")).get("logs", ())
     origins = [parse_origin(log["origin"]) for log in logs]
     for log in logs:
@@ -225,7 +225,7 @@ def _reported_forks(client: HttpClient) -> Iterator[ForkReport]:
 
 
 def _stored_forks(promises: Promises, origin: Origin) -> ForkReport:
-    """Return the data about an era's forks in the files of a node."""
+    """Build the report on a log's forks (evidence, branches, repaired or not) from a node's databases."""
     newest = max(promises.logs.eras(origin.agency), key=lambda held: held.era, default=origin)
     evidence, name = promises.forks.evidence, str(origin)
     branches = [part.value for part in branches_of(promises, newest) if part.era == origin.era]
@@ -239,7 +239,7 @@ def _stored_forks(promises: Promises, origin: Origin) -> ForkReport:
     )
 
 
-def _find(log: str, known: Sequence[ForkReport]) -> ForkReport:
+def _find_fork(log: str, known: Sequence[ForkReport]) -> ForkReport:
     """Return the fork that AGENCY[:ERA] names. Without an era, return the newest fork."""
     agency, _, era = log.partition(":")
     check_name(agency, "agency")
@@ -251,7 +251,7 @@ def _find(log: str, known: Sequence[ForkReport]) -> ForkReport:
     return max(fitting, key=lambda fork: fork.origin.era)
 
 
-def _words(report: ForkReport) -> Iterator[Part]:
+def _describe_fork(report: ForkReport) -> Iterator[Part]:
     """Yield an explanation of a fork for operators."""
     for fork in map(parse_evidence, report.evidence[:1]):
         yield f"{report.origin} has forked: {_explanation(fork)}"
@@ -276,7 +276,7 @@ def _words(report: ForkReport) -> Iterator[Part]:
         yield "  repaired: a later era continues the log; the rest of this era is closed or late"
 
 
-def _accused(evidence: Sequence[bytes]) -> str:
+def _accused_key(evidence: Sequence[bytes]) -> str:
     """Return the accused key: "root key" if any evidence accuses the root key, else "log key"; "" without
     evidence."""
     kinds = {parse_evidence(piece).kind for piece in evidence}
@@ -290,5 +290,5 @@ def _explanation(fork: Fork) -> str:
 
 def _fork_value(fork: Fork) -> dict[str, Any]:
     """Return a fork as a JSON value."""
-    accused = _accused([fork.evidence])
+    accused = _accused_key([fork.evidence])
     return {"origin": str(fork.origin), "kind": fork.kind, "index": fork.index, "accused": accused}

@@ -155,7 +155,7 @@ def doctor(url: str | None, directory: Path, passphrase_file: Path | None) -> No
     """
     status: Mapping[str, Any] | None = None
     if url is not None:
-        status = _ask(url)
+        status = _fetch_status(url)
         findings = status_findings(status)
         where = address = url
     else:
@@ -166,13 +166,13 @@ def doctor(url: str | None, directory: Path, passphrase_file: Path | None) -> No
             findings = [make_finding("settings", str(error))]
         else:
             address = config.url
-            status, findings = _of_directory(config, read_passphrase(os.environ, passphrase_file))
+            status, findings = _examine_node(config, read_passphrase(os.environ, passphrase_file))
     sentences = None if status is None else status.get("sentences")
-    reports = [_said(finding, directory, address, sentences) for finding in findings]
+    reports = [_finding_value(finding, directory, address, sentences) for finding in findings]
     warnings = [] if url else list(map(translated, root_key_warnings(directory, directory / "keys")))
     output.show(
         {"healthy": not reports, "findings": reports, "warnings": warnings, "status": status},
-        *_healthy(status, where, is_healthy=not reports),
+        *_healthy_lines(status, where, is_healthy=not reports),
         *(line for report in reports for line in (f"- {report['text']}", f"  {report['do']}")),
         *(say("warning: {warning}", warning) for warning in warnings),
     )
@@ -180,23 +180,22 @@ def doctor(url: str | None, directory: Path, passphrase_file: Path | None) -> No
         output.finish(output.INCOMPLETE)
 
 
-def _ask(url: str) -> Mapping[str, Any]:
+def _fetch_status(url: str) -> Mapping[str, Any]:
     """Return the status that the node at an address reports."""
     with HttpClient(url, ANSWER_S) as client:
         return client.run(fetch_json("/v1/status"))
 
 
-def _of_directory(
+def _examine_node(
     config: Config, passphrase: str | None
 ) -> tuple[Mapping[str, Any] | None, list[HealthFinding]]:
-    """Return the status that the node reports, and all findings; the status is None if the node does not
-    answer."""
+    """Check a node's files and the running node; return the status (None without an answer) and findings."""
     hour = int(now().timestamp()) // SECONDS_IN_HOUR
     files = file_findings(config, hour, passphrase)
     if any(finding.state == "start" for finding in files):  # a signed new era waits, and ends these problems
         files = [finding for finding in files if finding.state not in ("restored", "keys")]
     try:
-        status = _ask(config.url)
+        status = _fetch_status(config.url)
     except LedgerError as error:
         return None, [*files, *address_findings(config, error)]
     running = [
@@ -208,8 +207,8 @@ def _of_directory(
     return status, [*running, *(finding for finding in files if finding.state not in states)]
 
 
-def _said(finding: HealthFinding, directory: Path, url: str, sentences: object) -> dict[str, Any]:
-    """Return a finding as a JSON value, with its sentences in the user's language."""
+def _finding_value(finding: HealthFinding, directory: Path, url: str, sentences: object) -> dict[str, Any]:
+    """Return a finding of the health check as a JSON value, with text and advice in the user's language."""
     return {
         "state": finding.state,
         "text": say(DOCTOR[finding.state], detail=translated(restore_sentence(finding.detail, sentences))),
@@ -218,7 +217,7 @@ def _said(finding: HealthFinding, directory: Path, url: str, sentences: object) 
     }
 
 
-def _healthy(status: Mapping[str, Any] | None, where: str, *, is_healthy: bool) -> list[str]:
+def _healthy_lines(status: Mapping[str, Any] | None, where: str, *, is_healthy: bool) -> list[str]:
     """Return the line that says that a node is healthy; an empty list if the node is not healthy or not
     asked."""
     if not is_healthy or status is None:

@@ -27,6 +27,7 @@ def office_command(no_browser: bool, home: Path) -> None:
     """
 
     def show(address: str) -> None:
+        """Open the address in the browser, or print it if no browser is wanted or found."""
         if no_browser or not _open_window(address):
             output.remark(say("Open this address in the browser; it works once: {address}", address))
 

@@ -19,7 +19,7 @@ from typing import Any
 import click
 
 from cli.answer import Table
-from cli.commands.query import line_of
+from cli.commands.query import destroy_reminder
 from cli.errors import Usage, advice_on
 from cli.i18n import headings, say, say_word, translated
 from cli.terminal import output
@@ -31,7 +31,7 @@ from cli.workspace.receipts import ReceiptFinding, lines_of
 from cli.workspace.session import Session, hold_session
 from cli.workspace.settings import Workspace, open_workspace
 from cli.workspace.sharing import look_for_ended
-from cli.workspace.submit import counted, tell
+from cli.workspace.submit import count_by_kind, delivery_answer
 from ledger.crypto import SigningKey
 from ledger.errors import Conflict, LedgerError
 from ledger.sentence import Sentence
@@ -94,7 +94,7 @@ def send_command(
     workspace = open_workspace(home)
     workspace.target()
     signer = unlock_workspace(workspace, passphrase_file)
-    attempt = _try(workspace, signer, again=again, named=named)
+    attempt = _try_to_send(workspace, signer, again=again, named=named)
     pauses_s = pauses(random.random)
     attempts = [attempt]
     while wait and attempt.is_passing:
@@ -108,9 +108,9 @@ def send_command(
         )
         sleep(pause)
         again = again and not attempt.has_begun
-        attempt = _try(workspace, signer, again=again, named=named)
+        attempt = _try_to_send(workspace, signer, again=again, named=named)
         attempts.append(attempt)
-    _show(attempts)
+    _show_attempts(attempts)
 
 
 def pauses(random: Callable[[], float]) -> Iterator[float]:
@@ -127,22 +127,21 @@ def pauses(random: Callable[[], float]) -> Iterator[float]:
 
 
 def is_passing(error: LedgerError | None) -> bool:
-    """Return whether the next attempt may succeed after this error."""
+    """Return whether an error in sending is temporary, so that another attempt may succeed."""
     if isinstance(error, ProblemAnswer):
         return not is_refusal(error.problem.status)
     return isinstance(error, Unreachable)
 
 
-def _try(workspace: Workspace, signer: SigningKey, *, again: bool, named: Sequence[str]) -> _Try:
-    """Try once to send the waiting entries. If another command uses the workspace, a later attempt may
-    succeed."""
+def _try_to_send(workspace: Workspace, signer: SigningKey, *, again: bool, named: Sequence[str]) -> _Try:
+    """Renew receipts and send the waiting entries once; return the results, and whether a retry may help."""
     try:
         with hold_session(workspace, signer, output, now) as session:
             renewal = session.look_after()
             output.remark(*lines_of(renewal))
-            _remind(session)
+            _remind_of_notes(session)
             if again:
-                _let_wait(session.outbox, named)
+                _requeue_refused(session.outbox, named)
             delivery = session.send() if session.outbox.waiting() else Delivery(outcomes=())
             waiting = session.outbox.waiting()
             refused = len(session.outbox.waiting(with_refused=True)) - len(waiting)
@@ -158,27 +157,27 @@ def _try(workspace: Workspace, signer: SigningKey, *, again: bool, named: Sequen
     )
 
 
-def _remind(session: Session) -> None:
+def _remind_of_notes(session: Session) -> None:
     """Remind the user to destroy notes about records that a family no longer shares, if the nodes answer."""
     with suppress(LedgerError):
-        output.remark(*map(line_of, look_for_ended(session)[0]))
+        output.remark(*map(destroy_reminder, look_for_ended(session)[0]))
 
 
-def _let_wait(outbox: Outbox, named: Sequence[str]) -> None:
-    """Mark refused entries as waiting again: all entries, or only the ``named`` entries."""
+def _requeue_refused(outbox: Outbox, named: Sequence[str]) -> None:
+    """Queue entries that the node has refused for sending again: all, or only the ``named`` entries."""
     refused = [entry for entry in outbox.waiting(with_refused=True) if entry.state == "refused"]
     outbox.let_wait([outbox.find(name, refused)[0] for name in named] if named else refused)
 
 
-def _show(tries: Sequence[_Try]) -> None:
-    """Show the results of all attempts together."""
+def _show_attempts(tries: Sequence[_Try]) -> None:
+    """Print the combined result of all attempts to send the outbox."""
     outcomes = tuple(outcome for tried in tries for outcome in tried.outcomes)
     if tries[-1].stopped and not tries[-1].has_begun:
         raise tries[-1].stopped
     entries = {entry.entry_id: entry for tried in tries for entry in tried.entries}
-    answer = tell(list(entries.values()), Delivery(outcomes=outcomes, stopped=tries[-1].stopped))
+    answer = delivery_answer(list(entries.values()), Delivery(outcomes=outcomes, stopped=tries[-1].stopped))
     findings = [finding for tried in tries for finding in tried.findings]
-    entry_ids = {word: _names(findings, word) for word in FOUND}
+    entry_ids = {word: _entry_ids_with(findings, word) for word in FOUND}
     certified = (
         [
             say(
@@ -208,8 +207,8 @@ def _show(tries: Sequence[_Try]) -> None:
     output.show_answer(replace(answer, parts=(*answer.parts, *refused, *certified)), **entry_ids)
 
 
-def _names(findings: Sequence[ReceiptFinding], word: str) -> list[str]:
-    """Return the entry ids of the findings with this word."""
+def _entry_ids_with(findings: Sequence[ReceiptFinding], word: str) -> list[str]:
+    """Return the ids of the entries whose renewed receipt had the result ``word``, such as ``certified``."""
     return [finding.stored.entry_id.hex() for finding in findings if finding.word == word]
 
 
@@ -222,11 +221,11 @@ def list_command(session: Session) -> None:
     rows = [
         [
             entry.entry_id.hex()[:16],
-            _signed(entry),
-            _waits(entry),
+            _signing_time(entry),
+            _waiting_time(entry),
             say_word("state", entry.word),
             len(entry.records),
-            _kinds(entry),
+            _kinds_text(entry),
             translated(entry.reason),
         ]
         for entry in entries
@@ -239,7 +238,7 @@ def list_command(session: Session) -> None:
     if any(entry.state == "refused" for entry in entries):
         todo.append(say("to remove an entry that you no longer need: pledger outbox discard ENTRY"))
     output.show(
-        {"entries": [_value(entry) for entry in entries]},
+        {"entries": [_entry_value(entry) for entry in entries]},
         Table(columns=headings(columns), rows=rows) if rows else say("the outbox is empty"),
         *todo,
     )
@@ -252,7 +251,7 @@ def list_command(session: Session) -> None:
 def discard_command(session: Session, entry: str, yes: bool) -> None:
     """Discard a signed ENTRY that the node has not accepted. The command asks first."""
     stored, record = session.outbox.find(entry, session.outbox.about([entry]))
-    name, records = stored.entry_id.hex(), counted(signed.kind for signed in stored.records)
+    name, records = stored.entry_id.hex(), count_by_kind(signed.kind for signed in stored.records)
     if record is not None:
         raise Usage("{record} names a record: name its entry, {entry}", entry, name[:16])
     if stored.state == "accepted":
@@ -304,13 +303,13 @@ def only_here_command(session: Session, yes: bool) -> None:
     )
 
 
-def _signed(stored: Stored) -> str:
-    """Return the time of signing as text, in UTC."""
+def _signing_time(stored: Stored) -> str:
+    """Return the time at which an entry was signed, as text in UTC."""
     moment = datetime.datetime.fromtimestamp(stored.created_ms / 1000, datetime.UTC)
     return f"{moment:%Y-%m-%d %H:%M}"
 
 
-def _waits(stored: Stored) -> str:
+def _waiting_time(stored: Stored) -> str:
     """Return how long an entry has waited, as people read it; "" for an accepted entry."""
     if stored.state == "accepted":
         return ""
@@ -322,22 +321,22 @@ def _waits(stored: Stored) -> str:
     )
 
 
-def _kinds(stored: Stored) -> str:
+def _kinds_text(stored: Stored) -> str:
     """Return the kinds of an entry's records as text."""
     return ", ".join(dict.fromkeys(record.kind for record in stored.records)) or say("governance")
 
 
-def _value(stored: Stored) -> dict[str, Any]:
+def _entry_value(stored: Stored) -> dict[str, Any]:
     """Return an entry of the outbox as a JSON value."""
     return {
         "entry_id": stored.entry_id.hex(),
-        "signed": _signed(stored),
+        "signed": _signing_time(stored),
         "state": stored.state,
         "certified": stored.is_certified,
         "cosigned": list(stored.cosigned),
         "reason": stored.reason,
         "do": advice_on(stored.reason),
-        "waits": _waits(stored),
+        "waits": _waiting_time(stored),
         "records": [
             {"record": record.hash.hex(), "kind": record.kind, "from": stored.label_of(record.hash)}
             for record in stored.records

@@ -46,7 +46,7 @@ def query_command(session: Session, digits: tuple[str, ...], agency: str | None,
         if faults and not ended:
             raise faults[0]
         output.remark(*(translated(str(fault)) for fault in faults))
-        lines = [line_of(share) for share in ended] or [
+        lines = [destroy_reminder(share) for share in ended] or [
             say("No family has ended a share that was viewed here.")
         ]
         value = [{"number": share.ending, "agency": share.agency, "day": share.ended} for share in ended]
@@ -59,11 +59,11 @@ def query_command(session: Session, digits: tuple[str, ...], agency: str | None,
         )
         output.show({"destroyed": ended_share.ending}, text)
         return
-    _show(session, number, agency or only_other_agency(session))
+    _show_shared(session, number, agency or only_other_agency(session))
 
 
-def line_of(asked: AnsweredQuery) -> str:
-    """Return the request to destroy notes, after a family has ended a share."""
+def destroy_reminder(asked: AnsweredQuery) -> str:
+    """Return a message that asks staff to destroy their notes, because a family stopped sharing records."""
     return say(
         "The family behind number …{ending} of {agency} ended the share on {day}: destroy all your notes, "
         "then type pledger query {ending} --destroyed",
@@ -73,8 +73,8 @@ def line_of(asked: AnsweredQuery) -> str:
     )
 
 
-def _show(session: Session, number: str, agency: str) -> None:
-    """Show the records that the family shares by this number, or say that the share has ended."""
+def _show_shared(session: Session, number: str, agency: str) -> None:
+    """Fetch and print the records that a family shares under this number, or say that sharing has ended."""
     try:
         answer = query(session, number, agency)
     except ProblemAnswer as problem:
@@ -92,7 +92,7 @@ def _show(session: Session, number: str, agency: str) -> None:
             if item.agency == agency and number.endswith(item.ending)
         ]
         nothing = say("The family ended the share on {day}. You have no notes to destroy.", answer["ended"])
-        output.show(answer, *(map(line_of, noted) if noted else [nothing]))
+        output.show(answer, *(map(destroy_reminder, noted) if noted else [nothing]))
         return
     rows = [
         [spoken("title", item["kind"]), item["period"], record_line(item["fields"])]

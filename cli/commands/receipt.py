@@ -69,7 +69,7 @@ def wait(
                 break
             time.sleep(min(POLL_S, max(0.0, end - time.monotonic())))
     replace_file(target, place.receipt, mode=PUBLIC_MODE)
-    output.show(_value(place, entry_id, target), *_lines(place, roster, target))
+    output.show(_receipt_value(place, entry_id, target), *_receipt_lines(place, roster, target))
     if not place.is_certified and len(roster.agencies) > 1:
         output.finish(output.INCOMPLETE)
 
@@ -78,8 +78,10 @@ COMMANDS = [group("receipt", "Follow a receipt until it is certified.", wait)]
 
 
 def _fetch_place_now(entry_id: bytes, rosters: Sequence[Roster], ledger_id: bytes) -> Procedure[ProvenPlace]:
-    """Return the state of an entry's receipt. The cards are read each time, because an era may be opened
-    meanwhile."""
+    """Fetch an entry's newest receipt; return its place in the log and who has cosigned it.
+
+    The agencies' keys are read each time, because the log may be repaired meanwhile.
+    """
     cards: Cards = yield from read_cards(rosters, ledger_id)
     return (yield from fetch_place(entry_id, cards))
 
@@ -98,8 +100,8 @@ def _entry_id(entry: str, home: Path) -> bytes:
     return entry_named(home / "outbox", entry.lower())
 
 
-def _value(place: ProvenPlace, entry_id: bytes, target: Path) -> dict[str, Any]:
-    """Return the state of a receipt as a JSON value."""
+def _receipt_value(place: ProvenPlace, entry_id: bytes, target: Path) -> dict[str, Any]:
+    """Return an entry's place in the log, and which agencies have and have not cosigned, as a JSON value."""
     return {
         "file": str(target),
         "entry_id": entry_id.hex(),
@@ -112,8 +114,8 @@ def _value(place: ProvenPlace, entry_id: bytes, target: Path) -> dict[str, Any]:
     }
 
 
-def _lines(place: ProvenPlace, roster: Roster, target: Path) -> list[str]:
-    """Return the state of a receipt as lines of text."""
+def _receipt_lines(place: ProvenPlace, roster: Roster, target: Path) -> list[str]:
+    """Return the lines that say where the receipt was written, and whether enough agencies have cosigned."""
     if len(roster.agencies) == 1:
         return [
             say(

@@ -57,8 +57,7 @@ class AgencyDirectory:
         return self.rosters[-1]
 
     def unlock(self, passphrase: str) -> SigningKey:
-        """Return the registrar's key that is on the current card. Raises `Undone` if the directory does not
-        have it."""
+        """Decrypt the registrar key that the agency's current card lists; else raise `Undone`."""
         secrets = read_key_file(self.path / "keys" / "registrar.key", passphrase)
         keys = [SigningKey(seed) for seed in secrets.values()]
         keys_on_card = card_in_force(load_config(self.path)).card.registrar_keys
@@ -77,7 +76,7 @@ class AgencyDirectory:
 
 
 def open_agency(path: Path, url: str | None = None) -> AgencyDirectory:
-    """Return the agency in a directory; ``url`` replaces the address in the node's configuration."""
+    """Read rosters, keys and node address from an agency's directory; ``url`` replaces the address."""
     first_roster = path / "roster" / "1.json"
     if not first_roster.exists():
         raise Undone("{path} has no roster yet: found the ledger first (pledger roster finish)", path)
@@ -100,7 +99,7 @@ def open_agency(path: Path, url: str | None = None) -> AgencyDirectory:
 
 
 def scope_for(record_schema: RecordSchema, role: str, kinds: str, *, unit: str, is_office: bool) -> Scope:
-    """Return the scope of a grant. Raises `Usage` for a role or kind that staff cannot get.
+    """Build the rights (role, school, kinds of records) to grant to a staff key; raise `Usage` if invalid.
 
     ``kinds`` has names separated by commas, or ``all`` for every kind that the role may write, or ``none``.
     """
@@ -127,7 +126,7 @@ def scope_for(record_schema: RecordSchema, role: str, kinds: str, *, unit: str, 
 def sign_governance(
     records: Sequence[Governance], author: EntrySigner, scopes: Sequence[bytes] = ()
 ) -> Stored:
-    """Return a signed public entry. ``scopes`` opens the scopes of the grants in the entry."""
+    """Sign grants or revocations as an entry. ``scopes`` are the rights that the grants name by hash."""
     bodies = [format_governance(record) for record in records]
     entry = sign_public(
         bodies,
@@ -148,15 +147,15 @@ def submit_governance(agency: AgencyDirectory, stored: Stored, author: EntrySign
     else:
         outbox.put(stored)
     outbox.follow(parse_origin(agency.target.log.name).era)
-    cards = _cards_at(agency)
+    cards = _fetch_cards(agency)
     with HttpClient(agency.target.url, LOOK_TIMEOUT_S) as client:
         output.remark(*lines_of(client.run(renew(outbox, agency.target, cards))))
     with HttpClient(agency.target.url) as client:
         return client.run(send_waiting(outbox, agency.target, author))
 
 
-def _cards_at(agency: AgencyDirectory) -> Cards | None:
-    """Return the cards that the agency's node shows, or None if the node does not answer correctly."""
+def _fetch_cards(agency: AgencyDirectory) -> Cards | None:
+    """Fetch all agencies' cards of keys from the own agency's node; None without a valid answer."""
     with HttpClient(agency.target.url, LOOK_TIMEOUT_S) as client, suppress(LedgerError):
         return client.run(read_cards(agency.rosters, agency.target.ledger_id))
     return None

@@ -12,9 +12,9 @@ from pathlib import Path
 import click
 
 from cli.commands.agency import ROTATED
-from cli.commands.agency_new import NODE_KEYS, listen_of, make_keys, read_root_key, same_passphrase
+from cli.commands.agency_new import NODE_KEYS, listen_address, make_keys, read_root_key, same_passphrase_error
 from cli.commands.backup import keys_option
-from cli.commands.era import EraDecision, check_can_open, check_root_key, sign_here
+from cli.commands.era import EraDecision, check_can_open, check_root_key, confirm_and_sign
 from cli.errors import Usage
 from cli.terminal import output
 from cli.terminal.options import (
@@ -102,7 +102,7 @@ def restore_node(
     if directory is None:
         if file is None or keys is None:
             raise Usage("--check is for a backup: give FILE and --keys")
-        _check(file, keys, take_passphrase(passphrase_file, NODE_KEYS))
+        _check_backup(file, keys, take_passphrase(passphrase_file, NODE_KEYS))
         return
     _check_stopped(directory)
     root = None if root_key is None else read_root_key(root_key, root_passphrase_file)
@@ -174,21 +174,21 @@ def _unpack(
         except BaseException:
             system.move(old, directory)
             raise
-    return made, [f"restored {directory} as it was on {_text(made)} UTC", *renamed]
+    return made, [f"restored {directory} as it was on {_time_text(made)} UTC", *renamed]
 
 
 def _open_era(
     directory: Path, wish: EraDecision, root: SigningKey, passphrase_file: Path | None, *, is_whole: bool
 ) -> Origin:
-    """Sign the opening of the log's next era, store it for the node's next start, and return the new origin.
+    """Sign the first entry of the log's repaired continuation (era), and store it for the node's next start.
 
-    Before that the log is copied back from the other agencies, unless the node has the whole log
-    (``is_whole``).
+    Returns the name of the new era. Before that the log is copied back from the other agencies, unless the
+    node has the whole log (``is_whole``).
     """
     config = load_config(directory)
     if not is_whole:
         fetch_back(config, take_passphrase(passphrase_file, NODE_KEYS))
-    entry, _ = sign_here(config, wish, root, passphrase_file, yes=True)
+    entry, _ = confirm_and_sign(config, wish, root, passphrase_file, yes=True)
     origin = check_can_open(config, entry)
     save_era_opening(config.directory, entry)
     return origin
@@ -206,7 +206,7 @@ def _renew_keys(
     check_wanted(question, yes=yes)
     passphrase = take_passphrase(passphrase_file, NODE_KEYS, is_new=True)
     if is_passphrase_of(root_key, passphrase):
-        raise same_passphrase()
+        raise same_passphrase_error()
     is_whole = put_aside(config, suffix, int(now().timestamp() * 1000))
     make_keys(directory, config.agency, passphrase)
     return is_whole, [
@@ -218,8 +218,7 @@ def _renew_keys(
 
 
 def _make_directory(url: str, ledger_id: bytes, root: bytes, directory: Path, listen: str | None) -> None:
-    """Create an agency's directory again, from the rosters, cards and opening that another agency's node
-    shows."""
+    """Rebuild a lost agency directory from the rosters, keys and first entry at another agency's node."""
     with HttpClient(url) as client:
         source = HttpSource(client)
         rosters = read_checked_rosters(source, ledger_id)
@@ -241,7 +240,7 @@ def _make_directory(url: str, ledger_id: bytes, root: bytes, directory: Path, li
         )
     [own_url, *_] = cards[agency].card.urls
     peers = {name: list(placed.card.urls) for name, placed in cards.items() if name != agency}
-    default = BEHIND_A_WEB_SERVER if own_url.startswith("https") else listen_of(own_url)
+    default = BEHIND_A_WEB_SERVER if own_url.startswith("https") else listen_address(own_url)
     text = format_config(
         ledger=rosters[0].ledger, agency=agency, url=own_url, listen=listen or default, peers=peers
     )
@@ -253,7 +252,7 @@ def _make_directory(url: str, ledger_id: bytes, root: bytes, directory: Path, li
     create_file(directory / FILE_NAME, text.encode())
 
 
-def _check(file: Path, keys: Path, passphrase: str) -> None:
+def _check_backup(file: Path, keys: Path, passphrase: str) -> None:
     """Verify a backup, and show whether it can be restored."""
     with output.progress() as step:
         found = check_backup(file, keys, passphrase, step)
@@ -269,7 +268,7 @@ def _check(file: Path, keys: Path, passphrase: str) -> None:
             "records": dict(found.records),
             "report": found.report.value(),
         },
-        f"{file} of {_text(found.made)} UTC {verdict}: {found.origin} has {found.size} entries",
+        f"{file} of {_time_text(found.made)} UTC {verdict}: {found.origin} has {found.size} entries",
         f"  {held} records open, {found.records['erased']} are erased, {missing} are missing",
         f"  all logs in it: {found.report.verdict}",
         *(f"  {problem}" for problem in problems),
@@ -280,7 +279,7 @@ def _check(file: Path, keys: Path, passphrase: str) -> None:
         output.finish(output.INCOMPLETE)
 
 
-def _text(seconds: int) -> str:
+def _time_text(seconds: int) -> str:
     """Return a time (seconds since 1970) as text in UTC."""
     return datetime.datetime.fromtimestamp(seconds, datetime.UTC).strftime("%Y-%m-%d %H:%M")
 

@@ -99,7 +99,7 @@ class DraftChanges:
 
 
 def first_roster(wish: DraftChanges) -> bytes:
-    """Return the first version of a new ledger; raise `Usage` if the changes do not fit together."""
+    """Build the first roster (list of agencies) of a new ledger; raise `Usage` for conflicting inputs."""
     ledgers = sorted({file["ledger"] for file in wish.public.values()})
     if len(ledgers) != 1:
         raise Usage(
@@ -129,7 +129,7 @@ class LogEndQuery:
 def next_roster(
     versions: Sequence[Roster], wish: DraftChanges, leaving: Sequence[str], place: LogEndQuery
 ) -> bytes:
-    """Return the version that follows ``versions``; raise `Usage` if the changes do not fit.
+    """Build the roster version that follows ``versions``; raise `Usage` if the changes do not fit.
 
     The agencies in ``leaving`` are removed. The node at ``place`` says where the logs of removed agencies
     end, and the logs of agencies with a new root key.
@@ -160,12 +160,12 @@ def next_roster(
         before=before.hash,
         recovery_key=recovery if len(agencies) < RECOVERY_BELOW else None,
         sunset=before.sunset if wish.sunset is None else wish.sunset,
-        ends={name: _end_of(Origin(before.ledger, name), versions, place) for name in ended},
+        ends={name: _fetch_log_end(Origin(before.ledger, name), versions, place) for name in ended},
     )
 
 
-def changes(before: Sequence[Roster], roster: Roster) -> list[str]:
-    """Return a line for each change in a draft, for the agencies that have to sign."""
+def describe_changes(before: Sequence[Roster], roster: Roster) -> list[str]:
+    """Return a line for each difference between a drafted roster and the version before, for the signers."""
     if not before:
         return [f"  ledger id {roster.hash.hex()}"]
     last = before[-1]
@@ -180,14 +180,14 @@ def changes(before: Sequence[Roster], roster: Roster) -> list[str]:
     return lines
 
 
-def needed(before: Sequence[Roster], roster: Roster) -> str:
-    """Return a line that says how many signatures a draft needs, and from whom."""
+def describe_votes(before: Sequence[Roster], roster: Roster) -> str:
+    """Return a line that says how many signatures a drafted roster needs, and from whom."""
     votes = votes_value(before, roster)
     return f"needs {votes['signatures_needed']} signatures of: {', '.join(votes['may_sign'])}"
 
 
 def votes_value(before: Sequence[Roster], roster: Roster) -> dict[str, Any]:
-    """Return how many signatures a draft needs, and the names of the keys that may sign, as a JSON value."""
+    """Return how many signatures a drafted roster needs, and the names of the keys that may sign, as JSON."""
     names, count = voters(before[-1], roster) if before else _founders(roster)
     return {"signatures_needed": count, "may_sign": names}
 
@@ -200,7 +200,7 @@ NEEDED_KINDS = (
 
 
 def read_record_schema(source: str) -> dict[str, Any]:
-    """Return the record schema of a country, or from a file. The schema is checked with the draft."""
+    """Return the list of kinds of records for a country's name, or from a file. It is not checked yet."""
     if source in COUNTRIES:
         return default_schema_json(source)
     path = Path(source)
@@ -241,8 +241,8 @@ def _check_recovery(agencies: Mapping[str, bytes], recovery_key: bytes | None) -
         )
 
 
-def _end_of(first: Origin, versions: Sequence[Roster], place: LogEndQuery) -> Ends:
-    """Return the end of a log, from the newest checkpoint that the node at ``place`` has.
+def _fetch_log_end(first: Origin, versions: Sequence[Roster], place: LogEndQuery) -> Ends:
+    """Fetch the size and root at which an agency's log ends in the next roster, from the node at ``place``.
 
     The agencies that sign the roster compare this end with their copies. The log continues with an era after
     all eras that the node has seen, and the eras between do not count.
@@ -353,8 +353,8 @@ def draft(
         _roster_value(roster) | votes_value(before, roster),
         f"drafted {target}: ledger {roster.ledger}, version {roster.version}, "
         f"{len(roster.agencies)} agencies, {len(roster.record_schema.kinds)} kinds of record",
-        *changes(before, roster),
-        f"  {needed(before, roster)}",
+        *describe_changes(before, roster),
+        f"  {describe_votes(before, roster)}",
         f"  next: each of them types pledger roster sign {target} --dir AGENCY -o AGENCY.sig",
     )
 
@@ -413,7 +413,7 @@ def sign(
     else:
         config = load_config(directory)
         root = read_root_key(root_key_file or directory / ROOT_KEY_FILE, root_passphrase_file)
-        key, name, key_name, remarks = _as_agency(roster, roster_file, config, root)
+        key, name, key_name, remarks = _check_may_sign(roster, roster_file, config, root)
     text = signing_text(roster)
     signature = note.format_note(text, [note.sign_note(text, key_name, key)])
     replace_file(target, signature, mode=PUBLIC_MODE)
@@ -425,7 +425,7 @@ def sign(
             "unchecked": remarks,
         },
         f"signed version {roster.version} for {name}: {target}",
-        _root_keys(roster),
+        _root_keys_table(roster),
         *(f"  {remark}" for remark in remarks),
         "  next: send it to the other agencies; with enough signatures pledger roster finish takes them",
     )
@@ -469,8 +469,8 @@ def finish(
     roster = parse_roster(read_file(roster_file, bytes_max=ROSTER_BYTES_MAX))
     check_usable(roster)
     config = load_config(directory)
-    signed = _merge(roster, signatures)
-    earlier = _earlier(config, roster, place, ledger_id)
+    signed = _merge_signatures(roster, signatures)
+    earlier = _earlier_versions(config, roster, place, ledger_id)
     if earlier:
         check_successor([version for version, _ in earlier], roster)
         check_next(earlier[-1][0], roster, signed)
@@ -479,10 +479,10 @@ def finish(
     addresses = _parse_peers(peers, roster)
     is_new = not (directory / OPENING_FILE).exists()
     key_file = root_key_file or directory / ROOT_KEY_FILE
-    entry = _opening(roster, earlier, config, key_file, root_passphrase_file) if is_new else None
+    entry = _sign_first_entry(roster, earlier, config, key_file, root_passphrase_file) if is_new else None
     versions = [*earlier, (roster, signed)]
     for version, signatures_of in versions:
-        _install(directory, version, signatures_of)
+        _store_roster(directory, version, signatures_of)
     if entry is not None:
         save_opening(directory, entry)
     if addresses:
@@ -496,7 +496,7 @@ def finish(
             "agency": config.agency,
             "origin": str(Origin(roster.ledger, config.agency)),
         },
-        *_finished(first, roster, directory, config, is_new),
+        *_next_steps(first, roster, directory, config, is_new),
     )
 
 
@@ -518,8 +518,8 @@ def show(roster_file: Path) -> None:
     ]
     output.show(
         _roster_value(roster),
-        f"ledger {roster.ledger}, version {roster.version}, {_named(roster)}",
-        _root_keys(roster),
+        f"ledger {roster.ledger}, version {roster.version}, {_hash_text(roster)}",
+        _root_keys_table(roster),
         Table(columns=["kind", "basis", "act", "office", "months kept", "written by"], rows=kinds),
     )
 
@@ -537,7 +537,7 @@ COMMANDS = [
 ]
 
 
-def _as_agency(
+def _check_may_sign(
     roster: Roster, roster_file: Path, config: Config, key: SigningKey
 ) -> tuple[SigningKey, str, str, list[str]]:
     """Check that an agency may sign a roster with this root key.
@@ -570,7 +570,7 @@ def _check_ends(roster: Roster, config: Config) -> list[str]:
     """
     remarks = []
     for name, end in roster.ends.items():
-        root = _held_root(config, Origin(roster.ledger, name, end.head.era), end.head.size)
+        root = _local_root(config, Origin(roster.ledger, name, end.head.era), end.head.size)
         if root is None:
             remarks.append(
                 f"not compared: {name} ends at size {end.head.size}, of which there is no copy here"
@@ -587,18 +587,18 @@ def _check_ends(roster: Roster, config: Config) -> list[str]:
     return remarks
 
 
-def _held_root(config: Config, origin: Origin, size: int) -> bytes | None:
-    """Return the root of a log at a size, from this node's copy; None if there is no copy."""
+def _local_root(config: Config, origin: Origin, size: int) -> bytes | None:
+    """Return the Merkle root of a log at a size, from this node's copy; None if there is no copy."""
     if not is_begun(config.log_database):
         return None
     with open_files(config) as files:
         return files.root_of(origin, size)
 
 
-def _earlier(
+def _earlier_versions(
     config: Config, roster: Roster, place: str | None, ledger_id: bytes | None
 ) -> list[tuple[Roster, bytes]]:
-    """Return the versions before ``roster`` with their signatures.
+    """Return the roster versions before ``roster`` with their signatures.
 
     A new agency does not have these versions yet, and reads them from ``place``.
     """
@@ -621,18 +621,18 @@ def _earlier(
     return list(zip(rosters, notes, strict=True))[: roster.version - 1]
 
 
-def _opening(
+def _sign_first_entry(
     roster: Roster,
     earlier: Sequence[tuple[Roster, bytes]],
     config: Config,
     key_file: Path,
     root_passphrase_file: Path | None,
 ) -> Any:
-    """Return the opening of a new agency's log, signed by the agency's root key."""
+    """Sign the first entry of a new agency's log by the root key: its keys, and its assent to the roster."""
     key = read_root_key(key_file, root_passphrase_file)
     if roster.agencies.get(config.agency) != key.public_key:
         raise Usage("the roster does not name {agency} with the root key in {file}", config.agency, key_file)
-    opening: list[Governance] = [_card(config, roster), _adopt(roster, config.agency)]
+    opening: list[Governance] = [_first_card(config, roster), _adopt_record(roster, config.agency)]
     return sign_public(
         [format_governance(record) for record in opening],
         ledger_id=earlier[0][0].hash if earlier else roster.hash,
@@ -642,8 +642,8 @@ def _opening(
     )
 
 
-def _card(config: Config, roster: Roster) -> Card:
-    """Return the first card of a new agency."""
+def _first_card(config: Config, roster: Roster) -> Card:
+    """Build the first card of a new agency: the public keys from its key files, and its address."""
     public = read_public_keys(config.directory / NODE_KEY_FILE).keys
     registrar = read_public_keys(config.directory / REGISTRAR_KEY_FILE).keys["registrar"]
     return Card(
@@ -661,13 +661,13 @@ def _card(config: Config, roster: Roster) -> Card:
     )
 
 
-def _adopt(roster: Roster, agency: str) -> Adopt:
-    """Return the record with which a new agency adopts a roster."""
+def _adopt_record(roster: Roster, agency: str) -> Adopt:
+    """Build the record with which a new agency accepts a roster in its log."""
     others = dict.fromkeys(name for name in roster.agencies if name != agency)
     return Adopt(version=roster.version, hash=roster.hash, cards=others)
 
 
-def _install(directory: Path, roster: Roster, signatures: bytes) -> None:
+def _store_roster(directory: Path, roster: Roster, signatures: bytes) -> None:
     """Store a roster version and its signatures in the agency's directory.
 
     A stored version is never replaced, even if there are more signatures now. Raises `Usage` if the directory
@@ -683,7 +683,7 @@ def _install(directory: Path, roster: Roster, signatures: bytes) -> None:
         raise Usage("{path} is for another roster: this agency belongs to a ledger already", path)
 
 
-def _finished(first: Roster, roster: Roster, directory: Path, config: Config, is_new: bool) -> list[str]:
+def _next_steps(first: Roster, roster: Roster, directory: Path, config: Config, is_new: bool) -> list[str]:
     """Return the lines that say what to do after ``roster finish``."""
     ledger_id = f"  ledger id {first.hash.hex()}"
     if is_new:
@@ -699,14 +699,14 @@ def _finished(first: Roster, roster: Roster, directory: Path, config: Config, is
     ]
 
 
-def _root_keys(roster: Roster) -> Table:
+def _root_keys_table(roster: Roster) -> Table:
     """Return a table with the agencies' root keys. Everybody who signs the roster should compare these
     keys."""
     rows = [[name, key.hex()] for name, key in roster.agencies.items()]
     return Table(columns=["agency", "root key"], rows=rows)
 
 
-def _named(roster: Roster) -> str:
+def _hash_text(roster: Roster) -> str:
     """Return the hash of a roster as text. The hash of the first version is the ledger id."""
     return f"id {roster.hash.hex()}" if roster.version == 1 else f"hash {roster.hash.hex()}"
 
@@ -724,7 +724,7 @@ def _roster_value(roster: Roster) -> dict[str, Any]:
     }
 
 
-def _merge(roster: Roster, signatures: Sequence[Path]) -> bytes:
+def _merge_signatures(roster: Roster, signatures: Sequence[Path]) -> bytes:
     """Return the signed note of a roster with the signatures from all files, sorted by name.
 
     Raises `Unproven` if a file signs a different roster.

@@ -96,7 +96,7 @@ def show_command(session: Session, name: str) -> None:
     """
     entries = session.outbox.about([name.lower()])
     stored, record = _find(session, name.lower(), entries)
-    receipt = None if stored.receipt is None else _checked(stored, session.workspace)
+    receipt = None if stored.receipt is None else _checked_receipt(stored, session.workspace)
     shown = [record] if record else stored.records
     sequels = [sequel_of(shown_record, entries, session.register) for shown_record in shown]
     records = [
@@ -110,7 +110,7 @@ def show_command(session: Session, name: str) -> None:
         {
             **value,
             "receipt": receipt.value if receipt else None,
-            "earlier_receipts": _earlier(stored),
+            "earlier_receipts": _earlier_receipts(stored),
             "records": records,
         },
         _entry_line(stored),
@@ -153,7 +153,7 @@ def prove_command(session: Session, name: str, path: Path, *, for_family: bool) 
             name,
             say_word("state", stored.state),
         )
-    receipt = _checked(stored, session.workspace)
+    receipt = _checked_receipt(stored, session.workspace)
     data = make_record_proof(receipt.proof, record, stored.hashes(), for_family=for_family)
     signed = None if for_family else _sign_award(session, record)
     create_file(path, (signed or award_text({"@context": [CONTEXT], "evidence": evidence_of(data)})).encode())
@@ -181,7 +181,7 @@ def prove_command(session: Session, name: str, path: Path, *, for_family: bool) 
 
 
 def _sign_award(session: Session, record: Record) -> str | None:
-    """Return the award that the node signs for wallets, as the text of a file.
+    """Ask the node to sign a record as a credential for digital wallets; return the text of the file.
 
     Returns None if the record may not be shown to anybody, or if the node refuses or does not answer.
     """
@@ -208,7 +208,7 @@ def _sign_award(session: Session, record: Record) -> str | None:
 @home_option
 def log_command(agency: str | None, last: int, url: str | None, ledger_id: bytes | None, home: Path) -> None:
     """Show an agency's log as a table. The whole log is checked while it is read."""
-    with _node(url, ledger_id, home) as (client, ledger), output.progress() as progress:
+    with _connect(url, ledger_id, home) as (client, ledger), output.progress() as progress:
         source = HttpSource(client)
         rosters = read_checked_rosters(source, ledger)
         agency = agency or ask_agency(client)
@@ -225,12 +225,12 @@ def log_command(agency: str | None, last: int, url: str | None, ledger_id: bytes
         len(rows),
         plural="{origin}: {count} entries, the last {shown}",
     )
-    lines = [[_cell(row, name) for name in columns] for row in rows]
+    lines = [[_log_cell(row, name) for name in columns] for row in rows]
     output.show({**value, "entries": rows}, Table(columns=headings(columns), rows=lines, title=title))
 
 
-def _cell(row: dict[str, Any], name: str) -> object:
-    """Return a value of a log's row as the table shows it."""
+def _log_cell(row: dict[str, Any], name: str) -> object:
+    """Return the text for the column ``name`` of a row in the table of ``pledger log``."""
     value = "" if row[name] is None else row[name]
     match name:
         case "author":
@@ -245,7 +245,7 @@ def _cell(row: dict[str, Any], name: str) -> object:
 
 
 @contextlib.contextmanager
-def _node(url: str | None, ledger_id: bytes | None, home: Path) -> Iterator[tuple[HttpClient, bytes]]:
+def _connect(url: str | None, ledger_id: bytes | None, home: Path) -> Iterator[tuple[HttpClient, bytes]]:
     """Yield a connection to a node, and the ledger id. The workspace supplies values that are None."""
     if url is None or ledger_id is None:
         target: Target = open_workspace(home).target()
@@ -254,10 +254,10 @@ def _node(url: str | None, ledger_id: bytes | None, home: Path) -> Iterator[tupl
         yield client, ledger_id
 
 
-def _checked(stored: Stored, workspace: Workspace) -> _Receipt:
-    """Check the receipt of an entry, with the key of the log's era, and return the receipt."""
+def _checked_receipt(stored: Stored, workspace: Workspace) -> _Receipt:
+    """Verify an entry's receipt with the log's key; return the entry's place, hour and cosigners."""
     assert stored.receipt is not None
-    log = workspace.log(_origin(stored.receipt))
+    log = workspace.log(_receipt_origin(stored.receipt))
     proof, leaf, checkpoint = check_receipt(stored.receipt, stored.entry_id, log)
     return _Receipt(
         proof=proof,
@@ -268,12 +268,12 @@ def _checked(stored: Stored, workspace: Workspace) -> _Receipt:
     )
 
 
-def _origin(receipt: bytes) -> str:
-    """Return the origin of the log in a receipt."""
+def _receipt_origin(receipt: bytes) -> str:
+    """Return the name of the log whose checkpoint is in a receipt."""
     return parse_checkpoint(parse_note(parse_proof(receipt).checkpoint).text).origin
 
 
-def _earlier(stored: Stored) -> list[dict[str, Any]]:
+def _earlier_receipts(stored: Stored) -> list[dict[str, Any]]:
     """Return the earlier receipts of an entry as JSON values, with the full text of each receipt.
 
     Two receipts of the same era, but of different histories, prove a fork to everybody who has them.
@@ -293,16 +293,16 @@ def _earlier(stored: Stored) -> list[dict[str, Any]]:
 
 def _earlier_lines(stored: Stored) -> list[str]:
     """Return a line of text for each earlier receipt of an entry."""
-    origin = _origin(stored.receipt) if stored.receipt else ""
+    origin = _receipt_origin(stored.receipt) if stored.receipt else ""
     entry = stored.entry_id.hex()[:16]
     return [
         _earlier_line(earlier, entry, is_other_era=earlier["origin"] != origin)
-        for earlier in _earlier(stored)
+        for earlier in _earlier_receipts(stored)
     ]
 
 
 def _earlier_line(earlier: dict[str, Any], entry: str, *, is_other_era: bool) -> str:
-    """Return a line of text for an earlier receipt."""
+    """Return the line about a replaced receipt: from before a repair of the log, or evidence of a fork."""
     index, size = earlier["index"], earlier["checkpoint_size"]
     if is_other_era:
         return say(
@@ -374,7 +374,7 @@ def _record_lines(value: dict[str, Any], sequel: Sequel | None) -> list[str]:
 
 
 def _leaf_row(authority: Authority, place: Place, raw: bytes, problem: str | None) -> dict[str, Any]:
-    """Return a leaf as a row of the log's table: time, author, and the public part of the content."""
+    """Return a logged entry as a table row: time, author, and the public part of the content."""
     row = {"era": place.era, "index": place.index, "problem": problem}
     try:
         leaf = parse_leaf(raw)
@@ -383,7 +383,7 @@ def _leaf_row(authority: Authority, place: Place, raw: bytes, problem: str | Non
     header = leaf.header
     return row | {
         "received": hour_text(leaf.received_hour),
-        "office": _office_of(authority, header.author),
+        "office": _use_of_key(authority, header.author),
         "author": header.author.hex(),
         "what": ", ".join(parse_governance(body).kind for body in leaf.entry.bodies)
         if header.is_public
@@ -392,8 +392,8 @@ def _leaf_row(authority: Authority, place: Place, raw: bytes, problem: str | Non
     }
 
 
-def _office_of(authority: Authority, key: bytes) -> str | None:
-    """Return the use that a key has or had at an agency. No key has two uses."""
+def _use_of_key(authority: Authority, key: bytes) -> str | None:
+    """Return the purpose that a key has or had at an agency, such as staff, root or registrar."""
     roots = {roster.agencies.get(authority.origin.agency) for roster in authority.rosters.values()}
     use = "staff" if key in authority.grants else "root" if key in roots else None
     return authority.uses.get(key) or use

@@ -140,7 +140,7 @@ def recorded_command(
 
 
 def _state(count: int, before: int) -> Sentence:
-    """Return whether a school has recorded all, a part, or nothing."""
+    """Return "recorded", "in part" or "nothing yet", by comparing ``count`` records with ``before``."""
     if not count:
         return Sentence("nothing yet")
     return Sentence("recorded") if count >= RECORDED_FROM * before else Sentence("in part")
@@ -158,7 +158,7 @@ class _Written:
     end: Place = field(default_factory=lambda: Place(1, 0))
 
     def take(self, place: Place, raw: bytes) -> None:
-        """Read the next leaf of the log."""
+        """Read a log entry; from the day of the loss on, note the first place and count the key's entries."""
         self.end = Place(place.era, place.index + 1)
         with suppress(Malformed):
             leaf = parse_leaf(raw)
@@ -168,8 +168,7 @@ class _Written:
 
     @property
     def place(self) -> Place:
-        """The place of the first leaf on that day or later. Without such a leaf: the place after the end of
-        the log."""
+        """The place of the first log entry since the day of the loss; else the end of the log."""
         return self.end if self.start is None else self.start
 
 
@@ -194,11 +193,11 @@ def lost_command(key: bytes | None, since: datetime.date | None, set_aside: bool
     lost = key or own_key
     if set_aside and lost != own_key:
         raise Usage("{home} does not contain the lost key, so it was not archived", home)
-    written = _written(workspace, lost, since) if since else None
+    written = _find_entries_of(workspace, lost, since) if since else None
     suspect = f"{written.place.era}:{written.place.index}" if written else ""
     unsent = len(entry_files(workspace.outbox_path)) if lost == own_key else None
     kept = put_aside(workspace) if set_aside else None
-    steps = _steps(workspace.settings, lost.hex(), suspect)
+    steps = _steps_after_loss(workspace.settings, lost.hex(), suspect)
     output.show(
         {
             "key": lost.hex(),
@@ -239,7 +238,7 @@ def lost_command(key: bytes | None, since: datetime.date | None, set_aside: bool
     )
 
 
-def _written(workspace: Workspace, lost: bytes, since: datetime.date) -> _Written | None:
+def _find_entries_of(workspace: Workspace, lost: bytes, since: datetime.date) -> _Written | None:
     """Read the node's public log to find the entries of the lost key.
 
     Return None if the log cannot be read. The registrar can find the place later.
@@ -260,8 +259,8 @@ def _written(workspace: Workspace, lost: bytes, since: datetime.date) -> _Writte
     return written
 
 
-def _steps(settings: Settings, key: str, suspect: str) -> Sequence[tuple[str, str, str]]:
-    """Return the next steps: the person, the task, and the command to type."""
+def _steps_after_loss(settings: Settings, key: str, suspect: str) -> Sequence[tuple[str, str, str]]:
+    """Return the steps after the loss of a staff key: who acts, the task, and the command to type."""
     unit = f"{'--office' if settings.is_office else '--school'} {settings.unit}"
     node = f"--node {settings.url or 'URL'} --ledger {settings.ledger_id} {unit}"
     return (

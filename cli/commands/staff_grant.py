@@ -119,7 +119,7 @@ def grant_command(
         valid_until,
         plural="granted: {role} of {unit}, {count} kinds, {first_day} to {last_day}",
     )
-    outbox = _publish(agency, grant, (opening,), passphrase_file, value, line)
+    outbox = _sign_and_submit(agency, grant, (opening,), passphrase_file, value, line)
     if len(keys_by_unit(outbox)[unit]) == 1:
         output.remark(
             say(
@@ -148,10 +148,10 @@ def revoke_command(
         if suspect is None
         else say("revoked; its entries from {suspect} on are marked suspect", suspect)
     )
-    _publish(agency, Revoke(key=key, suspect_from=suspect_from), (), passphrase_file, value, line)
+    _sign_and_submit(agency, Revoke(key=key, suspect_from=suspect_from), (), passphrase_file, value, line)
 
 
-def _publish(
+def _sign_and_submit(
     agency: AgencyDirectory,
     record: Grant | Revoke,
     scopes: tuple[bytes, ...],
@@ -159,7 +159,7 @@ def _publish(
     value: dict[str, Any],
     line: str,
 ) -> Outbox:
-    """Sign a public record as registrar, submit it and show the answer. Return the registrar's outbox."""
+    """Sign a grant or revocation as registrar, send it and show the result. Return the registrar's outbox."""
     what = say("the registrar key in {path}", agency.path)
     registrar = agency.unlock(take_passphrase(passphrase_file, what))
     for opening in scopes:
@@ -209,7 +209,7 @@ def keys_by_unit(outbox: Outbox, *, with_revoked: bool = False) -> dict[str, set
 
 
 def _index_of(delivery: Delivery, entry_id: bytes) -> int | None:
-    """Return the index of an entry in the log. Raise the error that stopped the entry."""
+    """Return the log index at which a sent entry was accepted; else raise the error that stopped it."""
     for outcome in delivery.of([entry_id]):
         if outcome.problem is not None:
             raise ProblemAnswer(outcome.problem)

@@ -63,7 +63,7 @@ def verify(target: str, ledger_id: bytes, keys: str | None, level: Level, dask: 
 
     Give - instead of a path to read a proof from standard input.
     """
-    is_one = target == "-" or (not is_address(target) and _is_proof(_head(Path(target))))
+    is_one = target == "-" or (not is_address(target) and _is_proof(_first_bytes(Path(target))))
     if is_one and dask is not None:
         raise Usage("a proof is one signature: no cluster is needed")
     if keys is not None and not is_one:
@@ -71,8 +71,8 @@ def verify(target: str, ledger_id: bytes, keys: str | None, level: Level, dask: 
     if is_one:
         report = _verify_proof(_read_proof(target), ledger_id, keys, level)
     else:
-        report = _verify_tree(target, ledger_id, level, dask)
-    _show(target, report.value())
+        report = _verify_logs(target, ledger_id, level, dask)
+    _show_report(target, report.value())
     _finish(report.verdict)
 
 
@@ -81,7 +81,7 @@ def _finish(verdict: str) -> None:
     output.finish({"verified": output.DONE, "failed": output.FAILED}.get(verdict, output.INCOMPLETE))
 
 
-def _verify_tree(target: str, ledger_id: bytes, level: Level, dask: str | None) -> Report:
+def _verify_logs(target: str, ledger_id: bytes, level: Level, dask: str | None) -> Report:
     """Verify the logs at ``target``, and return the report.
 
     All cores of this machine work on the signatures, or the Dask cluster at the address ``dask``.
@@ -94,7 +94,7 @@ def _verify_tree(target: str, ledger_id: bytes, level: Level, dask: str | None) 
 def _judge_source(
     target: str, ledger_id: bytes, level: Level, step: Progress, judge_ahead: JudgeAhead
 ) -> Report:
-    """Verify the logs at ``target``, and return the report. A damaged archive is a problem in the report."""
+    """Verify the logs at ``target``; return the report. A damaged archive is a problem in the report."""
     try:
         with open_source(target) as source:
             return verify_source(
@@ -126,7 +126,7 @@ def _read_proof(target: str) -> bytes:
 
 
 def _is_proof(beginning: bytes) -> bool:
-    """Return whether a file is a proof or an award, given the first bytes of the file."""
+    """Return whether a file's first bytes are those of a record proof or of a signed award."""
     return is_proof(beginning) or is_award(beginning)
 
 
@@ -143,8 +143,8 @@ def _verify_proof(proof: bytes, ledger_id: bytes, keys: str | None, level: Level
         return verify_proof(proof, source, ledger_id, verify_many, level)
 
 
-def _show(target: str, report: dict[str, Any]) -> None:
-    """Show a report as text and as JSON."""
+def _show_report(target: str, report: dict[str, Any]) -> None:
+    """Print the verifier's report, as text or as JSON."""
     logs = [[log["origin"], log["size"], log["certified_size"], log["root"]] for log in report["logs"]]
     problems = [
         [
@@ -158,14 +158,14 @@ def _show(target: str, report: dict[str, Any]) -> None:
     ]
     if [problem["code"] for problem in report["problems"]] == [OTHER_LEDGER]:
         text = translated_under(OTHER_LEDGER, report["problems"][0]["text"])
-        output.show({**report, "said": _said(report)}, f"{target}: {text}")
+        output.show({**report, "said": _translated_texts(report)}, f"{target}: {text}")
         return
     verdict = say_word("verdict", report["verdict"]).upper()
     parts: list[str | Table] = [f"{verdict}: {target}"]
     if report["verdict"] == "verified":
         parts.append(say("Not checked: {list}.", joined("; ", report["unchecked"])))
     if "shown" in report:
-        parts.append(_shown_table(report["shown"]))
+        parts.append(_record_table(report["shown"]))
     if logs:
         parts.append(Table(columns=headings(["log", "entries", "certified", "root"]), rows=logs))
     bodies = ", ".join(
@@ -186,10 +186,10 @@ def _show(target: str, report: dict[str, Any]) -> None:
     parts += [say("note: {text}", translated(warning)) for warning in report["warnings"][:PROBLEMS_SHOWN]]
     if (more := len(report["warnings"]) - PROBLEMS_SHOWN) > 0:
         parts.append(say("and {count} more notes (--json lists them)", more))
-    output.show({**report, "said": _said(report)}, *parts)
+    output.show({**report, "said": _translated_texts(report)}, *parts)
 
 
-def _said(report: dict[str, Any]) -> dict[str, list[str]]:
+def _translated_texts(report: dict[str, Any]) -> dict[str, list[str]]:
     """Return the problems and notes of a report in the user's language.
 
     The report itself has the same bytes in all languages.
@@ -201,7 +201,7 @@ def _said(report: dict[str, Any]) -> dict[str, list[str]]:
     }
 
 
-def _shown_table(shown: dict[str, Any]) -> Table:
+def _record_table(shown: dict[str, Any]) -> Table:
     """Return a table with the record in a proof.
 
     Each value is in a cell, so no author can write a value that looks like a line of the report.
@@ -210,7 +210,7 @@ def _shown_table(shown: dict[str, Any]) -> Table:
     return Table(columns=headings(["record shown", "value"]), rows=rows)
 
 
-def _head(path: Path) -> bytes:
+def _first_bytes(path: Path) -> bytes:
     """Return the first 64 bytes of a file; empty bytes if there is no file."""
     if not path.is_file():
         return b""
@@ -219,8 +219,8 @@ def _head(path: Path) -> bytes:
 
 
 def _is_policy(path: Path) -> bool:
-    """Return whether a file can be a tlog-policy: small, and no ZIP archive."""
-    head = _head(path)
+    """Return whether a file can be a list of trusted log keys (tlog-policy): small, and no ZIP archive."""
+    head = _first_bytes(path)
     return path.is_file() and not head.startswith(b"PK") and path.stat().st_size <= POLICY_BYTES_MAX
 
 

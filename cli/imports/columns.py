@@ -83,11 +83,11 @@ class Column:
         return " / ".join(self.header)
 
     def take_marks(self, asks: Literal["", "final", "subject"] = "", word: str = "") -> None:
-        """Use the cells as marks. ``asks`` and ``word`` state a question that a person must answer first."""
+        """Import this column's cells as marks. ``asks`` and ``word`` state a question to answer first."""
         self.field, self.asks, self.word = VALUE, asks, word
 
     def leave_out(self, why: str) -> None:
-        """Use nothing from the column, for the reason ``why``."""
+        """Exclude the column from the import, for the reason ``why``."""
         self.field, self.asks, self.why = "", "", why
 
 
@@ -110,7 +110,7 @@ class _Candidate(NamedTuple):
 
     @property
     def fact(self) -> tuple[str, str, str]:
-        """Subject, term and school year. Two columns with the same fact are rivals."""
+        """Subject, term and school year of the column's marks. Only one column may have all three."""
         return self.subject, self.term, self.column.says.get("school_year", "")
 
 
@@ -133,9 +133,9 @@ class ColumnReader:
 
     @cached_property
     def columns(self) -> list[Column]:
-        """The columns, from left to right."""
+        """The columns from left to right, each with its field or the reason to leave it out."""
         columns = [Column(place=place, header=header) for place, header in enumerate(self._headers())]
-        for place, name in zip(self.lines.names, _names_of(self.lines.names), strict=True):
+        for place, name in zip(self.lines.names, _name_fields(self.lines.names), strict=True):
             called_field = field_called(columns[place].title)
             columns[place].field = (
                 called_field if called_field in NAME_FIELDS and len(self.lines.names) > 1 else name
@@ -153,7 +153,7 @@ class ColumnReader:
             elif answer:
                 column.field = answer
             elif not column.field:
-                self._look_at(column)
+                self._classify(column)
         return columns
 
     def _chosen_field(self, column: Column) -> str:
@@ -186,8 +186,8 @@ class ColumnReader:
 
     # What the cells of a column contain
 
-    def _look_at(self, column: Column) -> None:
-        """Set the field of a column, or the reason why the column is left out."""
+    def _classify(self, column: Column) -> None:
+        """Set the field of a column from its header and cells, or the reason why the column is left out."""
         texts, header = self.texts(column), plain(column.title)
         if not texts:
             column.why = Sentence("empty")
@@ -195,7 +195,7 @@ class ColumnReader:
             column.why = COUNTER
         elif words.PERSONAL.search(header) and not self.subjects.find(header)[0]:
             column.why = PERSONAL
-        elif self._is_of_day(column):
+        elif self._is_about_day(column):
             column.why = SINGLE_DAY
         else:
             column.field = self._field_of(texts, header)
@@ -204,7 +204,7 @@ class ColumnReader:
             elif not column.field and not header and not any(look_of_mark(text) == "mark" for text in texts):
                 column.why = NO_HEADER
 
-    def _is_of_day(self, column: Column) -> bool:
+    def _is_about_day(self, column: Column) -> bool:
         """Return whether the header names a day or a month, and no term."""
         if any(map(words.terms_in, (" ".join(column.header), *column.header))):
             return False
@@ -218,6 +218,7 @@ class ColumnReader:
         called, size = field_called(header), texts.total()
 
         def most(fits: Callable[[str], object]) -> bool:
+            """Return whether most cells of the column pass the test ``fits``."""
             return sum(count for text, count in texts.items() if fits(text)) >= _MOST * size
 
         if called == "result_type" and most(lambda text: words.meaning_of(called, text)):
@@ -258,8 +259,8 @@ class ColumnReader:
     # Marks
 
     def find_marks(self) -> None:
-        """Find the columns with final marks, and read the facts in their headers."""
-        candidates = [candidate for column in self.columns if (candidate := self._candidate(column))]
+        """Choose the columns with final marks, and read subject, term and year from their headers."""
+        candidates = [candidate for column in self.columns if (candidate := self._as_candidate(column))]
         if any("task" in self.lines.above[number] for number in self.block.rows):
             _leave_out(candidates, SINGLE_TASK)
             return
@@ -280,8 +281,8 @@ class ColumnReader:
             (rival for rival in open_candidates if confirmed and rival.column.asks == "final"), SINGLE_TASK
         )
 
-    def _candidate(self, column: Column) -> _Candidate | None:
-        """Return the column with the facts of its header if the column may have final marks, else None."""
+    def _as_candidate(self, column: Column) -> _Candidate | None:
+        """Return the column with the subject and term in its header if it may have final marks, else None."""
         answers = self.said.get(column.place, {})
         is_said = answers.get("column") == VALUE
         if column.field or (column.why and not is_said):
@@ -302,7 +303,11 @@ class ColumnReader:
         subject, rest = self.subjects.find(header)
         terms = frozenset().union(*map(words.terms_in, (" ".join(column.header), *column.header)))
         years = words.years_in(header)
-        header_facts = {"subject_code": subject, "term": _only(terms), "school_year": _only(years)}
+        header_facts = {
+            "subject_code": subject,
+            "term": _single_value(terms),
+            "school_year": _single_value(years),
+        }
         column.says = {
             name: value for name, value in (header_facts | {**answers}).items() if value and name != "column"
         }
@@ -325,8 +330,7 @@ class ColumnReader:
         return None
 
     def _find_final(self, found: Sequence[_Candidate]) -> None:
-        """Take the final marks of a table with a single subject: columns that name a term or are called
-        final."""
+        """In a table of a single subject, import only the columns that name a term or are called final."""
         ways: tuple[Callable[[_Candidate], object], ...] = (
             lambda candidate: candidate.term and not candidate.rest,
             lambda candidate: candidate.is_final and not candidate.rest,
@@ -345,24 +349,26 @@ class ColumnReader:
                 candidate.column.says["term"] = "year"
             sure += finals
             others = [candidate for candidate in others if candidate not in finals]
-        self._take(sure)
+        self._import_as_marks(sure)
         _leave_out(others, SINGLE_TASK)
 
-    def _take(self, found: Sequence[_Candidate]) -> None:
-        """Take columns of marks. Ask a person if two columns have the same fact, or if a header has unknown
-        words."""
+    def _import_as_marks(self, found: Sequence[_Candidate]) -> None:
+        """Import the columns as marks. Ask if two share subject and term, or a header is not understood."""
         subjects = [column.place for column in self.columns if column.field == "subject_code"]
-        facts = [(*candidate.fact, _beside(candidate.column.place, subjects)) for candidate in found]
+        facts = [
+            (*candidate.fact, _place_if_after_subject(candidate.column.place, subjects))
+            for candidate in found
+        ]
         count = Counter(facts)
         for candidate, fact in zip(found, facts, strict=True):
-            is_alone = count[fact] == 1 or self._is_group(candidate, found)
+            is_alone = count[fact] == 1 or self._is_for_subgroup(candidate, found)
             is_clear = is_alone and candidate.column.header and not candidate.rest
             candidate.column.take_marks("" if is_clear else "final")
 
-    def _is_group(self, candidate: _Candidate, found: Iterable[_Candidate]) -> bool:
+    def _is_for_subgroup(self, candidate: _Candidate, found: Iterable[_Candidate]) -> bool:
         """Return whether a column has the marks of a part of the class.
 
-        This is so if no pupil also has a mark in a rival column.
+        This is so if no pupil also has a mark in another column for the same subject and term.
         """
         rows, place = self.grid.rows, candidate.column.place
         rivals = [rival.column.place for rival in found if rival.fact == candidate.fact]
@@ -374,8 +380,7 @@ class ColumnReader:
         )
 
     def _find_subjects(self, found: Sequence[_Candidate]) -> None:
-        """Take a column of marks for each subject. Ask a person about a header that is in no list of
-        subjects."""
+        """Choose a column of marks for each subject. Ask a person about a header without a known subject."""
         clear = [candidate for candidate in found if candidate.subject and not candidate.rest]
         self._take_subjects(clear)
         known_facts = {candidate.fact[:2] for candidate in clear}
@@ -392,18 +397,19 @@ class ColumnReader:
             ):  # one question asks for the subject of the whole file
                 column.take_marks("final" if len(found) > 1 else "")
             elif self.scales.likely(self.texts(column)):
-                column.take_marks("subject", _word_of(candidate))
+                column.take_marks("subject", _unknown_header_line(candidate))
             else:
                 column.leave_out(NO_MARKS)
 
     def _take_subjects(self, found: Sequence[_Candidate]) -> None:
-        """Take the columns with the name of a subject in the header.
+        """Import as marks the columns whose header names a subject.
 
-        Of two rival columns, take the column with marks in a scale that the school uses.
+        Of two columns for the same subject and term, choose the column with marks in a scale that the school
+        uses.
         """
         for candidate in found:
             rivals = [rival for rival in found if rival.fact == candidate.fact]
-            if len(rivals) == 1 or self._is_group(candidate, found):
+            if len(rivals) == 1 or self._is_for_subgroup(candidate, found):
                 candidate.column.take_marks()
                 continue
             in_own_scale = [rival for rival in rivals if self._is_in_own_scale(rival.column)]
@@ -419,8 +425,8 @@ class ColumnReader:
         return not self.used_scales.isdisjoint(self.scales.likely(self.texts(column)))
 
 
-def _names_of(places: Sequence[int]) -> Sequence[str]:
-    """Return the fields of the columns with the pupils' names."""
+def _name_fields(places: Sequence[int]) -> Sequence[str]:
+    """Return the fields for the columns with names: the full name, or the parts of a name."""
     return ("name",) if len(places) == 1 else NAME_PARTS[: len(places)]
 
 
@@ -431,6 +437,7 @@ def _counts_rows(texts: Counter[str]) -> bool:
 
 
 def _is_short(text: str) -> bool:
+    """Return whether a text has at most 12 characters."""
     return len(text) <= 12
 
 
@@ -439,24 +446,25 @@ def _without_teacher(header: str) -> str:
     return re.sub(r"\(([^()]*)\)", lambda found: "" if is_name(found[1]) else found[0], header)
 
 
-def _only(values: Iterable[str]) -> str:
+def _single_value(values: Iterable[str]) -> str:
     """Return the value if there is a single value, else ""."""
     values = list(values)
     return values[0] if len(values) == 1 else ""
 
 
-def _beside(place: int, subject_places: Sequence[int]) -> int:
-    """Return ``place`` if the column directly to the left has the subjects, else -1."""
+def _place_if_after_subject(place: int, subject_places: Sequence[int]) -> int:
+    """Return ``place`` if one of several columns of subjects stands directly to the left, else -1."""
     return place if len(subject_places) > 1 and place - 1 in subject_places else -1
 
 
 def _leave_out(found: Iterable[_Candidate], why: str) -> None:
+    """Exclude the candidates' columns from the import, for the reason ``why``."""
     for candidate in found:
         candidate.column.leave_out(why)
 
 
-def _word_of(candidate: _Candidate) -> str:
-    """Return the line of a header with the words that only a person can explain."""
+def _unknown_header_line(candidate: _Candidate) -> str:
+    """Return the first line of a column's header with unknown words; else the whole header."""
     unknown = set(candidate.rest.split())
     unknown_lines = [
         line for line in candidate.column.header if unknown & set(words.unknown_in(plain(line)).split())

@@ -72,7 +72,7 @@ def decode(data: bytes, file: str, encoding: str = "") -> Decoded:
     try:
         return Decoded(data.decode())
     except UnicodeDecodeError as error:
-        return _guessed(data, error.start, file)
+        return _decode_by_guess(data, error.start, file)
 
 
 def _check_same(encoding: str, marked: str, file: str) -> None:
@@ -97,8 +97,8 @@ def _decode_strictly(data: bytes, encoding: str, file: str) -> str:
         raise no_list(file, text, row=_row_of(data, error.start), value=bad) from None
 
 
-def _guessed(data: bytes, start: int, file: str) -> Decoded:
-    """Return the text in the first encoding in which the text looks like a language."""
+def _decode_by_guess(data: bytes, start: int, file: str) -> Decoded:
+    """Decode bytes that are not UTF-8 in the Russian, Western or Central European encoding that fits."""
     row, text, encoding, word = _row_of(data, start), data.decode(_RUSSIAN, errors="replace"), _RUSSIAN, _WORD
     if _ODD.search(text):
         text = data.decode(_WESTERN, errors="replace")

@@ -51,7 +51,7 @@ class Grid:
         return len(next(iter(self.rows.values()), ()))
 
     def cell_of(self, number: int, place: int) -> tuple[int, str]:
-        """Return the row and column of a cell in the sheet."""
+        """Return the row number and column letters that a cell of this table has in the original sheet."""
         if self.turned_rows:
             return self.turned_rows[place], letters_of(number)
         return number, letters_of(self.first_column + place)
@@ -136,7 +136,7 @@ def tables_of(grid: Grid, pupils: PupilFinder) -> list[Grid]:
     most = max(map(len, ids_by_column.values()), default=0)
     in_rows = Counter(number for numbers in ids_by_column.values() for number in numbers)
     if in_rows and (count := in_rows.most_common(1)[0][1]) >= _SIDE_BY_SIDE_MIN and count > 2 * most:
-        return [_turned(grid)]
+        return [_transposed(grid)]
     columns = [
         place
         for place, numbers in sorted(ids_by_column.items())
@@ -145,11 +145,11 @@ def tables_of(grid: Grid, pupils: PupilFinder) -> list[Grid]:
     if len(columns) > 1:
         first, second = columns[:2]
         if not set().union(*ids_by_column[first].values()) & set().union(*ids_by_column[second].values()):
-            return _cut(grid, second - first, min(ids_by_column[first]))
+            return _split_side_by_side(grid, second - first, min(ids_by_column[first]))
     return [grid]
 
 
-def _turned(grid: Grid) -> Grid:
+def _transposed(grid: Grid) -> Grid:
     """Return a grid with the columns of ``grid`` as rows."""
     numbers = tuple(grid.rows)
     columns = {
@@ -161,8 +161,8 @@ def _turned(grid: Grid) -> Grid:
     )
 
 
-def _cut(grid: Grid, place: int, first: int) -> list[Grid]:
-    """Return the two tables that stand side by side. Titles above the row ``first`` belong to both tables."""
+def _split_side_by_side(grid: Grid, place: int, first: int) -> list[Grid]:
+    """Split a grid into two tables at the column ``place``. Titles above the row ``first`` go to both."""
     left = {number: cells[:place] for number, cells in grid.rows.items() if any(cells[:place])}
     right = dict[int, list[str]]()
     for number, cells in grid.rows.items():

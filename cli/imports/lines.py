@@ -100,7 +100,7 @@ def is_name(text: str) -> bool:
 
 
 def facts_in(text: str, pupils: PupilFinder, subjects: Subjects, *, is_alone: bool) -> dict[str, str]:
-    """Return the facts that a line states, by field. A line with two terms or two classes states neither.
+    """Return the term, year, date, class and subject in a title. Two terms or classes count as none.
 
     Set ``is_alone`` if the line has a single cell: such a line may name a class without the word "class".
     """
@@ -160,6 +160,7 @@ class _LineReader:
     """Finds the role of each line of a table."""
 
     def __init__(self, grid: Grid, pupils: PupilFinder, subjects: Subjects, said: Mapping[int, str]) -> None:
+        """Prepare to read ``grid``; ``said`` has the roles that a person chose, by row."""
         self._grid, self._pupils, self._subjects, self._said = grid, pupils, subjects, said
         self._lines = Lines(roles={})
         self._header_row = 0
@@ -168,7 +169,7 @@ class _LineReader:
         """Columns that have numbers in the rows of most pupils."""
 
     def read(self) -> Lines:
-        """Return the role of each line, with the pupils and the blocks."""
+        """Classify each line (title, header, pupil, ignored), and group pupils' rows by header."""
         lines = self._lines
         cards = self._find_cards()
         self._find_names()
@@ -196,7 +197,7 @@ class _LineReader:
                 texts = Counter(zip(*columns[place : place + size], strict=True))
                 if place + size > len(columns) or (size > 1 and not _are_parts_of_names(texts)):
                     break
-                found = {parts: (self._called(parts), count) for parts, count in texts.items()}
+                found = {parts: (self._pupils_named(parts), count) for parts, count in texts.items()}
                 known_count = sum(count for pupils, count in found.values() if pupils)
                 sure_count = sum(count for pupils, count in found.values() if len(pupils) == 1)
                 if (known_count, sure_count, size) > best and known_count:
@@ -208,13 +209,13 @@ class _LineReader:
                     break  # the column has full names
         if lines.names:
             pupils_by_row = {
-                number: self._called([cells[place] for place in lines.names])
+                number: self._pupils_named([cells[place] for place in lines.names])
                 for number, cells in rows.items()
             }
             lines.pupils = {number: pupils for number, pupils in pupils_by_row.items() if pupils}
         self._find_ids()
 
-    def _called(self, parts: Sequence[str]) -> tuple[KnownPupil, ...]:
+    def _pupils_named(self, parts: Sequence[str]) -> tuple[KnownPupil, ...]:
         """Return the pupils whose name consists of these parts."""
         return self._pupils.called(" ".join(filter(None, parts)))
 
@@ -267,20 +268,24 @@ class _LineReader:
             if shaped and not lines.pupils:
                 lines.names = (shaped.most_common(1)[0][0],)
         if lines.ids is None:
-            pupils_by_row = ((number, self._pupils.called(self._name(number))) for number in self._grid.rows)
+            pupils_by_row = (
+                (number, self._pupils.called(self._name_in_row(number))) for number in self._grid.rows
+            )
             lines.pupils = {number: pupils for number, pupils in pupils_by_row if pupils}
 
-    def _name(self, number: int) -> str:
+    def _name_in_row(self, number: int) -> str:
         """Return the pupil's name in a row, from all columns of names."""
         return " ".join(filter(None, (self._grid.filled[number][place] for place in self._lines.names)))
 
     # The role of each row
 
     def _find_rows(self) -> None:
-        """Find the rows of pupils."""
+        """Mark the rows of known pupils, and rows that seem to name somebody not in the class register."""
         lines, rows = self._lines, self._grid.rows
         sample = list(lines.pupils) or [
-            number for number in rows if number > self._header_row and self._is_name(self._name(number))
+            number
+            for number in rows
+            if number > self._header_row and self._is_name(self._name_in_row(number))
         ]
         for place in range(self._grid.width):
             looks = [look for number in sample if (look := look_of_mark(rows[number][place]))]
@@ -302,7 +307,7 @@ class _LineReader:
 
     def _is_stranger(self, number: int, *, is_beside: bool) -> bool:
         """Return whether a row names a person who is not in the class register."""
-        name, cells = self._name(number), self._grid.rows[number]
+        name, cells = self._name_in_row(number), self._grid.rows[number]
         first = next(filter(None, cells))
         if not self._lines.names and self._lines.ids is not None:
             local_id = cells[self._lines.ids]
@@ -328,12 +333,12 @@ class _LineReader:
         return bool(text) and text[0].isupper() and not re.search(r"[\d:]", text) and not field_called(text)
 
     def _find_odd_names(self) -> None:
-        """Mark a row between pupils as a pupil's row too, even if the name cannot be read."""
+        """Mark a row between pupils as the row of an unknown pupil, even if the name cannot be read."""
         lines, rows = self._lines, self._grid.rows
         pupils = sorted(lines.roles)
         numbers = sorted(rows)
         for before, number in zip([0, *numbers], numbers, strict=False):
-            cells, name = rows[number], self._name(number)
+            cells, name = rows[number], self._name_in_row(number)
             if number in lines.roles or number in self._said or not pupils:
                 continue
             if not name and before in lines.roles and self._is_unnamed(cells, rows[before]):
@@ -369,7 +374,7 @@ class _LineReader:
 
     def _is_group(self, number: int) -> bool:
         """Return whether a row is a title for the rows below and also has totals: ``Информатика | 4.2``."""
-        name = self._name(number)
+        name = self._name_in_row(number)
         other_texts = [
             text
             for place, text in enumerate(self._grid.rows[number])
@@ -383,12 +388,12 @@ class _LineReader:
 
     def _is_total(self, number: int) -> bool:
         """Return whether a row is a sum or a signature, by the first word or the name."""
-        name, first = self._name(number), next(filter(None, self._grid.rows[number]))
+        name, first = self._name_in_row(number), next(filter(None, self._grid.rows[number]))
         return not field_called(name) and any(words.TOTAL.match(plain(text)) for text in (first, name))
 
     def _is_header(self, number: int) -> bool:
         """Return whether a line above the pupils names columns and is not a title."""
-        cells, name = self._grid.rows[number], self._name(number)
+        cells, name = self._grid.rows[number], self._name_in_row(number)
         if self._said.get(number) == "header":
             return True
         if len(set(filter(None, self._grid.filled[number]))) < _FEW:
@@ -407,16 +412,16 @@ class _LineReader:
     # Blocks of pupils
 
     def _find_blocks(self) -> None:
-        """Collect the pupils below each header, with the facts that the lines above state."""
+        """Group the pupils' rows below each header, and note the class, term or subject in titles above."""
         lines, waiting, facts = self._lines, list[int](), dict[str, TitleFact]()
         for number in sorted(self._grid.rows):
             if number not in lines.roles:
                 waiting.append(number)
                 continue
             if waiting or not lines.blocks:
-                header = self._take_header(waiting, number)
+                header = self._mark_header(waiting, number)
                 self._add_patronymics(header)
-                facts = self._take_titles(waiting, header, facts)
+                facts = self._read_titles(waiting, header, facts)
                 if header or not lines.blocks:
                     texts = [self._grid.filled[row] for row in header]
                     if not lines.blocks or texts != [
@@ -442,8 +447,8 @@ class _LineReader:
         if len(self._lines.names) == _FEW and place is not None and place not in self._lines.names:
             self._lines.names = (*self._lines.names, place)
 
-    def _take_header(self, waiting: Sequence[int], first: int) -> list[int]:
-        """Return the lines directly above a pupil that name the columns, from the top down."""
+    def _mark_header(self, waiting: Sequence[int], first: int) -> list[int]:
+        """Mark the lines directly above a pupil that name the columns as header; return them top first."""
         header, below = list[int](), first
         for number in reversed(waiting):
             if below - number > (1 if header else _HEADER_GAP_MAX):
@@ -465,21 +470,23 @@ class _LineReader:
 
         A title has another text above the names, or only texts in its left half.
         """
-        name, cells, below = self._name(number), self._grid.rows[number], self._grid.rows[header]
+        name, cells, below = self._name_in_row(number), self._grid.rows[number], self._grid.rows[header]
         is_short = not any(cells[len(cells) // 2 :]) and any(below[len(cells) // 2 :])
         return bool(name and not field_called(name)) or bool(is_short and cells[0] and below[0])
 
-    def _take_titles(
+    def _read_titles(
         self, waiting: Sequence[int], header: Sequence[int], said: Mapping[str, TitleFact]
     ) -> dict[str, TitleFact]:
-        """Return the facts that hold below some lines that are not headers. A new class removes all earlier
-        facts."""
+        """Mark the lines as titles or ignored; return the class, term and so on that hold for the rows below.
+
+        A new class removes all earlier facts.
+        """
         lines, known_facts = self._lines, dict(said)
         for number in waiting:
             if number in lines.roles:
                 continue
             cells = list(dict.fromkeys(filter(None, self._grid.rows[number])))
-            text, name = " ".join(cells), self._name(number)
+            text, name = " ".join(cells), self._name_in_row(number)
             is_below = bool(lines.blocks)
             if self._said.get(number) == "out" or (
                 is_below
@@ -501,7 +508,7 @@ class _LineReader:
     # Report cards: a title names the pupil, and each row is a subject
 
     def _find_cards(self) -> dict[int, tuple[KnownPupil, ...]]:
-        """Return the rows that name a pupil in a title: ``Ученик: Сказкина Алёна``."""
+        """Return the rows that begin a report card, such as ``Ученик: Сказкина Алёна``, with their pupils."""
         cards = dict[int, tuple[KnownPupil, ...]]()
         cut = {text for cells in self._grid.rows.values() for text in cells if _CARD.search(text)}
         for number, cells in self._grid.rows.items():

@@ -66,7 +66,7 @@ def mark_of(text: str) -> Mark | None:
 
 @lru_cache(maxsize=65536)
 def look_of_mark(text: str) -> CellLook:
-    """Return what a cell looks like in a table of marks."""
+    """Classify a cell: "mark", "none" (sign for no mark), "tasks" (marks of lessons), "text", "" (empty)."""
     if not text:
         return ""
     if mark_of(text):
@@ -81,6 +81,7 @@ class Scales:
     """The scales of a kind of record, as its schema defines them."""
 
     def __init__(self, kind: Kind) -> None:
+        """Read the grading scales and their allowed values from the schema of ``kind``."""
         self.names: tuple[str, ...] = tuple(kind.schema["properties"]["scale"]["enum"])
         self._values: dict[str, Mapping[str, Any]] = {}
         for rule in kind.schema["allOf"]:
@@ -114,7 +115,7 @@ class Scales:
         ]
 
     def likely(self, texts: Counter[str]) -> list[str]:
-        """Return the `possible` scales that fit the best mark in the column."""
+        """Return the `possible` scales without those for which the best mark in the column is too low."""
         numbers = [float(mark.value) for text in texts if (mark := mark_of(text)) and not mark.scale]
         best = max(numbers, default=0)
         return [scale for scale in self.possible(texts) if best > _LEAST_TOP.get(scale, -1)]

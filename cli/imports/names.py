@@ -33,7 +33,7 @@ def is_called(name: str, written: str) -> bool:
     """Return whether a name beside a local id can belong to the pupil with this id: ``Сказкина А.`` is
     enough."""
     shorter, longer = sorted((words_of(name), words_of(written)), key=len)
-    return all(any(_is_word(word, longer_word) for longer_word in longer) for word in shorter)
+    return all(any(_words_match(word, longer_word) for longer_word in longer) for word in shorter)
 
 
 @lru_cache(maxsize=8192)
@@ -75,7 +75,7 @@ def words_of(name: str) -> tuple[str, ...]:
 
 
 def own_words(name: str) -> list[str]:
-    """Return the words that a pupil shares with all namesakes.
+    """Return the words of a name that every spelling of it has: usually surname and first name.
 
     Initials and the patronymic are left out, because lists may omit the patronymic.
     """
@@ -105,10 +105,12 @@ def _without(words: Sequence[str], others: Iterable[str]) -> list[str] | None:
 
 
 def _is_patronymic(words: Sequence[str]) -> bool:
+    """Return whether the words are a patronymic, or there are no words."""
     return not words or _PATRONYMIC.fullmatch(" ".join(words)) is not None
 
 
 def _look_same(text: str, other: str) -> bool:
+    """Return whether two texts are equal if look-alike letters count as the same."""
     return _look_of(text) == _look_of(other)
 
 
@@ -116,7 +118,7 @@ _look_of = lru_cache(maxsize=8192)(look_of)
 """`look_of` with a cache: the thousands of names of a school have a few hundred different words."""
 
 
-def _is_word(word: str, other: str) -> bool:
+def _words_match(word: str, other: str) -> bool:
     """Return whether two words of a name are equal, or one word is the initial of the second word."""
     shorter, longer = sorted((word, other), key=len)
     return longer.startswith(shorter) if len(shorter) == 1 else _look_same(word, other)
@@ -202,7 +204,7 @@ class PupilFinder:
 
     @cached_property
     def classes(self) -> Mapping[str, str]:
-        """The name of each class in the class register, by its `loose` form."""
+        """The name of each class in the class register, by the name's form for comparison (`loose`)."""
         return {loose(name): name for pupil in self.pupils for _, name in pupil.classes if name}
 
     @cached_property
@@ -227,11 +229,11 @@ class PupilFinder:
         """Return all pupils whom a text may name."""
         pupils = self._found.get(text)
         if pupils is None:
-            pupils = self._found[text] = tuple(self._called(_AROUND.sub("", text)))
+            pupils = self._found[text] = tuple(self._search(_AROUND.sub("", text)))
         return pupils
 
-    def _called(self, name: str) -> Iterable[KnownPupil]:
-        """Search the pupils with a name. Texts with digits or without letters are no names."""
+    def _search(self, name: str) -> Iterable[KnownPupil]:
+        """Look up the pupils with a name, without the cache. A text with digits or no letters is no name."""
         if len(name) > _NAME_CHARS_MAX or not any(map(str.isalpha, name)) or re.search(r"\d", name):
             return ()
         lists = [self._by_pair.get(pair, ()) for pair in _pairs(name)]

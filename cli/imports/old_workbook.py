@@ -24,12 +24,12 @@ from cli.imports.sheet import (
     Sheet,
     SheetCells,
     Value,
-    damage_told,
+    boolean_value,
     error_value,
-    no_sheet,
+    no_sheet_error,
     number_value,
+    reporting_damage,
     shown_format,
-    yes_or_no,
 )
 
 MARK = b"\xd0\xcf\x11\xe0"
@@ -58,7 +58,7 @@ class OldWorkbook:
     """A workbook in the old format. Sheets are read on request."""
 
     def __init__(self, data: bytes, file: str) -> None:
-        """Raise `ListMalformed` if ``data`` is not a workbook."""
+        """Open an XLS file and read its texts, formats and sheet names; raise `ListMalformed` if invalid."""
         self._file = file
         self._encoding = ""
         """Encoding of all texts before Excel 97. Since Excel 97 each text states its own encoding."""
@@ -66,7 +66,7 @@ class OldWorkbook:
         self._texts: list[Value] = []
         self._formats: list[str] = []
         """The number format of each cell style."""
-        with damage_told(file):
+        with reporting_damage(file):
             self._stream = read_stream(data, _STREAMS)
             self._read_shared()
 
@@ -110,14 +110,14 @@ class OldWorkbook:
     def read(self, sheet: str) -> Sheet:
         """Return the sheet with this name. Raises `ListMalformed` if the sheet is missing or damaged."""
         if sheet not in self._places:
-            raise no_sheet(self._file, sheet, self._places)
+            raise no_sheet_error(self._file, sheet, self._places)
         cells = SheetCells(self._file)
-        with damage_told(self._file):
+        with reporting_damage(self._file):
             self._fill(cells, _records(self._stream, *self._places[sheet]))
         return cells.sheet()
 
     def _fill(self, cells: SheetCells, records: Iterable[tuple[int, Sequence[bytes]]]) -> None:
-        """Put the cells of a sheet into ``cells``."""
+        """Decode the binary records of a sheet, and put its values, hidden rows and merges into ``cells``."""
         depth = row = column = style = 0
         for kind, parts in records:
             depth += (kind == _Kind.BOF) - (kind == _Kind.EOF)
@@ -134,15 +134,15 @@ class OldWorkbook:
                 case _Kind.LABEL | _Kind.RSTRING:
                     cells.put(row + 1, column, Value(clean(_Texts(parts, 6, self._encoding).read(2))))
                 case _Kind.NUMBER:
-                    cells.put(row + 1, column, self._number(style, _f64(data, 6)))
+                    cells.put(row + 1, column, self._number_value(style, _f64(data, 6)))
                 case _Kind.RK | _Kind.MULRK:
                     for place, at in enumerate(range(4, len(data) - 5, 6), column):
                         number = _short_number(data[at + 2 : at + 6])
-                        cells.put(row + 1, place, self._number(_u16(data, at), number))
+                        cells.put(row + 1, place, self._number_value(_u16(data, at), number))
                 case _Kind.BOOLERR:
                     cells.put(row + 1, column, _logical(data[6], data[7]))
                 case _Kind.FORMULA:
-                    cells.put(row + 1, column, self._result(style, data[6:14]).of_formula())
+                    cells.put(row + 1, column, self._formula_result(style, data[6:14]).of_formula())
                 case _Kind.STRING:  # the text result of the formula in the record before
                     text = _Texts(parts, 0, self._encoding).read(2)
                     cells.put(row + 1, column, Value(clean(text)).of_formula())
@@ -152,15 +152,15 @@ class OldWorkbook:
                     for top, bottom, left, right in struct.iter_unpack("<HHHH", data[2:]):
                         cells.merges.append(Merge(top + 1, left, bottom + 1, right))
 
-    def _number(self, style: int, number: float) -> Value:
-        """Return a number in the format of its cell style."""
+    def _number_value(self, style: int, number: float) -> Value:
+        """Return a number as the text that its cell style shows, such as a date."""
         form = self._formats[style] if style < len(self._formats) else "0"
         return number_value(number, form, self._first_day)
 
-    def _result(self, style: int, result: bytes) -> Value:
+    def _formula_result(self, style: int, result: bytes) -> Value:
         """Return the last result of a formula. A text result is in a separate record."""
         if result[6:] != _NO_NUMBER:
-            return self._number(style, _f64(result))
+            return self._number_value(style, _f64(result))
         return _logical(result[2], is_error=result[0] == 2) if result[0] in (1, 2) else Value("")
 
 
@@ -168,7 +168,7 @@ class _Texts:
     """Reads the texts of a record. A text may continue in the following records."""
 
     def __init__(self, parts: Sequence[bytes], at: int, encoding: str = "") -> None:
-        """``encoding`` is the encoding of a workbook before Excel 97, else ""."""
+        """Start reading ``parts`` at the byte ``at``. ``encoding`` is "" for Excel 97 and later."""
         self._data, self._at, self._encoding = b"".join(parts), at, encoding
         self._ends = list(accumulate(map(len, parts)))[::-1]
 
@@ -178,18 +178,20 @@ class _Texts:
 
     def read(self, length_bytes: int) -> str:
         """Return the next text. The length of the text is stored first, in ``length_bytes`` bytes."""
-        length = self._next(length_bytes)
+        length = self._read_number(length_bytes)
         if self._encoding:
             return self._data[self._at : self._at + length].decode(self._encoding, "replace")
-        flags = self._next(1)
+        flags = self._read_number(1)
         is_wide = flags & 1
-        skipped_bytes = (4 * self._next(2) if flags & 8 else 0) + (self._next(4) if flags & 4 else 0)
+        skipped_bytes = (4 * self._read_number(2) if flags & 8 else 0) + (
+            self._read_number(4) if flags & 4 else 0
+        )
         pieces = []
         while length:
             while self._ends[-1] < self._at:
                 self._ends.pop()
             if self._ends[-1] == self._at:  # each continued part states again whether it is wide
-                is_wide = self._next(1) & 1
+                is_wide = self._read_number(1) & 1
                 continue
             end = min(self._ends[-1], self._at + (length << is_wide))
             piece, self._at = self._data[self._at : end], end
@@ -198,14 +200,14 @@ class _Texts:
         self._at += skipped_bytes
         return b"".join(pieces).decode("utf-16-le", "replace")
 
-    def _next(self, size: int) -> int:
+    def _read_number(self, size: int) -> int:
         """Return the next ``size`` bytes as a number."""
         self._at += size
         return int.from_bytes(self._data[self._at - size : self._at], "little")
 
 
 def _records(stream: bytes, at: int, end: int) -> Iterator[tuple[int, list[bytes]]]:
-    """Yield the type and data of each record. The data includes the CONTINUE records that follow."""
+    """Yield type and data of each binary record in an XLS stream, with the CONTINUE records that follow."""
     kind, parts = 0, list[bytes]()
     while at + 4 <= end:
         next_kind, size = struct.unpack_from("<HH", stream, at)
@@ -220,11 +222,13 @@ def _records(stream: bytes, at: int, end: int) -> Iterator[tuple[int, list[bytes
 
 
 def _u16(data: bytes, at: int = 0) -> int:
+    """Return the little-endian unsigned 16-bit number at the byte ``at``."""
     (number,) = struct.unpack_from("<H", data, at)
     return int(number)
 
 
 def _f64(data: bytes, at: int = 0) -> float:
+    """Return the little-endian 64-bit float at the byte ``at``."""
     (number,) = struct.unpack_from("<d", data, at)
     return float(number)
 
@@ -238,7 +242,7 @@ def _short_number(data: bytes) -> float:
 
 def _logical(value: int, is_error: int) -> Value:
     """Return the logical value or the error that a cell contains."""
-    return error_value(_ERRORS.get(value, "#N/A")) if is_error else yes_or_no(value == 1)
+    return error_value(_ERRORS.get(value, "#N/A")) if is_error else boolean_value(value == 1)
 
 
 _HEADER = struct.Struct("<30xH16xI4xII4xI4x436s")
@@ -253,7 +257,7 @@ _PLACE = struct.Struct("<116xII")
 
 
 def read_stream(data: bytes, names: Collection[str]) -> bytes:
-    """Return the first stream with a name from ``names`` (capital letters).
+    """Return the first stream with a name from ``names`` (capitals) in the OLE container of an XLS file.
 
     Raises `ValueError`, `LookupError` or `struct.error` if the file is damaged or has no stream with such a
     name.
@@ -261,24 +265,27 @@ def read_stream(data: bytes, names: Collection[str]) -> bytes:
     shift, directory, length_min, small_table, more_tables, tables = _HEADER.unpack_from(data)
     if shift not in _SECTOR_SHIFTS:
         raise ValueError(f"sector_shift={shift}")
-    _, *sectors = _cut(data, 1 << shift)
+    _, *sectors = _chunks(data, 1 << shift)
     places = [*_numbers(tables)]
     while more_tables < len(sectors) and len(places) <= len(sectors):
         *more, more_tables = _numbers(sectors[more_tables])
         places += more
     table = _numbers(b"".join(sectors[place] for place in places[: len(sectors)] if place < len(sectors)))
-    root, *entries = _cut(_chain(sectors, table, directory), _ENTRY_BYTES)
+    root, *entries = _chunks(_chain(sectors, table, directory), _ENTRY_BYTES)
     for entry in entries:
         if entry[:64].decode("utf-16-le", "replace").partition("\0")[0].upper() in names:
             start, length = _PLACE.unpack_from(entry)
             if length < length_min:
-                small_sectors = _cut(_chain(sectors, table, _PLACE.unpack_from(root)[0]), _SMALL_SECTOR_BYTES)
+                small_sectors = _chunks(
+                    _chain(sectors, table, _PLACE.unpack_from(root)[0]), _SMALL_SECTOR_BYTES
+                )
                 sectors, table = small_sectors, _numbers(_chain(sectors, table, small_table))
             return _chain(sectors, table, start)[:length]
     raise LookupError(*names)
 
 
-def _cut(data: bytes, size: int) -> list[bytes]:
+def _chunks(data: bytes, size: int) -> list[bytes]:
+    """Split bytes into pieces of ``size`` bytes."""
     return [data[at : at + size] for at in range(0, len(data), size)]
 
 

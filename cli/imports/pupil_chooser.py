@@ -24,6 +24,7 @@ class PupilChooser:
     """Finds the pupils of a table."""
 
     def __init__(self, table: TableReading, context: ReadingContext) -> None:
+        """Prepare to match the rows of ``table`` to pupils of the class register."""
         self._table, self._context = table, context
         rows_with_names = [
             number for number, role in table.lines.roles.items() if role in ("pupil", "stranger")
@@ -33,7 +34,7 @@ class PupilChooser:
         self._decided = dict[tuple[object, ...], tuple[tuple[KnownPupil, ...], str]]()
 
     def choose(self, numbers: Container[int]) -> None:
-        """Find the pupil of each row in ``numbers``. Ask a person if a row can mean two pupils."""
+        """Store the pupil of each row in ``numbers``. Ask a person if a row's pupil is unclear."""
         table, lines = self._table, self._table.lines
         rows_of_pupil = Counter(
             pupils[0].local_id
@@ -50,12 +51,12 @@ class PupilChooser:
             for local_id, written_names in names.items()
             if any(not is_called(name, other_name) for name, other_name in combinations(written_names, 2))
         }
-        main_class, counted = self._main_class(), self._counted_namesakes() if is_long else {}
+        main_class, counted = self._main_class(), self._namesake_numbers() if is_long else {}
         unsure = dict[str, tuple[list[int], tuple[KnownPupil, ...], str]]()
         for number in lines.roles:
             if number not in numbers or (number, None) in table.notes:
                 continue
-            pupils, why = self._who_may_be(number, main_class)
+            pupils, why = self._possible_pupils(number, main_class)
             is_twice = not is_long and len(pupils) == 1 and rows_of_pupil[pupils[0].local_id] > 1
             if is_twice or (not why and pupils[0].local_id in several):
                 why = Sentence("is listed twice: are these two children?")
@@ -85,7 +86,7 @@ class PupilChooser:
             for about, (rows, pupils, why) in unsure.items()
         )
 
-    def _counted_namesakes(self) -> dict[int, str]:
+    def _namesake_numbers(self) -> dict[int, str]:
         """Return the running number of the pupil, such as `` № 4``, for rows with a name that two pupils
         share."""
         place = next((column.place for column in self._table.columns if column.why == columns.COUNTER), None)
@@ -103,7 +104,7 @@ class PupilChooser:
             for number, count in counts.items()
         }
 
-    def _who_may_be(self, number: int, main_class: str) -> tuple[tuple[KnownPupil, ...], str]:
+    def _possible_pupils(self, number: int, main_class: str) -> tuple[tuple[KnownPupil, ...], str]:
         """Return the pupils whom a row can mean, and the reason for a question ("" if there is no doubt).
 
         Rows that name the pupil in the same way share the stored result.
@@ -113,10 +114,10 @@ class PupilChooser:
         places = (*lines.names, lines.ids, *map(places_by_field.get, _DECIDING))
         key = id(lines.above.get(number)), *(cells[place] for place in places if place is not None)
         if key not in self._decided:
-            self._decided[key] = self._decide(number, main_class)
+            self._decided[key] = self._narrow_pupils(number, main_class)
         return self._decided[key]
 
-    def _decide(self, number: int, main_class: str) -> tuple[tuple[KnownPupil, ...], str]:
+    def _narrow_pupils(self, number: int, main_class: str) -> tuple[tuple[KnownPupil, ...], str]:
         """Reduce the possible pupils of a row by local id, class, school, and pupils who have left.
 
         Return the remaining pupils, and the reason for a question ("" if there is no doubt).
@@ -135,7 +136,8 @@ class PupilChooser:
             fitting = tuple(
                 pupil
                 for pupil in pupils
-                if pupil.was_in(class_name, year) or loose(pupil.class_name) == self._meant(class_name)
+                if pupil.was_in(class_name, year)
+                or loose(pupil.class_name) == self._registered_class(class_name)
             )
             if not fitting:
                 return pupils, Sentence("the class register has this name in another class: who is it?")
@@ -145,7 +147,7 @@ class PupilChooser:
             pupils = fitting or pupils
         if len(pupils) > 1 and not class_name:
             pupils = tuple(pupil for pupil in pupils if loose(pupil.class_name) == main_class) or pupils
-        if len(pupils) > 1 and (office := self._own_cell(number, "org_id")):
+        if len(pupils) > 1 and (office := self._cell_of_field(number, "org_id")):
             pupils = tuple(pupil for pupil in pupils if pupil.school == office) or pupils
         if len(pupils) > 1:
             return pupils, Sentence("which of {count} pupils?", len(pupils))
@@ -155,7 +157,7 @@ class PupilChooser:
             return pupils, Sentence("has left the school: do you mean this pupil?")
         return pupils, ""
 
-    def _own_cell(self, number: int, name: str) -> str:
+    def _cell_of_field(self, number: int, name: str) -> str:
         """Return the cell of a row in the first column of a field; "" if the table has no column of the
         field."""
         place = self._table.places_of(number).get(name)
@@ -164,9 +166,9 @@ class PupilChooser:
     def class_of(self, number: int) -> str:
         """Return the class that the row, a title, the sheet's name or a person states; "" if the class is
         unknown."""
-        level = self._own_cell(number, "class_level")
-        if class_name := self._own_cell(number, "class") or (
-            level and level + self._own_cell(number, "letter")
+        level = self._cell_of_field(number, "class_level")
+        if class_name := self._cell_of_field(number, "class") or (
+            level and level + self._cell_of_field(number, "letter")
         ):
             return class_name
         title_fact = self._table.lines.above.get(number, {}).get("class") or self._table.tab.get("class")
@@ -174,13 +176,13 @@ class PupilChooser:
 
     def _year_of(self, number: int) -> str:
         """Return the school year of a row; "" if the year is unknown."""
-        if year_text := self._own_cell(number, "school_year"):
+        if year_text := self._cell_of_field(number, "school_year"):
             return next(iter(words.years_in(year_text)), "")
         above = self._table.lines.above.get(number, {})
         title_fact = above.get("school_year") or self._table.tab.get("school_year")
         return title_fact.value if title_fact else self._context.answers.get(("school_year", ""), "")
 
-    def _meant(self, class_name: str) -> str:
+    def _registered_class(self, class_name: str) -> str:
         """Return the class in the class register that corresponds to a class of the list.
 
         Return "" if the list has too few known pupils of this class, or pupils of several classes.
@@ -193,12 +195,12 @@ class PupilChooser:
         return self._meant_classes[class_name]
 
     def _classes(self, numbers: Iterable[int]) -> dict[str, str]:
-        """Return the classes of the pupils who are known for certain, by local id."""
+        """Return the class of each pupil whom a row in ``numbers`` names without doubt, by local id."""
         sure = (pupils[0] for number in numbers if len(pupils := self._table.lines.pupils[number]) == 1)
         return {pupil.local_id: loose(pupil.class_name) for pupil in sure}
 
     def _main_class(self) -> str:
-        """Return the class that the list shows, or "".
+        """Return the single class that the whole list is about, or "".
 
         All pupils who are certain must be in the class, and the list must have most pupils of the class.
         """

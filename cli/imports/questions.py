@@ -136,8 +136,10 @@ class ReadingContext:
         self.questions.setdefault(question.key, question)
 
     def answer_for_table(self, name: str, table: int) -> str:
-        """Return the answer for a table or for the whole file, and list the answer as a fact; "" if there is
-        none."""
+        """Return a person's answer about the field ``name`` for a table or the whole file, or "".
+
+        The answer is also added to the facts that the preview shows.
+        """
         for about in (f"{table}!", ""):
             if answer := self.answers.get((name, about)):
                 self.facts[FileFact(field=name, value=answer, row=-1, table=table)] = None
@@ -151,14 +153,14 @@ class ReadingContext:
         """
         key = name, text, header
         if key not in self._meanings:
-            self._meanings[key] = self._meaning(name, text, header)
+            self._meanings[key] = self._find_meaning(name, text, header)
         return self._meanings[key]
 
-    def _meaning(self, name: str, text: str, header: str) -> str | None:
+    def _find_meaning(self, name: str, text: str, header: str) -> str | None:
         """Find the value of a cell: from an answer or from the text itself. Ask a person if both are
         missing."""
         about = plain(text) or EMPTY
-        if value := self.answers.get((name, about)) or self._understood(name, text, header):
+        if value := self.answers.get((name, about)) or self._parse_cell(name, text, header):
             return value
         look = look_of_mark(text)
         if name in RESULTS[self.kind] and words.GONE.search(plain(text)):
@@ -168,8 +170,8 @@ class ReadingContext:
         self.ask(name, about, text or header)
         return None
 
-    def _understood(self, name: str, text: str, header: str) -> str:
-        """Return the value that a text states clearly, or ""."""
+    def _parse_cell(self, name: str, text: str, header: str) -> str:
+        """Return the value for the field ``name`` that a cell's text states without doubt, or ""."""
         if name == "subject_code":
             subject, rest = self.school.subjects.find(text)
             return subject if not words.unknown_in(rest) else ""

@@ -60,10 +60,10 @@ class FileRows:
     """The merged cells of the sheet."""
 
 
-def _split(text: str, start: int, delimiters: Sequence[str], file: str) -> list[CsvLine]:
+def _split_csv(text: str, start: int, delimiters: Sequence[str], file: str) -> list[CsvLine]:
     """Return the rows of a text, split by the delimiter that fits most of the first rows."""
     first = {delimiter: islice(split_text(text, delimiter, start), _FIRST) for delimiter in delimiters}
-    best = max(delimiters, key=lambda delimiter: _agreement(first[delimiter]))
+    best = max(delimiters, key=lambda delimiter: _delimiter_score(first[delimiter]))
     lines = list(split_text(text, best, start))
     if broken := [line for line in lines if line.fault][:_BROKEN_MAX]:
         raise ListMalformed(
@@ -75,7 +75,7 @@ def _split(text: str, start: int, delimiters: Sequence[str], file: str) -> list[
     return lines
 
 
-def _agreement(lines: Iterable[CsvLine]) -> tuple[float, int]:
+def _delimiter_score(lines: Iterable[CsvLine]) -> tuple[float, int]:
     """Return how well a delimiter fits, for comparison.
 
     The result is the share of rows with the usual number of cells, and this number. Rows with a single cell
@@ -108,11 +108,11 @@ def read_bytes(path: Path) -> bytes:
 
 
 def parse_sheets(data: bytes, file: str, *, encoding: str = "", sheet: str = "") -> list[FileRows]:
-    """Return the lists of all sheets that are not empty, or only the list of the sheet ``sheet``.
+    """Return the rows of each sheet in a file that is not empty, or only those of the sheet ``sheet``.
 
     A text file has a single list. Raises `ListMalformed` if the file cannot be read.
     """
-    book = _book(data, file)
+    book = _open_workbook(data, file)
     if book is None:
         if sheet:
             problem = Sentence(
@@ -139,7 +139,7 @@ def parse_sheets(data: bytes, file: str, *, encoding: str = "", sheet: str = "")
 
 
 def _text_source(data: bytes, file: str, encoding: str) -> FileRows:
-    """Return the list in a CSV file or a web page."""
+    """Decode a CSV file or a web page, and return its rows."""
     decoded, digest = decode(data, file, encoding), hashlib.sha256(data).digest()
     remarks = (decoded.remark,) if decoded.remark else ()
     if is_page(data):
@@ -148,11 +148,11 @@ def _text_source(data: bytes, file: str, encoding: str) -> FileRows:
     declared, start = declared_delimiter(decoded.text)
     if not decoded.text[start:].strip():
         raise no_list(file, Sentence("empty: the first row must contain the names of the columns"))
-    lines = _split(decoded.text, start, declared or DELIMITERS, file)
+    lines = _split_csv(decoded.text, start, declared or DELIMITERS, file)
     return FileRows(file=file, digest=digest, lines=lines, remarks=remarks)
 
 
-def _book(data: bytes, file: str) -> Book | None:
+def _open_workbook(data: bytes, file: str) -> Book | None:
     """Return the workbook in ``data``; None for a text file."""
     _check_format(data, file)
     if data.startswith(WORKBOOK_MARK):

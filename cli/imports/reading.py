@@ -53,10 +53,11 @@ class RowFilter:
     """Leaves out rows of a table, with a note for each row."""
 
     def __init__(self, table: TableReading, context: ReadingContext) -> None:
+        """Prepare to filter the rows of ``table``; questions go to ``context``."""
         self._table, self._context = table, context
 
     def leave_void_out(self, reader: ColumnReader, kind: str) -> None:
-        """Leave out rows that are no longer valid. Ask about columns that sort the rows into groups."""
+        """Exclude rows that say "left" or "cancelled". Ask which values of a status column to import."""
         results = [column for column in reader.columns if column.field in RESULTS[kind]]
         rows = [
             n
@@ -73,18 +74,19 @@ class RowFilter:
                 2 * len(texts) <= len(rows) and len(texts) <= WORDS_MAX and texts[""] <= 0.1 * len(rows)
             )
             if void_texts and not is_status:
-                self._note_rows(column, rows, void_texts)
+                self._exclude_rows(column, rows, void_texts)
             elif void_texts or (
-                self._may_sort(column)
+                self._may_be_status(column)
                 and is_status
                 and len(texts) > 1
-                and not self._follows(reader, column, rows)
+                and not self._depends_on_subject_or_pupil(reader, column, rows)
             ):
-                self._sort_rows(column, rows, [text for text in texts if text not in void_texts], void_texts)
+                self._filter_by_values(
+                    column, rows, [text for text in texts if text not in void_texts], void_texts
+                )
 
-    def leave_others_out(self, reader: ColumnReader) -> None:
-        """Leave out pupils of other schools. If the file has several schools, ask a person which is the own
-        school."""
+    def leave_other_schools_out(self, reader: ColumnReader) -> None:
+        """Exclude rows of pupils of other schools. If the file has several schools, ask which to import."""
         for column in reader.columns:
             texts = reader.texts(column)
             if column.field == "org_id" and not self._context.school.is_office:
@@ -99,19 +101,18 @@ class RowFilter:
                 if self._table.grid.rows[number][column.place] not in own_schools:
                     self._table.notes[number, None] = Sentence("of another school")
 
-    def _may_sort(self, column: Column) -> bool:
-        """Return whether a column can sort the rows into groups: the column has no known field and no
-        marks."""
+    def _may_be_status(self, column: Column) -> bool:
+        """Return whether a column may hold a status that selects rows: it has no known field or marks."""
         title = plain(column.title)
         is_open = column.why in ("", columns.NO_HEADER, columns.NO_MARKS, columns.SINGLE_TASK)
         return (
             not column.field and is_open and not words.NO_FINAL.search(title) and not words.MARK.search(title)
         )
 
-    def _sort_rows(
+    def _filter_by_values(
         self, column: Column, rows: Sequence[int], texts: Sequence[str], gone: Sequence[str]
     ) -> None:
-        """Ask which words of a column count. Leave out rows with words that are void or not final."""
+        """Ask which values of a column to import. Exclude rows with unconfirmed, void or draft values."""
         gone = [*gone, *(text for text in texts if words.NOT_FINAL.search(plain(text)))]
         texts = [text for text in texts if text not in gone]
         for text in texts if len(texts) > 1 else ():
@@ -121,18 +122,18 @@ class RowFilter:
                 self._context.ask("rows", about, f"{column.title}: {text}", (YES, NOTHING))
             if answer != YES:
                 gone.append(text)
-        self._note_rows(column, rows, gone)
+        self._exclude_rows(column, rows, gone)
 
-    def _note_rows(self, column: Column, rows: Sequence[int], gone: Sequence[str]) -> None:
-        """Leave out the rows with one of the texts in ``gone``, unless a person has kept the row."""
+    def _exclude_rows(self, column: Column, rows: Sequence[int], gone: Sequence[str]) -> None:
+        """Exclude the rows with a text of ``gone`` in ``column``, unless a person has decided otherwise."""
         for number in rows:
             if (text := self._table.grid.rows[number][column.place]) in gone:
                 answer = self._context.answers.get(("line", f"{self._table.number}!{number}"))
                 if answer is None:
                     self._table.notes[number, None] = Sentence("{text}: not taken", text or column.title)
 
-    def _follows(self, reader: ColumnReader, column: Column, rows: Sequence[int]) -> bool:
-        """Return whether the subject or the pupil of a row determines the cell of a column."""
+    def _depends_on_subject_or_pupil(self, reader: ColumnReader, column: Column, rows: Sequence[int]) -> bool:
+        """Return whether a column's value depends only on a row's subject and class, or only on the pupil."""
         subject_places = [
             subject_column.place
             for subject_column in reader.columns
@@ -154,17 +155,17 @@ class RowFilter:
         return False
 
     def ask_which_rows(self, rows: set[tuple[str, int]]) -> None:
-        """Ask which rows count, by the words of a column that tells apart rows with the same fact."""
+        """For conflicting rows, find a column whose values distinguish them; ask which values to import."""
         for reader in self._table.blocks:
             numbers = [number for number in reader.block.rows if (self._table.grid.file, number) in rows]
             for column in reader.columns:
                 texts = dict.fromkeys(self._table.grid.rows[number][column.place] for number in numbers)
                 if (
-                    self._may_sort(column)
+                    self._may_be_status(column)
                     and 1 < len(texts) <= WORDS_MAX
-                    and not self._follows(reader, column, numbers)
+                    and not self._depends_on_subject_or_pupil(reader, column, numbers)
                 ):
-                    self._sort_rows(column, numbers, list(texts), [])
+                    self._filter_by_values(column, numbers, list(texts), [])
                     return
 
 
@@ -188,8 +189,10 @@ class Reading:
 
 
 def read_file(sources: Sequence[FileRows], school: SchoolData, answers: Answers) -> Reading:
-    """Return the records and the open questions of a file; ``answers`` answers questions from earlier
-    readings."""
+    """Interpret the sheets of a school's file: return the rows to record, and the open questions.
+
+    ``answers`` are a person's answers to earlier questions.
+    """
     subjects_by_word = {
         about: value
         for (name, about), value in answers.items()
@@ -226,7 +229,7 @@ def _kind_of(readers: Iterable[_TableReader]) -> str:
 def _without_conflicts(
     rows: Sequence[Row], readers: Sequence[_TableReader], context: ReadingContext
 ) -> list[Row]:
-    """Return the rows with a single mark for each fact. Ask a person if a file has two marks for a fact."""
+    """Keep a single mark for each pupil, subject and term. Ask a person if two marks differ."""
     if context.kind != MARKS:
         return list(rows)
     rows_by_fact = dict[tuple[str, ...], list[Row]]()
@@ -245,7 +248,7 @@ def _without_conflicts(
 
 
 def _choose_mark(same: Sequence[Row], context: ReadingContext) -> Row | None:
-    """Return the valid mark of several marks for a subject and term; None until a person has chosen."""
+    """Return the row to import among rows for a pupil, subject and term; None until a person chooses."""
     if len(same) == 1 or len({row.cells[VALUE] for row in same}) == 1:
         return same[0]
     about = f"{same[0].file}!{same[0].cell}"
@@ -260,7 +263,7 @@ def _choose_mark(same: Sequence[Row], context: ReadingContext) -> Row | None:
 def _ask_what_differs(
     repeated: Sequence[Sequence[Row]], readers: Sequence[_TableReader], context: ReadingContext
 ) -> None:
-    """Ask which rows, columns or tables count, because a file has two marks for many facts."""
+    """Ask which rows, columns or tables to import, as many pupils have two marks for a subject and term."""
     before = len(context.questions)
     for reader in readers:
         reader.ask_which_rows({(row.file, row.number) for rows in repeated for row in rows})
@@ -279,6 +282,7 @@ class _TableReader:
     """Reads a table of the file."""
 
     def __init__(self, number: int, grid: Grid, context: ReadingContext) -> None:
+        """Find the lines, columns and kind of records of a table, using a person's earlier answers."""
         self._context, school = context, context.school
         start = f"{number}!"
         answers_by_place = dict[str, dict[str, str]]()
@@ -370,7 +374,7 @@ class _TableReader:
             return
         self.table.is_taken = True
         for reader in self.table.blocks:
-            self._filter.leave_others_out(reader)
+            self._filter.leave_other_schools_out(reader)
             self._filter.leave_void_out(reader, kind)
             yield from self._records.odd_rows_of(reader)
         if kind == CLASS_LIST:
@@ -378,7 +382,7 @@ class _TableReader:
                 yield from self._records.children_of(reader)
             return
         self._chooser.choose(
-            {number for reader in self.table.blocks for number in self._with_results(reader, kind)}
+            {number for reader in self.table.blocks for number in self._rows_with_results(reader, kind)}
         )
         rows = list[Row]()
         for reader in self.table.blocks:
@@ -391,7 +395,7 @@ class _TableReader:
             rows if wrong <= _REPEATED * len(self.table.pupils) else ()
         )  # many wrong sums: a column has another meaning
 
-    def _with_results(self, reader: ColumnReader, kind: str) -> Iterator[int]:
+    def _rows_with_results(self, reader: ColumnReader, kind: str) -> Iterator[int]:
         """Yield the numbers of the rows that have a result."""
         places = [column.place for column in reader.columns if column.field in RESULTS[kind]]
         for number in reader.block.rows:
@@ -411,7 +415,7 @@ class _TableReader:
         return any(column.field in RESULTS.get(kind, ()) for column in self.table.columns)
 
     def _is_preliminary(self) -> bool:
-        """Return whether a title says that the marks may not be final, and no person has corrected this."""
+        """Return whether a title calls the marks preliminary and nobody has confirmed them; if so, ask."""
         titles = [
             " ".join(dict.fromkeys(self.table.grid.rows[number]))
             for number, role in self.table.lines.roles.items()
@@ -434,5 +438,5 @@ class _TableReader:
                 self._context.ask("column", self.table.about(column), column.title, (VALUE, NOTHING))
 
     def ask_which_rows(self, rows: set[tuple[str, int]]) -> None:
-        """Ask which rows count, by the words of the column that tells apart rows with the same fact."""
+        """For conflicting rows, find a column whose values distinguish them; ask which values to import."""
         self._filter.ask_which_rows(rows)

@@ -33,6 +33,7 @@ class RecordReader:
     """Reads the records of a table."""
 
     def __init__(self, table: TableReading, context: ReadingContext, chooser: PupilChooser) -> None:
+        """Prepare to make records of the rows of ``table``; questions go to ``context``."""
         self._table, self._context, self._chooser = table, context, chooser
         self._abouts = dict[tuple[object, ...], Mapping[str, str] | None]()
 
@@ -84,7 +85,9 @@ class RecordReader:
                     "class": class_name,
                     "local_id": cells_by_field.get("local_id", ""),
                 }
-                yield self._table.row(number, self._table.name_place, {**_filled(cells), **_filled(names)})
+                yield self._table.row(
+                    number, self._table.name_place, {**_without_empty(cells), **_without_empty(names)}
+                )
 
     def records_of(self, reader: ColumnReader, number: int, kind: str, scale: str) -> Iterator[Row]:
         """Yield the records of a row: a record for each mark, or a single record of another kind."""
@@ -99,17 +102,17 @@ class RecordReader:
             names = [name for name in fields.fields if name not in ("org_id", "result_type", *ATTENDANCE)]
             results = [name for name in names if name in RESULTS[kind]]
             if {None, NOTHING}.intersection(
-                self._value(name, number, None, reader, fields) for name in results
+                self._field_value(name, number, None, reader, fields) for name in results
             ):
                 return
-            cells = {name: self._value(name, number, None, reader, fields) for name in names}
+            cells = {name: self._field_value(name, number, None, reader, fields) for name in names}
             if kind == "attendance_summary" and None not in cells.values():
                 cells |= self._attendance_of(number, reader, int(cells["days_possible"] or 0))
             if None not in cells.values() and NOTHING not in cells.values():
                 places = (column.place for column in reader.columns if column.field in RESULTS[kind])
                 place = next(places, self._table.name_place)  # a participant of a contest may have no place
                 pupil = self._table.pupils[number].local_id
-                yield self._table.row(number, place, {"local_id": pupil, **_filled(cells)})
+                yield self._table.row(number, place, {"local_id": pupil, **_without_empty(cells)})
 
     def _marks_of(
         self, reader: ColumnReader, number: int, scale: str, faults: Mapping[str, str]
@@ -128,7 +131,7 @@ class RecordReader:
                 continue
             if look_of_mark(text) in ("", "none") or (value := self._context.meaning(VALUE, text)) == NOTHING:
                 continue
-            about = self._about(reader, number, column)
+            about = self._mark_fields(reader, number, column)
             if value is None or about is None or not (about.get("scale") or scale):
                 continue
             cells = {"local_id": pupil, "scale": scale, **about, VALUE: value}
@@ -141,7 +144,7 @@ class RecordReader:
                 continue
             yield self._table.row(number, column.place, cells)
 
-    def _about(self, reader: ColumnReader, number: int, column: Column) -> Mapping[str, str] | None:
+    def _mark_fields(self, reader: ColumnReader, number: int, column: Column) -> Mapping[str, str] | None:
         """Return subject, term, school year and scale of a mark; None if a question is open.
 
         The result is stored, because most rows of a long list differ only in the pupil.
@@ -151,15 +154,19 @@ class RecordReader:
         key = column.place, id(reader), id(above), *(cells[place] for place in places)
         if key not in self._abouts:
             kind = self._context.school.kinds[MARKS]
-            own_fields = [name for name in ("scale", "result_type") if self._own_column(name, column, reader)]
-            values = {name: self._value(name, number, column, reader, kind) for name in (*FACT, *own_fields)}
+            own_fields = [
+                name for name in ("scale", "result_type") if self._column_of_field(name, column, reader)
+            ]
+            values = {
+                name: self._field_value(name, number, column, reader, kind) for name in (*FACT, *own_fields)
+            }
             is_open = None in values.values() or NOTHING in values.values()
             usual = {"result_type": "year" if values["term"] == "year" else "term"}
-            self._abouts[key] = None if is_open else usual | _filled(values)
+            self._abouts[key] = None if is_open else usual | _without_empty(values)
         return self._abouts[key]
 
     def _attendance_of(self, number: int, reader: ColumnReader, possible: int) -> dict[str, str | None]:
-        """Return the days of a pupil. The numbers of missing columns are computed from the other columns.
+        """Return a pupil's days present, excused and unexcused. Missing numbers follow from the others.
 
         ``present`` is None if the numbers do not add up.
         """
@@ -209,14 +216,14 @@ class RecordReader:
             return True
         return False
 
-    def _value(
+    def _field_value(
         self, name: str, number: int, column: Column | None, reader: ColumnReader, kind: Kind
     ) -> str | None:
-        """Return the value of a field from the nearest source.
+        """Return a field's value for a row: from the row's cell, else from a header, a title or an answer.
 
         Return "" if the field has no value, and None if a question is open.
         """
-        own_column = self._own_column(name, column, reader)
+        own_column = self._column_of_field(name, column, reader)
         if own_column is not None:
             text = self._table.grid.filled[number][own_column.place]
             if not text and name not in kind.required:
@@ -225,7 +232,7 @@ class RecordReader:
                 return self._context.meaning(name, text, own_column.header[-1] if own_column.header else "")
         if column is not None and (header_value := column.says.get(name)):
             return header_value
-        if name == "term" and (subject := self._own_column("subject_code", column, reader)):
+        if name == "term" and (subject := self._column_of_field("subject_code", column, reader)):
             terms = words.terms_in(self._table.grid.filled[number][subject.place])  # such as li-alg-q1
             if len(terms) == 1:
                 return next(iter(terms))
@@ -242,14 +249,14 @@ class RecordReader:
             return year
         if name not in kind.required and name not in _ASKED.get(kind.name, ()):
             return ""
-        if column is not None and self._is_of_column(name, column, reader):
+        if column is not None and self._varies_by_column(name, column, reader):
             self._context.ask(name, self._table.about(column), column.title)
             return None
         pupils = frozenset(pupil.local_id for pupil in self._table.pupils.values())
         self._context.unsaid.setdefault(name, {}).setdefault(self._table.number, pupils)
         return None
 
-    def _is_of_column(self, name: str, column: Column, reader: ColumnReader) -> bool:
+    def _varies_by_column(self, name: str, column: Column, reader: ColumnReader) -> bool:
         """Return whether each column of marks may have a subject or term of its own."""
         if name == "subject_code":
             return any(existing.field == name for existing in reader.columns)
@@ -262,7 +269,7 @@ class RecordReader:
             says.get("subject_code") == column.says.get("subject_code") for says in other_columns
         )
 
-    def _own_column(self, name: str, column: Column | None, reader: ColumnReader) -> Column | None:
+    def _column_of_field(self, name: str, column: Column | None, reader: ColumnReader) -> Column | None:
         """Return the column of a field; None if there is none.
 
         If there are several columns of subjects, return the column directly to the left of the marks.
@@ -285,7 +292,7 @@ class RecordReader:
         return next(iter(years)) if len(years) == 1 else ""
 
     def scale_of(self, reader: ColumnReader) -> str:
-        """Return the scale of the marks below a header: the only scale of the school that fits.
+        """Return the grading scale of some marks: a person's answer, or the school's only scale that fits.
 
         If several scales fit, or none, ask a person and return "".
         """
@@ -302,6 +309,6 @@ class RecordReader:
         return ""
 
 
-def _filled(cells: Mapping[str, str | None]) -> dict[str, str]:
+def _without_empty(cells: Mapping[str, str | None]) -> dict[str, str]:
     """Return the cells that are not empty."""
     return {name: text for name, text in cells.items() if text}

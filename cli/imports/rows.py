@@ -63,6 +63,7 @@ class SimilarIds:
     """Known local ids, searchable by how they look to people and how spreadsheets change them."""
 
     def __init__(self, known: Iterable[str]) -> None:
+        """Index the ``known`` local ids, the school's own numbers for pupils."""
         self._known: dict[str, str] = {}
         for local_id in known:
             self.add(local_id)
@@ -72,7 +73,7 @@ class SimilarIds:
         self._known.setdefault(_ZEROS.sub("", look_of(local_id)), local_id)
 
     def fault(self, local_id: str) -> str:
-        """Return why an unknown local id is not accepted as new, and what to do; "" if the id may be new."""
+        """Return why a new pupil number looks like a typing or spreadsheet error; "" if it is fine."""
         if meant := self._known.get(_ZEROS.sub("", look_of(local_id)), ""):
             return say(
                 Sentence(
@@ -191,7 +192,7 @@ class Writer:
 
     @cached_property
     def called(self) -> Mapping[str, str]:
-        """Name, in the form in which names are compared, to the local ids of the pupils with this name."""
+        """The local ids of the pupils with each name, by the name's form for comparison."""
         ids_by_name: dict[str, str] = {}
         for local_id, typed in self.names.items():
             name = plain_name(typed)
@@ -200,7 +201,7 @@ class Writer:
 
     @cached_property
     def similar(self) -> SimilarIds:
-        """The local ids, to find ids that look similar."""
+        """An index of the pupils' local ids, which finds ids that look alike."""
         return SimilarIds(self.pseudonyms)
 
     def why_unknown(self, local_id: str) -> str:
@@ -294,8 +295,7 @@ def draft_rows(
 
 
 def _contradictions(drafts: Iterable[Draft], kind: Kind) -> list[CellProblem]:
-    """Return an error for each row that contradicts another row. The program does not choose the right
-    row."""
+    """Return an error for each row that gives another value than a second row for the same pupil and fact."""
     facts = dict[tuple[bytes, bytes], list[Draft]]()
     for draft in drafts:
         if draft.identity:
@@ -315,12 +315,12 @@ def _contradictions(drafts: Iterable[Draft], kind: Kind) -> list[CellProblem]:
 
 
 def _stated_fields(draft: Draft, kind: Kind) -> dict[str, Any]:
-    """Return the fields of a record that do not identify its fact."""
+    """Return a draft's result fields, such as the mark, without key fields such as the subject."""
     return {name: value for name, value in draft.fields.items() if name not in kind.identity}
 
 
 def _content_of(row: Row, kind: Kind, writer: Writer, school: str) -> _ParsedRow:
-    """Return the fields of a row without the pupil, from `Writer.seen` if an equal row was read before."""
+    """Parse and check the fields of a row, without the pupil. Results are cached in `Writer.seen`."""
     key = kind.name, school, *((name, text) for name, text in row.cells.items() if name != LOCAL_ID)
     content = writer.seen.get(key)
     if content is None:
@@ -370,16 +370,17 @@ class Making(Sequence[Record]):
     records."""
 
     def __init__(self, drafts: Sequence[Draft], random: RandomBytes) -> None:
-        """Take the arguments of `make_records`."""
+        """Store the drafts, and the source of random salts. No record is made yet."""
         self._drafts, self._random = drafts, random
         self._made: list[Record] = []
 
-    def _up_to(self, end: int) -> list[Record]:
-        """Make the records before ``end``, and return all records that were made."""
+    def _make_until(self, end: int) -> list[Record]:
+        """Make the records before the index ``end`` that are missing; return all records made so far."""
         self._made += make_records(self._drafts[len(self._made) : end], self._random)
         return self._made
 
     def __len__(self) -> int:
+        """Return the number of records, made or not."""
         return len(self._drafts)
 
     @overload
@@ -387,16 +388,18 @@ class Making(Sequence[Record]):
     @overload
     def __getitem__(self, place: slice) -> list[Record]: ...
     def __getitem__(self, place: int | slice) -> Record | list[Record]:
+        """Return a record or a slice of records, and make them first if necessary."""
         places = range(len(self))[place]
         last = places if isinstance(places, int) else max(places, default=-1)
-        return self._up_to(last + 1)[place]
+        return self._make_until(last + 1)[place]
 
     def __iter__(self) -> Iterator[Record]:
-        return iter(self._up_to(len(self)))
+        """Make all records, and iterate over them."""
+        return iter(self._make_until(len(self)))
 
 
 def make_records(drafts: Sequence[Draft], random: RandomBytes) -> list[Record]:
-    """Return the records of ``drafts``, each with new salts from ``random``."""
+    """Turn drafts into complete records, each with new salts from ``random``."""
     bases = {act: Basis(act=act) for act in {draft.act for draft in drafts}}
     return [
         make_record(

@@ -65,7 +65,7 @@ class Value(NamedTuple):
     fault: str = ""
 
     def of_formula(self) -> Value:
-        """Return the value with the fault that it is the result of a formula."""
+        """Return a copy of the value with an error message that asks for the value instead of a formula."""
         return Value(self.text, Sentence("a formula: write the value itself (copy it, paste it as a value)"))
 
 
@@ -82,7 +82,7 @@ class SheetCells:
     """Collects the cells of a sheet in any order. Empty cells take no memory."""
 
     def __init__(self, file: str) -> None:
-        """``file`` is the workbook's name in errors."""
+        """Start an empty sheet. ``file`` is the workbook's name in errors."""
         self._file, self._chars = file, 0
         self._rows: dict[int, tuple[list[str], dict[int, Value]]] = {}
         """For each row: its texts, and its values with a fault."""
@@ -130,7 +130,7 @@ class SheetCells:
 
 
 @contextmanager
-def damage_told(file: str) -> Iterator[None]:
+def reporting_damage(file: str) -> Iterator[None]:
     """Turn the exceptions of workbook readers into `ListMalformed`."""
     try:
         yield
@@ -140,7 +140,7 @@ def damage_told(file: str) -> Iterator[None]:
         ) from None
 
 
-def no_sheet(file: str, name: str, names: Iterable[str]) -> ListMalformed:
+def no_sheet_error(file: str, name: str, names: Iterable[str]) -> ListMalformed:
     """Return the error that a workbook has no sheet with this name."""
     text = Sentence("has no sheet {sheet}; its sheets are {sheets}", repr(name), ", ".join(names))
     return no_list(file, text)
@@ -151,14 +151,14 @@ def shown_format(code: str) -> str:
     return _NO_FORMAT.sub("", code)
 
 
-def yes_or_no(is_yes: bool) -> Value:
-    """Return a logical value, with a fault."""
+def boolean_value(is_yes: bool) -> Value:
+    """Return a spreadsheet's TRUE or FALSE as a cell value, with an error, because no field accepts it."""
     text = Sentence("the cell contains TRUE or FALSE: type the word or number that you mean")
     return Value("TRUE" if is_yes else "FALSE", text)
 
 
 def error_value(text: str) -> Value:
-    """Return an error of the sheet like ``#N/A``, with a fault."""
+    """Return a spreadsheet's error such as ``#N/A`` as a cell value, with a request for the real value."""
     return Value(text, Sentence("a spreadsheet error, {text}: write the value itself", text))
 
 

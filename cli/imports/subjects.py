@@ -37,7 +37,10 @@ class Subjects:
     used."""
 
     def __init__(self, meanings: Mapping[str, str], used: Iterable[str] = ()) -> None:
-        """``meanings`` maps words of files to subjects or `NOTHING`; ``used`` are the school's subjects."""
+        """Index the names of subjects.
+
+        ``meanings`` maps words of files to subjects or `NOTHING`; ``used`` are the school's subjects.
+        """
         self.used = tuple(dict.fromkeys((*used, *(name for name in meanings.values() if name != NOTHING))))
         known_words = dict[str, str]()
         for subjects in curricula().values():
@@ -55,7 +58,7 @@ class Subjects:
         self._found = dict[str, tuple[str, str]]()
 
     def knowing(self, meanings: Mapping[str, str]) -> Subjects:
-        """Return these subjects with the meanings of additional words."""
+        """Return a copy that also recognises the words in ``meanings`` as subjects."""
         return Subjects({**self._meanings, **meanings}, self.used) if meanings else self
 
     def find(self, text: str) -> tuple[str, str]:

@@ -40,10 +40,11 @@ class TableReading:
     def name_of(self, number: int) -> str:
         """Return the pupil's name as the row writes it."""
         if number not in self._names:
-            self._names[number] = self._name_of(number)
+            self._names[number] = self._read_name(number)
         return self._names[number]
 
-    def _name_of(self, number: int) -> str:
+    def _read_name(self, number: int) -> str:
+        """Join the name cells of a row; without columns of names return the local id."""
         cells, ids = self.grid.filled[number], self.lines.ids
         if self.lines.names:
             return " ".join(filter(None, (cells[place] for place in self.lines.names)))
@@ -51,17 +52,17 @@ class TableReading:
 
     @property
     def columns(self) -> Iterator[Column]:
-        """The columns of all blocks."""
+        """The columns below every header of the table."""
         return (column for block in self.blocks for column in block.columns)
 
     @cached_property
     def _by_row(self) -> Mapping[int, Sequence[Column]]:
-        """Row to the columns of its block."""
+        """The columns that apply to each row, by row number."""
         return {number: block.columns for block in self.blocks for number in block.block.rows}
 
     @cached_property
     def _places(self) -> Mapping[int, Mapping[str, int]]:
-        """Row to the first column of each field in its block."""
+        """For each row number, the position of the first column of each field."""
         by_block = [
             {column.field: column.place for column in reversed(block.columns)} for block in self.blocks
         ]
@@ -69,7 +70,7 @@ class TableReading:
         return {number: places for block, places in pairs for number in block.block.rows}
 
     def places_of(self, number: int) -> Mapping[str, int]:
-        """Return the place of the first column for each field, in the block of a row."""
+        """Return the position of the first column of each field, under the header that applies to a row."""
         return self._places.get(number, {})
 
     @property
@@ -79,25 +80,25 @@ class TableReading:
 
     @property
     def main_columns(self) -> Sequence[Column]:
-        """The columns of the block with the most rows."""
+        """The columns below the header that has the most rows."""
         most = max(self.blocks, key=lambda block: len(block.block.rows), default=None)
         return most.columns if most else ()
 
     def columns_of(self, number: int) -> Sequence[Column]:
-        """Return the columns in the block of a row."""
+        """Return the columns below the header that applies to a row."""
         return self._by_row.get(number, ())
 
     @cached_property
     def faulty_rows(self) -> frozenset[int]:
-        """Rows with a cell that is wrong in every column, for example a formula."""
+        """Numbers of the rows with a cell that no field accepts, for example a formula."""
         return frozenset(number for number, _ in self.grid.faults)
 
     def about(self, column: Column) -> str:
-        """Return the name of a column in the keys of questions: ``1!C``."""
+        """Return the key by which questions refer to a column: table number and letters, such as ``1!C``."""
         return f"{self.number}!{self.grid.column_name(column.place)}"
 
     def is_long(self, numbers: Collection[int]) -> bool:
-        """Return whether each pupil has several of the rows."""
+        """Return whether the rows ``numbers`` repeat pupils, as with a row for each pupil and subject."""
         pupil_keys = set[str]()
         for number in numbers:
             pupils = self.lines.pupils.get(number, ())
@@ -107,6 +108,6 @@ class TableReading:
     def row(
         self, number: int, place: int, cells: Mapping[str, str], faults: Mapping[str, str] = NO_FAULTS
     ) -> Row:
-        """Return the `Row` of a record with the value in this cell."""
+        """Build the `Row` for a record from its ``cells``, with the address of its source in the sheet."""
         row, column = self.grid.cell_of(number, place)
         return Row(row, cells, faults, file=self.grid.file, cell=f"{column}{row}")

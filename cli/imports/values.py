@@ -62,7 +62,7 @@ Value = tuple[Any, str]
 def value_of(text: str, part: Part, name: str = "") -> Value:
     """Return the value of a text for the field ``name`` with the schema ``part``."""
     if part.get("format") == "date":
-        return _date(text)
+        return _parse_date(text)
     if part.get("type") == "integer":
         return (int(text) if _WHOLE.fullmatch(text) else text), ""
     if part.get("type") == "array":
@@ -74,7 +74,7 @@ def value_of(text: str, part: Part, name: str = "") -> Value:
 
 
 def _text_fault(text: str) -> str:
-    """Return the fault of a code or word that the schema might accept, or ""."""
+    """Return an error if a spreadsheet turned a text into a date, or a word mixes alphabets; else ""."""
     if MADE_A_DATE.fullmatch(text):
         return Sentence("the spreadsheet has turned this into a date: {how}", _AS_TEXT)
     for word in () if text.isascii() else _LETTERS.findall(text):
@@ -101,7 +101,7 @@ def _how_to_type(word: str, russian: int) -> str:
     )
 
 
-def _date(text: str) -> Value:
+def _parse_date(text: str) -> Value:
     """Return the ISO date of a text, or the text with its error."""
     match = next(
         (form_match for form in _DATE_FORMS if (form_match := re.fullmatch(form, text, re.ASCII))), None

@@ -67,6 +67,7 @@ class _PageReader:
     """Receives the tags and texts of a page in order, and builds the sheet."""
 
     def __init__(self, file: str) -> None:
+        """Start an empty sheet. ``file`` is the page's name in errors."""
         self._file = file
         self._lines: list[CsvLine] = []
         self._merges: list[Merge] = []
@@ -81,7 +82,7 @@ class _PageReader:
         self._has_table = False
 
     def start(self, tag: str, attributes: str) -> None:
-        """Handle an opening tag."""
+        """Begin a table, row, cell or line of text at an opening HTML tag."""
         if tag in _HIDDEN:
             self._hidden = self._hidden or tag
         elif tag in _TABLES or tag in _ROWS:
@@ -108,7 +109,7 @@ class _PageReader:
             self.text(" ") if self._cell is not None else self._end_text()
 
     def end(self, tag: str) -> None:
-        """Handle a closing tag."""
+        """Finish the current cell, row or text at a closing HTML tag."""
         if tag == self._hidden:
             self._hidden = ""
         elif tag in _CELLS:
@@ -121,7 +122,7 @@ class _PageReader:
             self._end_text()
 
     def text(self, words: str) -> None:
-        """Handle a text between two tags."""
+        """Add text to the open cell, or to the line outside of tables. Hidden text is dropped."""
         if not self._hidden and words:
             (self._pieces if self._cell is None else self._cell).append(words)
 
@@ -152,7 +153,7 @@ class _PageReader:
         place, (width, height) = len(self._row), self._span
         if place + width > COLUMNS_MAX:
             raise no_list(self._file, Sentence("more than {count} cells", COLUMNS_MAX), row=self._number + 1)
-        self._row += [_plain("".join(self._cell)), *[""] * (width - 1)]
+        self._row += [_cell_text("".join(self._cell)), *[""] * (width - 1)]
         if width > 1 or height > 1:
             top = self._number + 1
             self._merges.append(Merge(top, place, top + height - 1, place + width - 1))
@@ -164,24 +165,24 @@ class _PageReader:
         """Add the open row to the sheet."""
         self._end_cell()
         if self._row is not None:
-            self._add(self._row)
+            self._add_row(self._row)
             self._taken = {place: rows_left - 1 for place, rows_left in self._taken.items() if rows_left > 1}
             self._row = None
 
     def _end_text(self) -> None:
         """Add the text outside of tables as a row."""
-        if text := _plain("".join(self._pieces)):
-            self._add([text])
+        if text := _cell_text("".join(self._pieces)):
+            self._add_row([text])
         self._pieces = []
 
     def _end_fixed(self) -> None:
-        """Add the rows of a text of fixed width."""
+        """Split the text of a ``pre`` element into columns of fixed width, and add the rows to the sheet."""
         lines = html.unescape("".join(self._pieces)).splitlines()
         self._pieces = []
         for cells in _columns_of_fixed([line.rstrip() for line in lines]):
-            self._add(cells)
+            self._add_row(cells)
 
-    def _add(self, cells: list[str]) -> None:
+    def _add_row(self, cells: list[str]) -> None:
         """Add a row. Raises `ListMalformed` if the page has too many rows."""
         self._number += 1
         if self._number > SHEET_ROWS_MAX:
@@ -192,8 +193,8 @@ class _PageReader:
             self._lines.append(CsvLine(self._number, cells))
 
 
-def _plain(text: str) -> str:
-    """Return a text of the page as the text of a cell."""
+def _cell_text(text: str) -> str:
+    """Return HTML text as the text of a cell: entities decoded, single spaces."""
     return clean(" ".join(html.unescape(text).split()))
 
 
@@ -219,6 +220,6 @@ def _columns_of_fixed(lines: Sequence[str]) -> Iterator[list[str]]:
         ]
         before = [place for place in free if place <= right.start()]
         cuts.append(before[-1] if before else free[0] if free else right.start())
-    yield [_plain(word[0]) for word in words]
+    yield [_cell_text(word[0]) for word in words]
     for line in other_lines:
-        yield [_plain(line[start:end]) for start, end in zip(cuts, [*cuts[1:], None], strict=True)]
+        yield [_cell_text(line[start:end]) for start, end in zip(cuts, [*cuts[1:], None], strict=True)]

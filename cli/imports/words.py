@@ -143,6 +143,7 @@ class WordList:
     """Words, separated by commas, that are searched as whole words; ``*`` stands for any ending."""
 
     def __init__(self, words: str) -> None:
+        """Store the words. The pattern is compiled at its first use."""
         self._words = words
 
     @cached_property
@@ -339,36 +340,36 @@ NUMBER = re.compile(r"(?<![\d.,])\d{1,4}(?![\d.,])")
 # Words for fields with a fixed list of values
 
 
-def _meanings(**patterns: str) -> tuple[tuple[re.Pattern[str], str], ...]:
-    """Return pairs of a pattern and its value. A pattern matches only at the beginning of a word."""
+def _compile_meanings(**patterns: str) -> tuple[tuple[re.Pattern[str], str], ...]:
+    """Return pairs of a compiled pattern and its value. A pattern matches only at the start of a word."""
     return tuple((re.compile(rf"(?<!\w)(?:{pattern})"), value) for value, pattern in patterns.items())
 
 
 MEANINGS: Mapping[str, tuple[tuple[re.Pattern[str], str], ...]] = {
-    "status": _meanings(
+    "status": _compile_meanings(
         winner=r"победител|абсолютн|гран[- ]при|(?:1|i)(?:-?[ео]е)? (?:степен|место)|winner|gold medal",
         prizewinner=r"приз[её]р|лауреат|дипломант|похвальн"
         r"|(?:[23]|ii+)(?:-?[ео]е)? (?:степен|место)|prize|runner",
         participant=r"участ|participa",
     ),
-    "badge": _meanings(gold="золот|gold", silver="серебр|silver", bronze="бронз|bronze"),
-    "level": _meanings(
+    "badge": _compile_meanings(gold="золот|gold", silver="серебр|silver", bronze="бронз|bronze"),
+    "level": _compile_meanings(
         school=r"школьн|первенств\w* школы|школы|school",
         municipal=r"муниципальн|районн|городск|окружн|municipal|district",
         regional=r"региональн|област|краев|республиканск|regional",
         final=r"заключительн|всероссийск\w* этап|финал|final|national",
     ),
-    "type": _meanings(
+    "type": _compile_meanings(
         school_certificate="аттестат|school certificate",
         diploma="диплом о|diploma",
         certificate="свидетельств|удостоверени|certificate",
     ),
-    "entry_type": _meanings(
+    "entry_type": _compile_meanings(
         new=r"нов|впервые|new",
         transfer=r"перев[её]д|из другой|transfer",
         next_year=r"следующ|переш|next year",
     ),
-    "result_type": _meanings(
+    "result_type": _compile_meanings(
         exam_ege="егэ|exam ege", exam_oge="огэ|exam oge", term="term|четверт|период", year="year|годов|итог"
     ),
 }

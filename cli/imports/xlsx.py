@@ -32,13 +32,13 @@ from cli.imports.sheet import (
     Sheet,
     SheetCells,
     Value,
-    damage_told,
+    boolean_value,
     date_value,
     error_value,
-    no_sheet,
+    no_sheet_error,
     number_value,
+    reporting_damage,
     shown_format,
-    yes_or_no,
 )
 from ledger.sentence import Sentence
 
@@ -64,9 +64,9 @@ class Package:
     """The parts of an archive. Each part is unpacked on request, and the total size is limited."""
 
     def __init__(self, archive: zipfile.ZipFile, file: str) -> None:
-        """``file`` is the workbook's name in errors."""
+        """Index a workbook's ZIP archive; raise `ListMalformed` for too many or doubled files."""
         self._archive, self._file, self._left = archive, file, UNPACKED_BYTES_MAX
-        self._parts = {_folded(part.filename): part for part in archive.infolist()}
+        self._parts = {_normal_path(part.filename): part for part in archive.infolist()}
         if len(archive.infolist()) > PARTS_MAX or len(self._parts) < len(archive.infolist()):
             raise no_list(
                 file,
@@ -74,11 +74,12 @@ class Package:
             )
 
     def __contains__(self, path: str) -> bool:
-        return _folded(path) in self._parts
+        """Return whether the archive has a file with this path."""
+        return _normal_path(path) in self._parts
 
     def unpack(self, path: str) -> bytes:
-        """Return the content of a part. Raises `ListMalformed` if all parts together are too large."""
-        part = self._parts[_folded(path)]
+        """Unpack a file of the archive. Raises `ListMalformed` if all files together are too large."""
+        part = self._parts[_normal_path(path)]
         if part.compress_type not in _PACKINGS:
             raise NotImplementedError(Sentence("packed in a way that no spreadsheet uses"))
         pieces = []
@@ -97,11 +98,12 @@ class Package:
         return b"".join(pieces)
 
     def relations(self, path: str = "") -> dict[str, Relation]:
-        """Return the relations of a part by their ids; ``path`` "" means the package itself."""
+        """Return the references from a file of the archive to other files, by id; "" means the archive."""
         folder, name = posixpath.split(path)
         relations: dict[str, Relation] = {}
 
         def start(tag: str, attributes: Attributes) -> None:
+            """Store the role and the path of a ``Relationship`` element."""
             if tag == "Relationship":
                 target = posixpath.join("/", folder, unquote(attributes["Target"]))
                 role = attributes["Type"].rpartition("/")[2]
@@ -133,10 +135,11 @@ def read_xml(
 
 
 def _refuse_doctype(*_: object) -> None:
+    """Raise `ValueError`, because the XML declares a document type."""
     raise ValueError("it declares a document type")
 
 
-def _folded(path: str) -> str:
+def _normal_path(path: str) -> str:
     """Return a path in the form in which names of parts are compared."""
     return path.replace("\\", "/").strip("/").lower()
 
@@ -169,9 +172,9 @@ class Workbook:
     """A workbook. Sheets are read on request."""
 
     def __init__(self, data: bytes, file: str) -> None:
-        """Raise `ListMalformed` if ``data`` is not a workbook."""
+        """Open an XLSX file and read texts, formats and sheet names; raise `ListMalformed` if invalid."""
         self._file = file
-        with damage_told(file):
+        with reporting_damage(file):
             self._package = Package(zipfile.ZipFile(io.BytesIO(data)), file)
             path = next(
                 (
@@ -188,9 +191,9 @@ class Workbook:
                     file,
                     Sentence("{what}: save the list as XLSX or CSV UTF-8, and import that", other_kind),
                 )
-            self._read(path)
+            self._read_shared(path)
 
-    def _read(self, path: str) -> None:
+    def _read_shared(self, path: str) -> None:
         """Read all parts that are not sheets: the list of sheets, shared texts, and styles."""
         parts = self._package.relations(path)
         roles = {
@@ -204,6 +207,7 @@ class Workbook:
         hidden: set[str] = set()
 
         def start(tag: str, attributes: Attributes) -> None:
+            """Note the workbook's date system, and the name, path and visibility of each sheet."""
             nonlocal first_day
             if tag == "workbookPr" and attributes.get("date1904") in _YES:
                 first_day = FIRST_DAYS[1]
@@ -226,24 +230,26 @@ class Workbook:
         """Return the sheet with this name. Raises `ListMalformed` if the sheet is missing or damaged."""
         path = self.sheets.get(sheet, "")
         if path not in self._package:
-            raise no_sheet(self._file, sheet, self.sheets)
+            raise no_sheet_error(self._file, sheet, self.sheets)
         reader = _SheetReader(self._shared, self._file)
-        with damage_told(self._file):
+        with reporting_damage(self._file):
             read_xml(self._package.unpack(path), reader.start, reader.end, reader.text)
         return reader.cells.sheet()
 
 
 def _read_texts(xml: bytes) -> dict[str, str]:
-    """Return the shared texts by their numbers."""
+    """Parse the workbook's table of shared strings; return the texts by their numbers."""
     texts: dict[str, str] = {}
     pieces: list[str] = []
     is_text = False
 
     def start(tag: str, _: Attributes) -> None:
+        """Note whether the element contains text."""
         nonlocal is_text
         is_text = tag == "t"
 
     def end(tag: str) -> None:
+        """Store the collected text at the end of a shared string."""
         nonlocal is_text
         is_text = False
         if tag == "si":
@@ -267,6 +273,7 @@ def _read_formats(xml: bytes) -> list[str]:
     is_of_cells = False
 
     def start(tag: str, attributes: Attributes) -> None:
+        """Note a custom number format, or add the format of a cell style."""
         nonlocal is_of_cells
         if tag == "numFmt":
             codes[attributes["numFmtId"]] = shown_format(attributes["formatCode"])
@@ -284,6 +291,7 @@ class _SheetReader:
     """Receives the XML of a sheet tag by tag, and collects the cells."""
 
     def __init__(self, shared: _Shared, file: str) -> None:
+        """Start an empty sheet. ``shared`` has the workbook's texts and formats."""
         self._shared, self.cells = shared, SheetCells(file)
         self._row = self._column = 0
         self._cell: Attributes = {}
@@ -291,7 +299,7 @@ class _SheetReader:
         self._is_text = self._is_formula = False
 
     def start(self, tag: str, attributes: Attributes) -> None:
-        """Handle an opening tag."""
+        """Begin a row, cell, value or formula at an opening XML tag, or note a merged area."""
         if tag == "c":
             self._enter_cell(attributes)
         elif tag in ("v", "t"):
@@ -305,12 +313,12 @@ class _SheetReader:
             self.cells.merges.append(Merge(int(area[2]), left, int(area[4]), right))
 
     def text(self, data: str) -> None:
-        """Handle the text of an element."""
+        """Collect the text of the current cell's value."""
         if self._is_text:
             self._pieces.append(data)
 
     def end(self, tag: str) -> None:
-        """Handle a closing tag."""
+        """Store the current cell's value when the cell's XML element ends."""
         self._is_text = False
         if tag == "c" and (self._pieces or self._is_formula):
             value = self._value()
@@ -350,7 +358,7 @@ class _SheetReader:
             case "d":
                 return date_value(text)
             case "b":
-                return yes_or_no(text in _YES)
+                return boolean_value(text in _YES)
             case "e":
                 return error_value(text)
             case _:

@@ -75,10 +75,10 @@ def import_file(session: Session, options: ImportOptions) -> None:
         data=read_bytes(options.file),
         sheet=options.sheet,
         encoding=options.encoding or "",
-        answers={**saved.answers, **_answers_in(options.assignments)},
+        answers={**saved.answers, **_parse_answers(options.assignments)},
         notice=_notice(options),
     )
-    file, preview = _answered(session, options, file)
+    file, preview = _ask_until_answered(session, options, file)
     if saved.headers and saved.headers != headers_of(preview.reading):
         raise Usage(
             "{file} has different headers from the file that {reading} was saved for: import it without "
@@ -89,10 +89,12 @@ def import_file(session: Session, options: ImportOptions) -> None:
     output.remark(*preview.remarks)
     if options.save_reading:
         _write_saved(options.save_reading, headers_of(preview.reading), file.answers)
-    _finish(session, options, file, preview)
+    _sign_and_report(session, options, file, preview)
 
 
-def _answered(session: Session, options: ImportOptions, file: ImportedFile) -> tuple[ImportedFile, Preview]:
+def _ask_until_answered(
+    session: Session, options: ImportOptions, file: ImportedFile
+) -> tuple[ImportedFile, Preview]:
     """Ask the open questions until there are none, or the clerk has no more answers.
 
     Return the file with the answers, and its preview. Without a terminal nothing is asked.
@@ -124,7 +126,7 @@ def _answered(session: Session, options: ImportOptions, file: ImportedFile) -> t
             return file, preview
         answers = dict[tuple[str, str], str]()
         if not skipped and not questions:
-            output.remark_parts(*_described(preview))
+            output.remark_parts(*_describe_reading(preview))
         for asked in questions:
             typed, fault = answer_to(asked, output.ask_choice(asked.text, asked.choices), kind)
             if fault:
@@ -140,16 +142,18 @@ def _answered(session: Session, options: ImportOptions, file: ImportedFile) -> t
             answers["enrol", child.row.cell] = typed or NOTHING
         for rows in () if questions else unsure:
             choices = {pupil.local_id: f"{pupil.name}, {pupil.class_name}" for pupil in rows.pupils}
-            answers[rows.key] = output.ask_choice(_who(rows), {**choices, NOTHING: say("none of them")})
+            answers[rows.key] = output.ask_choice(
+                _pupil_question(rows), {**choices, NOTHING: say("none of them")}
+            )
             skipped.add(rows.key)
         file = file.with_answers(answers)
 
 
-def _finish(session: Session, options: ImportOptions, file: ImportedFile, preview: Preview) -> None:
+def _sign_and_report(session: Session, options: ImportOptions, file: ImportedFile, preview: Preview) -> None:
     """Sign the records, or say why nothing is signed, and end the command."""
     plan, open_problems = preview.plan, list(_open_problems(preview, session.now().date()))
     problems = [*open_problems, *(plan.problems if plan else ())]
-    parts = [*_described(preview), *(plan.parts if plan else ())]
+    parts = [*_describe_reading(preview), *(plan.parts if plan else ())]
     value = {
         "file": str(options.file),
         "kind": preview.reading.kind or None,
@@ -189,7 +193,7 @@ def _finish(session: Session, options: ImportOptions, file: ImportedFile, previe
     output.show_answer(answer, **value)
 
 
-def _described(preview: Preview) -> Iterator[Part]:
+def _describe_reading(preview: Preview) -> Iterator[Part]:
     """Yield the facts, the columns and the first records of the file, as the program understands them."""
     reading = preview.reading
     if reading.kind:
@@ -202,7 +206,7 @@ def _described(preview: Preview) -> Iterator[Part]:
                 [
                     table.grid.column_name(column.place),
                     column.title,
-                    _meaning(column.field, column.says, column.why),
+                    _column_meaning(column.field, column.says, column.why),
                 ]
                 for column in table.main_columns
             ]
@@ -218,8 +222,8 @@ def _described(preview: Preview) -> Iterator[Part]:
         yield say("{count} record in all", len(reading.rows), plural="{count} records in all")
 
 
-def _meaning(name: str, says: Mapping[str, str], why: str) -> str:
-    """Return the meaning of a column as people read it."""
+def _column_meaning(name: str, says: Mapping[str, str], why: str) -> str:
+    """Return how the import uses a column, in words: its field, or why it is left out."""
     if not name:
         return say("not taken: {why}", translated(why)) if why else say("not taken")
     if name != VALUE:
@@ -241,7 +245,9 @@ def _open_problems(preview: Preview, today: datetime.date) -> Iterator[CellProbl
         )
     for rows in reading.unsure:
         options = ", ".join(pupil.local_id for pupil in rows.pupils) or "-"
-        text = say('{question} Add --set "pupil:{about}=..." ({options})', _who(rows), rows.about, options)
+        text = say(
+            '{question} Add --set "pupil:{about}=..." ({options})', _pupil_question(rows), rows.about, options
+        )
         yield CellProblem(file=file, row=rows.rows[0], column="name", value=rows.name, text=text)
     for child in preview.enrolment.children if preview.enrolment else ():
         if child.is_open:
@@ -251,14 +257,14 @@ def _open_problems(preview: Preview, today: datetime.date) -> Iterator[CellProbl
             yield child.row.problem("name", text)
 
 
-def _who(unsure: UnsurePupil) -> str:
-    """Return the question about the pupil of some rows."""
+def _pupil_question(unsure: UnsurePupil) -> str:
+    """Return the question that asks which pupil some rows mean, with row numbers, name and reason."""
     rows = ", ".join(map(str, unsure.rows[:MARKS_SHOWN]))
     return f"{say('row {row}', rows)}: {unsure.name}. {translated(unsure.why)}"
 
 
-def _answers_in(assignments: Sequence[str]) -> Answers:
-    """Return the answers in the option ``--set``.
+def _parse_answers(assignments: Sequence[str]) -> Answers:
+    """Parse the ``--set FIELD=VALUE`` options into answers to the import's questions.
 
     Without the number of a table, a column, row or pupil belongs to the first table.
     """
@@ -274,7 +280,7 @@ def _answers_in(assignments: Sequence[str]) -> Answers:
 
 
 def _notice(options: ImportOptions) -> Notice | None:
-    """Return the notice to the families that the options describe, or None."""
+    """Return the privacy notice that families were shown (hash, day, language) from the options, or None."""
     if options.notice_file is None and options.notice_hash is None:
         return None
     if options.shown_on is None or (options.notice_file and options.notice_hash):
@@ -285,7 +291,7 @@ def _notice(options: ImportOptions) -> Notice | None:
 
 
 def _read_saved(path: Path) -> SavedReading:
-    """Return a saved reading. Raises `Usage` if the file contains no reading."""
+    """Read the headers and answers that ``--save-reading`` wrote. Raises `Usage` for any other file."""
     with contextlib.suppress(ValueError, RecursionError):
         match json.loads(read_file(path, bytes_max=READING_BYTES_MAX)):
             case {"headers": str(headers), "answers": list(answers)}:

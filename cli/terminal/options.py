@@ -55,7 +55,7 @@ class Hex32(click.ParamType[bytes]):
     name = "HEX"
 
     def convert(self, value: object, param: click.Parameter | None, ctx: click.Context | None) -> bytes:
-        """Return the bytes."""
+        """Return the 32 bytes for 64 hex digits, or fail with a usage error."""
         if isinstance(value, bytes):
             return value
         text = plain_digits(str(value)).strip().lower()
@@ -72,7 +72,7 @@ class IsoDate(click.ParamType[datetime.date]):
     def convert(
         self, value: object, param: click.Parameter | None, ctx: click.Context | None
     ) -> datetime.date:
-        """Return the date."""
+        """Return the date for ``2026-09-01`` or ``01.09.2026``, or fail with a usage error."""
         if isinstance(value, datetime.date):
             return value
         try:
@@ -91,7 +91,7 @@ class LogPlace(click.ParamType[Place]):
     name = "ERA:INDEX"
 
     def convert(self, value: object, param: click.Parameter | None, ctx: click.Context | None) -> Place:
-        """Return the place."""
+        """Return the position in a log for ``ERA:INDEX``, or fail with a usage error."""
         if isinstance(value, Place):
             return value
         era, _, index = plain_digits(str(value)).partition(":")
@@ -189,11 +189,11 @@ class SpokenHelp(_Base):
 
     def format_help(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         """Write the help of this command in the current language."""
-        super(SpokenHelp, _spoken(self)).format_help(ctx, formatter)
+        super(SpokenHelp, _translated_command(self)).format_help(ctx, formatter)
 
     def get_short_help_str(self, limit: int = 45) -> str:
         """Return the first sentence of the help in the current language."""
-        return super(SpokenHelp, _spoken(self)).get_short_help_str(limit)
+        return super(SpokenHelp, _translated_command(self)).get_short_help_str(limit)
 
 
 class Command(SpokenHelp, click.Command):
@@ -216,13 +216,13 @@ class Group(SpokenHelp, click.Group):
         sys.exit(code)
 
     def make_context(self, *arguments: Any, **extra: Any) -> click.Context:
-        """Parse the arguments. Click also prints the help here."""
-        with _reader_may_leave():
+        """Parse the arguments, or print the help. End quietly if the output is closed."""
+        with _exit_on_broken_pipe():
             return super().make_context(*arguments, **extra)
 
     def invoke(self, context: click.Context) -> Any:
-        """Run the command."""
-        with _reader_may_leave():
+        """Run the command. End quietly if the output is closed."""
+        with _exit_on_broken_pipe():
             return super().invoke(context)
 
     def _run(self, typed: list[str], others: tuple[Any, ...], extra: dict[str, Any]) -> int:
@@ -242,6 +242,7 @@ def command(name: str, *examples: str) -> Callable[[Callable[..., Any]], click.C
     """Return a decorator that turns a function into the command ``name``, with these examples in its help."""
 
     def decorate(function: Callable[..., Any]) -> click.Command:
+        """Make a click command of the function, with ``--lang`` and ``--json``."""
         with_options = lang_option(json_option(function))
         new_command: click.Command = click.command(name, cls=Command, epilog=_epilog(examples))(with_options)
         for param in new_command.params:
@@ -349,7 +350,7 @@ def _epilog(examples: Sequence[str]) -> str:
 
 
 @contextlib.contextmanager
-def _reader_may_leave() -> Iterator[None]:
+def _exit_on_broken_pipe() -> Iterator[None]:
     """End with the exit code `output.NO_READER` if the output is closed. Click would end with 1."""
     try:
         yield
@@ -371,7 +372,7 @@ def paragraphs(text: str | None) -> list[str]:
     return [" ".join(paragraph.split()) for paragraph in inspect.cleandoc(text or "").split("\n\n")]
 
 
-def _spoken(made: SpokenHelp) -> SpokenHelp:
+def _translated_command(made: SpokenHelp) -> SpokenHelp:
     """Return a copy of a command with help, options and examples in the current language."""
     if current() == "en":
         return made

@@ -303,6 +303,7 @@ def progress() -> Iterator[Progress]:
         tasks: dict[str, rich.TaskID] = {}
 
         def step(label: str, done: int, total: int) -> None:
+            """Update the progress bar for ``label``, and add the bar if it is new."""
             if label not in tasks:
                 tasks[label] = bars.add_task(plain(label), total=total)
             bars.update(tasks[label], completed=done, total=total)
@@ -364,8 +365,8 @@ def plain(text: object) -> str:
     return _UNPRINTABLE.sub("\N{REPLACEMENT CHARACTER}", str(text)).replace("\n", _LINE_END)
 
 
-def obstacle(one: Obstacle) -> dict[str, Any]:
-    """Return an obstacle that a node has reported as a JSON value."""
+def obstacle_value(one: Obstacle) -> dict[str, Any]:
+    """Return a node's reason for refusing a record as a JSON value: rule, text and record hashes."""
     record, existing = one.record, one.existing
     return {
         "code": one.code,
@@ -399,7 +400,7 @@ def _problems_of(error: BaseException) -> list[dict[str, Any]]:
     if isinstance(error, PROBLEMATIC):
         return [cell_problem(problem) for problem in error.problems]
     if isinstance(error, ProblemAnswer):
-        return [obstacle(blocked) for blocked in error.problem.obstacles]
+        return [obstacle_value(blocked) for blocked in error.problem.obstacles]
     return []
 
 
@@ -431,6 +432,7 @@ def _problem_table(problems: Sequence[Mapping[str, Any]]) -> Table:
 
 
 def _is_coloured(stream: TextIO) -> bool:
+    """Return whether to use colours: the stream is a terminal that has them, and ``NO_COLOR`` is not set."""
     return has_colours() and stream.isatty() and not os.environ.get("NO_COLOR")
 
 
@@ -438,7 +440,7 @@ def _print(stream: TextIO, *parts: Part) -> None:
     """Write lines and tables in a single call, so that a reader who stops after a line still gets
     everything."""
     stream.write(
-        "".join(f"{plain(part)}\n" if isinstance(part, str) else _drawn(part, stream) for part in parts)
+        "".join(f"{plain(part)}\n" if isinstance(part, str) else _table_text(part, stream) for part in parts)
     )
     stream.flush()
 
@@ -457,13 +459,13 @@ def _console(stream: TextIO) -> Console:
     )
 
 
-def _drawn(table: Table, stream: TextIO) -> str:
+def _table_text(table: Table, stream: TextIO) -> str:
     """Return a table as text that fits the width of the terminal."""
-    return _drawn_simply(table, stream) or _folded(table, stream)
+    return _plain_table_text(table, stream) or _rich_table_text(table, stream)
 
 
-def _drawn_simply(table: Table, stream: TextIO) -> str | None:
-    """Return the same text as rich, but a tenth of a second faster; None if the table needs rich."""
+def _plain_table_text(table: Table, stream: TextIO) -> str | None:
+    """Format a table without the library rich, which saves 0.1 s; None if the table needs rich."""
     lines = [[plain(cell) for cell in row] for row in (table.columns, *table.rows)]
     if table.title or not all(_NARROW.fullmatch(cell) for line in lines for cell in line):
         return None
@@ -475,8 +477,8 @@ def _drawn_simply(table: Table, stream: TextIO) -> str | None:
     return "".join(f"{line}\n" for line in (head, *rows))
 
 
-def _folded(table: Table, stream: TextIO) -> str:
-    """Return a table as text. Cells are folded if the table is too wide."""
+def _rich_table_text(table: Table, stream: TextIO) -> str:
+    """Format a table with the library rich, which wraps cells if the table is too wide."""
     from rich.table import Table as RichTable
     from rich.text import Text
 
@@ -497,5 +499,6 @@ def _folded(table: Table, stream: TextIO) -> str:
 
 
 def _print_json(value: Mapping[str, Any]) -> None:
+    """Print a value as a line of JSON on standard output."""
     sys.stdout.write(json.dumps(value) + "\n")
     sys.stdout.flush()

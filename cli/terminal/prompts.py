@@ -94,8 +94,7 @@ def check_wanted(question: str, *parts: Part, yes: bool) -> None:
 
 
 def is_shown(plan: ListPlan, parts: Sequence[Part], *, yes: bool) -> bool:
-    """Ask whether to sign a list, if it has something to sign. Return whether the question has shown the
-    plan.
+    """Show the records and ask whether to sign them; raise `Undone` on no. Return whether it was asked.
 
     Without a terminal, ``--yes`` is necessary if there is something to sign. So a nightly script must state
     that it signs, and a script that repeats a list needs no answer.
@@ -132,6 +131,7 @@ def with_session(function: Callable[..., None]) -> Callable[..., None]:
 
     @functools.wraps(function)
     def opened(*, home: Path, passphrase_file: Path | None, **typed: Any) -> None:
+        """Open the workspace, and call the command's function with it."""
         with open_session(home, passphrase_file) as session:
             function(session, **typed)
 

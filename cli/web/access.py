@@ -66,7 +66,7 @@ class AccessGuard:
     """Keys, cookie and forms for one run of the office."""
 
     def __init__(self, home: Path) -> None:
-        """Draw a random folder and cookie. The file with the next key will be in ``home``."""
+        """Generate the secret URL prefix and the cookie. The login key will be written to ``home``."""
         self._path = home / FILE
         self.port = 0
         self.folder, self.cookie = secrets.token_urlsafe(18), secrets.token_urlsafe(32)
@@ -80,34 +80,34 @@ class AccessGuard:
         return f"http://{HOST}:{self.port}"
 
     def open_at(self, port: int) -> str:
-        """Store the server's port and draw the first key; return the address that opens the office once."""
+        """Store the server's port and generate the first login key; return the single-use login address."""
         self.port = port
-        self._draw_key()
+        self._new_login_key()
         return address_in(self._path)
 
     def take_key(self, key: str) -> bool:
-        """Return whether ``key`` is valid.
+        """Use up a login key from the browser; return whether ``key`` was valid.
 
         A valid key is replaced by the next key, and the cookie by a new cookie.
         """
         if not compare_digest(key.encode(), self._key.encode()):
             return False
         self.cookie = secrets.token_urlsafe(32)
-        self._draw_key()
+        self._new_login_key()
         return True
 
-    def is_ours(self, host: str) -> bool:
+    def is_own_host(self, host: str) -> bool:
         """Return whether the browser has addressed this computer by the right name and port."""
         return host == f"{HOST}:{self.port}"
 
     def is_known(self, folder: str, cookie: str) -> bool:
-        """Return whether a request comes from the browser that has used the key."""
+        """Return whether a request has the secret URL prefix and the cookie of the browser that logged in."""
         return compare_digest(folder.encode(), self.folder.encode()) and compare_digest(
             cookie.encode(), self.cookie.encode()
         )
 
     def number(self, page: str, lock_count: int, action: str) -> str:
-        """Return the number of a new form on ``page``. The oldest form is forgotten if there are too many."""
+        """Register a form on ``page``, and return its random token. The oldest of too many is forgotten."""
         if len(self.forms) >= NUMBERS_MAX:
             del self.forms[next(iter(self.forms))]
         number = secrets.token_urlsafe(12)
@@ -115,11 +115,11 @@ class AccessGuard:
         return number
 
     def close(self) -> None:
-        """Delete the file with the next key."""
+        """Delete the file with the next login key."""
         remove_files(self._path)
 
-    def _draw_key(self) -> None:
-        """Draw the next key and write it into the file."""
+    def _new_login_key(self) -> None:
+        """Generate the next single-use login key, and write it into the file."""
         self._key = secrets.token_urlsafe(32)
         replace_file(self._path, json.dumps({"port": self.port, "key": self._key}).encode())
 
@@ -139,7 +139,7 @@ LOOK_S = 0.1
 
 @contextmanager
 def held_alone(home: Path) -> Iterator[str]:
-    """Lock the folder of an office, or yield the address of the office that is running there already.
+    """Lock the folder so that only one office server runs there, or yield the address of the running server.
 
     Yields an empty text after locking. The folder is created if necessary. The lock is held as long as the
     office runs. The file with the next key is valid only during that time: after a power cut, another program

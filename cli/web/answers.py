@@ -98,7 +98,7 @@ _SECRET = secrets.token_bytes(32)
 
 
 def in_address(what: str | bytes) -> str:
-    """Return the random name of a class, pupil or record for addresses.
+    """Return an opaque name that stands for a class, pupil or record in URLs.
 
     Addresses contain no real names, because browsers store addresses and send them to other computers. The
     random names change with each start of the office.

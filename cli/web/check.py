@@ -64,53 +64,53 @@ class _Wanted:
     """Address of a node that has the log, if there are no ``keys``."""
 
 
-def check(office: Office, sent: PageRequest) -> Answer:
-    """Show the form for the file. If this computer has a workspace, the ledger id is filled in."""
+def show_form(office: Office, sent: PageRequest) -> Answer:
+    """Show the form for uploading a file to verify. The ledger id of a workspace is filled in."""
     workspace = office.workspace
     return Page(
         template="check.html", values={"ledger": grouped(workspace.settings.ledger_id) if workspace else ""}
     )
 
 
-def begin(office: Office, sent: PageRequest) -> Answer:
+def begin_check(office: Office, sent: PageRequest) -> Answer:
     """Start the check of the chosen file in the background, and lead to the page with the progress."""
     try:
-        wanted = _wanted(office, sent)
+        wanted = _read_uploads(office, sent)
     except LedgerError as error:
         values = {"ledger": sent.text("ledger"), "trouble": trouble_of(error)}
         return Page(template="check.html", values=values, status=422)
-    title, do = say("Checking the file"), partial(_checked, wanted, office.today)
+    title, do = say("Checking the file"), partial(_verify_files, wanted, office.today)
     if office.is_open:
         return GoTo(f"apart/{office.apart.begin(title, do).number}")
     work = office.visitors.begin(title, lambda shown: GoTo(f"check/found/{office.keep(do(shown))}"))
     return GoTo(f"check/{work.number}")
 
 
-def result(office: Office, sent: PageRequest) -> Answer:
+def show_visitor_progress(office: Office, sent: PageRequest) -> Answer:
     """Show the progress of a check that was started without the passphrase, or lead to the result."""
     return page_of(office.visitors, sent.text("number"))
 
 
-def found(office: Office, sent: PageRequest) -> Answer:
+def show_visitor_result(office: Office, sent: PageRequest) -> Answer:
     """Show the result of a visitor's check once. The next visitor must not see it by pressing Back."""
     page = office.kept(sent.text("name"), Page)
     office.forget(sent.text("name"))
     return page or GoTo("check")
 
 
-def apart(office: Office, sent: PageRequest) -> Answer:
-    """Show the progress of work that does not need the workspace, or the result."""
+def show_progress(office: Office, sent: PageRequest) -> Answer:
+    """Show progress or result of a background job that does not need the workspace, such as a file check."""
     return page_of(office.apart, sent.text("number"))
 
 
-def _wanted(office: Office, sent: PageRequest) -> _Wanted:
-    """Return the files for the check; raise `Usage` if a file is missing or has the wrong type."""
+def _read_uploads(office: Office, sent: PageRequest) -> _Wanted:
+    """Collect uploaded file, ledger id and keys for a check; raise `Usage` for a missing or wrong file."""
     file, beside = sent.files.get("file"), sent.files.get("beside")
     if file is None:
         raise Usage("Choose the file first.")
     ledger_id = sent.digits("ledger")
     if _is_saved(file.data) and len(file.data) > SAVED_BYTES_MAX:
-        raise _too_large(file)
+        raise _too_large_error(file)
     if not is_proof(file.data) and not is_award(file.data) and not _is_saved(file.data):
         return _Wanted(name=file.name, ledger_id=ledger_id, keys=_dossier(file))
     if beside is not None:
@@ -139,7 +139,7 @@ def _dossier(file: Upload) -> bytes:
     No other file may be written to the disk.
     """
     if len(file.data) > DOSSIER_BYTES_MAX:
-        raise _too_large(file)
+        raise _too_large_error(file)
     try:
         for member in read_directory(io.BytesIO(file.data)):
             parse_tree_path(member.name.decode(errors="replace"))
@@ -148,19 +148,19 @@ def _dossier(file: Upload) -> bytes:
     return file.data
 
 
-def _too_large(file: Upload) -> Usage:
+def _too_large_error(file: Upload) -> Usage:
     """Return the error for a file that is larger than this page accepts."""
     return Usage("{name} is too large for this page. Ask your IT support to check it.", file.name)
 
 
-def _checked(wanted: _Wanted, day: date, shown: Work) -> Page:
-    """Run ``pledger`` on the files, and return the page with the result. ``day`` is today."""
+def _verify_files(wanted: _Wanted, day: date, shown: Work) -> Page:
+    """Verify the uploaded files with a ``pledger`` command, and return the result page. ``day`` is today."""
     with TemporaryDirectory(prefix="pledger-") as folder:
         path = Path(folder) / "keys"
         replace_file(path, wanted.keys)
         chosen = ["-", "--keys", wanted.node or str(path)] if wanted.proof else [str(path)]
         command = ["family", "check"] if _is_saved(wanted.proof) else ["verify"]
-        report = _run([*command, *chosen, "--ledger", wanted.ledger_id.hex()], wanted.proof, shown)
+        report = _run_pledger([*command, *chosen, "--ledger", wanted.ledger_id.hex()], wanted.proof, shown)
     if _is_saved(wanted.proof) and report.get("error") in (None, "Unproven", "Malformed"):
         return _saved_page(wanted, report, day)
     if "verdict" not in report:
@@ -179,7 +179,7 @@ def _checked(wanted: _Wanted, day: date, shown: Work) -> Page:
 
 
 def _saved_page(wanted: _Wanted, report: Mapping[str, Any], day: date) -> Page:
-    """Return the page about a family's file. It lists the child's live records if the check succeeded."""
+    """Return the result page for a file that a family saved; on success it lists the child's records."""
     values = {"name": wanted.name, "ledger": wanted.ledger_id.hex(), "day": day, "text": report.get("text")}
     if "convicted" not in report:
         return Page(template="checked_saved.html", values=values)
@@ -197,7 +197,7 @@ def _saved_page(wanted: _Wanted, report: Mapping[str, Any], day: date) -> Page:
     return Page(template="checked_saved.html", values=values)
 
 
-def _run(words: Sequence[str], given: bytes, shown: Work) -> Mapping[str, Any]:
+def _run_pledger(words: Sequence[str], given: bytes, shown: Work) -> Mapping[str, Any]:
     """Run a ``pledger`` command and return its JSON answer.
 
     The command reads ``given`` from standard input. It is killed when the work is cancelled or the office
@@ -229,9 +229,9 @@ def _problems(report: Mapping[str, Any]) -> list[tuple[str, int | None, str]]:
 
 
 ROUTES = (
-    Route(path="check", screen=check, is_free=True),
-    Route(path="check", screen=begin, method="POST", is_free=True, bytes_max=DOSSIER_BYTES_MAX),
-    Route(path="check/{number}", screen=result, is_free=True),
-    Route(path="check/found/{name}", screen=found, is_free=True),
-    Route(path="apart/{number}", screen=apart, needs_node=False),
+    Route(path="check", screen=show_form, is_free=True),
+    Route(path="check", screen=begin_check, method="POST", is_free=True, bytes_max=DOSSIER_BYTES_MAX),
+    Route(path="check/{number}", screen=show_visitor_progress, is_free=True),
+    Route(path="check/found/{name}", screen=show_visitor_result, is_free=True),
+    Route(path="apart/{number}", screen=show_progress, needs_node=False),
 )

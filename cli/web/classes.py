@@ -19,7 +19,7 @@ from cli.web.office import Office, Route, WorkspaceView
 from cli.web.proposal import ResultMessage
 from cli.web.pupils import class_address, class_of
 from cli.web.report_card import card_of
-from cli.web.signed import all_signed, named
+from cli.web.signed import all_signed, lists_with
 from cli.web.trouble import trouble_of
 from cli.workspace.gradebook import DUE, ClassMarks, Gradebook, SchoolClass, TermEnd, year_before
 from cli.workspace.pupil import enrolled_by_two
@@ -42,7 +42,7 @@ class ClassRow:
 
     @property
     def state(self) -> State:
-        """Whether marks are missing; "other" if the class has no term that ends on the chosen day."""
+        """State of the marks: "complete", "some", "nothing", or "other" if no term ends that day."""
         if self.marks is None:
             return "other"
         if self.marks.begun and not self.marks.missing and not self.marks.is_first:
@@ -90,7 +90,7 @@ def term_names(end: TermEnd) -> str:
 
 
 def chosen_book(office: Office, sent: PageRequest) -> tuple[Gradebook, TermEnd]:
-    """Return the marks for the school year and the term in an address.
+    """Return the gradebook of the school year that the URL names, and the end of the term that it names.
 
     Without a year or a term in the address, the current year and term are used.
     """
@@ -102,7 +102,7 @@ def chosen_book(office: Office, sent: PageRequest) -> tuple[Gradebook, TermEnd]:
     return book, next(ends, None) or book.term_end_now(office.today)
 
 
-def _terms(office: Office, book: Gradebook, end: TermEnd) -> Mapping[str, Any]:
+def _term_choices(office: Office, book: Gradebook, end: TermEnd) -> Mapping[str, Any]:
     """Return the values that a page needs to let the user choose a term."""
     return {
         "year": book.year,
@@ -115,7 +115,7 @@ def _terms(office: Office, book: Gradebook, end: TermEnd) -> Mapping[str, Any]:
     }
 
 
-def classes(office: Office, sent: PageRequest) -> Answer:
+def show_classes(office: Office, sent: PageRequest) -> Answer:
     """Show the marks of all classes for a term. Above the table are tasks for the user."""
     seen = office.seen()
     book, end = chosen_book(office, sent)
@@ -132,7 +132,7 @@ def classes(office: Office, sent: PageRequest) -> Answer:
     return Page(
         template="classes.html",
         values={
-            **_terms(office, book, end),
+            **_term_choices(office, book, end),
             **_alerts(office, seen),
             "told": office.kept(sent.text("told"), ResultMessage),
             "rows": [row for row in rows if not is_large or row.state != "complete"],
@@ -158,13 +158,13 @@ def _families_without_slip(office: Office, rows: Sequence[ClassRow]) -> Mapping[
 
 
 def _alerts(office: Office, seen: WorkspaceView) -> Mapping[str, Any]:
-    """Return everything that needs the user's attention."""
+    """Collect the warnings for the first page: refused, waiting and unsigned lists, disputes and errors."""
     lists = all_signed(seen)
     return {
         "refused": [signed_list for signed_list in lists if signed_list.state == "refused"],
         "waiting": [signed_list for signed_list in lists if signed_list.state == "waiting"],
         "unsigned": left_unsigned(office),
-        "alarms": named(seen, [alarm.stored.entry_id.hex() for alarm in office.alarms]),
+        "alarms": lists_with(seen, [alarm.stored.entry_id.hex() for alarm in office.alarms]),
         "fault": trouble_of(office.fault) if office.fault else None,
         "disputes": unanswered(seen),
         "twice": [
@@ -182,7 +182,7 @@ ClassScreen: TypeAlias = Callable[[Office, PageRequest, SchoolClass], Answer]
 
 
 def about_class(screen: ClassScreen) -> Callable[[Office, PageRequest], Answer]:
-    """Return a screen that finds the class in the address, and passes the class to ``screen``."""
+    """Wrap a page function, so that it gets the school class that the URL names."""
 
     def open_class(office: Office, sent: PageRequest) -> Answer:
         """Find the class, and show the page; go to the table of classes if there is no such class."""
@@ -194,7 +194,7 @@ def about_class(screen: ClassScreen) -> Callable[[Office, PageRequest], Answer]:
     return open_class
 
 
-def one_class(office: Office, sent: PageRequest, school_class: SchoolClass) -> Answer:
+def show_class(office: Office, sent: PageRequest, school_class: SchoolClass) -> Answer:
     """Show the marks of a class for a term."""
     seen = office.seen()
     book, end = chosen_book(office, sent)
@@ -211,30 +211,31 @@ def one_class(office: Office, sent: PageRequest, school_class: SchoolClass) -> A
     return Page(
         template="class.html",
         values={
-            **_terms(office, book, end),
+            **_term_choices(office, book, end),
             "told": office.kept(sent.text("told"), ResultMessage),
             "row": row,
             "marks": marks,
             "disputed": seen.disputed,
             "pupils": [
-                (row, in_address(row.pupil.pseudonym), _remark(row.left, row.since)) for row in marks.pupils
+                (row, in_address(row.pupil.pseudonym), _stay_remark(row.left, row.since))
+                for row in marks.pupils
             ]
             if marks
             else [],
-            "lists": named(seen, entries),
+            "lists": lists_with(seen, entries),
             "without_slip": len(without_slip(office.home, here, office.today)),
         },
     )
 
 
-def _remark(left: str, since: str) -> str:
+def _stay_remark(left: str, since: str) -> str:
     """Return the remark for a pupil who was not in the class for the whole year, as on the paper form."""
     if left:
         return say("left on {day}", day(left))
     return say("here since {day}", day(since)) if since else ""
 
 
-def report_cards(office: Office, sent: PageRequest, school_class: SchoolClass) -> Answer:
+def show_report_cards(office: Office, sent: PageRequest, school_class: SchoolClass) -> Answer:
     """Show the report cards of a class, each on a separate sheet."""
     book, end = chosen_book(office, sent)
     marks = book.of_class(school_class, end)
@@ -254,12 +255,12 @@ def report_cards(office: Office, sent: PageRequest, school_class: SchoolClass) -
 
 
 ROUTES = (
-    Route(path="classes", screen=classes),
-    Route(path="classes/after/{told}", screen=classes),
-    Route(path="classes/{year}/{term}", screen=classes),
-    Route(path="class/{class}", screen=about_class(one_class)),
-    Route(path="class/{class}/after/{told}", screen=about_class(one_class)),
-    Route(path="class/{class}/{year}/{term}", screen=about_class(one_class)),
-    Route(path="class/{class}/{year}/{term}/after/{told}", screen=about_class(one_class)),
-    Route(path="class/{class}/{year}/{term}/cards", screen=about_class(report_cards)),
+    Route(path="classes", screen=show_classes),
+    Route(path="classes/after/{told}", screen=show_classes),
+    Route(path="classes/{year}/{term}", screen=show_classes),
+    Route(path="class/{class}", screen=about_class(show_class)),
+    Route(path="class/{class}/after/{told}", screen=about_class(show_class)),
+    Route(path="class/{class}/{year}/{term}", screen=about_class(show_class)),
+    Route(path="class/{class}/{year}/{term}/after/{told}", screen=about_class(show_class)),
+    Route(path="class/{class}/{year}/{term}/cards", screen=about_class(show_report_cards)),
 )

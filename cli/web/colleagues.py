@@ -29,7 +29,7 @@ from ledger.errors import LedgerError
 NAME_CHARS_MAX = 80
 
 
-def colleagues(office: Office, sent: PageRequest) -> Answer:
+def show_colleagues(office: Office, sent: PageRequest) -> Answer:
     """Show the colleagues, and the ways to exchange records with them."""
     return _page(office, told=office.kept(sent.text("told"), ResultMessage))
 
@@ -54,7 +54,7 @@ def _page(office: Office, *, told: ResultMessage | None = None, trouble: Trouble
     )
 
 
-def _told(office: Office, text: str) -> GoTo:
+def _redirect_with_message(office: Office, text: str) -> GoTo:
     """Lead to the page with the colleagues, which shows ``text`` as a message."""
     return GoTo(f"colleagues/after/{office.keep(ResultMessage(sort='good', text=text))}")
 
@@ -70,7 +70,7 @@ def add(office: Office, sent: PageRequest) -> Answer:
         """Store the colleague, and write the first files into the shared folder."""
         add_colleague(session, key, name, sent.text("until"))
         exchange(session)
-        return _told(
+        return _redirect_with_message(
             office,
             say(
                 "{name} gets your lists from now on. Now {name} has to add you, on the same page there.",
@@ -81,11 +81,12 @@ def add(office: Office, sent: PageRequest) -> Answer:
     return office.begin(say("Asking the node"), do)
 
 
-def end(office: Office, sent: PageRequest) -> Answer:
+def remove(office: Office, sent: PageRequest) -> Answer:
     """Remove a colleague, who gets nothing new from now on, but keeps all earlier entries."""
     key = sent.digits("key")
 
     def do(session: Session) -> Answer:
+        """Delete the colleague from the stored list."""
         existing = read_colleagues(office.home, session.signer)
         write_colleagues(office.home, existing.without(key), session.signer)
         return GoTo("colleagues")
@@ -107,7 +108,7 @@ def set_folder(office: Office, sent: PageRequest) -> Answer:
         write_colleagues(office.home, replace(existing, folder=folder), session.signer)
         count = exchange(session)
         works = say("The folder works.") if folder else say("No folder is used now.")
-        return _told(office, f"{works} {_taken_text(count)}")
+        return _redirect_with_message(office, f"{works} {_taken_text(count)}")
 
     return office.begin(say("Checking the folder"), do)
 
@@ -140,13 +141,13 @@ def save_names(office: Office, sent: PageRequest) -> Answer:
 
 
 def _download(session: Session, data: bytes, what: str = "lists") -> Download:
-    """Return the file for the browser. Its name has the school and the day."""
+    """Return ``data`` as a download, with the school and the day in the file's name."""
     unit, day = session.workspace.settings.unit, session.now().date().isoformat()
     return Download(name=f"{what}-{unit}-{day}.pledger", data=data)
 
 
-def take(office: Office, sent: PageRequest) -> Answer:
-    """Read the file of a colleague, and show how many entries and pupils are new."""
+def take_upload(office: Office, sent: PageRequest) -> Answer:
+    """Import entries and names from a colleague's uploaded file, and show how much is new."""
     file = sent.files.get("file") or Upload()
     try:
         named = sent.digits("key") if sent.text("key") else b""
@@ -161,7 +162,7 @@ def take(office: Office, sent: PageRequest) -> Answer:
             return _page(office, trouble=trouble_of(error))
         session.hear_of_families()
         pupils = say("{count} pupil is new here.", len(taken.pupils), plural="{count} pupils are new here.")
-        return _told(office, f"{_taken_text(taken.entries)} {pupils}")
+        return _redirect_with_message(office, f"{_taken_text(taken.entries)} {pupils}")
 
     return office.begin(say("Loading the file"), do)
 
@@ -174,12 +175,12 @@ def _taken_text(count: int) -> str:
 
 
 ROUTES = (
-    Route(path="colleagues", screen=colleagues),
-    Route(path="colleagues/after/{told}", screen=colleagues),
+    Route(path="colleagues", screen=show_colleagues),
+    Route(path="colleagues/after/{told}", screen=show_colleagues),
     Route(path="colleagues/add", screen=add, method="POST"),
-    Route(path="colleagues/end", screen=end, method="POST"),
+    Route(path="colleagues/end", screen=remove, method="POST"),
     Route(path="colleagues/folder", screen=set_folder, method="POST"),
     Route(path="colleagues/file", screen=save_file, method="POST"),
     Route(path="colleagues/names", screen=save_names, method="POST"),
-    Route(path="colleagues/take", screen=take, method="POST", bytes_max=BYTES_MAX),
+    Route(path="colleagues/take", screen=take_upload, method="POST", bytes_max=BYTES_MAX),
 )

@@ -52,7 +52,7 @@ def field_name(name: str) -> str:
 
 
 def word(value: object, field: str) -> str:
-    """Return the words for a code in a record, translated. A value without words is returned as it is."""
+    """Return the translated label of a coded value in a field. Without a label return the value."""
     return translated(texts()["word"].get(field, {}).get(str(value), str(value)))
 
 

@@ -15,7 +15,7 @@ from cli.web.drawing import day
 from cli.web.fields import value_said
 from cli.web.office import Office, Route, WorkspaceView
 from cli.web.proposal import ResultMessage, propose_wish
-from cli.web.pupils import NOTHING, about, about_pupil, rows_about, written_by_hand
+from cli.web.pupils import NOTHING, about_pupil, pupil_values, rows_about, written_by_hand
 from cli.web.records import shown_of
 from cli.web.sheets import PrintedSheet, blank_form, wish_sheet
 from cli.web.slips import Printing
@@ -24,11 +24,11 @@ from cli.workspace.paper import (
     OUTSIDE,
     REASONS,
     EnteredRequest,
-    agree,
+    consent_arguments,
     enter,
     erasable,
     family_of,
-    told_in_paper,
+    sentences_for_family,
 )
 from cli.workspace.pupil import Pupil
 from cli.workspace.session import Session
@@ -59,21 +59,21 @@ class FamilyRequests:
     slips: Sequence[Mapping[str, Any]]
 
 
-def paper(office: Office, sent: PageRequest, pupil: Pupil) -> Answer:
-    """Ask which wish the form contains."""
+def choose_wish(office: Office, sent: PageRequest, pupil: Pupil) -> Answer:
+    """Show the page that asks which request a family's signed paper form contains."""
     values = {"title": say("A signed form"), "titles": _TITLES}
-    return Page(template="paper.html", values={**about(office.seen(), pupil), **values})
+    return Page(template="paper.html", values={**pupil_values(office.seen(), pupil), **values})
 
 
-def blank(office: Office, sent: PageRequest, pupil: Pupil) -> Answer:
+def print_blank_form(office: Office, sent: PageRequest, pupil: Pupil) -> Answer:
     """Print an empty form for the family."""
     own = f"pupils/{in_address(pupil.pseudonym)}/paper"
     printing = Printing(title=say("A form to fill in"), sheets=[blank_form(pupil)], back=own)
     return GoTo(f"print/{office.keep(printing)}")
 
 
-def asked(office: Office, sent: PageRequest, pupil: Pupil) -> Answer:
-    """Show the family's earlier requests and slips. The family sees who has looked at them."""
+def show_requests(office: Office, sent: PageRequest, pupil: Pupil) -> Answer:
+    """Fetch and show the family's earlier requests and access slips. The family sees who has looked."""
     seen = office.seen()
 
     def do(session: Session) -> Answer:
@@ -82,45 +82,46 @@ def asked(office: Office, sent: PageRequest, pupil: Pupil) -> Answer:
         known = FamilyRequests(acts=found["acts"], slips=found["slips"])
         values = {
             "title": say("What the family asked for"),
-            "acts": [(act, in_address(act["record"]), _said(act, seen, pupil)) for act in known.acts],
+            "acts": [(act, in_address(act["record"]), _request_text(act, seen, pupil)) for act in known.acts],
             "slips": [(slip, in_address(slip["record"])) for slip in known.slips],
             "asked": office.keep(known),
             "endings": list(ENDED),
         }
-        return Page(template="asked.html", values={**about(seen, pupil), **values})
+        return Page(template="asked.html", values={**pupil_values(seen, pupil), **values})
 
     return office.begin(say("Asking the node"), do)
 
 
-def _said(act: Mapping[str, Any], seen: WorkspaceView, pupil: Pupil) -> str:
-    """Return the text of an act in one line. If the act is about a record, the line begins with the record's
-    text."""
+def _request_text(act: Mapping[str, Any], seen: WorkspaceView, pupil: Pupil) -> str:
+    """Describe a family's earlier request in one line, beginning with the record that it is about, if any."""
     fields = act["fields"]
-    about = [line for signed, _, line in rows_about(seen, pupil) if signed.record.hash == _target(fields)]
+    about = [
+        line for signed, _, line in rows_about(seen, pupil) if signed.record.hash == _target_record(fields)
+    ]
     told = [value_said(name, fields) for name in fields if name not in _UNTOLD]
     return ", ".join(filter(None, [*about, *told]))
 
 
-def _target(fields: Mapping[str, Any]) -> bytes:
-    """Return the hash of the record that an act is about; empty bytes if there is none."""
+def _target_record(fields: Mapping[str, Any]) -> bytes:
+    """Return the hash of the record that a family's request is about; empty bytes if there is none."""
     target = fields.get("target", b"")
     return bytes.fromhex(target) if isinstance(target, str) else target
 
 
-def wish(office: Office, sent: PageRequest, pupil: Pupil) -> Answer:
-    """Show the form for a wish. If the form is filled in, show what will be recorded, and record the wish."""
+def enter_wish(office: Office, sent: PageRequest, pupil: Pupil) -> Answer:
+    """Show the form for a family's paper request, such as an erasure. Once filled in, confirm and send it."""
     seen, name, scan = office.seen(), sent.text("wish"), sent.files.get("form")
     if name not in _TITLES:
         return NOTHING
     title = translated(_TITLES[name])
     if scan is None or not sent.text("signed_on"):
-        return _ask(office, sent, pupil, name, title)
+        return _wish_form(office, sent, pupil, name, title)
 
     def do(session: Session) -> Answer:
-        """Propose the wish, so that the user can check it."""
+        """Show the family's request, so that the user can check and confirm it."""
         arguments = _arguments(office, session, seen, sent, pupil, name)
         number = arguments.pop("number", "")
-        told = told_in_paper(session, name, arguments, number)
+        told = sentences_for_family(session, name, arguments, number)
         signed = {
             "scan": scan.sha256,
             "signed_on": sent.text("signed_on"),
@@ -130,7 +131,7 @@ def wish(office: Office, sent: PageRequest, pupil: Pupil) -> Answer:
         def write(session: Session) -> GoTo:
             """Send the wish to the node, and print the page for the family."""
             made = enter(session, pupil, PAPER, action=name, arguments=arguments, **signed)
-            return _print(office, pupil, wish_sheet(session, pupil, told, made), made)
+            return _go_to_print(office, pupil, wish_sheet(session, pupil, told, made), made)
 
         about = _record_in(arguments, seen, pupil, office.kept(sent.text("asked"), FamilyRequests))
         rows = [(title, "", about) if about else (say("The family wants"), "", translated(told[0]))]
@@ -148,13 +149,15 @@ def _record_in(
     """
     if "record" not in arguments:
         return ""
-    said = {act["record"]: (act["kind"], _said(act, seen, pupil)) for act in (known.acts if known else ())}
+    said = {
+        act["record"]: (act["kind"], _request_text(act, seen, pupil)) for act in (known.acts if known else ())
+    }
     said |= {signed.record.hash: (signed.record.kind, line) for signed, _, line in rows_about(seen, pupil)}
     kind, line = said[arguments["record"]]
     return f"{spoken('title', kind)}: {line}"
 
 
-def _print(office: Office, pupil: Pupil, sheet: PrintedSheet, made: EnteredRequest) -> GoTo:
+def _go_to_print(office: Office, pupil: Pupil, sheet: PrintedSheet, made: EnteredRequest) -> GoTo:
     """Lead to the printed page that the family keeps."""
     text = say(
         "It is not in force yet. A colleague has to confirm it by {until}: under Classes, number {number}.",
@@ -170,8 +173,8 @@ def _print(office: Office, pupil: Pupil, sheet: PrintedSheet, made: EnteredReque
     return GoTo(f"print/{office.keep(printing)}")
 
 
-def _ask(office: Office, sent: PageRequest, pupil: Pupil, name: str, title: str) -> Page:
-    """Return the page with the form for a wish."""
+def _wish_form(office: Office, sent: PageRequest, pupil: Pupil, name: str, title: str) -> Page:
+    """Return the page with the form for a family's request of the type ``name``."""
     seen, today = office.seen(), office.today
     others = sorted({*seen.workspace.rosters()[-1].agencies} - {seen.workspace.settings.agency})
     values = {
@@ -188,7 +191,7 @@ def _ask(office: Office, sent: PageRequest, pupil: Pupil, name: str, title: str)
         "asked": sent.text("asked"),
         "act": sent.text("act"),
     }
-    return Page(template="wish.html", values={**about(seen, pupil), **values})
+    return Page(template="wish.html", values={**pupil_values(seen, pupil), **values})
 
 
 def _arguments(
@@ -206,7 +209,7 @@ def _arguments(
         case "allow":
             until = datetime.date.fromisoformat(sent.text("until"))
             recipient, purpose = sent.text("recipient"), sent.text("purpose")
-            return agree(
+            return consent_arguments(
                 session, SharingTerms(kinds=kinds, recipient=recipient, purpose=purpose, until=until)
             )
         case "dispute":
@@ -225,7 +228,7 @@ def _arguments(
 
 
 def end_slip(office: Office, sent: PageRequest, pupil: Pupil) -> Answer:
-    """End a slip, because the slip was lost or a court has excluded its holder."""
+    """End a family's access by a slip, because the slip was lost or a court has excluded its holder."""
     known, reason = office.kept(sent.text("asked"), FamilyRequests), sent.text("reason")
     slips = known.slips if known else ()
     slip = next((slip for slip in slips if in_address(slip["record"]) == sent.text("slip")), None)
@@ -242,10 +245,10 @@ def end_slip(office: Office, sent: PageRequest, pupil: Pupil) -> Answer:
 
 
 ROUTES = (
-    Route(path="pupils/{pupil}/paper", screen=about_pupil(paper)),
-    Route(path="pupils/{pupil}/blank", screen=about_pupil(blank)),
-    Route(path="pupils/{pupil}/asked", screen=about_pupil(asked), method="POST"),
+    Route(path="pupils/{pupil}/paper", screen=about_pupil(choose_wish)),
+    Route(path="pupils/{pupil}/blank", screen=about_pupil(print_blank_form)),
+    Route(path="pupils/{pupil}/asked", screen=about_pupil(show_requests), method="POST"),
     Route(path="pupils/{pupil}/end", screen=about_pupil(end_slip), method="POST"),
-    Route(path="pupils/{pupil}/paper/{wish}", screen=about_pupil(wish)),
-    Route(path="pupils/{pupil}/paper/{wish}", screen=about_pupil(wish), method="POST"),
+    Route(path="pupils/{pupil}/paper/{wish}", screen=about_pupil(enter_wish)),
+    Route(path="pupils/{pupil}/paper/{wish}", screen=about_pupil(enter_wish), method="POST"),
 )

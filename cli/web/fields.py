@@ -78,7 +78,7 @@ def _field(kind: Kind, name: str, before: Sequence[Mapping[str, Any]], today: da
         choices=choices,
         proposed=earlier[:PROPOSED_MAX] if sort == "text" else (),
         is_required=name in kind.required,
-        value=_proposed(name, choices, before),
+        value=_default_value(name, choices, before),
     )
 
 
@@ -101,8 +101,8 @@ def _sort_of(name: str, part: Mapping[str, Any], today: datetime.date) -> tuple[
     return ("number" if part.get("type") == "integer" else "text"), ()
 
 
-def _proposed(name: str, choices: Sequence[str], before: Sequence[Mapping[str, Any]]) -> str:
-    """Return the first value of a field: the current school year, or the scale that the school uses most."""
+def _default_value(name: str, choices: Sequence[str], before: Sequence[Mapping[str, Any]]) -> str:
+    """Return the preset value of a form field: the current school year, or the school's most used scale."""
     if name == "school_year":
         return choices[0]
     return mode(fields[name] for fields in before) if name == "scale" and before else ""
@@ -128,13 +128,13 @@ def filled(
     """Return the fields with the typed values, and with the errors that belong to each field."""
     faults = {problem.column: problem.text for problem in error.problems} if error else {}
     return [
-        _with(field, str(typed.get(field.name, field.value)), fault=faults.get(field.name, ""))
+        _with_value(field, str(typed.get(field.name, field.value)), fault=faults.get(field.name, ""))
         for field in fields
     ]
 
 
-def _with(field: Field, value: str, fault: str) -> Field:
-    """Return a field with its value.
+def _with_value(field: Field, value: str, fault: str) -> Field:
+    """Return a copy of a form field with a value and an error message.
 
     An older school year is added to the choices. A file that was chosen before is not required again.
     """
@@ -152,13 +152,13 @@ def other_faults(fields: Iterable[Field], error: ListRefused) -> list[str]:
 
 
 def value_said(name: str, fields: Mapping[str, Any]) -> str:
-    """Return the value of a field as people read it; an empty text if the record does not have the field."""
+    """Return the value of a record's field as people read it; "" if the record does not have the field."""
     value = fields.get(name, "")
-    return day(value) if value and name in _days() else value_text(name, value, fields)
+    return day(value) if value and name in _date_fields() else value_text(name, value, fields)
 
 
 @cache
-def _days() -> frozenset[str]:
+def _date_fields() -> frozenset[str]:
     """Return the names of all fields with a date. Some document numbers look like a date, but are not."""
     kinds = parse_record_schema(default_schema_json()).kinds.values()
     parts = (part for kind in kinds for part in kind.schema["properties"].items())
@@ -166,7 +166,7 @@ def _days() -> frozenset[str]:
 
 
 def cells_between(old: Record, new: Record) -> dict[str, str]:
-    """Return the changes that give ``old`` the content of ``new``, as texts by field."""
+    """Return the fields in which the record ``new`` differs from ``old``, with the new values as texts."""
     names = dict.fromkeys([*new.fields, *old.fields])
     return {
         name: str(new.fields.get(name, "")) for name in names if new.fields.get(name) != old.fields.get(name)
@@ -181,10 +181,10 @@ def line_about(record: Record, record_schema: RecordSchema) -> str:
     kind = record_schema.kinds.get(record.kind)  # a file of another ledger may have kinds of its own
     names = record.fields if kind is None else kind.fields
     shown = [name for name in names if name not in untold and name in record.fields]
-    return ", ".join(_part(name, record.fields) for name in shown if not name.endswith("_hash"))
+    return ", ".join(_field_text(name, record.fields) for name in shown if not name.endswith("_hash"))
 
 
-def _part(name: str, fields: Mapping[str, Any]) -> str:
-    """Return the value of a field for `line_about`. A number gets the label of its field."""
+def _field_text(name: str, fields: Mapping[str, Any]) -> str:
+    """Return a field's value for a record's one-line summary. A number is preceded by the field's label."""
     value = value_said(name, fields)
     return f"{spoken('label', name)} {value}" if isinstance(fields[name], int) else value

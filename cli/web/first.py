@@ -38,18 +38,18 @@ class _New:
     passphrase: str = field(repr=False)
 
 
-def _before_key(screen: Screen) -> Screen:
-    """Return a screen that works only while the computer has no key. Until then no passphrase is needed."""
+def _only_without_key(screen: Screen) -> Screen:
+    """Wrap a page function, so that it runs only while this computer has no staff key; else redirect."""
     return lambda office, sent: GoTo("classes") if office.workspace else screen(office, sent)
 
 
-def first(office: Office, sent: PageRequest) -> Answer:
-    """Show the form for the values on the registrar's paper and for a new passphrase."""
-    return _asked(url="", ledger="", unit="", is_office="")
+def show_form(office: Office, sent: PageRequest) -> Answer:
+    """Show the set-up form: node address, ledger id and school from the registrar, and a new passphrase."""
+    return _setup_page(url="", ledger="", unit="", is_office="")
 
 
-def make(office: Office, sent: PageRequest) -> Answer:
-    """Make a key, after the node has proved that it belongs to the ledger on the paper."""
+def make_key(office: Office, sent: PageRequest) -> Answer:
+    """Create the user's staff key and workspace, after checking the node against the typed ledger id."""
     typed = {name: sent.text(name) for name in ("url", "ledger", "unit", "is_office")}
     try:
         new = _New(
@@ -61,53 +61,53 @@ def make(office: Office, sent: PageRequest) -> Answer:
         )
         Settings(ledger_id=new.ledger_id.hex(), agency="agency", unit=new.unit)  # checks the school's code
     except LedgerError as error:
-        return replace(_asked(trouble=trouble_of(error), **typed), status=422)
+        return replace(_setup_page(trouble=trouble_of(error), **typed), status=422)
 
     def do(shown: Work) -> Answer:
         """Check the node, make the key, and connect the workspace."""
         try:
             with shown.progress() as step, checked_node(new.url, new.ledger_id, step, shown.line) as node:
-                _make(office, new, node.target.agency)
+                _create_workspace(office, new, node.target.agency)
                 connect_workspace(open_workspace(office.home), node.source, node.target, node.versions)
         except Unreachable as error:
             return Page(
                 template="first_offline.html", values={"new": office.keep(new), "trouble": trouble_of(error)}
             )
         except LedgerError as error:
-            return _asked(trouble=_about_node(error), **typed)
+            return _setup_page(trouble=_node_trouble(error), **typed)
         return GoTo("first/key")
 
     return GoTo(f"check/{office.visitors.begin(say('Making your key'), do).number}")
 
 
-def make_offline(office: Office, sent: PageRequest) -> Answer:
+def make_key_offline(office: Office, sent: PageRequest) -> Answer:
     """Make the key without an answer from the node. The workspace is connected later."""
     new = office.kept(sent.text("new"), _New)
     if new is None:
         return GoTo("first")
-    _make(office, new, sent.text("agency"))
+    _create_workspace(office, new, sent.text("agency"))
     office.forget(sent.text("new"))
     return GoTo("first/key")
 
 
-def again(office: Office, sent: PageRequest) -> Answer:
-    """Show the form with the typed values, so that the user can correct them."""
+def show_form_again(office: Office, sent: PageRequest) -> Answer:
+    """Show the set-up form with the typed values, so that the user can correct them."""
     new = office.kept(sent.text("new"), _New)
     if new is None:
         return GoTo("first")
     is_office = "1" if new.is_office else ""  # as the browser sends it
-    return _asked(url=new.url, ledger=new.ledger_id.hex(), unit=new.unit, is_office=is_office)
+    return _setup_page(url=new.url, ledger=new.ledger_id.hex(), unit=new.unit, is_office=is_office)
 
 
-def key(office: Office, sent: PageRequest) -> Answer:
-    """Show the user's key, which the registrar needs for the grant."""
+def show_key(office: Office, sent: PageRequest) -> Answer:
+    """Show the user's public key, which the registrar needs to grant rights to it."""
     workspace = open_workspace(office.home)
     values = {"key": workspace.public_key().hex(), "settings": workspace.settings}
     return Page(template="key.html", values=values)
 
 
-def look(office: Office, sent: PageRequest) -> Answer:
-    """Ask the node whether the registrar has granted the key."""
+def check_grant(office: Office, sent: PageRequest) -> Answer:
+    """Ask the node whether the registrar has granted rights to the user's key."""
 
     def do(session: Session) -> Answer:
         """Store the answer, and lead to the classes or back to the key."""
@@ -117,9 +117,9 @@ def look(office: Office, sent: PageRequest) -> Answer:
     return office.begin(say("Asking the node"), do)
 
 
-def ask_node(office: Office, sent: PageRequest) -> Answer:
+def show_node_form(office: Office, sent: PageRequest) -> Answer:
     """Show the form for the address of the agency's node."""
-    return _connecting(office)
+    return _node_form(office)
 
 
 def connect(office: Office, sent: PageRequest) -> Answer:
@@ -138,14 +138,14 @@ def connect(office: Office, sent: PageRequest) -> Answer:
             ):
                 connect_workspace(workspace, node.source, node.target, node.versions)
         except LedgerError as error:
-            return _connecting(office, typed, _about_node(error))
+            return _node_form(office, typed, _node_trouble(error))
         office.note_contact(is_there=True)
         return GoTo("classes")
 
     return GoTo(f"apart/{office.apart.begin(say('Asking the node'), do).number}")
 
 
-def lost(office: Office, sent: PageRequest, trouble: Trouble | None = None) -> Answer:
+def show_lost_passphrase(office: Office, sent: PageRequest, trouble: Trouble | None = None) -> Answer:
     """Explain what to do about a forgotten passphrase, and how many unsent entries would be lost."""
     workspace = office.workspace
     if workspace is None:
@@ -156,29 +156,29 @@ def lost(office: Office, sent: PageRequest, trouble: Trouble | None = None) -> A
 
 
 def begin_anew(office: Office, sent: PageRequest) -> Answer:
-    """End the program and rename its folder. The content can only be opened with the old passphrase."""
+    """After a forgotten passphrase, end the program and rename the workspace's folder, to allow a new key."""
     if " ".join(sent.text("words").casefold().split()) != translated(ASIDE):
         wrong = Trouble(text=say("Nothing was done: you typed other words."))
-        return lost(office, sent, wrong)
+        return show_lost_passphrase(office, sent, wrong)
     workspace = open_workspace(office.home)
     office.at_end = lambda: put_aside(workspace)
     office.quit()
     return ENDED
 
 
-def _asked(**values: object) -> Page:
-    """Return the first form, with values and perhaps an error."""
+def _setup_page(**values: object) -> Page:
+    """Return the page with the set-up form, with values and perhaps an error."""
     return Page(template="first.html", values=values)
 
 
-def _connecting(office: Office, typed: str = "", trouble: Trouble | None = None) -> Page:
+def _node_form(office: Office, typed: str = "", trouble: Trouble | None = None) -> Page:
     """Return the form for the node's address."""
     workspace = office.workspace
     url = typed or (workspace.settings.url if workspace else "")
     return Page(template="connect.html", values={"url": url, "trouble": trouble})
 
 
-def _make(office: Office, new: _New, agency: str) -> None:
+def _create_workspace(office: Office, new: _New, agency: str) -> None:
     """Create the workspace with a new key, and unlock the office."""
     ledger_id = new.ledger_id.hex()
     settings = Settings(ledger_id=ledger_id, agency=agency, unit=new.unit, is_office=new.is_office)
@@ -205,7 +205,7 @@ def _address(typed: str) -> str:
     return typed if "://" in typed else f"https://{typed}"
 
 
-def _about_node(error: LedgerError) -> Trouble:
+def _node_trouble(error: LedgerError) -> Trouble:
     """Return the error that the page shows if the node could not be checked."""
     if isinstance(error, Unproven):
         return Trouble(
@@ -242,14 +242,14 @@ ROUTES = (
     Route(path="", screen=start, is_free=True),
     Route(path="unlock", screen=unlock, method="POST", is_free=True),
     Route(path="lock", screen=lock, method="POST", is_free=True, is_quick=True),
-    Route(path="first", screen=_before_key(first), is_free=True),
-    Route(path="first", screen=_before_key(make), method="POST", is_free=True),
-    Route(path="first/offline", screen=_before_key(make_offline), method="POST", is_free=True),
-    Route(path="first/again", screen=_before_key(again), method="POST", is_free=True),
-    Route(path="first/key", screen=key, needs_node=False),
-    Route(path="first/look", screen=look, method="POST"),
-    Route(path="connect", screen=ask_node, needs_node=False),
+    Route(path="first", screen=_only_without_key(show_form), is_free=True),
+    Route(path="first", screen=_only_without_key(make_key), method="POST", is_free=True),
+    Route(path="first/offline", screen=_only_without_key(make_key_offline), method="POST", is_free=True),
+    Route(path="first/again", screen=_only_without_key(show_form_again), method="POST", is_free=True),
+    Route(path="first/key", screen=show_key, needs_node=False),
+    Route(path="first/look", screen=check_grant, method="POST"),
+    Route(path="connect", screen=show_node_form, needs_node=False),
     Route(path="connect", screen=connect, method="POST", needs_node=False),
-    Route(path="lost", screen=lost, is_free=True),
+    Route(path="lost", screen=show_lost_passphrase, is_free=True),
     Route(path="lost", screen=begin_anew, method="POST", is_free=True),
 )

@@ -28,7 +28,13 @@ from cli.web.import_sheet import tables_of
 from cli.web.office import Office, Route
 from cli.web.proposal import ResultMessage
 from cli.web.trouble import page_about, trouble_of
-from cli.workspace.corrections import DEFAULT_REASON, check_mends, open_tools, read_signed, record_mends
+from cli.workspace.corrections import (
+    DEFAULT_REASON,
+    check_mends,
+    prepare_corrections,
+    read_signed,
+    record_mends,
+)
 from cli.workspace.enrolment import Notice
 from cli.workspace.file_import import ImportedFile, Preview, look_at, sign
 from cli.workspace.import_questions import (
@@ -68,41 +74,43 @@ class Chosen:
 # Choosing a file
 
 
-def choose(office: Office, sent: PageRequest) -> Answer:
+def choose_file(office: Office, sent: PageRequest) -> Answer:
     """Show the page where the user chooses a file."""
-    return _choosing(office)
+    return _upload_page(office)
 
 
-def _choosing(office: Office, **values: Any) -> Page:
+def _upload_page(office: Office, **values: Any) -> Page:
     """Return the page where the user chooses a file."""
     return Page(template="import.html", values={"has_pupils": bool(office.seen().register.pupils), **values})
 
 
-def take(office: Office, sent: PageRequest) -> Answer:
-    """Read the file in the form.
+def read_upload(office: Office, sent: PageRequest) -> Answer:
+    """Read the uploaded list, and show the records that it would give.
 
     A corrected file keeps the earlier answers, except for answers about rows.
     """
     upload, before = sent.files.get("file"), office.kept(sent.text("list"), Chosen)
     if upload is None:
-        return _choosing(office, trouble=trouble_of(Usage("choose a file first")))
+        return _upload_page(office, trouble=trouble_of(Usage("choose a file first")))
     if before is None:
-        return _look(office, Chosen(file=ImportedFile(name=upload.name, data=upload.data)))
+        return _begin_reading(office, Chosen(file=ImportedFile(name=upload.name, data=upload.data)))
     kept = {
         key: answer
         for key, answer in before.file.answers.items()
         if key[0] not in ("line", "pupil", "enrol", "mark")
     }
-    return _look(office, Chosen(file=replace(before.file, name=upload.name, data=upload.data, answers=kept)))
+    return _begin_reading(
+        office, Chosen(file=replace(before.file, name=upload.name, data=upload.data, answers=kept))
+    )
 
 
-def _look(office: Office, chosen: Chosen) -> Answer:
-    """Read the file with all answers, ask the node, and show the result."""
-    return office.begin(say("Reading {file}", chosen.file.name), partial(_shown, office, chosen))
+def _begin_reading(office: Office, chosen: Chosen) -> Answer:
+    """Start a background job that reads the file with all answers, asks the node, and shows the preview."""
+    return office.begin(say("Reading {file}", chosen.file.name), partial(_read_and_show, office, chosen))
 
 
-def _shown(office: Office, chosen: Chosen, session: Session) -> Page:
-    """Return the page with the sheet, or a page with the reason why the file cannot be read."""
+def _read_and_show(office: Office, chosen: Chosen, session: Session) -> Page:
+    """Read the file and ask the node; return the preview page, or a page about why the file is unreadable."""
     try:
         chosen.preview, chosen.signed = look_at(session, chosen.file, again=chosen.again), set()
     except (ListMalformed, ListRefused) as error:
@@ -114,11 +122,13 @@ def _shown(office: Office, chosen: Chosen, session: Session) -> Page:
         }
         return Page(template="import_wrong.html", values=values)
     chosen.changed, chosen.conflicts = office.changed(), _conflicts(session, chosen.preview)
-    return _page(office, chosen)
+    return _preview_page(office, chosen)
 
 
-def _page(office: Office, chosen: Chosen, *, about: str = "", trouble: Exception | None = None) -> Page:
-    """Return the page with the sheet. ``about`` is the column, row or fact that the user wants to change."""
+def _preview_page(
+    office: Office, chosen: Chosen, *, about: str = "", trouble: Exception | None = None
+) -> Page:
+    """Return the preview page of an imported file. ``about`` is the column, row or fact to change."""
     preview = chosen.preview
     assert preview is not None
     chosen.asked = asked_of(preview.reading, preview.school, office.today)
@@ -136,7 +146,7 @@ def _page(office: Office, chosen: Chosen, *, about: str = "", trouble: Exception
             "conflicts": chosen.conflicts,
             "common": _common_values(preview),
             "tables": tables_of(preview, shows_all=chosen.shows_all),
-            "about": _about(preview, about, office.today) if about else None,
+            "about": _change_form_values(preview, about, office.today) if about else None,
             "trouble": trouble_of(trouble) if trouble else None,
             "encodings": _encodings(chosen),
         },
@@ -152,7 +162,7 @@ def read_anew(office: Office, sent: PageRequest, chosen: Chosen) -> Answer:
     """Read a text file again, in the encoding that the user has chosen."""
     encoding = sent.text("encoding")
     file = replace(chosen.file, encoding=encoding if encoding in ENCODINGS else "")
-    return _look(office, replace(chosen, file=file))
+    return _begin_reading(office, replace(chosen, file=file))
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -217,7 +227,7 @@ def _common_values(preview: Preview) -> dict[str, str]:
     return {name: cells[0][name] for name in names if len({child_cells[name] for child_cells in cells}) == 1}
 
 
-def _about(preview: Preview, about: str, today: datetime.date) -> dict[str, Any]:
+def _change_form_values(preview: Preview, about: str, today: datetime.date) -> dict[str, Any]:
     """Return the values for the small form that changes a column, a row or a fact."""
     sort, _, name = about.partition(" ")
     school, kind = preview.school, preview.reading.kind or MARKS
@@ -241,29 +251,29 @@ def _about(preview: Preview, about: str, today: datetime.date) -> dict[str, Any]
 # Answers
 
 
-def answer(office: Office, sent: PageRequest, chosen: Chosen) -> Answer:
-    """Read all fields of the form, and run the action of the button."""
+def submit_answers(office: Office, sent: PageRequest, chosen: Chosen) -> Answer:
+    """Apply the user's answers about an imported file; then sign, read it again, or open a small form."""
     action, _, about = sent.text("do").partition(" ")
     said, faults = _typed_answers(sent, chosen)
     notice = _notice(office, sent, chosen)
     if action == "about":
-        return _page(office, replace(chosen), about=about)
+        return _preview_page(office, replace(chosen), about=about)
     if faults:
-        return replace(_page(office, replace(chosen), trouble=Usage(faults[0])), status=422)
+        return replace(_preview_page(office, replace(chosen), trouble=Usage(faults[0])), status=422)
     if notice is None and "shown_on" in sent.fields:
         text = Sentence("choose the notice, and the day on which the families were shown it")
-        return replace(_page(office, replace(chosen), trouble=Usage(text)), status=422)
+        return replace(_preview_page(office, replace(chosen), trouble=Usage(text)), status=422)
     file = replace(chosen.file.with_answers(said), notice=notice)
     changed = replace(chosen, file=file, shows_all=chosen.shows_all or action == "all")
     if action == "all":
-        return _page(office, changed)
+        return _preview_page(office, changed)
     if action == "anew":
         changed.file = replace(file, is_anew=True)
     if action == "again":
         changed.again = True
     if action == "sign" and not {name for name, _ in said} - {"enrol"}:
         return _sign(office, changed)
-    return _look(office, changed)
+    return _begin_reading(office, changed)
 
 
 def _typed_answers(sent: PageRequest, chosen: Chosen) -> tuple[dict[tuple[str, str], str], list[str]]:
@@ -285,11 +295,11 @@ def _typed_answers(sent: PageRequest, chosen: Chosen) -> tuple[dict[tuple[str, s
             is_wanted = child.row.cell in sent.texts("enrol")
             if is_wanted != child.is_chosen:
                 said["enrol", child.row.cell] = YES if is_wanted else NOTHING
-    return {**said, **_changes(sent)}, faults
+    return {**said, **_typed_changes(sent)}, faults
 
 
-def _changes(sent: PageRequest) -> dict[tuple[str, str], str]:
-    """Return the answers in the small form about a column, a row or a fact."""
+def _typed_changes(sent: PageRequest) -> dict[tuple[str, str], str]:
+    """Return the answers from the small form that changes how a column, row or fact of the file is read."""
     sort, _, name = sent.text("about").partition(" ")
     if not name or sent.text("do") != "change":
         return {}
@@ -309,7 +319,7 @@ def _changes(sent: PageRequest) -> dict[tuple[str, str], str]:
 
 
 def _notice(office: Office, sent: PageRequest, chosen: Chosen) -> Notice | None:
-    """Return the notice for the families, from the form or from an earlier answer; None if it is missing."""
+    """Return the privacy notice that families were shown, from the form or an earlier answer, or None."""
     upload = sent.files.get("notice")
     with suppress(ValueError):
         day = datetime.date.fromisoformat(sent.text("shown_on"))
@@ -331,7 +341,7 @@ def correct(office: Office, sent: PageRequest, chosen: Chosen) -> Answer:
 
     def do(session: Session) -> Answer:
         """Sign and send the correction, then show the sheet again."""
-        mender, find = open_tools(session, [name], offline=False)
+        mender, find = prepare_corrections(session, [name], offline=False)
         mend = mender.correct(
             find(name), corrected(draft, session.record_schema), DEFAULT_REASON, draft.label
         )
@@ -341,7 +351,7 @@ def correct(office: Office, sent: PageRequest, chosen: Chosen) -> Answer:
         done = record_mends(session, [mend], offline=False)
         if done.is_refused:
             raise done.errors[0]
-        return _shown(office, replace(chosen), session)
+        return _read_and_show(office, replace(chosen), session)
 
     return office.begin(say("Correcting a record"), do)
 
@@ -350,7 +360,7 @@ def correct(office: Office, sent: PageRequest, chosen: Chosen) -> Answer:
 
 
 def _sign(office: Office, chosen: Chosen) -> Answer:
-    """Sign and send the records on the page."""
+    """Start a background job that signs and sends the previewed records of an imported file."""
 
     def do(session: Session) -> Answer:
         """Sign the records.
@@ -363,18 +373,18 @@ def _sign(office: Office, chosen: Chosen) -> Answer:
         has_other_children = shown.enrolment is not None  # the form may have changed the choice of children
         if is_signed or has_other_children or chosen.changed != office.changed():
             current = look_at(session, chosen.file, again=chosen.again)
-            if not has_other_children and _facts(current) != _facts(shown):
-                return _shown(office, chosen, session)
+            if not has_other_children and _preview_summary(current) != _preview_summary(shown):
+                return _read_and_show(office, chosen, session)
             chosen.preview = current
         preview = chosen.preview
         assert preview is not None
         if preview.plan is None or not preview.plan.drafts:
-            return _shown(office, chosen, session)
+            return _read_and_show(office, chosen, session)
         result = sign(session, chosen.file, preview)
         chosen.signed.update(name for entry in result.value["entries"] for name in entry["records"])
         if result.is_refused:
             return page_about(result.errors[0])
-        told = _told_of(preview, result)
+        told = _signed_message(preview, result)
         entry_ids = [entry["entry_id"] for entry in result.value["entries"] if entry["records"]]
         # Without an entry all records were in the ledger already.
         page = f"signed/{in_address(entry_ids[0])}" if entry_ids else "classes"
@@ -383,7 +393,7 @@ def _sign(office: Office, chosen: Chosen) -> Answer:
     return office.begin(say("Signing {file}", chosen.file.name), do)
 
 
-def _told_of(preview: Preview, done: Done) -> ResultMessage:
+def _signed_message(preview: Preview, done: Done) -> ResultMessage:
     """Return the message about a list that was signed."""
     enrolled = len(preview.enrolment.chosen) if preview.enrolment else 0
     texts, waiting = list[str](), done.value["waiting"]
@@ -422,14 +432,14 @@ def _told_of(preview: Preview, done: Done) -> ResultMessage:
     )
 
 
-def _facts(preview: Preview) -> list[object]:
+def _preview_summary(preview: Preview) -> list[object]:
     """Return the records of a preview in a short form, to find changes that were made in another tab."""
     drafts = preview.plan.drafts if preview.plan else ()
     return [(draft.local_id, draft.kind, draft.fields) for draft in drafts]
 
 
 def left_unsigned(office: Office) -> tuple[str, int] | None:
-    """Return the name of the last imported file and the number of its page; None if the file was signed."""
+    """Return the name and job number of the last imported file if its records are unsigned; else None."""
     for work in reversed([*office.worker.all.values()]):
         page = None if work.is_running or work.result.exception() else work.result.result()
         chosen = office.kept(page.values.get("list", ""), Chosen) if isinstance(page, Page) else None
@@ -442,7 +452,7 @@ def left_unsigned(office: Office) -> tuple[str, int] | None:
 def _with_file(
     step: Callable[[Office, PageRequest, Chosen], Answer],
 ) -> Callable[[Office, PageRequest], Answer]:
-    """Return a screen that passes the stored file to ``step``.
+    """Wrap a page function, so that it gets the uploaded file that the office keeps in memory.
 
     After a restart the user has to choose the file again.
     """
@@ -452,19 +462,19 @@ def _with_file(
         chosen = office.kept(sent.text("list"), Chosen)
         if chosen is None:
             forgotten = Usage("the file is no longer open: choose it again. Nothing from it was signed")
-            return _choosing(office, trouble=trouble_of(forgotten))
+            return _upload_page(office, trouble=trouble_of(forgotten))
         return step(office, sent, replace(chosen))
 
     return open_file
 
 
 _STEPS: Mapping[str, Callable[[Office, PageRequest, Chosen], Answer]] = {
-    "sheet": answer,
+    "sheet": submit_answers,
     "read": read_anew,
     "correct": correct,
 }
 ROUTES = (
-    Route(path="import", screen=choose),
-    Route(path="import", screen=take, method="POST"),
+    Route(path="import", screen=choose_file),
+    Route(path="import", screen=read_upload, method="POST"),
     *(Route(path=f"import/{name}", screen=_with_file(step), method="POST") for name, step in _STEPS.items()),
 )

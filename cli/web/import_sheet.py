@@ -121,8 +121,8 @@ def _result_of(draft: Draft) -> str:
     return value_text(names[0], draft.fields[names[0]], {}) if names else say("took part")
 
 
-def _is_said(text: str, meaning: str) -> bool:
-    """Return whether a cell shows the same text as the record."""
+def _shows_meaning(text: str, meaning: str) -> bool:
+    """Return whether a cell's text already contains the value that will be recorded, so needs no remark."""
     return not meaning or plain(meaning) in plain(text).replace(",", ".")
 
 
@@ -130,13 +130,14 @@ def tables_of(preview: Preview, *, shows_all: bool) -> list[SheetTable]:
     """Return the tables of a file. A long table is cut to the first rows and all rows with a remark."""
     cells = cells_of(preview)
     return [
-        _table(table, preview.reading.kind, cells, shows_all=shows_all) for table in preview.reading.tables
+        _sheet_table(table, preview.reading.kind, cells, shows_all=shows_all)
+        for table in preview.reading.tables
     ]
 
 
-def _table(table: TableReading, kind: str, cells: Cells, *, shows_all: bool) -> SheetTable:
-    """Return a table for the page."""
-    rows = [_row(table, number, kind, cells) for number in sorted(table.grid.rows)]
+def _sheet_table(table: TableReading, kind: str, cells: Cells, *, shows_all: bool) -> SheetTable:
+    """Build a table of the import's preview. Without ``shows_all``, later rows without remarks are hidden."""
+    rows = [_sheet_row(table, number, kind, cells) for number in sorted(table.grid.rows)]
     sure, shown = 0, list[SheetRow]()
     for row in rows:
         is_sure = row.sort == "pupil" and not row.note and not any(cell.notes for cell in row.cells)
@@ -163,7 +164,7 @@ def _headings(table: TableReading, columns: Sequence[Column]) -> Iterator[Headin
                 letters=names[0] if len(names) == 1 else f"{names[0]}–{names[-1]}",
                 span=len(some),
                 title=say("not taken") if sort == "not" else _title(some[0]),
-                more=why if sort == "not" else _more(some[0]),
+                more=why if sort == "not" else _term_line(some[0]),
                 sort=sort,
             )
 
@@ -186,13 +187,13 @@ def _title(column: Column) -> str:
     return say("Pupil") if column.field in NAME_FIELDS else field_name(column.field)
 
 
-def _more(column: Column) -> str:
+def _term_line(column: Column) -> str:
     """Return the term of a column with marks, for the second line of the heading."""
     return word(column.says["term"], "term") if column.field == VALUE and "term" in column.says else ""
 
 
-def _row(table: TableReading, number: int, kind: str, cells: Cells) -> SheetRow:
-    """Return a row for the page."""
+def _sheet_row(table: TableReading, number: int, kind: str, cells: Cells) -> SheetRow:
+    """Build a row of the import's preview: its cells with verdicts and remarks, and the chosen pupil."""
     role = table.lines.roles.get(number, "out")
     columns = table.columns_of(number)
     shown, grid = list[SheetCell](), table.grid
@@ -204,7 +205,7 @@ def _row(table: TableReading, number: int, kind: str, cells: Cells) -> SheetRow:
         if sort in ("take", "ask", "says") and columns:
             is_open = cells.is_open and bool(text) and (number, None) not in table.notes
             sort = _verdict_on(where, cells, is_open=is_open) or ("says" if sort == "says" else "not")
-        meaning = "" if _is_said(text, cells.taken.get(where, "")) else cells.taken[where]
+        meaning = "" if _shows_meaning(text, cells.taken.get(where, "")) else cells.taken[where]
         shown.append(SheetCell(text=text, sort="bad" if notes else sort, notes=notes, meaning=meaning))
     if role in ("title", "group"):
         shown = list(_titles(shown))
@@ -222,7 +223,7 @@ def _row(table: TableReading, number: int, kind: str, cells: Cells) -> SheetRow:
 
 
 def _verdict_on(where: tuple[str, str], cells: Cells, *, is_open: bool) -> str:
-    """Return the mark for a cell that can give a record; an empty text if it gives none."""
+    """Return "take" for a cell to sign, "known" if it is recorded already, "ask" if undecided, else ""."""
     if where in cells.taken:
         return "take"
     if where in cells.known:

@@ -18,11 +18,11 @@ from cli.imports.rows import Draft, Row, make_records
 from cli.web.answers import Answer, GoTo, Page, PageRequest, in_address
 from cli.web.drawing import day
 from cli.web.office import Office, Route, WorkspaceView
-from cli.web.proposal import ResultMessage, Shown, against, propose, propose_draft, refuse
-from cli.web.pupils import about, about_pupil, class_address, class_in, classes_of, of_class
+from cli.web.proposal import ResultMessage, Shown, propose, propose_draft, refusal_text, refuse
+from cli.web.pupils import about_pupil, class_address, class_in, classes_of, of_class, pupil_values
 from cli.web.records import other_pupil, other_pupils, shown_of
 from cli.workspace.enrolment import ListedChild, Notice, draft_same_child, read_enrolment
-from cli.workspace.precheck import foresee, make_plan, record_plan, send_first
+from cli.workspace.precheck import fetch_verdicts, make_plan, record_plan, send_first
 from cli.workspace.pupil import LEVEL, VOCATIONAL, Pupil, some_of, stage_of
 from cli.workspace.register import Named
 from cli.workspace.session import Session
@@ -33,11 +33,11 @@ ENTRIES = ("transfer", "new", "re_entry")
 """Reasons for an enrolment: the child changes the school, enters a school for the first time, or returns."""
 
 
-def add(office: Office, sent: PageRequest) -> Answer:
+def add_pupil(office: Office, sent: PageRequest) -> Answer:
     """Show the form for a new pupil. If the form is filled in, check the values and propose the enrolment."""
     notice = _notice(office, sent)
     if not sent.text("name") or sent.text("change") or notice is None:
-        return _form(office, sent, is_wrong=bool(sent.text("name") and notice is None))
+        return _new_pupil_form(office, sent, is_wrong=bool(sent.text("name") and notice is None))
     typed = {name: clean(sent.text(name)) for name in ("name", "class", "date", "entry_type")}
     row = Row(file="", number=0, cells=typed, cell="1")
 
@@ -55,7 +55,7 @@ def add(office: Office, sent: PageRequest) -> Answer:
             done=say("Now make the family's slip: the button is beside the report card."),
         )
         if child.is_open:
-            return _form(office, sent, child=child)
+            return _new_pupil_form(office, sent, child=child)
         if not child.is_chosen:
             text = child.text or say("{name} is enrolled already.", child.pupil.name)
             return refuse(shown, text)
@@ -79,7 +79,7 @@ def add(office: Office, sent: PageRequest) -> Answer:
 
 
 def _notice(office: Office, sent: PageRequest) -> Notice | None:
-    """Return the notice that the family was shown: the chosen file, or the last notice of other families.
+    """Return the privacy notice that the family was shown: the uploaded file, or the last notice used.
 
     None without a notice, or without a valid day on which the family was shown the notice.
     """
@@ -99,10 +99,10 @@ def _last_notice(seen: WorkspaceView) -> tuple[bytes, str] | None:
     return (bytes.fromhex(last["text_hash"]), last["shown_on"]) if last else None
 
 
-def _form(
+def _new_pupil_form(
     office: Office, sent: PageRequest, *, child: ListedChild | None = None, is_wrong: bool = False
 ) -> Page:
-    """Return the page with the form and the typed values.
+    """Return the page with the form for a new pupil, with the typed values.
 
     If ``child`` is given, the page asks a question about this child. ``is_wrong``: the notice or its day is
     missing.
@@ -139,13 +139,13 @@ FIRST_SCHOOL_DAY = (9, 1)
 """Month and day on which a school year begins."""
 
 
-def twice(office: Office, sent: PageRequest, pupil: Pupil) -> Answer:
+def join_pupils(office: Office, sent: PageRequest, pupil: Pupil) -> Answer:
     """Ask for the second local id of a child who was enrolled twice, then propose the record that says so."""
     seen, title = office.seen(), say("Enrolled twice")
     other = other_pupil(seen, sent)
     if other is None:
         values = {"title": title, "classes": other_pupils(seen, pupil)}
-        return Page(template="twice.html", values={**about(seen, pupil), **values})
+        return Page(template="twice.html", values={**pupil_values(seen, pupil), **values})
 
     def do(session: Session) -> Answer:
         """Ask the node about the record, and show the proposal."""
@@ -167,7 +167,7 @@ def rename(office: Office, sent: PageRequest, pupil: Pupil) -> Answer:
             if school_class.school == pupil.school
         ]
         values = {"title": say("Another class or name"), "classes": classes, "today": office.today}
-        return Page(template="name.html", values={**about(seen, pupil), **values})
+        return Page(template="name.html", values={**pupil_values(seen, pupil), **values})
 
     def do(session: Session) -> Answer:
         """Change the name, and propose the move if the class is different."""
@@ -223,7 +223,7 @@ def _propose_move(
     pupils = session.register.pupils
     move = move_pupils(session, [pupils[local_id] for local_id in local_ids], to_class, day)
     if send_first(session) and not session.outbox.waiting():
-        check_still_there(session, move)
+        check_enrolments_unchanged(session, move)
     plan = make_plan(session, move.drafts, offline=False, again=True)
     if plan.foreseen and plan.problems:
         wrong = [
@@ -232,7 +232,7 @@ def _propose_move(
         if all(verdict.word == "conflict" for _, verdict in wrong):
             return refuse(shown, say("They joined their present class on that day. Choose a later day."))
         return refuse(
-            shown, *(f"{pupils[draft.local_id].name}: {against(verdict)}" for draft, verdict in wrong)
+            shown, *(f"{pupils[draft.local_id].name}: {refusal_text(verdict)}" for draft, verdict in wrong)
         )
     named = Named(classes=move.classes)
     return propose(
@@ -242,7 +242,11 @@ def _propose_move(
         plan.records,
         lambda session: record_plan(session, plan, named=named, offline=False),
         [
-            (pupils[draft.local_id].name, pupils[draft.local_id].class_name, class_then(session, move, draft))
+            (
+                pupils[draft.local_id].name,
+                pupils[draft.local_id].class_name,
+                class_after_move(session, move, draft),
+            )
             for draft in move.drafts
         ],
         doubts_about(session, move),
@@ -255,18 +259,18 @@ def next_class(name: str) -> str:
 
 
 def _first_day(today: datetime.date, pupils: Sequence[Pupil]) -> str:
-    """Return the first day (ISO) of this school year; an empty text if a pupil has moved up since."""
+    """Return the first day (ISO) of this school year as a default date; "" if a pupil has moved up since."""
     first = datetime.date(today.year, *FIRST_SCHOOL_DAY)
     first = first if first <= today else first.replace(year=today.year - 1)
     return "" if any(pupil.since >= first.isoformat() for pupil in pupils) else first.isoformat()
 
 
 ROUTES = (
-    Route(path="add", screen=add),
-    Route(path="add/{in_class}", screen=add),
-    Route(path="add", screen=add, method="POST"),
-    Route(path="pupils/{pupil}/twice", screen=about_pupil(twice)),
-    Route(path="pupils/{pupil}/twice", screen=about_pupil(twice), method="POST"),
+    Route(path="add", screen=add_pupil),
+    Route(path="add/{in_class}", screen=add_pupil),
+    Route(path="add", screen=add_pupil, method="POST"),
+    Route(path="pupils/{pupil}/twice", screen=about_pupil(join_pupils)),
+    Route(path="pupils/{pupil}/twice", screen=about_pupil(join_pupils), method="POST"),
     Route(path="pupils/{pupil}/name", screen=about_pupil(rename)),
     Route(path="pupils/{pupil}/name", screen=about_pupil(rename), method="POST"),
     Route(path="class/{class}/up", screen=move_up),
@@ -286,13 +290,13 @@ class Move:
     """Pseudonym to the name of the new class."""
 
 
-def class_then(session: Session, move: Move, draft: Draft) -> str:
+def class_after_move(session: Session, move: Move, draft: Draft) -> str:
     """Return the name of a pupil's class after the move."""
     pupil = session.register.pupils[draft.local_id]
     return move.classes.get(draft.subject) or pupil.class_at(str(draft.fields["class_level"]))
 
 
-def check_still_there(session: Session, move: Move) -> None:
+def check_enrolments_unchanged(session: Session, move: Move) -> None:
     """Raise `ListRefused` if a colleague has withdrawn or corrected the present enrolment of a pupil.
 
     The class register on this computer does not know the colleague's change, so the pupil would move up from
@@ -303,9 +307,9 @@ def check_still_there(session: Session, move: Move) -> None:
     drafts = []
     for pupil, enrolment in enrolled:
         given = {"class_level": enrolment.facts["level"], "date": enrolment.day, "entry_type": "other"}
-        cells = _cells(pupil, given, "")
+        cells = _enrolment_cells(pupil, given, "")
         drafts.append(typed_draft(session, "enrolment", pupil.local_id, cells, say("Move up")))
-    foreseen = foresee(session, drafts, make_records(drafts, os.urandom)) if drafts else None
+    foreseen = fetch_verdicts(session, drafts, make_records(drafts, os.urandom)) if drafts else None
     if foreseen is None:
         return
     changed = [
@@ -323,7 +327,7 @@ def check_still_there(session: Session, move: Move) -> None:
 
 
 def doubts_about(session: Session, move: Move) -> list[str]:
-    """Return a question for the user about pupils who would not go on as usual.
+    """Return warnings about pupils whose move to another class is unusual.
 
     Usually a pupil stays at the same level or goes on by one level, and only once in a school year.
     """
@@ -352,7 +356,7 @@ def doubts_about(session: Session, move: Move) -> list[str]:
 
 
 def move_pupils(session: Session, leaving: Sequence[Pupil], to_class: str, date: str) -> Move:
-    """Return the records that move pupils to a class; raise `Usage` if the class name has no level.
+    """Draft the enrolment records that move pupils to a class; raise `Usage` if the class name has no level.
 
     ``to_class`` can be a level alone. Then each pupil keeps the letter of the class.
     """
@@ -360,13 +364,13 @@ def move_pupils(session: Session, leaving: Sequence[Pupil], to_class: str, date:
         raise Usage('{name} must begin with the class level, such as 8 or "8а"', repr(to_class))
     move = Move()
     for pupil in leaving:
-        cells = _cells(pupil, {"class_level": level[0]}, date)
+        cells = _enrolment_cells(pupil, {"class_level": level[0]}, date)
         move.drafts.append(typed_draft(session, "enrolment", pupil.local_id, cells, say("Move up")))
         move.classes[pupil.pseudonym] = pupil.class_at(level[0]) if level[0] == to_class else to_class
     return move
 
 
-def _cells(pupil: Pupil, given: Mapping[str, str], date: str) -> dict[str, str]:
+def _enrolment_cells(pupil: Pupil, given: Mapping[str, str], date: str) -> dict[str, str]:
     """Return the values for an enrolment. Values that are not ``given`` come from the class register."""
     level = given.get("class_level", "")
     stage = VOCATIONAL if pupil.stage == VOCATIONAL else stage_of(level)

@@ -47,8 +47,8 @@ def disputed_record(seen: WorkspaceView, record: Record) -> DisputedRecord | Non
     return DisputedRecord(
         page=f"pupils/{in_address(record.subject)}/record/{in_address(record.hash)}",
         line=line_about(record, seen.record_schema),
-        value=_result(record),
-        right=_result(record, objection.right) if objection.right else "",
+        value=_result_text(record),
+        right=_result_text(record, objection.right) if objection.right else "",
         answered_on=seen.answered.get(record.hash, ""),
     )
 
@@ -65,7 +65,7 @@ def unanswered(seen: WorkspaceView) -> list[tuple[Pupil, DisputedRecord]]:
     ]
 
 
-def _result(record: Record, other: str | None = None) -> str:
+def _result_text(record: Record, other: str | None = None) -> str:
     """Return the result of a record in words. ``other`` replaces the recorded result."""
     field = RESULTS.get(record.kind)
     if field is None:

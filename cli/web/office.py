@@ -127,16 +127,16 @@ class WorkspaceView:
 
     @cached_property
     def live(self) -> Sequence[Record]:
-        """The live records, including records that wait for the node."""
+        """The records that were neither corrected nor withdrawn, including those that wait for the node."""
         return [record for record in self.signed.live() if not is_withdrawal(record.fields)]
 
     @cached_property
     def answered(self) -> Mapping[bytes, str]:
-        """Hash of a disputed record to the day (ISO) on which the school confirmed the record."""
+        """The day (ISO) on which the school confirmed a disputed record as right, by the record's hash."""
         return answered_on(self.live, {name: objection.day for name, objection in self.disputed.items()})
 
     def about(self, pupil: Pupil) -> Sequence[Record]:
-        """Return the live records of a pupil."""
+        """Return a pupil's records that were neither corrected nor withdrawn."""
         return [record for record in self.live if record.subject == pupil.pseudonym]
 
     def gradebook(self, year: str) -> Gradebook:
@@ -158,8 +158,8 @@ class Contact:
     since_ms: int
 
 
-def _look_at(session: Session, signer: SigningKey) -> WorkspaceView:
-    """Return a copy of the workspace, without the records that a parent has asked to erase."""
+def _make_view(session: Session, signer: SigningKey) -> WorkspaceView:
+    """Build the pages' snapshot of the workspace, without the records that a parent has asked to erase."""
     home, wishes = session.workspace.home, read_wishes(session.workspace.home)
     entries = sorted(
         [*session.outbox.entries(), *session.shared.entries()],
@@ -284,11 +284,11 @@ class Office:
             self.signer = signer
 
     def note_use(self) -> None:
-        """Note that somebody is working now."""
+        """Store the time of the user's last action, which delays the automatic lock."""
         self._used_s = system.uptime_s()
 
     def note_page(self) -> None:
-        """Note that a page is open on the screen."""
+        """Store the time at which a page was last open in the browser, which delays the automatic lock."""
         self._shown_s = system.uptime_s() if self.is_open else None
 
     def lock_if_idle(self) -> None:
@@ -330,7 +330,7 @@ class Office:
             worker.close()
 
     def begin(self, title: str, do: Callable[[Session], Answer]) -> GoTo:
-        """Run ``do`` with the locked workspace as a piece of work; return the address of the work's page."""
+        """Start ``do`` as a background job on the locked workspace; return a redirect to its progress."""
         signer = self.signer
         assert signer is not None
 
@@ -342,18 +342,18 @@ class Office:
         return GoTo(f"work/{self.worker.begin(title, work).number}")
 
     def seen(self) -> WorkspaceView:
-        """Return the current copy of the workspace, or the last copy while work is running."""
+        """Return the pages' snapshot of the workspace. Refresh it if files have changed and no job runs."""
         stamp = self.changed()
         if self._seen is None or (stamp != self._stamp and self.worker.running is None):
             signer = self.signer
             assert signer is not None
             if self._seen is None:
-                self.worker.free()
+                self.worker.cancel_background()
             with contextlib.suppress(*([Conflict] if self._seen else [])):
                 with self.session(
                     signer, Work(number=0, title=""), 0 if self._seen else PATIENCE_S
                 ) as session:
-                    self._seen = _look_at(session, signer)
+                    self._seen = _make_view(session, signer)
                 self._stamp = stamp
         assert self._seen is not None
         if self.confirmed_before is None:
@@ -363,7 +363,7 @@ class Office:
         return self._seen
 
     def keep(self, value: object) -> str:
-        """Store a value for a later page; return a random name for `kept`.
+        """Keep a value in memory for a later page; return the random name by which `kept` finds it.
 
         Old values of the same type are forgotten.
         """
@@ -376,16 +376,16 @@ class Office:
         return name
 
     def kept(self, name: str, kind: type[Kept]) -> Kept | None:
-        """Return a stored value; None for an unknown name, as after a restart."""
+        """Return the value of type ``kind`` that `keep` stored as ``name``; else None, as after a restart."""
         value = self._kept.get(name)
         return value if isinstance(value, kind) else None
 
     def forget(self, name: str) -> None:
-        """Forget a stored value."""
+        """Delete the value that `keep` stored under ``name``."""
         self._kept.pop(name, None)
 
     def changed(self) -> tuple[int, ...]:
-        """Return when files were last added to or removed from the folders of the workspace."""
+        """Return the modification times of the workspace's folders, to detect added or removed files."""
         outbox = self.home / "outbox"
         paths = [self.home]
         for folder in (outbox, self.home / SHARED):
@@ -394,7 +394,7 @@ class Office:
 
     @property
     def is_seen(self) -> bool:
-        """Whether the pages have a copy of the workspace, and so do not have to wait for the lock."""
+        """Whether a snapshot of the workspace was loaded, so that pages do not have to wait for the lock."""
         return self._seen is not None
 
     @property
@@ -403,13 +403,13 @@ class Office:
         return sum(entry.state == "waiting" for entry in self._seen.entries) if self._seen else 0
 
     def note_contact(self, *, is_there: bool) -> None:
-        """Note whether the node has answered."""
+        """Store whether the agency's node answers, and the time at which this last changed."""
         if self.contact is None or self.contact.is_there != is_there:
             self.contact = Contact(is_there=is_there, since_ms=int(self.now().timestamp() * 1000))
 
     @contextlib.contextmanager
     def session(self, signer: SigningKey, shown: Work, patience_s: float) -> Iterator[Session]:
-        """Lock the workspace for a piece of work. Waits up to ``patience_s`` seconds for another command."""
+        """Lock and open the workspace for a job, waiting up to ``patience_s``; note if the node answered."""
         workspace = open_workspace(self.home)
         with hold_session(
             workspace, signer, shown, self.now, shown.line, patience_s, self._entries

@@ -12,7 +12,7 @@ QUICK_S = 0.3
 
 
 def page_of(worker: Worker, number: str) -> Answer:
-    """Return the page for the piece of work with the given number."""
+    """Return the progress page of the background job ``number``, or its result or error once it has ended."""
     work = worker.all.get(int(number)) if number.isdecimal() else None
     if work is None:
         return Page(template="nothing.html", status=404)
@@ -26,8 +26,8 @@ def page_of(worker: Worker, number: str) -> Answer:
     return answer
 
 
-def work(office: Office, sent: PageRequest) -> Answer:
-    """Show the progress or the result of work on the workspace."""
+def show_progress(office: Office, sent: PageRequest) -> Answer:
+    """Show the progress or the result of a background job on the workspace."""
     return page_of(office.worker, sent.text("number"))
 
 
@@ -41,6 +41,6 @@ def go_on_offline(office: Office, sent: PageRequest) -> Answer:
 
 
 ROUTES = (
-    Route(path="work/{number}", screen=work),
+    Route(path="work/{number}", screen=show_progress),
     Route(path="offline", screen=go_on_offline, method="POST"),
 )

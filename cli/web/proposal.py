@@ -19,8 +19,8 @@ from cli.web.answers import Answer, GoTo, Page, PageRequest
 from cli.web.fields import line_about, value_said
 from cli.web.office import Office, Route
 from cli.web.signed import refusal_of
-from cli.workspace.corrections import DEFAULT_REASON, Mend, check_mends, open_tools, record_mends
-from cli.workspace.precheck import corrected, make_plan, record_plan, taken_back, who_left
+from cli.workspace.corrections import DEFAULT_REASON, Mend, check_mends, prepare_corrections, record_mends
+from cli.workspace.precheck import corrected, make_plan, record_plan, who_left, withdrawn_here
 from cli.workspace.pupil import Pupil
 from cli.workspace.session import Session
 from ledger.records.record import Record
@@ -81,14 +81,14 @@ def propose(
     proposal = Proposal(
         records=frozenset(record.hash for record in records),
         pupils=[pupil for record in records if (pupil := session.register.with_pupil(record.subject))],
-        sign=lambda session: told_of(sign(session), shown.done),
+        sign=lambda session: result_message(sign(session), shown.done),
         back=shown.back,
     )
     return _page(shown, rows=rows, notes=notes, proposal=office.keep(proposal))
 
 
 def propose_wish(office: Office, shown: Shown, enter: Callable[[Session], GoTo], rows: Sequence[Row]) -> Page:
-    """Return the page that shows the wish of a family, with the button that sends the wish to the node."""
+    """Return the page that shows a family's request, with the button that sends the request to the node."""
     proposal = Proposal(records=frozenset(), sign=enter, back=shown.back)
     return _page(shown, rows=rows, proposal=office.keep(proposal))
 
@@ -118,7 +118,7 @@ def propose_draft(
         return refuse(shown, say("This is recorded already."))
     if verdict and verdict.word == "conflict" and verdict.existing and plan.foreseen:
         name = verdict.existing.hex()
-        mender, find = open_tools(session, [name], offline=False)
+        mender, find = prepare_corrections(session, [name], offline=False)
         mend = mender.correct(
             find(name), corrected(draft, session.record_schema), DEFAULT_REASON, draft.label
         )
@@ -130,11 +130,11 @@ def propose_draft(
             [say("Something else is recorded. If you sign, this is corrected.")],
         )
     if verdict and verdict.word in ("refused", "conflict"):
-        return refuse(shown, against(verdict))
+        return refuse(shown, refusal_text(verdict))
     notes = [] if plan.foreseen else [say("The node does not answer. It will check the record later.")]
     if who_left([draft], session, ()):
         notes.append(say("This pupil has left. Sign only if the record is really about this pupil."))
-    if (verdict and verdict.word == "withdrawn") or taken_back(session, [draft]):
+    if (verdict and verdict.word == "withdrawn") or withdrawn_here(session, [draft]):
         notes.append(
             say("This record of the pupil was withdrawn earlier. Sign only if it is right after all.")
         )
@@ -168,13 +168,13 @@ def propose_mends(
         shown,
         [record for mend in mends for record in mend.new],
         lambda session: record_mends(session, mends, offline=False),
-        _rows_of(session, mends),
+        _change_rows(session, mends),
         notes,
     )
 
 
-def _rows_of(session: Session, mends: Sequence[Mend]) -> list[Row]:
-    """Return the changes for the page. The same change in several records of a list is shown once."""
+def _change_rows(session: Session, mends: Sequence[Mend]) -> list[Row]:
+    """Return old and new values for corrections. The same change in several records is shown once."""
     counted = Counter(row for mend in mends for row in _changes_in(session, mend, with_name=len(mends) == 2))
     if len(mends) <= 2:
         return [*counted]
@@ -188,25 +188,29 @@ def _changes_in(session: Session, mend: Mend, *, with_name: bool) -> list[Row]:
     """Return the changes of a single correction or withdrawal."""
     old, new = mend.old.fields, mend.new[0].fields
     if mend.action == "correct":
-        name = f"{_who(session, mend.old)}: " if with_name else ""
+        name = f"{_pupil_name(session, mend.old)}: " if with_name else ""
         return [
             (f"{name}{spoken('label', field)}", value_said(field, old), value_said(field, new))
             for field in dict.fromkeys([*old, *new])
             if old.get(field) != new.get(field)
         ]
     moved = [
-        (_who(session, record), "", line_about(record, session.record_schema)) for record in mend.new[1:]
+        (_pupil_name(session, record), "", line_about(record, session.record_schema))
+        for record in mend.new[1:]
     ]
-    return [(_who(session, mend.old), line_about(mend.old, session.record_schema), say("withdrawn")), *moved]
+    return [
+        (_pupil_name(session, mend.old), line_about(mend.old, session.record_schema), say("withdrawn")),
+        *moved,
+    ]
 
 
-def _who(session: Session, record: Record) -> str:
+def _pupil_name(session: Session, record: Record) -> str:
     """Return the name of a record's pupil; an empty text if the class register does not have the pupil."""
     pupil = session.register.with_pupil(record.subject)
     return pupil.name if pupil else ""
 
 
-def against(verdict: CheckVerdict) -> str:
+def refusal_text(verdict: CheckVerdict) -> str:
     """Return the node's reason against a record, and advice."""
     rule = verdict.rule or ""
     reason = translated_under(rule, verdict.text or "")
@@ -214,7 +218,7 @@ def against(verdict: CheckVerdict) -> str:
 
 
 def sign(office: Office, sent: PageRequest) -> Answer:
-    """Sign and send the records on the page."""
+    """Sign and send the proposed records that the user has confirmed, and redirect to the result."""
     proposal = office.kept(sent.text("proposal"), Proposal)
     if proposal is None:
         return Page(template="too_old.html", status=409)
@@ -232,7 +236,7 @@ def sign(office: Office, sent: PageRequest) -> Answer:
         if earlier is None:
             told = proposal.sign(session)
         elif earlier.state == "refused":
-            told = _refused([CellProblem(file="", text=refusal_of(earlier.reason).why)])
+            told = _refusal_message([CellProblem(file="", text=refusal_of(earlier.reason).why)])
         else:
             told = ResultMessage(sort="good", text=say("This was signed before."))
         if isinstance(told, GoTo):
@@ -242,17 +246,19 @@ def sign(office: Office, sent: PageRequest) -> Answer:
     return office.begin(say("Signing"), do)
 
 
-def told_of(done: Done, more: str) -> ResultMessage:
-    """Return the message about signed records. ``more`` is added if the node has accepted them."""
+def result_message(done: Done, more: str) -> ResultMessage:
+    """Return the message after signing: recorded, waiting or refused. ``more`` is added to "recorded"."""
     if done.is_refused:
-        return _refused([problem for error in done.errors for problem in getattr(error, "problems", ())])
+        return _refusal_message(
+            [problem for error in done.errors for problem in getattr(error, "problems", ())]
+        )
     if done.value["waiting"]:
         text = say("Signed. It is kept on this computer, and will be sent when the node answers.")
         return ResultMessage(sort="wait", text=text)
     return ResultMessage(sort="good", text=f"{say('Recorded.')} {more}".strip())
 
 
-def _refused(problems: Sequence[CellProblem]) -> ResultMessage:
+def _refusal_message(problems: Sequence[CellProblem]) -> ResultMessage:
     """Return the message about records that the node has refused."""
     return ResultMessage(
         sort="bad", text=say("The node refused it. Nothing was recorded."), problems=tuple(problems)

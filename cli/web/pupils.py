@@ -81,7 +81,7 @@ def class_in(sent: PageRequest, register: Register) -> SchoolClass | None:
 
 
 def about_pupil(screen: About) -> Screen:
-    """Return a screen that finds the pupil named in the address, and passes the pupil to ``screen``."""
+    """Wrap a page function, so that it gets the pupil whom the URL names."""
 
     def found(office: Office, sent: PageRequest) -> Answer:
         """Find the pupil, and show the screen or a page that says that there is no such pupil."""
@@ -103,7 +103,7 @@ def find(office: Office, sent: PageRequest) -> Answer:
     return GoTo(f"pupils/found/{office.keep(Search(sent.text('typed')))}")
 
 
-def found(office: Office, sent: PageRequest) -> Answer:
+def show_search_results(office: Office, sent: PageRequest) -> Answer:
     """Show the pupils who fit the search."""
     search = office.kept(sent.text("found"), Search)
     if search is None:
@@ -113,14 +113,14 @@ def found(office: Office, sent: PageRequest) -> Answer:
     return Page(template="found.html", values=values)
 
 
-def pupil(office: Office, sent: PageRequest, pupil: Pupil) -> Answer:
-    """Show the report card of this school year. After a change, also show the result of the change."""
-    return _shown(office, sent, pupil, [office.school_year])
+def show_pupil(office: Office, sent: PageRequest, pupil: Pupil) -> Answer:
+    """Show a pupil's page with this school year's report card. After a change, also show its result."""
+    return _pupil_page(office, sent, pupil, [office.school_year])
 
 
-def all_years(office: Office, sent: PageRequest, pupil: Pupil) -> Answer:
+def show_all_years(office: Office, sent: PageRequest, pupil: Pupil) -> Answer:
     """Show the report cards of all school years, the newest first."""
-    return _shown(office, sent, pupil, _years(office, pupil))
+    return _pupil_page(office, sent, pupil, _years(office, pupil))
 
 
 def _years(office: Office, pupil: Pupil) -> list[str]:
@@ -129,14 +129,14 @@ def _years(office: Office, pupil: Pupil) -> list[str]:
     return sorted({office.school_year, *(record.period for record in records)}, reverse=True)
 
 
-def _shown(office: Office, sent: PageRequest, pupil: Pupil, years: list[str]) -> Page:
+def _pupil_page(office: Office, sent: PageRequest, pupil: Pupil, years: list[str]) -> Page:
     """Return a pupil's page with the report cards of some school years."""
     seen = office.seen()
     rows = rows_about(seen, pupil)
     return Page(
         template="pupil.html",
         values={
-            **about(seen, pupil),
+            **pupil_values(seen, pupil),
             "cards": [card_of(office, pupil, year) for year in years],
             "years": _years(office, pupil),
             "disputed": seen.disputed,
@@ -150,8 +150,8 @@ def _shown(office: Office, sent: PageRequest, pupil: Pupil, years: list[str]) ->
     )
 
 
-def about(seen: WorkspaceView, pupil: Pupil) -> dict[str, object]:
-    """Return the values about a pupil that the templates of all pages need."""
+def pupil_values(seen: WorkspaceView, pupil: Pupil) -> dict[str, object]:
+    """Return the template values for pages about a pupil: the pupil, and links to the pupil and the class."""
     return {
         "pupil": pupil,
         "own": f"pupils/{in_address(pupil.pseudonym)}",
@@ -160,7 +160,7 @@ def about(seen: WorkspaceView, pupil: Pupil) -> dict[str, object]:
 
 
 def rows_about(seen: WorkspaceView, pupil: Pupil) -> list[tuple[SignedRecord, str, str]]:
-    """Return the signed records about a pupil, each with its name in addresses and its text."""
+    """Return the signed records about a pupil, each with its opaque name for URLs and a one-line summary."""
     records = records_about(pupil, seen.entries, seen.register)
     return [
         (signed, in_address(signed.record.hash), line_about(signed.record, seen.record_schema))
@@ -220,7 +220,7 @@ def records_about(pupil: Pupil, entries: Iterable[Stored], register: Register) -
     ]
 
 
-def certificate(office: Office, sent: PageRequest, pupil: Pupil) -> Answer:
+def issue_certificate(office: Office, sent: PageRequest, pupil: Pupil) -> Answer:
     """Ask which records the certificate shows. Then make the certificate on the node, and show the page to
     print."""
     choices = list(_choices(office.seen(), pupil))
@@ -229,7 +229,7 @@ def certificate(office: Office, sent: PageRequest, pupil: Pupil) -> Answer:
     def page(link: str) -> Page:
         """Return the page with the choice of records, or with the address of the certificate."""
         values = {"title": say("A certificate"), "link": link, "choices": {row[:2]: "" for row in choices}}
-        return Page(template="certificate.html", values={**about(office.seen(), pupil), **values})
+        return Page(template="certificate.html", values={**pupil_values(office.seen(), pupil), **values})
 
     if not chosen:
         return page("")
@@ -255,10 +255,10 @@ def _choices(seen: WorkspaceView, pupil: Pupil) -> Iterator[tuple[str, str, byte
 
 ROUTES = (
     Route(path="pupils", screen=find, method="POST"),
-    Route(path="pupils/found/{found}", screen=found),
-    Route(path="pupils/{pupil}", screen=about_pupil(pupil)),
-    Route(path="pupils/{pupil}/years", screen=about_pupil(all_years)),
-    Route(path="pupils/{pupil}/after/{told}", screen=about_pupil(pupil)),
-    Route(path="pupils/{pupil}/certificate", screen=about_pupil(certificate)),
-    Route(path="pupils/{pupil}/certificate", screen=about_pupil(certificate), method="POST"),
+    Route(path="pupils/found/{found}", screen=show_search_results),
+    Route(path="pupils/{pupil}", screen=about_pupil(show_pupil)),
+    Route(path="pupils/{pupil}/years", screen=about_pupil(show_all_years)),
+    Route(path="pupils/{pupil}/after/{told}", screen=about_pupil(show_pupil)),
+    Route(path="pupils/{pupil}/certificate", screen=about_pupil(issue_certificate)),
+    Route(path="pupils/{pupil}/certificate", screen=about_pupil(issue_certificate), method="POST"),
 )

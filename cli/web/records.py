@@ -28,16 +28,16 @@ from cli.web.office import Office, Route, WorkspaceView
 from cli.web.proposal import Shown, propose_draft, propose_mends, refuse
 from cli.web.pupils import (
     NOTHING,
-    about,
     about_pupil,
     class_address,
     class_of,
     classes_of,
     of_class,
+    pupil_values,
     written_by_hand,
 )
 from cli.web.signed import all_signed
-from cli.workspace.corrections import DEFAULT_REASON, REASONS, Mender, open_tools
+from cli.workspace.corrections import DEFAULT_REASON, REASONS, Mender, prepare_corrections
 from cli.workspace.enrolment import draft_leaving
 from cli.workspace.gradebook import TERMS, NoMark, is_term_mark, stay_on
 from cli.workspace.no_marks import say_no_marks
@@ -56,7 +56,7 @@ UNIT_FIELDS = (UNIT_FIELD, "from_org")
 
 
 def shown_of(pupil: Pupil, title: str, path: str = "", typed: Mapping[str, str] | None = None) -> Shown:
-    """Return title and addresses for a page about a pupil. ``path`` is the form's path after the pupil's."""
+    """Build title, back link and form link of the page on which the user confirms a change about a pupil."""
     page = f"pupils/{in_address(pupil.pseudonym)}"
     form = f"{page}/{path}" if path else ""
     return Shown(title=title, about=f"{pupil.name}, {pupil.class_name}", back=page, form=form, typed=typed)
@@ -77,7 +77,7 @@ def _form(
     is_wrong = bool(faults or any(field.fault for field in fields))
     return Page(
         template="fields_form.html",
-        values={**about(office.seen(), pupil), **values, "reasons": REASONS},
+        values={**pupil_values(office.seen(), pupil), **values, "reasons": REASONS},
         status=422 if is_wrong else 200,
     )
 
@@ -85,7 +85,7 @@ def _form(
 # New records
 
 
-def new(office: Office, sent: PageRequest, pupil: Pupil) -> Answer:
+def add_record(office: Office, sent: PageRequest, pupil: Pupil) -> Answer:
     """Show the form for a new record of the chosen kind. If the form is filled in, propose the record."""
     seen, name = office.seen(), sent.text("kind")
     if name not in (*written_by_hand(seen.record_schema), LEAVING):
@@ -107,7 +107,7 @@ def new(office: Office, sent: PageRequest, pupil: Pupil) -> Answer:
         except ListRefused as error:
             faults = other_faults(fields, error)
             return _form(office, pupil, title, path, filled(fields, typed, error), faults=faults)
-        shown = shown_of(pupil, title, path, _sent(typed))
+        shown = shown_of(pupil, title, path, _form_values(typed))
         if name != LEAVING and (second := second_numbers([draft], session)):
             return refuse(shown, second[0].text)
         return propose_draft(office, session, shown, draft)
@@ -115,7 +115,7 @@ def new(office: Office, sent: PageRequest, pupil: Pupil) -> Answer:
     return office.begin(say("Asking the node"), do)
 
 
-def _sent(typed: Mapping[str, str]) -> dict[str, str]:
+def _form_values(typed: Mapping[str, str]) -> dict[str, str]:
     """Return the typed values by the names of the form fields."""
     return {f"{FIELD}{name}": text for name, text in typed.items()}
 
@@ -123,16 +123,16 @@ def _sent(typed: Mapping[str, str]) -> dict[str, str]:
 # Changes of a record
 
 
-def _found(office: Office, sent: PageRequest, pupil: Pupil) -> Record | None:
-    """Return the live record in the address; None if the pupil has no such record."""
+def _record_in_url(office: Office, sent: PageRequest, pupil: Pupil) -> Record | None:
+    """Return the pupil's record that the URL names; None if it is unknown, corrected or withdrawn."""
     wanted = sent.text("record")
     records = office.seen().about(pupil)
     return next((record for record in records if in_address(record.hash) == wanted), None)
 
 
-def record(office: Office, sent: PageRequest, pupil: Pupil) -> Answer:
+def mend_record(office: Office, sent: PageRequest, pupil: Pupil) -> Answer:
     """Ask what is wrong with a record: a value, the whole record or the pupil. Then propose the change."""
-    seen, old = office.seen(), _found(office, sent, pupil)
+    seen, old = office.seen(), _record_in_url(office, sent, pupil)
     if old is None:
         return NOTHING
     path, choice = f"record/{sent.text('record')}", sent.text("wrong")
@@ -150,7 +150,7 @@ def record(office: Office, sent: PageRequest, pupil: Pupil) -> Answer:
 
     def do(session: Session) -> Answer:
         """Propose the correction, withdrawal, move or answer that the user has chosen."""
-        mender, find = open_tools(session, [old.hash.hex()], offline=True)
+        mender, find = prepare_corrections(session, [old.hash.hex()], offline=True)
         now, shown = find(old.hash.hex()), shown_of(pupil, title, path, {})
         if choice == "value":
             return propose_mends(
@@ -167,7 +167,7 @@ def record(office: Office, sent: PageRequest, pupil: Pupil) -> Answer:
         if choice == "record":
             return propose_mends(office, session, shown, [mender.withdraw(now, reason, title)])
         assert other is not None
-        return _move(office, session, shown, mender, now, other)
+        return _propose_refiling(office, session, shown, mender, now, other)
 
     return office.begin(say("Asking the node"), do)
 
@@ -194,10 +194,10 @@ def _ask_what_is_wrong(
         "is_nobody_chosen": is_nobody_chosen,
         "objection": disputed_record(seen, old),
     }
-    return Page(template="record.html", values={**about(seen, pupil), **values})
+    return Page(template="record.html", values={**pupil_values(seen, pupil), **values})
 
 
-def _move(
+def _propose_refiling(
     office: Office, session: Session, shown: Shown, mender: Mender, old: Record, other: Pupil
 ) -> Answer:
     """Propose to move a record to the right pupil.
@@ -228,7 +228,7 @@ def _move(
         "line": line_about(old, seen.record_schema),
         "their_line": line_about(theirs, seen.record_schema),
     }
-    return Page(template="both.html", values={**about(seen, pupil), **values})
+    return Page(template="both.html", values={**pupil_values(seen, pupil), **values})
 
 
 def _same_fact(seen: WorkspaceView, record: Record, other: Pupil) -> Record | None:
@@ -242,9 +242,9 @@ def _same_fact(seen: WorkspaceView, record: Record, other: Pupil) -> Record | No
     )
 
 
-def both(office: Office, sent: PageRequest, pupil: Pupil) -> Answer:
-    """Propose to swap the records of two pupils, or to give the other pupil the content of this record."""
-    seen, old, other = office.seen(), _found(office, sent, pupil), other_pupil(office.seen(), sent)
+def resolve_mixed_up(office: Office, sent: PageRequest, pupil: Pupil) -> Answer:
+    """For two pupils with the same kind of result, propose to swap them, or to hand this result over."""
+    seen, old, other = office.seen(), _record_in_url(office, sent, pupil), other_pupil(office.seen(), sent)
     theirs = _same_fact(seen, old, other) if old and other else None
     if old is None or theirs is None or sent.text("right") not in ("swapped", "other"):
         return GoTo(f"pupils/{in_address(pupil.pseudonym)}")
@@ -252,7 +252,7 @@ def both(office: Office, sent: PageRequest, pupil: Pupil) -> Answer:
     def do(session: Session) -> Answer:
         """Correct the other pupil's record, and correct or withdraw this record."""
         title = say("Wrong pupil: {kind}", spoken("title", old.kind))
-        mender, find = open_tools(session, [old.hash.hex(), theirs.hash.hex()], offline=True)
+        mender, find = prepare_corrections(session, [old.hash.hex(), theirs.hash.hex()], offline=True)
         first, second = find(old.hash.hex()), find(theirs.hash.hex())
         mends = [mender.correct(second, cells_between(second, first), DEFAULT_REASON, title)]
         if sent.text("right") == "swapped":
@@ -266,7 +266,7 @@ def both(office: Office, sent: PageRequest, pupil: Pupil) -> Answer:
 
 def correct(office: Office, sent: PageRequest, pupil: Pupil) -> Answer:
     """Show a form with the fields of a record. If a field was changed, propose the correction."""
-    old, seen = _found(office, sent, pupil), office.seen()
+    old, seen = _record_in_url(office, sent, pupil), office.seen()
     if old is None:
         return NOTHING
     path, label = f"correct/{sent.text('record')}", spoken("title", old.kind)
@@ -280,8 +280,8 @@ def correct(office: Office, sent: PageRequest, pupil: Pupil) -> Answer:
 
     def do(session: Session) -> Answer:
         """Check the new values with the node, and propose the correction or show the errors in the form."""
-        mender, find = open_tools(session, [old.hash.hex()], offline=True)
-        shown = shown_of(pupil, title, path, {**_sent(typed), "reason": reason})
+        mender, find = prepare_corrections(session, [old.hash.hex()], offline=True)
+        shown = shown_of(pupil, title, path, {**_form_values(typed), "reason": reason})
         try:
             mend = mender.correct(find(old.hash.hex()), cells, reason, label)
             return propose_mends(office, session, shown, [mend])
@@ -296,7 +296,7 @@ def correct(office: Office, sent: PageRequest, pupil: Pupil) -> Answer:
 # Missing marks
 
 
-def gap(office: Office, sent: PageRequest, pupil: Pupil) -> Answer:
+def fill_missing_mark(office: Office, sent: PageRequest, pupil: Pupil) -> Answer:
     """Ask for a missing mark, and propose the record.
 
     The user can also note that the mark will never come. Only this office stores the note.
@@ -323,7 +323,7 @@ def gap(office: Office, sent: PageRequest, pupil: Pupil) -> Answer:
         no_marks, now_ms = noted if choice == "undo" else rows, int(office.now().timestamp() * 1000)
 
         def note(session: Session) -> Answer:
-            """Store or delete the notes, and lead back to the class."""
+            """Store or delete the note that marks will never come, and lead back to the class."""
             say_no_marks(session.workspace.home, session.signer, no_marks, now_ms, is_noted=choice != "undo")
             return GoTo(class_page)
 
@@ -340,7 +340,7 @@ def gap(office: Office, sent: PageRequest, pupil: Pupil) -> Answer:
             "class_name": stay.school_class.name,
             "is_noted": any(no_mark in seen.no_marks for no_mark in noted),
         }
-        return Page(template="gap.html", values={**about(seen, pupil), **values})
+        return Page(template="gap.html", values={**pupil_values(seen, pupil), **values})
 
     def do(session: Session) -> Answer:
         """Propose the record with the new mark."""
@@ -395,12 +395,12 @@ ROUTES = (
     *(
         Route(path=f"pupils/{{pupil}}/{path}", screen=about_pupil(screen), method=method)
         for path, screen in {
-            "new/{kind}": new,
-            "record/{record}": record,
+            "new/{kind}": add_record,
+            "record/{record}": mend_record,
             "correct/{record}": correct,
-            "gap/{year}/{term}/{subject}": gap,
+            "gap/{year}/{term}/{subject}": fill_missing_mark,
         }.items()
         for method in ("GET", "POST")
     ),
-    Route(path="pupils/{pupil}/both/{record}", screen=about_pupil(both), method="POST"),
+    Route(path="pupils/{pupil}/both/{record}", screen=about_pupil(resolve_mixed_up), method="POST"),
 )

@@ -50,7 +50,7 @@ ROUTES = tuple(route for screen in SCREENS for route in screen.ROUTES)
 
 
 def run_office(home: Path, now: Callable[[], datetime], on_ready: Callable[[str], None]) -> None:
-    """Serve the pages until the user quits.
+    """Serve the staff's browser pages on this computer until the user quits.
 
     ``on_ready`` is called with the address that opens the office once. The function may run as long as the
     browser: the pages are served meanwhile. If the office is running already, ``on_ready`` gets the address
@@ -72,7 +72,7 @@ async def _serve(
     office = Office(home, now, lambda: loop.call_soon_threadsafe(stop.set))
     server = Server(office, ROUTES)
     runner, address = await server.start()
-    looking = asyncio.create_task(server.look_after())
+    looking = asyncio.create_task(server.run_background_tasks())
     try:
         show = partial(contextvars.copy_context().run, on_ready, address)
         threading.Thread(target=show, daemon=True).start()  # the browser may block until its first page comes

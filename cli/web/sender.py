@@ -62,7 +62,7 @@ class OutboxSender:
             with office.session(signer, shown, 0) as session:
                 findings = session.look_after().findings
                 office.alarms = tuple(finding for finding in findings if finding.word in ALARMS)
-                self._look_for_rights(session)
+                self._refresh_rights(session)
                 stopped = session.send().stopped if office.has_rights and session.outbox.waiting() else None
                 if office.has_rights and stopped is None:
                     exchange(session)
@@ -77,8 +77,8 @@ class OutboxSender:
         except Exception as error:  # any error: the pages show why nothing is sent
             office.fault = error
 
-    def _look_for_rights(self, session: Session) -> None:
-        """Ask the node for the rights of the key. With new rights, refused entries are sent again."""
+    def _refresh_rights(self, session: Session) -> None:
+        """Ask the node whether the staff key has rights. If so, requeue entries refused for lack of them."""
         office, had_rights = self._office, self._office.has_rights
         refused = session.outbox.waiting(with_refused=True)
         without = [stored for stored in refused if stored.reason.partition(":")[0] in WITHOUT_RIGHTS]

@@ -39,7 +39,7 @@ _KEPT = ("hidden", "password", "file")
 
 
 def refill(page: str, action: str, typed: PageRequest) -> str:
-    """Return a page with the ``typed`` values in the forms for ``action``, and with all details unfolded."""
+    """Return a page's HTML with the ``typed`` values in the forms for ``action``, and details unfolded."""
     copy = _Copy(action, typed)
     copy.feed(page)
     copy.close()
@@ -50,6 +50,7 @@ class _Copy(HTMLParser):
     """Copies a page, and changes the values of some fields."""
 
     def __init__(self, action: str, typed: PageRequest) -> None:
+        """Start a copy that fills the ``typed`` values into the forms for ``action``."""
         super().__init__()
         self.parts: list[str] = []
         self._action, self._typed = action, typed
@@ -141,18 +142,18 @@ class Server:
         self.office, self.guard, self.sender = office, AccessGuard(office.home), OutboxSender(office)
         self._pages = ThreadPoolExecutor(1, "pages")
         self._application = web.Application(middlewares=[self._guard])
-        self._application.router.add_get("/open", self._open)
+        self._application.router.add_get("/open", self._log_in)
         inside = f"/{self.guard.folder}/"
         self._application.router.add_get(inside + "static/{name}", self._static)
-        self._application.router.add_get(inside + "session", self._session)
-        self._application.router.add_get(inside + "after/{name}", self._after)
+        self._application.router.add_get(inside + "session", self._report_lock)
+        self._application.router.add_get(inside + "after/{name}", self._show_form_result)
         for route in routes:
             self._application.router.add_route(
                 route.method, inside + route.path, partial(self._answer, route)
             )
 
-    async def look_after(self) -> None:
-        """Lock the office when nobody is working, and send waiting entries while the office is open."""
+    async def run_background_tasks(self) -> None:
+        """Loop forever: lock the office when idle, and send waiting entries while the office is open."""
         while True:
             await asyncio.sleep(SWEEP_S)
             try:
@@ -173,18 +174,18 @@ class Server:
     async def _guard(
         self, request: web.Request, handler: Callable[[web.Request], Awaitable[web.StreamResponse]]
     ) -> web.StreamResponse:
-        """Answer only requests from the browser that has used the key, and add the security headers."""
+        """Answer only requests from the browser that logged in, and add the security headers."""
         use(self._language(request))
         folder = request.path.split("/")[1]
         is_known = request.path == "/open" or self.guard.is_known(folder, request.cookies.get(COOKIE, ""))
         is_own = request.method in ("GET", "HEAD") or request.headers.get("Origin") == self.guard.origin
-        if not (self.guard.is_ours(request.host) and is_known and is_own):
-            answer: web.StreamResponse = self._barred()
+        if not (self.guard.is_own_host(request.host) and is_known and is_own):
+            answer: web.StreamResponse = self._forbidden()
         else:
             try:
                 answer = await handler(request)
             except web.HTTPNotFound:
-                answer = self._drawn(Page(template="nothing.html", status=404))
+                answer = self._render(Page(template="nothing.html", status=404))
             except web.HTTPMethodNotAllowed:  # the browser has reopened the address of a form
                 answer = self._response(GoTo("classes"), "")
         answer.headers.update(SAFETY)
@@ -197,13 +198,13 @@ class Server:
             (language for language in LANGUAGES if language == wanted), "en"
         )
 
-    async def _open(self, request: web.Request) -> web.StreamResponse:
-        """Open the office for a browser with a valid key."""
+    async def _log_in(self, request: web.Request) -> web.StreamResponse:
+        """Exchange a valid single-use key in the URL for the cookie, and redirect to the first page."""
         ends = [request.get_extra_info(name) for name in ("peername", "sockname")]
         if system.is_of_another_user(*ends) or not self.guard.take_key(request.query.get("key", "")):
-            return self._barred()
+            return self._forbidden()
         self.office.lock()
-        answer = web.Response(status=303, headers={"Location": self._at("")})
+        answer = web.Response(status=303, headers={"Location": self._full_path("")})
         self._set_cookie(answer, COOKIE, self.guard.cookie)
         return answer
 
@@ -214,7 +215,7 @@ class Server:
             raise web.HTTPNotFound
         return web.Response(body=path.read_bytes(), content_type=CONTENT_TYPES[path.suffix])
 
-    async def _session(self, request: web.Request) -> web.Response:
+    async def _report_lock(self, request: web.Request) -> web.Response:
         """Tell a page's script whether the office was locked.
 
         A page where somebody is typing keeps the office open.
@@ -225,7 +226,7 @@ class Server:
             self.office.note_use()
         return web.Response(text=str(self.office.lock_count))
 
-    async def _after(self, request: web.Request) -> web.StreamResponse:
+    async def _show_form_result(self, request: web.Request) -> web.StreamResponse:
         """Show the page that is the result of a form."""
         route = self.office.kept(request.match_info["name"], Route)
         if route is None:
@@ -239,16 +240,18 @@ class Server:
         if not route.path.endswith("{number}"):  # requests for progress come from a script, not from a person
             self.office.note_use()
         if route.method == "GET":
-            path = request.path_qs.removeprefix(self._at(""))
+            path = request.path_qs.removeprefix(self._full_path(""))
             again = self.guard.forms.get(request.query.get("again", ""))
-            return self._response(await self._run(route, sent), path, again)
+            return self._response(await self._run_route(route, sent), path, again)
         form = self.guard.forms.get(sent.text("number"))
-        if form is None or self._at(form.action) != request.path:
-            return self._drawn(Page(template="too_old.html", status=409))
+        if form is None or self._full_path(form.action) != request.path:
+            return self._render(Page(template="too_old.html", status=409))
         sent = replace(sent, page=form.page)
-        return self._response(await self._do(route, form, sent, only_keep="keep" in request.query), form.page)
+        return self._response(
+            await self._run_form(route, form, sent, only_keep="keep" in request.query), form.page
+        )
 
-    async def _do(self, route: Route, form: ShownForm, sent: PageRequest, *, only_keep: bool) -> Answer:
+    async def _run_form(self, route: Route, form: ShownForm, sent: PageRequest, *, only_keep: bool) -> Answer:
         """Run a form's action once, and return the answer. A form from before a lock is only shown again.
 
         Anybody may have sent the form from a page that was left open, so the user has to press a new button.
@@ -259,9 +262,9 @@ class Server:
         digest = hash((str(sent.fields), str(sent.files), route.is_free and office.lock_count))
         if form.said != digest:
             form.said, form.answer = digest, None
-        if form.answer is None and not only_keep and self._is_good(route, form):
+        if form.answer is None and not only_keep and self._is_form_valid(route, form):
             form.answer = asyncio.get_running_loop().create_future()
-            form.answer.set_result(await self._run(route, sent))
+            form.answer.set_result(await self._run_route(route, sent))
         answer = await form.answer if form.answer else None
         if isinstance(answer, GoTo):
             again = self.guard.forms.get(form.page.partition("?again=")[2])
@@ -269,7 +272,7 @@ class Server:
                 again.typed = None  # the form was handled, so Back must not show the typed values again
             return answer
         form.answer = None  # nothing was done, so the form can be changed and sent again
-        if answer is None or not self._is_good(route, form):
+        if answer is None or not self._is_form_valid(route, form):
             names = {name: Upload(name=file.name) for name, file in sent.files.items()}
             form.typed = replace(sent, files=names)  # with the names of files, but without their content
             return GoTo(f"{form.page.partition('?')[0]}?again={sent.text('number')}")
@@ -280,12 +283,12 @@ class Server:
             return GoTo(f"after/{office.keep(shown)}")
         return answer
 
-    def _is_good(self, route: Route, form: ShownForm) -> bool:
-        """Return whether a form may do something: its page was drawn after the office was opened."""
+    def _is_form_valid(self, route: Route, form: ShownForm) -> bool:
+        """Return whether a form may be run: it needs no passphrase, or was shown since the last unlocking."""
         return route.is_free or (self.office.is_open and form.lock_count == self.office.lock_count)
 
-    async def _run(self, route: Route, sent: PageRequest) -> Answer:
-        """Return the answer of a screen, or the page that has to come first, such as the passphrase."""
+    async def _run_route(self, route: Route, sent: PageRequest) -> Answer:
+        """Call the route's page function, or return the set-up or passphrase page if that must come first."""
         office = self.office
         lock_count, first = office.lock_count, office.first_step
         if not route.is_free:
@@ -303,21 +306,21 @@ class Server:
         return LOCKED if is_late and not isinstance(answer, GoTo) else answer
 
     def _response(self, answer: Answer, path: str, again: ShownForm | None = None) -> web.StreamResponse:
-        """Return an HTTP response for the answer of a screen."""
+        """Turn the answer of a page function (page, redirect or download) into an HTTP response."""
         match answer:
             case GoTo(path):
-                return web.Response(status=303, headers={"Location": self._at(path)})
+                return web.Response(status=303, headers={"Location": self._full_path(path)})
             case Download(name=name, data=data, content_type=content_type):
                 saved = {"Content-Disposition": f"attachment; filename*=UTF-8''{quote(name)}"}
                 return web.Response(body=data, content_type=content_type, headers=saved)
             case Page():
-                return self._drawn(answer, path, again)
+                return self._render(answer, path, again)
 
-    def _drawn(self, page: Page, path: str = "classes", again: ShownForm | None = None) -> web.Response:
-        """Draw a page. ``again`` is a form that was sent after a lock; the page shows its values again."""
+    def _render(self, page: Page, path: str = "classes", again: ShownForm | None = None) -> web.Response:
+        """Render a page as an HTTP response. ``again`` is a form from before a lock, to be refilled."""
         typed = again.typed if again else None
         shared: Mapping[str, Any] = {
-            "at": self._at,
+            "at": self._full_path,
             "number": partial(self.guard.number, path, self.office.lock_count),
             "again": typed,
             "office": self.office,
@@ -330,26 +333,26 @@ class Server:
         }
         text = draw(page.template, {**shared, **page.values})
         if again and typed:
-            text = refill(text, self._at(again.action), typed)
+            text = refill(text, self._full_path(again.action), typed)
         answer = web.Response(text=text, status=page.status, content_type="text/html")
         self._set_cookie(answer, DRAWN, secrets.token_urlsafe(8))
         return answer
 
-    def _barred(self) -> web.Response:
+    def _forbidden(self) -> web.Response:
         """Return the page for requests that are not allowed."""
         return web.Response(text=draw("barred.html", {}), status=403, content_type="text/html")
 
     def _set_cookie(self, answer: web.Response, name: str, value: str) -> None:
-        """Set a cookie that is sent only to the random folder of this office."""
+        """Set a cookie that the browser sends only to URLs with this office's secret prefix."""
         answer.set_cookie(name, value, path=f"/{self.guard.folder}", httponly=True, samesite="Strict")
 
-    def _at(self, path: str) -> str:
-        """Return the full path for a path inside the office."""
+    def _full_path(self, path: str) -> str:
+        """Return a page's path with the office's secret URL prefix in front."""
         return f"/{self.guard.folder}/{path}"
 
 
 def _run_screen(screen: Screen, office: Office, sent: PageRequest) -> Answer:
-    """Return the answer of a screen, or a page that describes the error."""
+    """Call a page function and return its answer, or a page that describes the error that it raised."""
     try:
         return screen(office, sent)
     except Exception as error:  # any error: the page describes it, and the user can go on

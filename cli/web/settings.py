@@ -14,7 +14,7 @@ from ledger.days import day_of
 SCHOOL_NAME_MAX, TELEPHONE_MAX = 120, 40
 
 
-def settings(office: Office, sent: PageRequest) -> Answer:
+def show_settings(office: Office, sent: PageRequest) -> Answer:
     """Show all settings."""
     seen = office.seen()
     return Page(
@@ -39,14 +39,14 @@ def save(office: Office, sent: PageRequest) -> Answer:
     return GoTo("settings")
 
 
-def language(office: Office, sent: PageRequest) -> Answer:
+def set_language(office: Office, sent: PageRequest) -> Answer:
     """Change the language of the pages."""
     wanted = next(code for code in LANGUAGES if code == sent.text("language"))
     office.prefer(replace(office.preferences, language=wanted))
     return GoTo(sent.page)
 
 
-def keys(office: Office, sent: PageRequest) -> Answer:
+def show_keys(office: Office, sent: PageRequest) -> Answer:
     """Show the keys with rights to the school's records, each with its last day."""
 
     def do(session: Session) -> Answer:
@@ -62,16 +62,16 @@ def keys(office: Office, sent: PageRequest) -> Answer:
     return office.begin(say("Asking the node"), do)
 
 
-def end(office: Office, sent: PageRequest) -> Answer:
+def quit_program(office: Office, sent: PageRequest) -> Answer:
     """End the program. Entries that the node does not have yet are sent after the next start."""
     office.quit()
     return ENDED
 
 
 ROUTES = (
-    Route(path="settings", screen=settings),
+    Route(path="settings", screen=show_settings),
     Route(path="settings", screen=save, method="POST"),
-    Route(path="settings/keys", screen=keys, method="POST"),
-    Route(path="language", screen=language, method="POST", is_free=True),
-    Route(path="quit", screen=end, method="POST", is_free=True, is_quick=True),
+    Route(path="settings/keys", screen=show_keys, method="POST"),
+    Route(path="language", screen=set_language, method="POST", is_free=True),
+    Route(path="quit", screen=quit_program, method="POST", is_free=True, is_quick=True),
 )

@@ -95,7 +95,7 @@ class PrintedSheet:
 
 
 def slip_sheet(slip: Slip, today: date, *, holder: str = "guardian") -> PrintedSheet:
-    """Return the page with a slip.
+    """Build the printed page with the secret code by which a family opens a child's records.
 
     The upper half is a letter. The lower half has the code and the boxes for digits, and the family keeps it.
     """
@@ -109,7 +109,7 @@ def slip_sheet(slip: Slip, today: date, *, holder: str = "guardian") -> PrintedS
 def wish_sheet(
     session: Session, pupil: Pupil, told: Sequence[Sentence], made: EnteredRequest
 ) -> PrintedSheet:
-    """Return the page that a family keeps after signing a form.
+    """Build the printed confirmation that a family keeps after signing a request on paper.
 
     The page has the sentences about the wish (``told``), and says whether the wish is in force.
     """

@@ -181,11 +181,14 @@ class WrongRecord:
 def wrong_records(delivery: Delivery, register: Register) -> list[WrongRecord]:
     """Return all records that the node has refused, with the reasons."""
     return [
-        wrong for outcome in delivery.outcomes if outcome.problem for wrong in _wrong_in(outcome, register)
+        wrong
+        for outcome in delivery.outcomes
+        if outcome.problem
+        for wrong in _refused_records(outcome, register)
     ]
 
 
-def _wrong_in(outcome: Outcome, register: Register) -> Iterator[WrongRecord]:
+def _refused_records(outcome: Outcome, register: Register) -> Iterator[WrongRecord]:
     """Yield the refused records of an entry."""
     problem, stored = outcome.problem, outcome.stored or outcome.signed
     assert problem is not None
@@ -235,6 +238,6 @@ def _file_of(label: str) -> str:
     return file if row.partition(" ")[0].isdecimal() else ""
 
 
-def named(seen: WorkspaceView, entries: Sequence[str]) -> list[SignedList]:
-    """Return the lists that contain at least one of the given entries."""
+def lists_with(seen: WorkspaceView, entries: Sequence[str]) -> list[SignedList]:
+    """Return the signed lists that contain at least one of the entries with the given ids."""
     return [signed_list for signed_list in all_signed(seen) if set(signed_list.entries) & set(entries)]

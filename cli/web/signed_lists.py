@@ -14,11 +14,11 @@ from cli.web.answers import Answer, GoTo, Page, PageRequest, in_address
 from cli.web.drawing import subject_name, term_name
 from cli.web.fields import cells_between, fields_of, filled, line_about, typed_in, value_said
 from cli.web.office import Office, Route, WorkspaceView
-from cli.web.proposal import ResultMessage, Shown, propose_mends, refuse, told_of
+from cli.web.proposal import ResultMessage, Shown, propose_mends, refuse, result_message
 from cli.web.pupils import class_of
-from cli.web.signed import SignedList, all_signed, named, wrong_records
+from cli.web.signed import SignedList, all_signed, lists_with, wrong_records
 from cli.web.trouble import trouble_of
-from cli.workspace.corrections import DEFAULT_REASON, REASONS, check_mends, open_tools, record_mends
+from cli.workspace.corrections import DEFAULT_REASON, REASONS, check_mends, prepare_corrections, record_mends
 from cli.workspace.delivery import Delivery
 from cli.workspace.outbox import foreign_files
 from cli.workspace.session import Session
@@ -31,17 +31,17 @@ _NOT_FOR_ALL = ("value", "result_type", "scale")
 """Fields that cannot be corrected for a whole list: the mark, and the fields that belong to the mark."""
 
 
-def signed(office: Office, sent: PageRequest) -> Answer:
+def show_newest(office: Office, sent: PageRequest) -> Answer:
     """Show the newest lists, and all lists that the node has not accepted."""
-    return _shown(office, SHOWN)
+    return _lists_page(office, SHOWN)
 
 
-def everything(office: Office, sent: PageRequest) -> Answer:
-    """Show all lists."""
-    return _shown(office, len(office.seen().entries))
+def show_all(office: Office, sent: PageRequest) -> Answer:
+    """Show all signed lists."""
+    return _lists_page(office, len(office.seen().entries))
 
 
-def _shown(office: Office, most: int) -> Page:
+def _lists_page(office: Office, most: int) -> Page:
     """Return the page with the newest lists; ``most`` is the largest number of accepted lists."""
     lists = all_signed(office.seen())
     shown = [
@@ -94,7 +94,7 @@ def _content(seen: WorkspaceView, chosen: SignedList) -> ListContent:
 
 
 def _with_list(screen: ListScreen) -> Callable[[Office, PageRequest], Answer]:
-    """Return a screen that finds the list in the address, and passes the list to ``screen``."""
+    """Wrap a page function, so that it gets the signed list that the URL names."""
 
     def open_list(office: Office, sent: PageRequest) -> Answer:
         """Find the list, and show the page; go to the table of lists if there is no such list."""
@@ -108,7 +108,7 @@ def _with_list(screen: ListScreen) -> Callable[[Office, PageRequest], Answer]:
     return open_list
 
 
-def one_list(office: Office, sent: PageRequest, chosen: SignedList) -> Answer:
+def show_list(office: Office, sent: PageRequest, chosen: SignedList) -> Answer:
     """Show the records of a list."""
     seen = office.seen()
     content = _content(seen, chosen)
@@ -125,13 +125,13 @@ def one_list(office: Office, sent: PageRequest, chosen: SignedList) -> Answer:
             "same": [value_said(name, common) for name in common if name != "org_id"],
             "fields": [field for field in filled(fields, texts) if field.name in common],
             "told": office.kept(sent.text("told"), ResultMessage),
-            "absent": _absent(seen, content),
+            "absent": _pupils_without_mark(seen, content),
             **_table(seen, content),
         },
     )
 
 
-def _absent(seen: WorkspaceView, content: ListContent) -> list[str]:
+def _pupils_without_mark(seen: WorkspaceView, content: ListContent) -> list[str]:
     """Return the pupils of a class who have no mark in a list of marks."""
     if content.kind != "subject_result":
         return []
@@ -186,7 +186,7 @@ def correct_all(office: Office, sent: PageRequest, chosen: SignedList) -> Answer
     def do(session: Session) -> Answer:
         """Ask the node about the corrections, and show the proposal."""
         names = [record.hash.hex() for record in content.records]
-        mender, _ = open_tools(session, names, offline=True)
+        mender, _ = prepare_corrections(session, names, offline=True)
         shown = Shown(title=say("Correct the whole list"), about=chosen.title, back=list_page)
         try:
             mends = [
@@ -197,7 +197,7 @@ def correct_all(office: Office, sent: PageRequest, chosen: SignedList) -> Answer
         except ListRefused as error:
             texts = [
                 f"{text} ({say('{count} record', count, plural='{count} records')})"
-                for text, count in _counted(error.problems)
+                for text, count in _count_problems(error.problems)
             ]
             return refuse(shown, *texts, say("If the right records are there already, take this list back."))
 
@@ -215,7 +215,7 @@ def take_back(office: Office, sent: PageRequest, chosen: SignedList) -> Answer:
     content, reason = _content(seen, chosen), sent.text("reason")
     list_page = f"signed/{chosen.address}"
     if reason not in REASONS:
-        counted = Counter(_about_of(record) for record in content.records)
+        counted = Counter(_topic_of(record) for record in content.records)
         values = {
             "list": chosen,
             "own": list_page,
@@ -229,10 +229,12 @@ def take_back(office: Office, sent: PageRequest, chosen: SignedList) -> Answer:
 
     def do(session: Session) -> Answer:
         """Sign and send the withdrawals."""
-        mender, _ = open_tools(session, [record.hash.hex() for record in content.records], offline=True)
+        mender, _ = prepare_corrections(
+            session, [record.hash.hex() for record in content.records], offline=True
+        )
         mends = [mender.take_back(record, reason, _label(seen, record)) for record in content.records]
         check_mends(session, mends)
-        told = told_of(record_mends(session, mends, offline=False), say("The list is taken back."))
+        told = result_message(record_mends(session, mends, offline=False), say("The list is taken back."))
         return GoTo(f"{list_page}/after/{office.keep(told)}")
 
     return office.begin(say("Taking {file} back", chosen.title), do)
@@ -250,7 +252,7 @@ def _undo(office: Office, chosen: SignedList) -> Answer:
 
     def do(session: Session) -> Answer:
         """Ask the node about the corrections, and show the proposal."""
-        mender, _ = open_tools(session, [latest.hash.hex() for latest, _ in pairs], offline=True)
+        mender, _ = prepare_corrections(session, [latest.hash.hex() for latest, _ in pairs], offline=True)
         shown = Shown(title=say("Undo the correction"), about=chosen.title, back=f"signed/{chosen.address}")
         mends = [
             mender.correct(latest, cells_between(latest, original), DEFAULT_REASON, _label(seen, latest))
@@ -262,17 +264,17 @@ def _undo(office: Office, chosen: SignedList) -> Answer:
 
 
 def _label(seen: WorkspaceView, record: Record) -> str:
-    """Return file and row of a record."""
+    """Return the label that says from which file and row a record was imported."""
     return next((label for entry in seen.entries if (label := entry.label_of(record.hash))), "")
 
 
-def _about_of(record: Record) -> str:
-    """Return the subject of a record, or the title of the record's kind."""
+def _topic_of(record: Record) -> str:
+    """Return the school subject of a record, or else the title of the record's kind."""
     fields = record.fields
     return subject_name(fields["subject_code"]) if "subject_code" in fields else spoken("title", record.kind)
 
 
-def _counted(problems: Sequence[CellProblem]) -> Iterator[tuple[str, int]]:
+def _count_problems(problems: Sequence[CellProblem]) -> Iterator[tuple[str, int]]:
     """Yield each problem once, with the number of records."""
     yield from Counter(str(problem.text) for problem in problems).items()
 
@@ -290,12 +292,12 @@ def send(office: Office, sent: PageRequest) -> Answer:
         session.outbox.let_wait(
             stored for stored in session.outbox.waiting(with_refused=True) if stored.entry_id in again
         )
-        return _told(session, session.send())
+        return _delivery_page(session, session.send())
 
     return office.begin(say("Sending"), do)
 
 
-def _told(session: Session, delivery: Delivery) -> Page:
+def _delivery_page(session: Session, delivery: Delivery) -> Page:
     """Return the page with the results of sending."""
     accepted = [outcome for outcome in delivery.outcomes if outcome.stored and not outcome.problem]
     return Page(
@@ -315,7 +317,7 @@ def discard(office: Office, sent: PageRequest) -> Answer:
     """Delete entries that are not recorded, after the user has confirmed."""
     wanted = set(sent.texts("entry"))
     if not sent.text("yes"):
-        return Page(template="discard.html", values={"lists": named(office.seen(), list(wanted))})
+        return Page(template="discard.html", values={"lists": lists_with(office.seen(), list(wanted))})
 
     def do(session: Session) -> Answer:
         """Delete the chosen entries from the outbox."""
@@ -330,12 +332,12 @@ def discard(office: Office, sent: PageRequest) -> Answer:
 
 
 ROUTES = (
-    Route(path="signed", screen=signed),
-    Route(path="signed/all", screen=everything),
+    Route(path="signed", screen=show_newest),
+    Route(path="signed/all", screen=show_all),
     Route(path="signed/send", screen=send, method="POST"),
     Route(path="signed/discard", screen=discard, method="POST"),
-    Route(path="signed/{list}", screen=_with_list(one_list)),
-    Route(path="signed/{list}/after/{told}", screen=_with_list(one_list)),
+    Route(path="signed/{list}", screen=_with_list(show_list)),
+    Route(path="signed/{list}/after/{told}", screen=_with_list(show_list)),
     Route(path="signed/{list}/correct", screen=_with_list(correct_all), method="POST"),
     Route(path="signed/{list}/back", screen=_with_list(take_back)),
     Route(path="signed/{list}/back", screen=_with_list(take_back), method="POST"),

@@ -14,7 +14,7 @@ from cli.web.answers import Answer, GoTo, Page, PageRequest, in_address
 from cli.web.drawing import day
 from cli.web.office import Office, Route
 from cli.web.proposal import ResultMessage
-from cli.web.pupils import about, about_pupil, class_in, of_class
+from cli.web.pupils import about_pupil, class_in, of_class, pupil_values
 from cli.web.sheets import PrintedSheet, slip_sheet, wish_sheet
 from cli.workspace.enrolment import family_languages
 from cli.workspace.paper import ENDED, Waiting, countersign, enter, family_of, find_waiting, pupil_of
@@ -45,7 +45,7 @@ class Printing:
 
 
 def make_for_class(office: Office, sent: PageRequest) -> Answer:
-    """Make slips for the pupils of a class who have none."""
+    """Make printable access slips for the families in a class that have none."""
     school_class = class_in(sent, office.seen().register)
     if school_class is None:
         return GoTo("classes")
@@ -55,13 +55,13 @@ def make_for_class(office: Office, sent: PageRequest) -> Answer:
         here = [pupil for pupil in of_class(session.register, school_class) if pupil.is_here]
         missing = without_slip(session.workspace.home, here, session.now().date())
         back = f"class/{sent.text('class')}"
-        return _make(office, session, missing, say("Slips: {name}", school_class.name), back)
+        return _make_and_print(office, session, missing, say("Slips: {name}", school_class.name), back)
 
     return office.begin(say("Making slips"), do)
 
 
 def make_for_pupil(office: Office, sent: PageRequest, pupil: Pupil) -> Answer:
-    """Ask what has happened. Then end a slip, make a new slip, or both."""
+    """Ask why a pupil's family needs an access slip. Then end the old slip, make a new slip, or both."""
     said, own = sent.text("happened"), f"pupils/{in_address(pupil.pseudonym)}"
     if said not in ("first", *SORTS, *ENDED):
         return _ask_what_happened(office, pupil)
@@ -84,7 +84,9 @@ def make_for_pupil(office: Office, sent: PageRequest, pupil: Pupil) -> Answer:
             rights = [(slip["holder"], slip["scope"]) for slip in ended]
             sort = next((name for name, right in SORTS.items() if right in rights), "second")
             stopped = [say("The old slip {number} no longer works.", slip["number"]) for slip in ended]
-        return _make(office, session, [pupil], say("A slip for {name}", pupil.name), own, sort, stopped)
+        return _make_and_print(
+            office, session, [pupil], say("A slip for {name}", pupil.name), own, sort, stopped
+        )
 
     return office.begin(say("Making slips"), do)
 
@@ -98,10 +100,10 @@ def _ask_what_happened(
         "said": said,
         "slips": [(slip, in_address(slip["record"])) for slip in slips],
     }
-    return Page(template="slip.html", values={**about(office.seen(), pupil), **values})
+    return Page(template="slip.html", values={**pupil_values(office.seen(), pupil), **values})
 
 
-def _make(
+def _make_and_print(
     office: Office,
     session: Session,
     pupils: Sequence[Pupil],
@@ -110,7 +112,7 @@ def _make(
     sort: str = "",
     stopped: Sequence[str] = (),
 ) -> Answer:
-    """Make slips, and lead to the printed sheets.
+    """Make access slips for the pupils' families, and redirect to the sheets for printing.
 
     ``sort`` is a key of `SORTS`. Without ``sort``, families that have opened a slip get no further slip.
     """
@@ -150,7 +152,7 @@ def _make(
     return GoTo(f"print/{office.keep(printing)}")
 
 
-def sheets(office: Office, sent: PageRequest) -> Answer:
+def show_sheets(office: Office, sent: PageRequest) -> Answer:
     """Show the sheets for printing, until the user confirms that they are printed."""
     printing = office.kept(sent.text("printing"), Printing)
     if printing is None:
@@ -160,7 +162,7 @@ def sheets(office: Office, sent: PageRequest) -> Answer:
     return Page(template="print.html", values=values)
 
 
-def came_out(office: Office, sent: PageRequest) -> Answer:
+def mark_printed(office: Office, sent: PageRequest) -> Answer:
     """Delete the secrets of slips that the user has confirmed as printed."""
     printing = office.kept(sent.text("printing"), Printing)
     if printing is None:
@@ -179,19 +181,19 @@ def came_out(office: Office, sent: PageRequest) -> Answer:
 # Requests that need a second member of staff
 
 
-def find(office: Office, sent: PageRequest) -> Answer:
-    """Show a colleague's request for a family. The user types the number that the colleague has told."""
+def show_waiting_request(office: Office, sent: PageRequest) -> Answer:
+    """Look up a request that a colleague entered for a family, by its number, and show it to confirm."""
     number = sent.text("waiting").lower()
 
     def do(session: Session) -> Answer:
         """Ask the node for the request, and show it."""
         found = find_waiting(session, number)
-        return _to_confirm(office, session, found)
+        return _confirmation_page(office, session, found)
 
     return office.begin(say("Asking the node"), do)
 
 
-def _to_confirm(office: Office, session: Session, found: Waiting, *, is_other: bool = False) -> Page:
+def _confirmation_page(office: Office, session: Session, found: Waiting, *, is_other: bool = False) -> Page:
     """Return the page on which the second member of staff confirms a request.
 
     ``is_other`` says that the user has chosen a different form than the colleague.
@@ -221,7 +223,7 @@ def confirm(office: Office, sent: PageRequest) -> Answer:
     def do(session: Session) -> Answer:
         """Compare the forms, sign the confirmation, and print the page for the family."""
         if found.scan is not None and (scan is None or scan.sha256 != found.scan):
-            return _to_confirm(office, session, found, is_other=True)
+            return _confirmation_page(office, session, found, is_other=True)
         pupil, made = pupil_of(session, found), countersign(session, found)
         if found.scan is None:
             told = ResultMessage(sort="good", text=say("Confirmed."))
@@ -237,8 +239,8 @@ ROUTES = (
     Route(path="slips", screen=make_for_class, method="POST"),
     Route(path="pupils/{pupil}/slip", screen=about_pupil(make_for_pupil)),
     Route(path="pupils/{pupil}/slip", screen=about_pupil(make_for_pupil), method="POST"),
-    Route(path="print/{printing}", screen=sheets),
-    Route(path="print/{printing}", screen=came_out, method="POST"),
-    Route(path="confirm", screen=find, method="POST"),
+    Route(path="print/{printing}", screen=show_sheets),
+    Route(path="print/{printing}", screen=mark_printed, method="POST"),
+    Route(path="confirm", screen=show_waiting_request, method="POST"),
     Route(path="confirm/{waiting}", screen=confirm, method="POST"),
 )

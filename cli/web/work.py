@@ -50,7 +50,7 @@ class Work:
         return bool(wait([self.result], time_s).done)
 
     def remark(self, *texts: str) -> None:
-        """Add messages for the page."""
+        """Add messages that the job's result page will show."""
         self.remarks += map(translated, texts)
 
     @contextlib.contextmanager
@@ -77,15 +77,15 @@ class Worker:
 
     @property
     def running(self) -> Work | None:
-        """The piece of work that is running now; None if there is none."""
+        """The background job that is running now; None if there is none."""
         return next((work for work in list(self.all.values()) if work.is_running), None)
 
     def begin(self, title: str, do: Callable[[Work], Answer]) -> Work:
-        """Run ``do`` after all earlier work has ended; return the new piece of work for its page.
+        """Queue ``do`` to run in the worker's thread after earlier jobs; return the job, for its page.
 
         The work uses the language of the current request.
         """
-        self.free()
+        self.cancel_background()
         self._count += 1
         work = self.all[self._count] = Work(number=self._count, title=title)
         for old in [finished for finished in self.all.values() if not finished.is_running][:-KEPT]:
@@ -94,7 +94,7 @@ class Worker:
         return work
 
     def begin_aside(self, do: Callable[[Work], None]) -> None:
-        """Run a background job that has no page. `free` cancels the job's requests to nodes.
+        """Run a background job that has no page. `cancel_background` cancels the job's requests to nodes.
 
         Does nothing while another background job is running.
         """
@@ -102,11 +102,11 @@ class Worker:
             self._aside = Work(number=0, title="")
             self._aside_end = self._pool.submit(do, self._aside)
 
-    def free(self) -> None:
+    def cancel_background(self) -> None:
         """Cancel the requests of the background job, so that no user has to wait for the job."""
         self._aside.line.cut()
 
     def close(self) -> None:
         """Wait until the running work has ended. New work cannot begin after that."""
-        self.free()
+        self.cancel_background()
         self._pool.shutdown(cancel_futures=True)

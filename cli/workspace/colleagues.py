@@ -168,7 +168,7 @@ def _parse_row(row: object) -> Colleague:
 
 
 def add_colleague(session: Session, key: bytes, name: str, until: str = "") -> Colleagues:
-    """Add a colleague; raise `Usage` for a key without a right to the records of this school.
+    """Store a colleague to exchange entries with; raise `Usage` if the key has no rights at this school.
 
     ``until`` is the last day (ISO) of the exchange, or empty for an exchange without end.
     """
@@ -211,13 +211,15 @@ def file_for(session: Session, reader: bytes) -> bytes:
     colleague = read_colleagues(session.workspace.home, session.signer).called(reader)
     if colleague_keys and reader not in _keys_of_school(session):
         raise Usage(_NO_RIGHT)
-    if colleague and not _is_in_time(session, colleague):
+    if colleague and not _is_exchange_open(session, colleague):
         raise Usage("access for {name} has expired: add this colleague again", colleague.name)
     entries = [
-        stored for stored in _accepted(session) if stored.submission.entry.header.author not in colleague_keys
+        stored
+        for stored in _accepted_entries(session)
+        if stored.submission.entry.header.author not in colleague_keys
     ]
     return seal_colleague_file(
-        replace(_names_of(session), entries=tuple(map(_as_given, entries))), session.signer, reader
+        replace(_register_file(session), entries=tuple(map(_for_colleague, entries))), session.signer, reader
     )
 
 
@@ -233,7 +235,7 @@ def names_for(session: Session, reader: bytes, classes: Collection[tuple[str, st
             local_id=pupil.local_id,
             pseudonym=pupil.pseudonym,
             name=pupil.name,
-            movements=(_class_alone(last),),
+            movements=(_with_class_only(last),),
         )
         for pupil in chosen
         if (pupil.school, pupil.class_name) in classes and (last := pupil.enrolment)
@@ -245,7 +247,7 @@ def names_for(session: Session, reader: bytes, classes: Collection[tuple[str, st
     )
 
 
-def _class_alone(enrolment: Movement) -> Movement:
+def _with_class_only(enrolment: Movement) -> Movement:
     """Return an enrolment with school, class and level only."""
     wanted = ("school", "class", "stage", "level", "since")
     return replace(
@@ -253,12 +255,12 @@ def _class_alone(enrolment: Movement) -> Movement:
     )
 
 
-def _as_given(stored: Stored) -> Stored:
+def _for_colleague(stored: Stored) -> Stored:
     """Return an entry without the data that only this computer needs."""
     return replace(stored, changes=(), number=0, reason="", earlier=(), taken_back=frozenset())
 
 
-def _accepted(session: Session, wanted: Collection[bytes] | None = None) -> list[Stored]:
+def _accepted_entries(session: Session, wanted: Collection[bytes] | None = None) -> list[Stored]:
     """Return accepted entries that were signed here or by colleagues.
 
     ``wanted`` are entry ids; None means all.
@@ -270,7 +272,7 @@ def _accepted(session: Session, wanted: Collection[bytes] | None = None) -> list
     return entries
 
 
-def _names_of(session: Session) -> ColleagueFile:
+def _register_file(session: Session) -> ColleagueFile:
     """Return a file with the class register and the missing marks, but without entries."""
     return ColleagueFile(
         writer=session.signer.public_key,
@@ -333,12 +335,12 @@ def take_file(
         _check_entry(session, stored)
     is_newest = colleague is not None and file.made_ms > colleague.names_ms
     pupils = _take_pupils(session, file.pupils, colleague if is_newest else None, new, is_own=is_own)
-    session.shared.update(*map(_as_given, new))
+    session.shared.update(*map(_for_colleague, new))
     note_no_marks(home, session.signer, file.no_marks)
     if colleague:
         changed = replace(colleague, taken=colleague.taken + len(new))
         if file.pupils and is_newest:
-            lines_taken = {**colleague.lines_taken, **_lines_of(file.pupils)}
+            lines_taken = {**colleague.lines_taken, **_pupil_digests(file.pupils)}
             names_ms = min(file.made_ms, _now_ms(session))
             changed = replace(changed, lines_taken=lines_taken, names_ms=names_ms)
         write_colleagues(home, colleagues.with_colleague(changed), session.signer)
@@ -361,8 +363,8 @@ def _check_entry(session: Session, stored: Stored) -> None:
         raise Unproven("a colleague's entry is from another school")
 
 
-def _lines_of(pupils: Iterable[Pupil]) -> dict[bytes, bytes]:
-    """Return the digest of each pupil's line by portfolio.
+def _pupil_digests(pupils: Iterable[Pupil]) -> dict[bytes, bytes]:
+    """Return a digest of each pupil's data in the class register, by pseudonym.
 
     The local id is left out, as it may differ between computers.
     """
@@ -391,7 +393,7 @@ def _take_pupils(
     """
     if not pupils:
         return ()
-    lines, ended = _lines_of(pupils), _ended_records(session, new)
+    lines, ended = _pupil_digests(pupils), _ended_records(session, new)
     own_pupils = {name: pupil.without(ended) for name, pupil in session.register.pupils.items()}
     unchanged_pseudonyms = {
         pupil.pseudonym for name, pupil in own_pupils.items() if pupil == session.register.pupils[name]
@@ -402,7 +404,7 @@ def _take_pupils(
     merged = merge_pupils(replace(session.register, pupils=own_pupils), theirs)
 
     def is_changed(portfolio: bytes) -> bool:
-        """Return whether the colleague has changed the line since both computers exchanged it."""
+        """Return whether the colleague has changed this pupil's data since both computers exchanged it."""
         if colleague is None or portfolio not in colleague.lines_taken:
             return False
         seen = colleague.lines_taken[portfolio], colleague.lines_given.get(portfolio)
@@ -423,7 +425,7 @@ def _take_pupils(
 
 
 def exchange(session: Session) -> int:
-    """Read and write files in the shared folder; return the number of new entries from colleagues.
+    """Exchange entries and names with colleagues through the shared folder; return how many entries came.
 
     Raises `StoreError` if the folder cannot be read or written.
     """
@@ -436,7 +438,7 @@ def exchange(session: Session) -> int:
     sharing = {
         colleague.key
         for colleague in colleagues.all
-        if colleague.key in rights and _is_in_time(session, colleague)
+        if colleague.key in rights and _is_exchange_open(session, colleague)
     }
     _remove_files_for_others(folder, own_key, sharing)
     if not colleagues.all:
@@ -446,7 +448,7 @@ def exchange(session: Session) -> int:
         session.hear_of_families()
     for colleague in read_colleagues(session.workspace.home, session.signer).all:
         if colleague.key in sharing:
-            updated = _give(session, colleague, _subfolder(folder, colleague.key))
+            updated = _write_for_colleague(session, colleague, _subfolder(folder, colleague.key))
         else:  # if the colleague gets the rights again, all files are written again
             updated = replace(colleague, given={}, names_given=b"")
         current = read_colleagues(session.workspace.home, session.signer)
@@ -455,7 +457,7 @@ def exchange(session: Session) -> int:
     return count
 
 
-def _is_in_time(session: Session, colleague: Colleague) -> bool:
+def _is_exchange_open(session: Session, colleague: Colleague) -> bool:
     """Return whether the exchange with a colleague has not ended."""
     return not colleague.until or colleague.until >= session.now().date().isoformat()
 
@@ -463,7 +465,7 @@ def _is_in_time(session: Session, colleague: Colleague) -> bool:
 def _remove_files_for_others(folder: Path, own_key: bytes, sharing: Collection[bytes]) -> None:
     """Delete the files that this key wrote for readers who are no colleagues any more."""
     with disk_errors(folder):
-        written = list(folder.glob(f"*/*{_mark_of(own_key)}"))
+        written = list(folder.glob(f"*/*{_file_suffix(own_key)}"))
     readers = {_folder_name(key) for key in sharing}
     remove_files(*(path for path in written if path.parent.name not in readers))
 
@@ -473,7 +475,7 @@ def _folder_name(reader: bytes) -> str:
     return reader.hex()[:16]
 
 
-def _mark_of(writer: bytes) -> str:
+def _file_suffix(writer: bytes) -> str:
     """Return the suffix of all files from a writer. Nobody deletes the files of another writer."""
     return f"-{writer.hex()[:16]}{_SUFFIX}"
 
@@ -487,7 +489,10 @@ def _subfolder(folder: Path, reader: bytes) -> Path:
 
 
 def _take_all(session: Session, folder: Path, sharing: Collection[bytes]) -> int:
-    """Read and delete the files for this computer; return the number of new entries. All other files stay."""
+    """Import and delete the colleagues' files in this user's folder; return the number of new entries.
+
+    Files that cannot be read or are invalid stay.
+    """
     count = 0
     for path in _files_in(folder):
         try:
@@ -510,16 +515,16 @@ def _files_in(folder: Path) -> list[Path]:
         return sorted(path for path in folder.glob(f"*{_SUFFIX}") if path.is_file())
 
 
-def _give(session: Session, colleague: Colleague, folder: Path) -> Colleague:
-    """Write the new entries for a colleague, and delete old files.
+def _write_for_colleague(session: Session, colleague: Colleague, folder: Path) -> Colleague:
+    """Write new entries and changed names into a colleague's folder, and delete old files.
 
     Returns the colleague with the updated list of entries.
     """
     now_s, given = session.now().timestamp(), dict(colleague.given)
-    mark = _mark_of(session.signer.public_key)
+    mark = _file_suffix(session.signer.public_key)
     own_files = {path.name.removesuffix(mark): path for path in _files_in(folder) if path.name.endswith(mark)}
     waiting = {entry_id for entry_id in given if entry_id.hex() in own_files}
-    erased = {stored.entry_id: len(stored.gone) for stored in _accepted(session, waiting)}
+    erased = {stored.entry_id: len(stored.gone) for stored in _accepted_entries(session, waiting)}
     for entry_id in waiting:
         path = own_files[entry_id.hex()]
         if _age_s(path, now_s) > KEPT_DAYS * _DAY_S or erased.get(entry_id) != given[entry_id]:
@@ -536,17 +541,17 @@ def _give(session: Session, colleague: Colleague, folder: Path) -> Colleague:
         replace_file(folder / f"{name}{mark}", sealed, mode=PUBLIC_MODE)
 
     ids = {*session.outbox.accepted_ids(), *session.shared.accepted_ids()} - given.keys()
-    for stored in _accepted(session, ids):
+    for stored in _accepted_entries(session, ids):
         if stored.submission.entry.header.author != colleague.key:
-            file = ColleagueFile(writer=session.signer.public_key, entries=(_as_given(stored),))
+            file = ColleagueFile(writer=session.signer.public_key, entries=(_for_colleague(stored),))
             write(stored.entry_id.hex(), file)
         given[stored.entry_id] = len(stored.gone)
-    names = _names_of(session)
+    names = _register_file(session)
     digest = _digest([[pupil_line(pupil) for pupil in names.pupils], format_no_marks(names.no_marks)])
     if digest != colleague.names_given:
         remove_files(*(path for name, path in own_files.items() if name.startswith(_NAMES)))
         write(f"{_NAMES}-{digest.hex()}", names)  # with a new name: the reader may be deleting the old file
-        colleague = replace(colleague, names_given=digest, lines_given=_lines_of(names.pupils))
+        colleague = replace(colleague, names_given=digest, lines_given=_pupil_digests(names.pupils))
     return replace(colleague, given=given)
 
 

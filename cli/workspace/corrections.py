@@ -24,7 +24,7 @@ from cli.workspace.delivery import sign_records
 from cli.workspace.outbox import PREFIX_MIN, Stored
 from cli.workspace.register import Register
 from cli.workspace.session import Session
-from cli.workspace.submit import deliver, tell
+from cli.workspace.submit import deliver, delivery_answer
 from ledger.errors import Refused
 from ledger.records.portfolio import expected_period, order_in_entry
 from ledger.records.record import SALT_BYTES, Basis, Record, make_record
@@ -70,7 +70,7 @@ class Mend:
         latest = self.new[-1] if self.new else self.old
         if self.action != "correct":
             now = say("withdrawn: {reason}", self.new[0].fields["reason_code"]) if self.new else ""
-            return [("", said(self.old.fields), now)]
+            return [("", fields_text(self.old.fields), now)]
         names = dict.fromkeys([*self.old.fields, *latest.fields])
         pairs = [(name, self.old.fields.get(name, ""), latest.fields.get(name, "")) for name in names]
         return [(name, str(was), str(now)) for name, was, now in pairs if was != now]
@@ -91,7 +91,7 @@ class SignedRecords:
     record_schema: RecordSchema = field(repr=False)
 
     def newest(self, record: Record) -> Record | None:
-        """Return the latest correction of a record; None if the fact was withdrawn or refused.
+        """Return the latest version of a record after all corrections; None if it was withdrawn or refused.
 
         A record without corrections is returned as it is.
         """
@@ -108,7 +108,7 @@ class SignedRecords:
 
 
 def read_signed(entries: Sequence[Stored], record_schema: RecordSchema) -> SignedRecords:
-    """Return the records in the entries of an outbox, with their corrections."""
+    """Index the records in signed entries by hash, with their states and their corrections or withdrawals."""
     pairs = [(record, stored.state) for stored in entries for record in stored.records]
     successors = {
         record.supersedes: record for record, state in pairs if record.supersedes and state != "refused"
@@ -140,7 +140,7 @@ def read_signed(entries: Sequence[Stored], record_schema: RecordSchema) -> Signe
 
 
 def _erased_record(record_hash: bytes, withdrawal: Record) -> Record:
-    """Return a record without content, for a record that stood with the wrong pupil and was deleted."""
+    """Return a placeholder without fields for a record entered for the wrong pupil and then deleted."""
     return withdrawal._replace(hash=record_hash, fields={}, supersedes=None)
 
 
@@ -152,7 +152,7 @@ class Mender:
     random: RandomBytes = field(repr=False)
 
     def correct(self, old: Record, cells: Mapping[str, str], reason: str, label: str) -> Mend:
-        """Return the correction of some fields; an empty value removes the field.
+        """Build the record that replaces ``old`` with some fields changed; an empty value removes the field.
 
         ``cells`` are the new values as typed. Raises `ListRefused` for invalid fields, `Refused` if ``old``
         is not live.
@@ -178,14 +178,14 @@ class Mender:
         return Mend(action="correct", label=label, old=old, new=new)
 
     def withdraw(self, old: Record, reason: str, label: str, action: ActionName = "withdraw") -> Mend:
-        """Return the withdrawal of a record, or no new record if the same withdrawal was signed before."""
+        """Build the record that withdraws ``old``; no new record if the same withdrawal was signed before."""
         fields = {"reason_code": reason}
         is_done = self._was_done(old, fields)
         new = () if is_done else (self._record(old, fields, old.basis, old.period, None, old.hash),)
         return Mend(action=action, label=label, old=old, new=new)
 
     def take_back(self, old: Record, reason: str, label: str) -> Mend:
-        """Return the withdrawal of the latest correction of a record. A withdrawn record stays as it is."""
+        """Build the withdrawal of a record's latest version. A withdrawn record stays as it is."""
         latest = old
         while (after := self.signed.successors.get(latest.hash)) is not None:
             latest = after
@@ -211,10 +211,10 @@ class Mender:
         if not taken_back.new:
             self._check_refiled(old, right_subject)
             return taken_back
-        return replace(taken_back, new=(*taken_back.new, self._moved(old, right_subject)))
+        return replace(taken_back, new=(*taken_back.new, self._copy_for_pupil(old, right_subject)))
 
-    def _moved(self, old: Record, right_subject: bytes) -> Record:
-        """Return the same fact as a record for the right child."""
+    def _copy_for_pupil(self, old: Record, right_subject: bytes) -> Record:
+        """Build a copy of a record for the right child."""
         return self._record(old, old.fields, old.basis, old.period, old.source, None, right_subject)
 
     def _check_refiled(self, old: Record, right_subject: bytes) -> None:
@@ -234,7 +234,7 @@ class Mender:
             )
 
     def _was_done(self, old: Record, fields: Mapping[str, Any]) -> bool:
-        """Return whether the same correction was signed before; raise `Refused` for any other dead record."""
+        """Return whether this change was signed before; raise `Refused` if ``old`` is otherwise not live."""
         after = self.signed.successors.get(old.hash)
         if after is not None and after.fields != fields:
             key = (
@@ -286,13 +286,13 @@ class Sequel:
 
     @property
     def value(self) -> dict[str, Any]:
-        """The sequel as a JSON object."""
+        """The later correction, withdrawal or move of a record as a JSON object."""
         name = self.record.hash.hex()
         return {"what": self.what, "record": name, "pupil": self.pupil, "state": self.state}
 
     @property
     def text(self) -> str:
-        """The sequel in words, to follow "the record was"."""
+        """The later correction, withdrawal or move in words, to follow "the record was"."""
         reason = self.record.fields.get("reason_code", "")
         name, pupil = self.record.hash.hex(), self.pupil or say("not in the register")
         texts = {
@@ -304,7 +304,7 @@ class Sequel:
 
 
 def sequel_of(record: Record, entries: Sequence[Stored], register: Register) -> Sequel | None:
-    """Return what later entries in the outbox did to a record; None if the record is unchanged."""
+    """Return how a record was later corrected, withdrawn or moved, and by which record; else None."""
     for stored in entries:
         for after in stored.records:
             if after.supersedes == record.hash and stored.state != "refused":
@@ -313,7 +313,7 @@ def sequel_of(record: Record, entries: Sequence[Stored], register: Register) -> 
 
 
 def _sequel(record: Record, after: Record, stored: Stored, register: Register) -> Sequel:
-    """Return the sequel for a record whose correction or withdrawal is ``after``."""
+    """Classify ``after`` as a correction, a withdrawal, or a move of ``record`` to another pupil."""
     if not is_withdrawal(after.fields):
         return Sequel(what="corrected", record=after, state=stored.state)
     moved = moved_record(record, after, stored) if after.fields["reason_code"] == MISFILED else None
@@ -324,7 +324,7 @@ def _sequel(record: Record, after: Record, stored: Stored, register: Register) -
 
 
 def moved_record(record: Record, after: Record, stored: Stored) -> Record | None:
-    """Return the same fact about another pupil, if it was signed in the same entry for the same mistake.
+    """Find the copy for the right pupil in the entry that withdraws a misfiled record, or return None.
 
     A record whose content was deleted has no fields to compare. Then the label alone decides.
     """
@@ -340,19 +340,19 @@ def moved_record(record: Record, after: Record, stored: Stored) -> Record | None
 
 
 def refuse_dead(record_hash: bytes, text: str) -> NoReturn:
-    """Raise `Refused` for a record that is not live and therefore cannot be corrected."""
+    """Raise `Refused` because the record to correct was replaced, withdrawn or never recorded."""
     raise Refused((violation("record.supersedes", text, record=record_hash),))
 
 
-def said(fields: Mapping[str, Any]) -> str:
+def fields_text(fields: Mapping[str, Any]) -> str:
     """Return fields and values as text for people, in one line."""
     return ", ".join(f"{name}={value}" for name, value in fields.items())
 
 
-def open_tools(
+def prepare_corrections(
     session: Session, names: Iterable[str], *, offline: bool
 ) -> tuple[Mender, Callable[[str], Record]]:
-    """Return a `Mender`, and a function that finds a record by the first digits of the hash.
+    """Return a `Mender`, which builds corrections, and a function that finds a record by its hash prefix.
 
     ``names`` are all digits that the function will be called with. With ``offline`` the node is not asked for
     records that were signed elsewhere.
@@ -369,9 +369,9 @@ def open_tools(
             )
         matches = [record for record in signed.records.values() if record.hash.hex().startswith(name)]
         if not matches and _HASH.fullmatch(name) and not offline:
-            matches = [_read(session, bytes.fromhex(name))]
+            matches = [_fetch_record(session, bytes.fromhex(name))]
         if len(matches) != 1:
-            raise Usage(_not_found(name, len(matches)))
+            raise Usage(_not_found_message(name, len(matches)))
         if is_withdrawal(matches[0].fields):
             refuse_dead(
                 matches[0].hash, say("{record} is itself a withdrawal: record the fact again", name[:16])
@@ -396,8 +396,8 @@ def records_of(session: Session, name: str) -> Sequence[Record]:
     return matches[0].records
 
 
-def _read(session: Session, record_hash: bytes) -> Record:
-    """Return a live record from the node. The family will see that the record was read."""
+def _fetch_record(session: Session, record_hash: bytes) -> Record:
+    """Fetch a record from the node by its hash. The family will see that the record was read."""
     try:
         return session.ask(lambda asker: ask_read(record_hash, asker))
     except ProblemAnswer as answer:
@@ -410,7 +410,7 @@ def _read(session: Session, record_hash: bytes) -> Record:
         )
 
 
-def _not_found(name: str, count: int) -> str:
+def _not_found_message(name: str, count: int) -> str:
     """Return the message for digits that fit no record, or more than one."""
     if count:
         return say("{count} records signed here start with {name}: type more digits", count, name)
@@ -428,7 +428,7 @@ def check_mends(session: Session, mends: Sequence[Mend]) -> None:
     holds while older entries wait, because the corrections may be about records in them.
     """
     session.check_alone()
-    for part in _parts(mends):
+    for part in _notices_last(mends):
         if session.outbox.waiting() or not part:
             continue
         judged = order_in_entry(record for record, _ in part)
@@ -457,21 +457,21 @@ def record_mends(session: Session, mends: Sequence[Mend], *, offline: bool) -> A
     """Sign and store the corrections, send them unless ``offline``, and return the result."""
     entries = [
         stored
-        for part in _parts(mends)
+        for part in _notices_last(mends)
         for stored in sign_records(
             [record for record, _ in part], [label for _, label in part], session.author()
         )
     ]
-    session.keep([replace(entry, taken_back=_taken_back(session, mends, entry)) for entry in entries])
+    session.keep([replace(entry, taken_back=_withdrawn_facts(session, mends, entry)) for entry in entries])
     if entries:
         return deliver(session, entries, offline=offline)
-    nothing_sent = tell([], None)
+    nothing_sent = delivery_answer([], None)
     parts = (say("nothing to do: {count} already correct", len(mends)),)
     return replace(nothing_sent, value={**nothing_sent.value, "already_recorded": len(mends)}, parts=parts)
 
 
-def _parts(mends: Sequence[Mend]) -> list[list[tuple[Record, str]]]:
-    """Return records with labels in two parts: first all others, then the notices.
+def _notices_last(mends: Sequence[Mend]) -> list[list[tuple[Record, str]]]:
+    """Split correcting records, with their labels, into two lists: all others, then the privacy notices.
 
     Notices are withdrawn last, because without a notice the node accepts no withdrawal of other records.
     """
@@ -481,8 +481,8 @@ def _parts(mends: Sequence[Mend]) -> list[list[tuple[Record, str]]]:
     ]
 
 
-def _taken_back(session: Session, mends: Sequence[Mend], stored: Stored) -> frozenset[bytes]:
-    """Return the facts that an entry ends, because their records are withdrawn or now state another fact."""
+def _withdrawn_facts(session: Session, mends: Sequence[Mend], stored: Stored) -> frozenset[bytes]:
+    """Return the tags of the facts (pupil, kind, key fields) that an entry withdraws or replaces."""
     hashes, tags = {record.hash for record in stored.records}, session.outbox.tags
     ended = [mend for mend in mends if mend.new and mend.new[0].hash in hashes]
     facts = {tags.fact_of(mend.old) for mend in ended} - {tags.fact_of(mend.new[0]) for mend in ended}
@@ -490,7 +490,7 @@ def _taken_back(session: Session, mends: Sequence[Mend], stored: Stored) -> froz
 
 
 def preview(session: Session, mends: Sequence[Mend]) -> Table:
-    """Return a table with old and new values."""
+    """Return a table with the old and new values of corrections, for the user to confirm."""
     rows = [row for mend in mends if mend.new for row in _preview_rows(session, mend)]
     title = say("{count} to correct", len(mends))
     if len(rows) > ROWS_SHOWN:
@@ -501,15 +501,24 @@ def preview(session: Session, mends: Sequence[Mend]) -> Table:
 
 def _preview_rows(session: Session, mend: Mend) -> list[list[str]]:
     """Return the changes for the old record's pupil, and the new records for another pupil."""
-    rows = [[say_label(mend.label), _pupil(session, mend.old), mend.old.kind, *row] for row in mend.rows]
+    rows = [
+        [say_label(mend.label), _local_id_of(session, mend.old), mend.old.kind, *row] for row in mend.rows
+    ]
     entered = [record for record in mend.new if record.subject != mend.old.subject]
     return rows + [
-        [say_label(mend.label), _pupil(session, record), record.kind, "", "", said(record.fields)]
+        [
+            say_label(mend.label),
+            _local_id_of(session, record),
+            record.kind,
+            "",
+            "",
+            fields_text(record.fields),
+        ]
         for record in entered
     ]
 
 
-def _pupil(session: Session, record: Record) -> str:
+def _local_id_of(session: Session, record: Record) -> str:
     """Return the local id of a record's pupil."""
     pupil = session.register.with_pupil(record.subject)
     return pupil.local_id if pupil else say("not in the register")

@@ -72,7 +72,7 @@ class EntrySigner:
 
 
 def author_at(time: datetime.datetime, signer: SigningKey, ledger_id: bytes, agency: str) -> EntrySigner:
-    """Return the data for signing entries at ``time``."""
+    """Bundle a staff key with ledger, agency and ``time``, as needed to sign entries."""
     day, now_ms = day_number(time.date()), int(time.timestamp() * 1000)
     return EntrySigner(signer=signer, ledger_id=ledger_id, agency=agency, day=day, now_ms=now_ms)
 
@@ -131,7 +131,7 @@ def sign_records(
     entries: list[Stored] = []
     for cut in range(0, len(records), RECORDS_MAX):
         end = cut + RECORDS_MAX
-        entries.append(_signed(records[cut:end], labels[cut:end], author))
+        entries.append(_sign_entry(records[cut:end], labels[cut:end], author))
         progress(say("signed"), min(end, len(records)), len(records))
     return entries
 
@@ -149,12 +149,12 @@ def send_waiting(
     waiting = outbox.waiting()
 
     def meanwhile() -> None:
-        """Store the receipts of the previous request while the node handles the current one."""
+        """Store the receipts of the previous request while the node handles the current request."""
         with suppress(StoreError):  # repeated after the last request, where an error is reported
-            accepted_entries.keep()
+            accepted_entries.flush()
 
     try:
-        for parcel in _parcels(waiting, target, author):
+        for parcel in _request_groups(waiting, target, author):
             is_whole = True
             answers = yield from submit_all([body for _, body in parcel], meanwhile)
             for (stored, body), answer in zip(parcel, answers, strict=True):
@@ -162,19 +162,19 @@ def send_waiting(
                     [answer] = yield from submit_all([body])
                 is_whole = is_whole and answer.is_success
                 outcomes.append(
-                    (yield from _settle(outbox, accepted_entries, stored, answer, target, author))
+                    (yield from _handle_answer(outbox, accepted_entries, stored, answer, target, author))
                 )
                 progress(say("sent"), len(outcomes), len(waiting))
     except LedgerError as error:
         stopped = error
-    accepted_entries.keep()
+    accepted_entries.flush()
     return Delivery(outcomes=tuple(outcomes), stopped=stopped)
 
 
-def _parcels(
+def _request_groups(
     waiting: Sequence[Stored], target: Target, author: EntrySigner
 ) -> Iterator[list[tuple[Stored, bytes]]]:
-    """Yield groups of entries with their submissions. Each group fits into one request."""
+    """Yield the waiting entries with their encrypted bodies, in groups that each fit into one request."""
     parcel, weight = list[tuple[Stored, bytes]](), 0
     for stored in waiting:
         own_weight = len(stored.records) + ENTRY_WEIGHT
@@ -194,6 +194,7 @@ class _AcceptedEntries:
     """
 
     def __init__(self, outbox: Outbox, settle: Settle) -> None:
+        """Start an empty batch. ``settle`` applies changes to the class register."""
         self._outbox = outbox
         self._settle = settle
         self._entries: list[Stored] = []
@@ -202,16 +203,16 @@ class _AcceptedEntries:
         """Add an accepted entry, to be stored later."""
         self._entries.append(stored)
 
-    def keep(self) -> None:
+    def flush(self) -> None:
         """Store all added entries and apply their changes to the class register, durable on return."""
         if self._entries:
             self._settle([change for stored in self._entries for change in stored.changes])
             self._outbox.update(*self._entries)
             self._entries = []
 
-    def know(self, stored: Stored, equal: Mapping[bytes, Obstacle]) -> None:
-        """Apply the changes of records that the ledger has already. The caller drops these records next."""
-        self.keep()
+    def apply_known(self, stored: Stored, equal: Mapping[bytes, Obstacle]) -> None:
+        """Store the batch, then update the class register for records that the ledger has already."""
+        self.flush()
         changes = (change for change in stored.changes if change.record in equal)
         self._settle([change.recorded_as(equal[change.record].existing) for change in changes])
 
@@ -222,7 +223,7 @@ def is_repetition(one: Obstacle) -> bool:
 
 
 def equal_records(problem: ProblemDocument, stored: Stored) -> dict[bytes, Obstacle]:
-    """Return the obstacles by record if all refused records are recorded already; else an empty mapping."""
+    """Return the node's reasons by record if it refused only records that it has already; else nothing."""
     hashes = {record.hash for record in stored.records}
     equal = {
         obstacle.record: obstacle
@@ -232,7 +233,7 @@ def equal_records(problem: ProblemDocument, stored: Stored) -> dict[bytes, Obsta
     return equal if len(equal) == len(problem.obstacles) else {}
 
 
-def _settle(
+def _handle_answer(
     outbox: Outbox,
     accepted_entries: _AcceptedEntries,
     stored: Stored,
@@ -240,7 +241,10 @@ def _settle(
     target: Target,
     author: EntrySigner,
 ) -> Procedure[Outcome]:
-    """Handle the node's answer to an entry. Records that are signed again are also sent again, alone."""
+    """Store an entry as accepted or refused, by the node's answer.
+
+    If the node has some records already, sign and send the entry again without them.
+    """
     signed, known_records = stored, list[RecordedFact]()
     while True:
         try:
@@ -260,8 +264,8 @@ def _settle(
                 for record in stored.records
                 if record.hash in equal
             ]
-            accepted_entries.know(stored, equal)
-            rest = _without(stored, set(equal), author)
+            accepted_entries.apply_known(stored, equal)
+            rest = _sign_without(stored, set(equal), author)
             if rest is None:
                 outbox.drop(stored)
                 return Outcome(signed=signed, stored=None, known=tuple(known_records))
@@ -274,7 +278,7 @@ def _settle(
         if wrong := [
             record.supersedes for record in stored.records if record.supersedes and is_misfiled(record.fields)
         ]:
-            accepted_entries.keep()  # the wrong record may be in an entry that was accepted just now
+            accepted_entries.flush()  # the wrong record may be in an entry that was accepted just now
             outbox.forget(wrong)  # before the receipt is stored, so that an interrupted deletion is repeated
         accepted_entries.add(kept := accepted(stored, response.body))
         return Outcome(signed=signed, stored=kept, index=proof.index, known=tuple(known_records))
@@ -284,26 +288,26 @@ def reason_of(problem: ProblemDocument) -> str:
     """Return the reason for a refusal in one line: the first obstacle that is not a repetition."""
     first = next((obstacle for obstacle in problem.obstacles if not obstacle.is_equal), None)
     if first is None:
-        return _line(problem.code, problem.detail)
+        return _reason_line(problem.code, problem.detail)
     further = len(problem.obstacles) - 1
-    text = _line(first.code, first.detail)
+    text = _reason_line(first.code, first.detail)
     return Sentence("{text} (and {others} more)", text, further) if further else text
 
 
-def _line(code: str, detail: str) -> str:
+def _reason_line(code: str, detail: str) -> str:
     """Return rule and detail as a line of limited length."""
     text = Sentence("{code}: {detail}", code, detail)
     return text if len(text) <= REASON_CHARS_MAX else text[:REASON_CHARS_MAX]
 
 
-def _without(stored: Stored, dropped: set[bytes], author: EntrySigner) -> Stored | None:
+def _sign_without(stored: Stored, dropped: set[bytes], author: EntrySigner) -> Stored | None:
     """Return the entry signed again without the ``dropped`` records; None if no record is left."""
     pairs = zip(stored.records, stored.labels, strict=True)
     remaining = [pair for pair in pairs if pair[0].hash not in dropped]
     if not remaining:
         return None
     records, labels = zip(*remaining, strict=True)
-    again = _signed(records, labels, author)
+    again = _sign_entry(records, labels, author)
     changes = tuple(change for change in stored.changes if change.record not in dropped)
     return replace(
         again,
@@ -314,7 +318,7 @@ def _without(stored: Stored, dropped: set[bytes], author: EntrySigner) -> Stored
     )
 
 
-def _signed(records: Sequence[Record], labels: Sequence[str], author: EntrySigner) -> Stored:
+def _sign_entry(records: Sequence[Record], labels: Sequence[str], author: EntrySigner) -> Stored:
     """Return the records as one signed entry."""
     bodies = PrivateBodies(padding_seed=author.random(32), records=tuple(records))
     entry = sign_private(

@@ -41,7 +41,7 @@ _CLASS = re.compile(
 
 
 def family_languages(record_schema: RecordSchema) -> tuple[Language, ...]:
-    """Return the languages of papers for families: Russian and English if an act has a Russian title."""
+    """Return the languages of papers for families: Russian and English if a law has a Russian title."""
     is_russian = any(re.search("[а-я]", act.title) for act in record_schema.acts.values())
     return LANGUAGES if is_russian else ("en",)
 
@@ -58,7 +58,7 @@ class Notice:
 
     @property
     def fields(self) -> dict[str, str]:
-        """The fields for the record of the notice."""
+        """The fields of the record that says which privacy notice the family was shown, and when."""
         return {
             "text_hash": self.text_hash.hex(),
             "lang": self.language,
@@ -146,14 +146,14 @@ class Enrolment:
 
     @property
     def here(self) -> int:
-        """Number of children who are in the class register already and stay unchanged."""
+        """Number of listed children who are in the class register already and stay unchanged."""
         return sum(child.state == "here" and not child.is_chosen for child in self.children)
 
 
 def read_enrolment(
     session: Session, rows: Iterable[Row], notice: Notice, said: Mapping[str, bool], *, again: bool = False
 ) -> Enrolment:
-    """Return the enrolment for the rows of a class list.
+    """Compare a class list with the class register; return each child's state, and drafts for new children.
 
     ``said`` contains the choices of a person: cell to whether the child is enrolled. With ``again`` the
     children in the class register are enrolled again.
@@ -181,7 +181,7 @@ def forget_refused(session: Session, enrolment: Enrolment) -> None:
 def _drafts(
     session: Session, children: Iterable[ListedChild], notice: Notice
 ) -> tuple[list[Draft], list[CellProblem]]:
-    """Return notice and enrolment of each child, and all problems of the list."""
+    """Draft two records for each child to enrol (notice shown, enrolment); return them and all problems."""
     drafts, problems, kinds = list[Draft](), list[CellProblem](), session.record_schema.kinds
     notice = replace(notice, language=notice.language or family_languages(session.record_schema)[0])
     chosen = [child for child in children if child.is_chosen]
@@ -220,6 +220,7 @@ class _ChildFinder:
         *,
         again: bool,
     ) -> None:
+        """Index the class register. ``before`` are pupils of refused enrolments; ``said`` has choices."""
         register = session.register
         self._unit, self._notice, self._said, self._again = (
             session.workspace.settings.unit,
@@ -238,10 +239,10 @@ class _ChildFinder:
         self._seen = set[str]()
 
     def find(self, row: Row) -> ListedChild:
-        """Return the child in a row, together with the result of the comparison."""
-        row = self._completed(row)
+        """Compare a class list's row with the register: the child is known, back again, new, or an error."""
+        row = self._with_defaults(row)
         name, local_id = row.cells.get("name", ""), row.cells.get(LOCAL_ID, "")
-        known = self._pupils.get(local_id) if local_id else self._known(name, row.cells["class"])
+        known = self._pupils.get(local_id) if local_id else self._find_in_class(name, row.cells["class"])
         if known is not None and not is_named(known.name, name):
             text = say(
                 "{local_id} is {name} in the class register: another child needs another number",
@@ -252,10 +253,10 @@ class _ChildFinder:
         if known is not None and known.local_id not in self._seen:
             self._seen.add(known.local_id)
             row = row._replace(cells={**row.cells, LOCAL_ID: known.local_id})
-            return self._back(row, known) if known.left else self._here(row, known)
-        return self._newcomer(row, name, local_id)
+            return self._returning_child(row, known) if known.left else self._already_enrolled(row, known)
+        return self._new_child(row, name, local_id)
 
-    def _completed(self, row: Row) -> Row:
+    def _with_defaults(self, row: Row) -> Row:
         """Return the row with level and stage of the class, and with default values for empty cells."""
         cells = row.cells
         name_parts = _CLASS.fullmatch(cells["class"])
@@ -273,7 +274,7 @@ class _ChildFinder:
         }
         return row._replace(cells={**defaults, **cells, **follows})
 
-    def _known(self, name: str, class_name: str) -> Pupil | None:
+    def _find_in_class(self, name: str, class_name: str) -> Pupil | None:
         """Return the enrolled pupil with this name in this class."""
         called = (pupil for pupil in self._namesakes.called(name) if is_named(pupil.name, name))
         classmates = (
@@ -281,8 +282,8 @@ class _ChildFinder:
         )
         return next((pupil for pupil in classmates if pupil.is_enrolled), None)
 
-    def _here(self, row: Row, known: Pupil) -> ListedChild:
-        """Return a child who is in the class register already. The child stays in the known class."""
+    def _already_enrolled(self, row: Row, known: Pupil) -> ListedChild:
+        """Build the list entry for a child whom the class register has. The child stays in its class."""
         text = ""
         if known.class_name and loose(row.cells["class"]) != loose(known.class_name):
             text = say(
@@ -291,19 +292,24 @@ class _ChildFinder:
             )
         return ListedChild(row=row, state="here", pupil=known, text=text, is_chosen=self._again)
 
-    def _back(self, row: Row, known: Pupil) -> ListedChild:
-        """Return a child who came back. Slips from the first stay must not open the new portfolio."""
+    def _returning_child(self, row: Row, known: Pupil) -> ListedChild:
+        """Build the list entry for a child who left and comes back, with a new pseudonym.
+
+        The family's slips from the first stay must not open the new records.
+        """
         pupil = Pupil(
-            local_id=known.local_id, pseudonym=self._portfolio_of(known.local_id, known.name), name=known.name
+            local_id=known.local_id,
+            pseudonym=self._pseudonym_for(known.local_id, known.name),
+            name=known.name,
         )
         is_said = row.cells.get("entry_type") in ("re_entry", "transfer")
         day = max(row.cells["date"], known.left[:ISO_DATE_CHARS])
         row = row._replace(cells={**row.cells, "entry_type": "re_entry", "date": day})
         text = say("has left ({left}). Comes back: new portfolio", known.left)
-        return self._asked(row, "back", pupil, text, is_usual=is_said)
+        return self._child_to_confirm(row, "back", pupil, text, is_usual=is_said)
 
-    def _newcomer(self, row: Row, name: str, local_id: str) -> ListedChild:
-        """Return a child who is not in the class register. A pupil with the same name may be there."""
+    def _new_child(self, row: Row, name: str, local_id: str) -> ListedChild:
+        """Build the list entry for a child whom the class register lacks; ask about a namesake."""
         fault = self._similar.fault(local_id) if local_id else ""
         local_id = local_id or self._next_id(row.cells["class"])
         nobody = Pupil(local_id=local_id, pseudonym=bytes(SUBJECT_BYTES), name="?")
@@ -314,7 +320,7 @@ class _ChildFinder:
         if fault:
             return ListedChild(row=row, state="wrong", pupil=nobody, text=fault)
         try:
-            pupil = Pupil(local_id=local_id, pseudonym=self._portfolio_of(local_id, name), name=name)
+            pupil = Pupil(local_id=local_id, pseudonym=self._pseudonym_for(local_id, name), name=name)
         except Malformed as error:
             return ListedChild(row=row, state="wrong", pupil=nobody, text=str(error))
         row = row._replace(cells={**row.cells, LOCAL_ID: local_id})
@@ -336,10 +342,12 @@ class _ChildFinder:
             namesake.local_id,
             where,
         )
-        return self._asked(row, "namesake", pupil, text, is_usual=False)
+        return self._child_to_confirm(row, "namesake", pupil, text, is_usual=False)
 
-    def _asked(self, row: Row, state: ChildState, pupil: Pupil, text: str, *, is_usual: bool) -> ListedChild:
-        """Return a child for whom a person decides, by cell or local id, if the child is enrolled."""
+    def _child_to_confirm(
+        self, row: Row, state: ChildState, pupil: Pupil, text: str, *, is_usual: bool
+    ) -> ListedChild:
+        """Build a list entry that a person ticks for enrolment; without a choice, ``is_usual`` decides."""
         choice = self._said.get(row.cell, self._said.get(pupil.local_id))
         return ListedChild(
             row=row,
@@ -355,7 +363,7 @@ class _ChildFinder:
         ids = (f"{class_name}-{number:03}" for number in count(1))
         return next(local_id for local_id in ids if not self._similar.fault(local_id))
 
-    def _portfolio_of(self, local_id: str, name: str) -> bytes:
+    def _pseudonym_for(self, local_id: str, name: str) -> bytes:
         """Return the pseudonym for a child: new, or from a refused or withdrawn enrolment.
 
         Records may wait for the earlier pseudonym.
@@ -367,7 +375,7 @@ class _ChildFinder:
 
 
 def draft_leaving(session: Session, pupil: Pupil, cells: Mapping[str, str]) -> Draft:
-    """Return the draft of a transfer from the school that keeps the pupil's portfolio.
+    """Return the draft of the record that says that a pupil leaves the school.
 
     The pupil stays in the class register, and can still be found there.
     """

@@ -118,17 +118,17 @@ def sign(session: Session, file: ImportedFile, preview: Preview, *, offline: boo
 
 
 def school_of(session: Session, remembered: ImportMemory) -> SchoolData:
-    """Return the school's pupils, subjects and earlier values, which help to read a file."""
+    """Collect the school's pupils, subjects and values from earlier imports, to interpret a file."""
     pupils = [pupil for pupil in session.register.pupils.values() if not pupil.is_former]
     finder = PupilFinder(
-        [_known(pupil) for pupil in pupils if not pupil.alias_of],
+        [_as_known_pupil(pupil) for pupil in pupils if not pupil.alias_of],
         {pupil.local_id: pupil.alias_of for pupil in pupils if pupil.alias_of},
     )
     settings = session.workspace.settings
     return SchoolData(
         pupils=finder,
         subjects=Subjects(
-            remembered.words.get("subject_code", {}), _names(remembered.used.get("subject_code", ()))
+            remembered.words.get("subject_code", {}), _subject_names(remembered.used.get("subject_code", ()))
         ),
         kinds=session.record_schema.kinds,
         scales=frozenset(remembered.used.get("scale", ())),
@@ -138,13 +138,13 @@ def school_of(session: Session, remembered: ImportMemory) -> SchoolData:
     )
 
 
-def _names(codes: Sequence[str]) -> list[str]:
+def _subject_names(codes: Sequence[str]) -> list[str]:
     """Return codes of subjects as words."""
     return [code.replace("_", " ") for code in codes]
 
 
-def _known(pupil: Pupil) -> KnownPupil:
-    """Return a pupil with the class of each school year.
+def _as_known_pupil(pupil: Pupil) -> KnownPupil:
+    """Convert a pupil of the class register into the import's form, with the class of each school year.
 
     An enrolment in August belongs to the next school year.
     """

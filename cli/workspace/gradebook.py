@@ -135,13 +135,13 @@ class Gradebook:
 
     @cached_property
     def _owners(self) -> Mapping[bytes, Pupil]:
-        """Portfolio to pupil. A child who was enrolled twice has two portfolios."""
+        """The pupils by pseudonym. Both pseudonyms of a child who was enrolled twice give the same pupil."""
         by_id = {pupil.local_id: pupil for pupil in self.pupils}
         return {pupil.pseudonym: by_id.get(pupil.alias_of, pupil) for pupil in self.pupils}
 
     @cached_property
-    def _own(self) -> Mapping[bytes, Sequence[Record]]:
-        """Portfolio to the records from the school year."""
+    def _records_by_pupil(self) -> Mapping[bytes, Sequence[Record]]:
+        """The records from this school year, by the pupil's pseudonym."""
         by_pupil = dict[bytes, list[Record]]()
         for record in self.records:
             if record.period == self.year and (pupil := self._owners.get(record.subject)):
@@ -150,13 +150,13 @@ class Gradebook:
 
     def records_of(self, pupil: Pupil) -> Sequence[Record]:
         """Return all records of a pupil from the school year."""
-        return self._own.get(pupil.pseudonym, ())
+        return self._records_by_pupil.get(pupil.pseudonym, ())
 
     @cached_property
     def _marks(self) -> Mapping[bytes, Mapping[tuple[str, str], Record]]:
-        """Portfolio to the marks by subject and term."""
+        """The term marks by the pupil's pseudonym, then by subject and term."""
         by_pupil = dict[bytes, dict[tuple[str, str], Record]]()
-        for pseudonym, records in self._own.items():
+        for pseudonym, records in self._records_by_pupil.items():
             marks = [record for record in records if is_term_mark(record)]
             by_pupil[pseudonym] = {(mark.fields["subject_code"], mark.fields["term"]): mark for mark in marks}
         return by_pupil
@@ -167,7 +167,7 @@ class Gradebook:
 
     @cached_property
     def _classes(self) -> Mapping[SchoolClass, Mapping[str, set[str]]]:
-        """Class to the subjects with marks, each with the terms."""
+        """For each class, the subjects that have marks, each with the terms of these marks."""
         subjects_by_class = dict[SchoolClass, dict[str, set[str]]]()
         classes = {
             (pupil.pseudonym, term): school_class
@@ -228,7 +228,7 @@ class Gradebook:
         return [*ends, TermEnd(self.last_day("year"), ("year",))]
 
     def term_end_now(self, today: date) -> TermEnd:
-        """Return the terms whose marks staff need on the given day."""
+        """Return the end of the term whose marks are due on ``today``: the current or just finished term."""
         ends = self.term_ends()
         return ends[-1] if today > ends[-1].day else next(end for end in ends if end.day + DUE >= today)
 
@@ -238,11 +238,11 @@ class Gradebook:
         The result is None if the class has no term that ends then, or no pupils.
         """
         if (school_class, end) not in self._found:
-            self._found[school_class, end] = self._of_class(school_class, end)
+            self._found[school_class, end] = self._compute_class_marks(school_class, end)
         return self._found[school_class, end]
 
-    def _of_class(self, school_class: SchoolClass, end: TermEnd) -> ClassMarks | None:
-        """Compute the marks for `of_class`."""
+    def _compute_class_marks(self, school_class: SchoolClass, end: TermEnd) -> ClassMarks | None:
+        """Compute the recorded and missing marks of a class for a term, without the cache."""
         term = next((term for term in end.terms if term in (*self.terms_of(school_class), "year")), "")
         taught = self._classes.get(school_class, {})
         subjects = [subject for subject in self.subjects if subject in taught]
@@ -251,7 +251,7 @@ class Gradebook:
             return None
         usual_since = Counter(since for _, since in stays).most_common(1)
         pupils = [
-            self._for_term(pupil, subjects, term, since if since > usual_since[0][0] else "")
+            self._pupil_marks(pupil, subjects, term, since if since > usual_since[0][0] else "")
             for pupil, since in stays
         ]
         others = {
@@ -271,8 +271,8 @@ class Gradebook:
             is_first=not others,
         )
 
-    def _for_term(self, pupil: Pupil, subjects: Sequence[str], term: str, since: str) -> PupilMarks:
-        """Return the marks of a pupil for a term.
+    def _pupil_marks(self, pupil: Pupil, subjects: Sequence[str], term: str, since: str) -> PupilMarks:
+        """Return a pupil's recorded and missing marks for a term.
 
         ``since`` is empty for a pupil who was there from the beginning.
         """

@@ -50,7 +50,7 @@ class ImportMemory:
         }
 
     def after(self, reading: Reading, said: Answers) -> ImportMemory:
-        """Return the memory with the answers about a file that was signed."""
+        """Return a copy that also remembers the answers and values of a file that was just imported."""
         words = {name: dict(meanings) for name, meanings in self.words.items()}
         columns = dict[str, str]()
         for (name, about), value in said.items():

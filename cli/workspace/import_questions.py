@@ -59,9 +59,9 @@ class AskedQuestion:
 
 
 def asked_of(reading: Reading, school: SchoolData, today: date) -> list[AskedQuestion]:
-    """Return all open questions about a file, in words."""
+    """Return all open questions about an imported file, in words and with the possible answers."""
     kind = school.kinds[reading.kind or MARKS]
-    return [_asked(question, reading, school, kind, today) for question in reading.questions]
+    return [_word_question(question, reading, school, kind, today) for question in reading.questions]
 
 
 def title_of(kind: str) -> str:
@@ -70,7 +70,7 @@ def title_of(kind: str) -> str:
 
 
 def answer_to(asked: AskedQuestion, typed: str, kind: Kind) -> tuple[str, str]:
-    """Return a typed answer as a value for the import, and an error message.
+    """Check a typed answer to an import question; return it as a value, and an error message.
 
     The message is empty for a valid answer.
     """
@@ -84,7 +84,7 @@ def answer_to(asked: AskedQuestion, typed: str, kind: Kind) -> tuple[str, str]:
     return str(value), translated(problem) if name in kind.fields else ""
 
 
-def _asked(
+def _word_question(
     question: Question, reading: Reading, school: SchoolData, kind: Kind, today: date
 ) -> AskedQuestion:
     """Return a question in words, with the answers that fit the field."""
@@ -98,7 +98,7 @@ def _asked(
     if name in ("column", "rows", "final", "table"):
         yes = VALUE if name == "column" else YES
         choices = {yes: say("yes"), NOTHING: say("no")}
-        return AskedQuestion(question=question, text=_whether(question), choices=choices)
+        return AskedQuestion(question=question, text=_yes_no_text(question), choices=choices)
     choices = _choices(question, school, kind, today)
     if name == VALUE or (choices and (question.about or name == "subject_code")):
         choices = {**choices, NOTHING: say("do not import it")}
@@ -108,7 +108,7 @@ def _asked(
         typed = "date"
     return AskedQuestion(
         question=question,
-        text=_which(question, reading),
+        text=_value_question_text(question, reading),
         sort="select" if choices else typed,
         choices=choices,
         proposed=[code.replace("_", " ") for code in school.used.get(name, ())],
@@ -123,7 +123,7 @@ def _column(question: Question) -> str:
     return say("column {column}", place)
 
 
-def _whether(question: Question) -> str:
+def _yes_no_text(question: Question) -> str:
     """Return the text of a question with the answers yes and no."""
     if question.field == "column":
         return say("Does {column} have the final marks?", _column(question))
@@ -134,7 +134,7 @@ def _whether(question: Question) -> str:
     return say("Do the marks of the sheet «{word}» count?", question.word)
 
 
-def _which(question: Question, reading: Reading) -> str:
+def _value_question_text(question: Question, reading: Reading) -> str:
     """Return the text of a question about the value of a field."""
     name, word = question.field, question.word
     table, mark, place = question.about.partition("!")

@@ -24,14 +24,14 @@ come."""
 
 
 def read_no_marks(home: Path, signer: SigningKey) -> Noted:
-    """Return all answers about marks; raise `Malformed` or `Unproven` for a damaged file."""
+    """Read which marks will never be given; raise `Malformed` or `Unproven` for a damaged file."""
     return parse_no_marks(read_locked(home / FILE, signer, bytes_max=BYTES_MAX) or [])
 
 
 def say_no_marks(
     home: Path, signer: SigningKey, marks: Iterable[NoMark], now_ms: int, *, is_noted: bool
 ) -> None:
-    """Store the answer that a person gives now about some marks.
+    """Note that ``marks`` will never be given, or take this note back if ``is_noted`` is false.
 
     The answer counts as the newest, even if this computer's clock is behind a colleague's clock.
     """
@@ -41,7 +41,7 @@ def say_no_marks(
 
 
 def note_no_marks(home: Path, signer: SigningKey, said: Noted) -> None:
-    """Add answers from this workspace or from a colleague, durable on return. Older answers are ignored."""
+    """Merge notes on marks that will never be given into their file, durably. Older notes are ignored."""
     earlier = dict(read_no_marks(home, signer))
     newer = {mark: answer for mark, answer in said.items() if answer > earlier.get(mark, (0, False))}
     if newer:
@@ -49,7 +49,7 @@ def note_no_marks(home: Path, signer: SigningKey, said: Noted) -> None:
 
 
 def format_no_marks(noted: Noted) -> list[list[object]]:
-    """Return the answers as rows for a file.
+    """Return the notes on marks that will never be given as rows for a file.
 
     A row has portfolio, subject, school year, term, time, and 1 if the mark will not come.
     """
@@ -57,7 +57,7 @@ def format_no_marks(noted: Noted) -> list[list[object]]:
 
 
 def parse_no_marks(rows: object) -> Noted:
-    """Return the answers from the rows of a file; raise `Malformed` for invalid rows."""
+    """Parse notes on marks that will never be given from a file's rows; raise `Malformed` if invalid."""
     match rows:
         case list():
             return dict(map(_parse_row, rows))
@@ -65,12 +65,12 @@ def parse_no_marks(rows: object) -> Noted:
 
 
 def without_mark(noted: Noted) -> frozenset[NoMark]:
-    """Return the marks that will not come."""
+    """Return the marks whose newest note says that they will never be given."""
     return frozenset(mark for mark, (_, is_noted) in noted.items() if is_noted)
 
 
 def _parse_row(row: object) -> tuple[NoMark, tuple[int, bool]]:
-    """Return a mark and the newest answer from a row of the file."""
+    """Parse a row into a missing mark and its note (time, whether it never comes); else raise `Malformed`."""
     match row:
         case [bytes(portfolio), str(subject), str(year), str(term), int(time_ms), int(is_noted)]:
             return NoMark(portfolio, subject, year, term), (time_ms, bool(is_noted))

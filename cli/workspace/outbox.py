@@ -157,8 +157,8 @@ class Stored:
             gone=(*self.gone, *lost),
         )
 
-    def called(self, pupil: Pupil) -> Stored:
-        """Return the entry with the pupil's new name instead of an earlier name."""
+    def with_renamed_pupil(self, pupil: Pupil) -> Stored:
+        """Return the entry with the pupil's new name in its pending changes to the class register."""
         changes = (
             replace(change, pupil=pupil) if change.pupil.pseudonym == pupil.pseudonym else change
             for change in self.changes
@@ -166,7 +166,7 @@ class Stored:
         return replace(self, changes=tuple(changes))
 
     def label_of(self, record_hash: bytes) -> str:
-        """Return the source of a record in this entry; an empty text for an unknown hash."""
+        """Return the file and row from which a record of this entry came; "" for an unknown hash."""
         for record, label in zip(self.records, self.labels, strict=False):
             if record.hash == record_hash:
                 return label
@@ -212,15 +212,15 @@ class Outbox:
         entry replaces another entry at that position.
         """
         if entries:
-            self._make(self._folder)
-        open_entries, added, files = self._open(), dict[str, Stored](), dict[Path, bytes]()
+            self._make_folder(self._folder)
+        open_entries, added, files = self._unaccepted(), dict[str, Stored](), dict[Path, bytes]()
         for stored in entries:
             name = self._name(stored.entry_id)
             if self._is_accepted(name):
                 raise Conflict("entry {entry} was accepted already", stored.entry_id.hex())
             self._last += 1
             numbered = stored if stored.number else replace(stored, number=self._last)
-            added[name], files[self._folder / name] = numbered, self._locked(numbered)
+            added[name], files[self._folder / name] = numbered, self._encrypt(numbered)
         taken_back = {
             self._name(entry.entry_id): sorted(entry.taken_back) for entry in entries if entry.taken_back
         }
@@ -235,11 +235,11 @@ class Outbox:
         An interruption before the last step can leave an entry in two folders. The state that is further on
         counts then.
         """
-        open_entries, files, old_paths = self._open(), dict[Path, bytes](), list[Path]()
+        open_entries, files, old_paths = self._unaccepted(), dict[Path, bytes](), list[Path]()
         for stored in entries:
             name, target = self._name(stored.entry_id), self._folder_of(stored)
-            self._make(target)
-            files[target / name] = self._locked(stored)
+            self._make_folder(target)
+            files[target / name] = self._encrypt(stored)
             old_paths += [folder / name for folder in (self._folder, self._accepted) if folder != target]
         replace_files(files)
         for stored in entries:
@@ -263,7 +263,7 @@ class Outbox:
         yield from map(self._accepted_entry, names.intersection(map(self._name, entry_ids)))
 
     def follow(self, era: int) -> None:
-        """Make `uncertified` yield all accepted entries again, after a change to a later ``era`` of the log.
+        """Mark all accepted entries as uncertified after a log's repair (a later ``era``), for new receipts.
 
         The new era may have moved the entries. The era is noted last, so an interrupted call is repeated.
         """
@@ -271,7 +271,7 @@ class Outbox:
         noted = read_file(path, bytes_max=ERA_BYTES_MAX) if path.exists() else b""
         if era <= (int(noted) if noted.isdigit() else 1):
             return
-        self._make(self._accepted)
+        self._make_folder(self._accepted)
         moved = [self._accepted / name for name in sorted(self._names(self._certified))]
         for target in moved:
             with disk_errors(target):
@@ -297,11 +297,11 @@ class Outbox:
         A person has taken over the class register of that workspace, so the entry is no reason for a warning
         any more.
         """
-        self._make(self._folder)
+        self._make_folder(self._folder)
         replace_file(self._folder / OTHER_FILE, entry_id)
 
     def let_wait(self, entries: Iterable[Stored]) -> None:
-        """Set refused entries to waiting again."""
+        """Queue entries that the node has refused for sending again."""
         self.update(
             *(replace(entry, state="waiting", reason="") for entry in entries if entry.state == "refused")
         )
@@ -309,7 +309,7 @@ class Outbox:
     def drop(self, stored: Stored) -> None:
         """Delete an entry whose records are all recorded already, or were signed again in another entry."""
         name = self._name(stored.entry_id)
-        self._open().pop(name, None)
+        self._unaccepted().pop(name, None)
         remove_files(self._folder / name)
 
     def accepted_ids(self) -> list[bytes]:
@@ -342,10 +342,10 @@ class Outbox:
 
     def entries(self) -> list[Stored]:
         """Return all entries in the outbox, the oldest first."""
-        return sorted(self._everything(), key=lambda stored: (stored.created_ms, stored.number))
+        return sorted(self._read_every_entry(), key=lambda stored: (stored.created_ms, stored.number))
 
     def about(self, names: Iterable[str] = (), facts: Iterable[bytes] = ()) -> list[Stored]:
-        """Return the entries with the given records and with all their corrections, the oldest first.
+        """Find the entries with the given records and with all their corrections, the oldest first.
 
         ``names`` are the first digits of records or entries, ``facts`` are tags (`Tags.fact`). The result can
         contain unrelated entries: a small outbox is returned as a whole, because opening everything takes no
@@ -353,7 +353,7 @@ class Outbox:
         """
         if self._size() < WORTH_INDEXING_BYTES:
             return self.entries()
-        names, by_file = list(names), dict(self._open())
+        names, by_file = list(names), dict(self._unaccepted())
         files = self._names(self._accepted, self._certified)
         by_file |= {file: self._accepted_entry(file) for file in files if file.startswith(tuple(names))}
         new_tags, searched_tags = {*map(self.tags.name, names), *facts}, set[bytes]()
@@ -364,15 +364,15 @@ class Outbox:
             searched_tags |= new_tags
             by_file |= {
                 file: self._accepted_entry(file)
-                for file in self._mentioning(files, new_tags) - by_file.keys()
+                for file in self._files_with_tags(files, new_tags) - by_file.keys()
             }
             new_tags = {
-                tag for stored in by_file.values() for tag in self._connected(stored, searched_tags)
+                tag for stored in by_file.values() for tag in self._related_tags(stored, searched_tags)
             } - searched_tags
         return sorted(by_file.values(), key=lambda stored: (stored.created_ms, stored.number))
 
     def which_taken_back(self, facts: Set[bytes]) -> set[bytes]:
-        """Return which of ``facts`` an entry here has withdrawn, even if they were recorded again later.
+        """Return which ``facts`` (pupil, kind, key fields) were withdrawn here, even if recorded again later.
 
         ``facts`` are tags (`Tags.fact`).
         """
@@ -386,7 +386,7 @@ class Outbox:
     def waiting(self, *, with_refused: bool = False) -> list[Stored]:
         """Return the entries that have to be sent, in the order in which they were stored."""
         wanted = {"waiting", "refused"} if with_refused else {"waiting"}
-        entries = (stored for stored in self._open().values() if stored.state in wanted)
+        entries = (stored for stored in self._unaccepted().values() if stored.state in wanted)
         return sorted(entries, key=lambda stored: stored.number)
 
     def find(self, prefix: str, among: Sequence[Stored] | None = None) -> tuple[Stored, Record | None]:
@@ -402,12 +402,12 @@ class Outbox:
                 matches.append((stored, None))
             matches += [(stored, record) for record in stored.records if record.hash.hex().startswith(prefix)]
         if len(matches) != 1:
-            raise _ambiguous(prefix, len(matches))
+            raise _prefix_error(prefix, len(matches))
         return matches[0]
 
     def _is_in_force(self, name: str) -> bool:
         """Return whether an entry is in the outbox and was not refused by the node."""
-        stored = self._open().get(name)
+        stored = self._unaccepted().get(name)
         return self._is_accepted(name) if stored is None else stored.state != "refused"
 
     def _is_accepted(self, name: str) -> bool:
@@ -415,7 +415,7 @@ class Outbox:
         return (self._accepted / name).exists() or (self._certified / name).exists()
 
     def _read_taken_back(self) -> dict[str, list[bytes]]:
-        """Return the content of `TAKEN_BACK_FILE`. A missing or damaged file is rebuilt from all entries."""
+        """Read the file of the facts that each entry withdraws. A missing or damaged file is rebuilt."""
         path = self._folder / TAKEN_BACK_FILE
         with suppress(StoreError, Unproven):
             plain = crypto.unlock(self._key, read_file(path, bytes_max=FILE_BYTES_MAX))
@@ -423,18 +423,20 @@ class Outbox:
                 plain, bytes_max=FILE_BYTES_MAX, items_max=FILE_BYTES_MAX, item_bytes=1
             )
             return taken_back
-        by_file = {self._name(stored.entry_id): sorted(stored.taken_back) for stored in self._everything()}
+        by_file = {
+            self._name(stored.entry_id): sorted(stored.taken_back) for stored in self._read_every_entry()
+        }
         return self._write_taken_back({name: facts for name, facts in by_file.items() if facts})
 
     def _write_taken_back(self, taken_back: dict[str, list[bytes]]) -> dict[str, list[bytes]]:
-        """Replace `TAKEN_BACK_FILE`, and return the new content."""
-        self._make(self._folder)
+        """Encrypt and replace the file of the facts that each entry withdraws; return ``taken_back``."""
+        self._make_folder(self._folder)
         locked = crypto.lock(self._key, codec.encode(taken_back), self._random(crypto.NONCE_BYTES))
         replace_file(self._folder / TAKEN_BACK_FILE, locked)
         return taken_back
 
-    def _mentioning(self, files: set[str], tags: Iterable[bytes]) -> set[str]:
-        """Return the accepted entries that may have one of the tags.
+    def _files_with_tags(self, files: set[str], tags: Iterable[bytes]) -> set[str]:
+        """Return the files of accepted entries that the index lists for one of the search ``tags``.
 
         If no index can be written, return all files.
         """
@@ -443,8 +445,8 @@ class Outbox:
         except StoreError:
             return files
 
-    def _connected(self, stored: Stored, tags: Set[bytes]) -> set[bytes]:
-        """Return the tags of records that have one of ``tags``, and of their copies for the right pupil."""
+    def _related_tags(self, stored: Stored, tags: Set[bytes]) -> set[bytes]:
+        """Return the search tags of records that match ``tags``, and of their copies for the right pupil."""
         records = [record for record in stored.records if not tags.isdisjoint(self.tags.of(record))]
         moved_labels = {stored.label_of(record.hash) for record in records if is_misfiled(record.fields)}
         records += [
@@ -455,7 +457,7 @@ class Outbox:
         return {tag for record in records for tag in self.tags.of(record)}
 
     def _tags_of_file(self, name: str) -> Iterator[bytes]:
-        """Yield the tags by which an accepted entry can be found."""
+        """Read an accepted entry, and yield the search tags (keyed hashes) of its records for the index."""
         stored = self._accepted_entry(name)
         for record in stored.records:
             yield from self.tags.of(record)
@@ -473,26 +475,26 @@ class Outbox:
         with disk_errors(self._folder):
             return sum(path.stat().st_size for folder in folders for path in entry_files(folder))
 
-    def _open(self) -> dict[str, Stored]:
+    def _unaccepted(self) -> dict[str, Stored]:
         """Return the entries that are not accepted, by file name.
 
         They are read once, and then kept up to date.
         """
         if self._known is None:
-            entries = list(self._read_open())
+            entries = list(self._read_unaccepted())
             self._known = {self._name(stored.entry_id): stored for stored in entries}
             self._last = max((stored.number for stored in entries), default=0)
         return self._known
 
-    def _read_open(self) -> Iterator[Stored]:
+    def _read_unaccepted(self) -> Iterator[Stored]:
         """Read the entries that are not accepted."""
         return self._read_all(self._folder, self._names(self._accepted, self._certified))
 
-    def _everything(self) -> Iterator[Stored]:
+    def _read_every_entry(self) -> Iterator[Stored]:
         """Read all entries of the outbox."""
         yield from self._read_all(self._certified, ())
         yield from self._read_all(self._accepted, self._names(self._certified))
-        yield from self._read_open()
+        yield from self._read_unaccepted()
 
     @staticmethod
     def _names(*folders: Path) -> set[str]:
@@ -527,7 +529,7 @@ class Outbox:
     def _read(self, path: Path, data: bytes) -> Stored:
         """Return the entry from the content of a file; raise `Unproven` for wrong content or a wrong name."""
         try:
-            stored = self._unlocked(data)
+            stored = self._decrypt(data)
         except Unproven:
             raise Unproven("{path}: damaged, changed, or made by another staff key", path) from None
         except Malformed as error:
@@ -537,8 +539,8 @@ class Outbox:
         is_open = path.parent == self._accepted  # `follow` may have moved a certified entry back
         return replace(stored, cosigned=()) if is_open else stored
 
-    def _unlocked(self, data: bytes) -> Stored:
-        """Decrypt the content of a file; raise `Unproven` for an invalid file."""
+    def _decrypt(self, data: bytes) -> Stored:
+        """Decrypt and parse an entry's file; raise `Unproven` for an invalid file."""
         if not data.startswith(_MARK):
             raise Unproven(_MARK.decode())
         start = len(_MARK) + _LENGTH_BYTES
@@ -549,15 +551,15 @@ class Outbox:
             raise Unproven(stored.entry_id.hex())
         return stored
 
-    def _locked(self, stored: Stored) -> bytes:
+    def _encrypt(self, stored: Stored) -> bytes:
         """Return the encrypted content for the entry's file."""
-        state, records = codec.encode(_value(stored)), stored.entry_id + _record_parts(stored)
+        state, records = codec.encode(_state_value(stored)), stored.entry_id + _record_parts(stored)
         locked = crypto.lock(self._key, state, self._random(crypto.NONCE_BYTES))
         end = crypto.lock(self._key, records, self._random(crypto.NONCE_BYTES))
         return b"".join((_MARK, len(locked).to_bytes(_LENGTH_BYTES), locked, end))
 
     @staticmethod
-    def _make(folder: Path) -> None:
+    def _make_folder(folder: Path) -> None:
         """Create a folder if necessary."""
         if not folder.is_dir():
             make_folder(folder, mode=0o700)
@@ -589,7 +591,7 @@ def entry_named(folder: Path, prefix: str) -> bytes:
     file_names = {path.name for path in folder.rglob(f"{prefix}*{SUFFIX}") if _FILE_NAME.fullmatch(path.name)}
     names = {name.removesuffix(SUFFIX) for name in file_names}
     if len(names) != 1:
-        raise _ambiguous(prefix, len(names))
+        raise _prefix_error(prefix, len(names))
     return bytes.fromhex(names.pop())
 
 
@@ -603,7 +605,7 @@ def _check_prefix(prefix: str) -> None:
         )
 
 
-def _ambiguous(prefix: str, count: int) -> Usage:
+def _prefix_error(prefix: str, count: int) -> Usage:
     """Return the error for digits that fit no record or entry, or more than one."""
     return Usage(
         say(
@@ -644,7 +646,7 @@ def refused(stored: Stored, reason: str) -> Stored:
 
 def format_stored(stored: Stored) -> bytes:
     """Return an entry with all records as bytes for a colleague's file."""
-    return codec.encode([codec.encode(_value(stored)), _record_parts(stored)])
+    return codec.encode([codec.encode(_state_value(stored)), _record_parts(stored)])
 
 
 def parse_stored(data: bytes) -> Stored:
@@ -671,13 +673,13 @@ def _check_types(stored: Stored) -> None:
 
 
 def _record_parts(stored: Stored) -> bytes:
-    """Return the records of an entry for the file."""
+    """Encode the records of an entry as bytes for the entry's file."""
     return codec.encode(
         [part for record in stored.records for part in (record.owner_part, record.shown_part)]
     )
 
 
-def _value(stored: Stored) -> list[object]:
+def _state_value(stored: Stored) -> list[object]:
     """Return the state of an entry for the file, without the records."""
     submission, private = stored.submission, stored.submission.private
     return [

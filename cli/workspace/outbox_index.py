@@ -57,15 +57,15 @@ class Tags:
         self._identities: dict[bytes, bytes | None] = {}
 
     def name(self, digits: str) -> bytes:
-        """Return the tag for a record hash in hex, or for its first digits."""
+        """Return the search tag (a keyed hash) for a record hash in hex, or for its first digits."""
         return self._tag(b"name", digits[:PREFIX_DIGITS].encode())
 
     def fact(self, subject: bytes, identity: bytes) -> bytes:
-        """Return the tag for a fact that can be recorded only once for a pupil."""
+        """Return the search tag for a pupil and the key fields of a record, such as subject and term."""
         return self._tag(b"fact", subject + identity)
 
     def fact_of(self, record: Record) -> bytes | None:
-        """Return the tag for the fact in a record; None for a record that states no unique fact.
+        """Return the search tag for a record's pupil, kind and key fields; None if it has no unique key.
 
         Withdrawals state no fact. Records of some kinds can be repeated, so their facts are not unique.
         """
@@ -78,15 +78,15 @@ class Tags:
         return None if identity is None else self.fact(record.subject, identity)
 
     def owner(self) -> bytes:
-        """Return the tag for the staff key and the record schema.
+        """Return a fingerprint of the staff key and the record schema.
 
-        An index with another tag has to be rebuilt.
+        An index with another fingerprint has to be rebuilt.
         """
         kinds = self._record_schema.kinds.values() if self._record_schema else ()
         return self._tag(b"owner", codec.encode([[kind.name, *kind.identity] for kind in kinds]))
 
     def of(self, record: Record) -> set[bytes]:
-        """Return all tags of a record: for its hash, for its fact, and for the record that it corrects."""
+        """Return a record's search tags: for its hash, its pupil and key fields, and the corrected record."""
         names = [record_hash.hex() for record_hash in (record.hash, record.supersedes) if record_hash]
         fact = self.fact_of(record)
         return {*map(self.name, names), *([fact] if fact else [])}

@@ -63,17 +63,17 @@ class Waiting:
 
 
 def enter(session: Session, pupil: Pupil, name: str, **arguments: Any) -> EnteredRequest:
-    """Send a request for a pupil's family; raise `ProblemAnswer` with the reason if the node refuses."""
-    return _entered(_ask(session, name, subject=pupil.pseudonym, **arguments))
+    """Send the request ``name`` to the node for a pupil's family; raise `ProblemAnswer` if it is refused."""
+    return _parse_answer(_ask(session, name, subject=pupil.pseudonym, **arguments))
 
 
 def countersign(session: Session, waiting: Waiting) -> EnteredRequest:
     """Confirm a colleague's request as the second member of staff."""
-    return _entered(_ask(session, CONFIRM, request=waiting.id))
+    return _parse_answer(_ask(session, CONFIRM, request=waiting.id))
 
 
 def find_waiting(session: Session, number: str) -> Waiting:
-    """Return the request with the given number, so that the user can confirm it.
+    """Fetch a request that a colleague entered and that waits for confirmation, by its number.
 
     The node could invent a request. Therefore the signature of the colleague is checked. Raises `Malformed`
     for an invalid answer.
@@ -86,7 +86,7 @@ def find_waiting(session: Session, number: str) -> Waiting:
             if request.id.hex().startswith(number):
                 subject, arguments = subject_of(request), request.arguments
                 form = {name: arguments[name] for name in ("signed_on", "scan") if name in arguments}
-                return Waiting(id=request.id, subject=subject, wish=told_of(request), **form)
+                return Waiting(id=request.id, subject=subject, wish=describe_request(request), **form)
         case {"misfiled": bytes(withdrawal), "subject": bytes(subject), "kind": str(kind), **rest} if (
             not rest and kind in session.record_schema.kinds and withdrawal.hex().startswith(number)
         ):
@@ -97,7 +97,7 @@ def find_waiting(session: Session, number: str) -> Waiting:
 
 
 def family_of(session: Session, pupil: Pupil) -> dict[str, Any]:
-    """Return the requests (``acts``) and the ``slips`` of a pupil's family. The family sees this query."""
+    """Fetch the requests (``acts``) and access ``slips`` of a pupil's family. The family sees this query."""
     return _ask(session, "family", subject=pupil.pseudonym)
 
 
@@ -123,7 +123,7 @@ def erasable(record_schema: RecordSchema) -> list[str]:
 # Sentences for the person who signs or confirms a request.
 
 
-def agreed(terms: SharingTerms) -> Sentence:
+def consent_text(terms: SharingTerms) -> Sentence:
     """Return the sentence with which the family agrees to show records to another agency."""
     return Sentence(
         "{agency} may see these records until {day}, for {purpose} only: {kinds}",
@@ -134,24 +134,26 @@ def agreed(terms: SharingTerms) -> Sentence:
     )
 
 
-def agree(session: Session, terms: SharingTerms) -> dict[str, Any]:
-    """Return the arguments of ``allow``, with the ``number`` that the family gives to the other agency."""
+def consent_arguments(session: Session, terms: SharingTerms) -> dict[str, Any]:
+    """Build a request to share records with another agency, with a new secret ``number`` for that agency."""
     number, target = draw_digits(os.urandom), session.workspace.target()
-    return terms.arguments(number, target.ledger_id, target.agency, agreed(terms)) | {"number": number}
+    return terms.arguments(number, target.ledger_id, target.agency, consent_text(terms)) | {"number": number}
 
 
-def told_in_paper(session: Session, action: str, arguments: Mapping[str, Any], number: str) -> list[Sentence]:
-    """Return the sentences about a wish for the family. ``number`` is empty unless records are shown."""
+def sentences_for_family(
+    session: Session, action: str, arguments: Mapping[str, Any], number: str
+) -> list[Sentence]:
+    """Return the sentences on a family's printed copy of a request. ``number`` is set only for sharing."""
     values = {"number": grouped(number), "home": session.workspace.settings.agency}
     more = [Sentence(GIVE, agency=arguments["recipient"], **values)] if number else []
-    return [told(action, arguments), *more]
+    return [describe_wish(action, arguments), *more]
 
 
-def told_of(request: Envelope) -> Sentence:
+def describe_request(request: Envelope) -> Sentence:
     """Return a sentence about a colleague's request, for the second member of staff."""
     arguments = request.arguments
     if request.name == PAPER:
-        return told(arguments["action"], arguments["arguments"])
+        return describe_wish(arguments["action"], arguments["arguments"])
     if arguments["scope"] != "full":
         return Sentence("a further slip for viewing only")
     if arguments["holder"] == "pupil":
@@ -159,8 +161,8 @@ def told_of(request: Envelope) -> Sentence:
     return Sentence("a further slip for a parent")
 
 
-def told(action: str, arguments: Mapping[str, Any]) -> Sentence:
-    """Return a sentence about a family's wish, for the person who signs."""
+def describe_wish(action: str, arguments: Mapping[str, Any]) -> Sentence:
+    """Return the sentence that states a family's request, such as an erasure, for the person who signs."""
     match action:
         case "dispute":
             return Sentence("Mark record {record} as wrong.", arguments["record"].hex()[:8])
@@ -180,7 +182,7 @@ def told(action: str, arguments: Mapping[str, Any]) -> Sentence:
         case "allow":
             until = date.fromisoformat(arguments["until"])
             kept = {name: arguments[name] for name in ("kinds", "recipient", "purpose")}
-            return agreed(SharingTerms(until=until, **kept))
+            return consent_text(SharingTerms(until=until, **kept))
     return Sentence("Take back what was asked for as record {record}.", arguments["record"].hex()[:8])
 
 
@@ -198,8 +200,8 @@ def _ask(session: Session, name: str, **arguments: Any) -> dict[str, Any]:
     return session.ask(lambda asker: ask_staff(name, arguments, asker))
 
 
-def _entered(answer: dict[str, Any]) -> EnteredRequest:
-    """Return the node's answer to a request; raise `Malformed` for an invalid answer."""
+def _parse_answer(answer: dict[str, Any]) -> EnteredRequest:
+    """Parse the node's answer: the new record's hash, or a number to confirm; else raise `Malformed`."""
     match answer:
         case {"record": bytes(record), **rest} if not rest:
             return EnteredRequest(record=record)

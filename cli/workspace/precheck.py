@@ -27,7 +27,7 @@ from cli.workspace.corrections import read_signed
 from cli.workspace.receipts import LOOK_TIMEOUT_S
 from cli.workspace.register import NOBODY, Named, changes_of
 from cli.workspace.session import Session
-from cli.workspace.submit import KNOWN_SHOWN, record_drafts, remark_others, row_problem, tell
+from cli.workspace.submit import KNOWN_SHOWN, delivery_answer, record_drafts, remark_others, row_problem
 from ledger.errors import LedgerError
 from ledger.records.entry import RECORDS_MAX
 from ledger.records.record import Record
@@ -62,7 +62,7 @@ class CheckedDrafts:
 
     @property
     def wrong(self) -> tuple[Word, ...]:
-        """The verdicts that keep a record from being signed."""
+        """The names of the node's verdicts that keep a record from being signed, such as "conflict"."""
         return ("conflict", "refused") if self.again else ("conflict", "refused", "withdrawn")
 
     @property
@@ -86,7 +86,7 @@ class CheckedDrafts:
             if verdict.word == "recorded" and verdict.existing
         ]
 
-    def left(self) -> tuple[list[Draft], list[Record]]:
+    def signable(self) -> tuple[list[Draft], list[Record]]:
         """Return the drafts and records that can be signed: new, and without a problem in the same row."""
         if self.counts["new"] == len(self.drafts):
             return list(self.drafts), list(self.records)
@@ -107,7 +107,7 @@ class CheckedDrafts:
         ]
 
     def value(self) -> dict[str, Any]:
-        """Return the JSON object: the number of records for each verdict, and every row that is not new."""
+        """Return the node's verdicts as JSON: a count for each verdict, and every row that is not new."""
         counts = self.counts
         return {word: counts[word] for word in WORDS} | {
             "rows": [
@@ -119,7 +119,7 @@ class CheckedDrafts:
                     "text": verdict.text,
                     "existing": verdict.existing.hex() if verdict.existing else None,
                     "recorded_by": verdict.signer.hex() if verdict.signer else None,
-                    "since": _since(verdict) or None,
+                    "since": _received_text(verdict) or None,
                     "command": self._command(draft, verdict),
                 }
                 for draft, verdict in self.pairs()
@@ -128,7 +128,7 @@ class CheckedDrafts:
         }
 
     def parts(self) -> list[Part]:
-        """Return the summary for the screen, with a table of the known records."""
+        """Summarise the node's verdicts for the screen, with a table of the records in the ledger already."""
         counts, erased = self.counts, [draft for draft, verdict in self.pairs() if verdict.rule == ERASED]
         counted = say(
             "The node says: {new} new, {recorded} recorded already, {conflict} in conflict, "
@@ -160,7 +160,13 @@ class CheckedDrafts:
         known_pairs = [pair for pair in self.pairs() if pair[1].word == "recorded"]
         if known_pairs:
             rows = [
-                [say_label(draft.label), draft.kind, self._signer(verdict), _since(verdict), _name(verdict)]
+                [
+                    say_label(draft.label),
+                    draft.kind,
+                    self._signer(verdict),
+                    _received_text(verdict),
+                    _existing_hash_text(verdict),
+                ]
                 for draft, verdict in known_pairs[:KNOWN_SHOWN]
             ]
             columns = headings(["from", "kind", "author", "since", "recorded as"])
@@ -176,7 +182,11 @@ class CheckedDrafts:
         """Return a table of the problems, with the command to type for each."""
         wrong = [pair for pair in self.pairs() if self.is_wrong(pair[1])]
         rows = [
-            [say_label(draft.label), _said(verdict), self._command(draft, verdict) or _advice(verdict)]
+            [
+                say_label(draft.label),
+                _verdict_text(verdict),
+                self._command(draft, verdict) or _advice(verdict),
+            ]
             for draft, verdict in wrong[:ROWS_SHOWN]
         ]
         parts: list[Part] = []
@@ -192,11 +202,11 @@ class CheckedDrafts:
 
     def _problem_text(self, draft: Draft, verdict: CheckVerdict) -> str:
         """Return the text for a problem: the reason, the known record, the signer, and advice."""
-        text = _said(verdict)
+        text = _verdict_text(verdict)
         if verdict.existing is not None and verdict.word != "withdrawn":
-            text = say("{text} (recorded as {record})", text, _name(verdict))
+            text = say("{text} (recorded as {record})", text, _existing_hash_text(verdict))
         if verdict.signer is not None:
-            text += say(", by {signer}, since {since} UTC", self._signer(verdict), _since(verdict))
+            text += say(", by {signer}, since {since} UTC", self._signer(verdict), _received_text(verdict))
         command, advice = self._command(draft, verdict), _advice(verdict) or advice_on(verdict.rule or "")
         return "; ".join(part for part in (text, command, advice) if part)
 
@@ -210,19 +220,19 @@ class CheckedDrafts:
         return say("you") if verdict.signer == self.own_key else verdict.signer.hex()[:16]
 
     def _command(self, draft: Draft, verdict: CheckVerdict) -> str | None:
-        """Return the command that gives the known record the values of the row; None without a conflict."""
+        """Return the ``pledger correct`` command that puts in the row's values; None without a conflict."""
         if verdict.word != "conflict" or verdict.existing is None:
             return None
-        return _correction(draft, verdict.existing, self.record_schema)
+        return _correction_command(draft, verdict.existing, self.record_schema)
 
 
 def _advice(verdict: CheckVerdict) -> str:
-    """Return what the user can do about a fact that was withdrawn before."""
+    """Return advice for a row whose record was withdrawn before; "" for all other verdicts."""
     return say(_AGAIN) if verdict.word == "withdrawn" else ""
 
 
 def corrected(draft: Draft, record_schema: RecordSchema) -> dict[str, str]:
-    """Return the fields of a draft that a correction has to change, as text by name."""
+    """Return the fields of a draft that a correction may change (no key fields), as text by name."""
     kind = record_schema.kinds[draft.kind]
     return {
         name: ",".join(map(str, value)) if isinstance(value, list | tuple) else str(value)
@@ -231,26 +241,26 @@ def corrected(draft: Draft, record_schema: RecordSchema) -> dict[str, str]:
     }
 
 
-def _correction(draft: Draft, record: bytes, record_schema: RecordSchema) -> str | None:
+def _correction_command(draft: Draft, record: bytes, record_schema: RecordSchema) -> str | None:
     """Return the command that corrects a record to the values of a draft; None if no field can differ."""
     fields = [f"{name}={text}" for name, text in corrected(draft, record_schema).items()]
     return as_typed(["pledger", "correct", record.hex(), *fields]) if fields else None
 
 
-def _said(verdict: CheckVerdict) -> str:
+def _verdict_text(verdict: CheckVerdict) -> str:
     """Return the reason against a record in words."""
     if verdict.word == "withdrawn":
         return say(_WITHDRAWN, verdict.text)
     return f"{verdict.rule}: {translated_under(verdict.rule or '', verdict.text or '')}"
 
 
-def _name(verdict: CheckVerdict) -> str:
-    """Return the first digits of the known record's hash."""
+def _existing_hash_text(verdict: CheckVerdict) -> str:
+    """Return the first digits of the hash of the record that the ledger has already; "" if there is none."""
     return verdict.existing.hex()[:16] if verdict.existing else ""
 
 
-def _since(verdict: CheckVerdict) -> str:
-    """Return the hour in which the node received the known record, in UTC."""
+def _received_text(verdict: CheckVerdict) -> str:
+    """Return the hour (UTC) in which the node received the record that the ledger has already, as text."""
     if verdict.hour is None:
         return ""
     hour = datetime.datetime.fromtimestamp(verdict.hour * 3600, datetime.UTC)
@@ -287,11 +297,11 @@ class ListPlan:
         if self.foreseen:
             return self.foreseen.parts()
         unasked = say("The node has not been asked what is recorded already.")
-        return [unasked, self.said_of_waiting] if self.waiting else [unasked]
+        return [unasked, self.waiting_text] if self.waiting else [unasked]
 
     @property
-    def said_of_waiting(self) -> str:
-        """The number of waiting records, as a sentence."""
+    def waiting_text(self) -> str:
+        """The sentence that says how many of the list's records already wait in the outbox."""
         return say(
             "{count} record of this list waits here already, and is not signed twice.",
             self.waiting,
@@ -317,15 +327,15 @@ def make_plan(
     records: Sequence[Record] = Making(drafts, os.urandom)
     foreseen = None
     if drafts and not offline and (dry_run or send_first(session)):
-        foreseen = foresee(session, drafts, records, again=again)
+        foreseen = fetch_verdicts(session, drafts, records, again=again)
     new_drafts, new_records, waiting = drafts, records, 0
     if foreseen:
-        new_drafts, new_records = foreseen.left()
+        new_drafts, new_records = foreseen.signable()
     elif not again:
         new_drafts, clashes = _not_waiting(session, drafts)
         new_records, waiting = Making(new_drafts, os.urandom), len(drafts) - len(new_drafts) - len(clashes)
         problems = [*problems, *clashes]
-    withdrawn = [] if again else taken_back(session, new_drafts)
+    withdrawn = [] if again else withdrawn_here(session, new_drafts)
     if withdrawn:
         rows = {problem.where for problem in withdrawn}
         kept = [pair for pair in zip(new_drafts, new_records, strict=True) if pair[0].where not in rows]
@@ -361,13 +371,15 @@ def _not_waiting(session: Session, drafts: Sequence[Draft]) -> tuple[list[Draft]
             new_drafts.append(draft)
         elif waiting_record.fields != draft.fields:
             text = say("is in the outbox with other content: correct it instead")
-            command = _correction(draft, waiting_record.hash, session.record_schema) or say(NOTHING_DIFFERS)
+            command = _correction_command(draft, waiting_record.hash, session.record_schema) or say(
+                NOTHING_DIFFERS
+            )
             clashes.append(row_problem(draft, "", f"{text}; {command}"))
     return new_drafts, clashes
 
 
 def record_plan(session: Session, plan: ListPlan, *, named: Named = NOBODY, offline: bool) -> Answer:
-    """Sign and send the new records of a list.
+    """Sign and send the new records of an imported list, and return the result for the user.
 
     Records in the ledger update the class register too, even if somebody else has signed them.
     """
@@ -379,7 +391,7 @@ def record_plan(session: Session, plan: ListPlan, *, named: Named = NOBODY, offl
 
 def refuse_plan(plan: ListPlan) -> Answer:
     """Return the answer for a list that has problems. None of the rows is recorded."""
-    told = tell([], None)
+    told = delivery_answer([], None)
     value = {**told.value, "refused": [cell_problem(problem) for problem in plan.problems]}
     return _with_known(replace(told, value=value, errors=(ListRefused(plan.problems),)), plan)
 
@@ -390,8 +402,8 @@ def _with_known(answer: Answer, plan: ListPlan) -> Answer:
     return replace(answer, value={**answer.value, "already_recorded": count})
 
 
-def taken_back(session: Session, drafts: Sequence[Draft]) -> list[CellProblem]:
-    """Return the problems of drafts whose fact was withdrawn with this key, and not recorded again since."""
+def withdrawn_here(session: Session, drafts: Sequence[Draft]) -> list[CellProblem]:
+    """Return a problem for each draft that repeats a record that this key withdrew and has not restored."""
     tags = session.outbox.tags
     facts = {tags.fact(draft.subject, draft.identity): draft for draft in drafts if draft.identity}
     withdrawn = session.outbox.which_taken_back(facts.keys())
@@ -404,20 +416,20 @@ def taken_back(session: Session, drafts: Sequence[Draft]) -> list[CellProblem]:
 
 
 def withdrawn_before(session: Session, draft: Draft, *, offline: bool) -> list[CellProblem]:
-    """Return the problems of a draft whose fact was withdrawn before, by this key or by anybody else.
+    """Return a problem if a draft repeats a record that was withdrawn before, by this key or by anybody else.
 
     With ``offline`` only the outbox is searched.
     """
-    if (problems := taken_back(session, [draft])) or offline:
+    if (problems := withdrawn_here(session, [draft])) or offline:
         return problems
     with suppress(ListRefused):  # the key has no rights; the node will say so when the entry is sent
-        foreseen = foresee(session, [draft], Making([draft], os.urandom), timeout_s=LOOK_TIMEOUT_S)
+        foreseen = fetch_verdicts(session, [draft], Making([draft], os.urandom), timeout_s=LOOK_TIMEOUT_S)
         if foreseen is not None and foreseen.counts["withdrawn"]:
             return foreseen.problems()
     return []
 
 
-def foresee(
+def fetch_verdicts(
     session: Session,
     drafts: Sequence[Draft],
     records: Sequence[Record],
@@ -425,7 +437,7 @@ def foresee(
     again: bool = False,
     timeout_s: float = TIMEOUT_S,
 ) -> CheckedDrafts | None:
-    """Return the node's verdicts on the records of a list; None if the node cannot be asked.
+    """Ask the node whether each record is new, known, in conflict or refused; None without an answer.
 
     The user is told why the node cannot be asked. Raises `ListRefused` if the key has no rights, because the
     node would refuse the list too.
@@ -480,7 +492,7 @@ def _remark_not_asked(session: Session, error: LedgerError) -> None:
 
 
 def who_left(drafts: Iterable[Draft], session: Session, left: Collection[str]) -> list[CellProblem]:
-    """Return the problems of drafts about pupils who have left. Local ids in ``left`` are allowed."""
+    """Return a problem for each draft about a pupil who has left the school, unless named in ``left``."""
     problems = []
     for draft in drafts:
         pupil = session.register.pupils[draft.local_id]
@@ -499,7 +511,7 @@ def who_left(drafts: Iterable[Draft], session: Session, left: Collection[str]) -
 
 
 def second_numbers(drafts: Iterable[Draft], session: Session) -> list[CellProblem]:
-    """Return the problems of drafts with the second local id of a child.
+    """Return a problem for each draft that uses the second local id of a child who was enrolled twice.
 
     Otherwise the same fact could be recorded under both pseudonyms.
     """

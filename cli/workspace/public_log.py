@@ -69,7 +69,7 @@ class PublicLog:
         }
 
     def leaves(self, last: int | None = None) -> Iterator[tuple[Place, bytes]]:
-        """Yield the ``last`` leaves with their places, or all leaves if ``last`` is None."""
+        """Yield the ``last`` entries of the log with their places, or all entries if ``last`` is None."""
         eras = self.agency.history(self.newest)
         skipped = 0 if last is None else max(0, sum(size for _, size in eras) - last)
         for log, size in eras:
@@ -160,7 +160,7 @@ def checked_node(
 
 
 def authority_at(url: str, target: Target, progress: Progress, line: CancelSwitch | None = None) -> Authority:
-    """Return who may write in an agency's log, according to the node at ``url``."""
+    """Download and check an agency's log from the node at ``url``; return the keys that may write in it."""
     with HttpClient(url, line=line) as client:
         source = HttpSource(client)
         rosters = read_checked_rosters(source, target.ledger_id)

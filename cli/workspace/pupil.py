@@ -61,24 +61,25 @@ class Namesakes:
     """Finds pupils by name. Local ids and the order of the words make no difference."""
 
     def __init__(self, pupils: Iterable[Pupil]) -> None:
+        """Index the pupils by the words of their names."""
         self._called: dict[str, list[Pupil]] = {}
         for pupil in pupils:
             self.add(pupil)
 
     def add(self, pupil: Pupil) -> None:
         """Add a pupil to the search."""
-        for word in _own_looks(pupil.name):
+        for word in _comparable_words(pupil.name):
             self._called.setdefault(word, []).append(pupil)
 
     def called(self, name: str) -> list[Pupil]:
         """Return all pupils who may have the given name."""
-        words = _own_looks(name)
+        words = _comparable_words(name)
         candidates = {pupil.pseudonym: pupil for word in words for pupil in self._called.get(word, ())}
         shared = Counter(pupil.pseudonym for word in words for pupil in self._called.get(word, ()))
         return [
             pupil
             for pupil in candidates.values()
-            if shared[pupil.pseudonym] >= min(len(words), len(_own_looks(pupil.name)))
+            if shared[pupil.pseudonym] >= min(len(words), len(_comparable_words(pupil.name)))
             and is_called(pupil.name, name)
         ]
 
@@ -88,7 +89,7 @@ class Namesakes:
 
 
 @lru_cache(maxsize=8192)  # a school's pupils, each compared with some others
-def _own_looks(name: str) -> frozenset[str]:
+def _comparable_words(name: str) -> frozenset[str]:
     """Return the words of a name in a form in which similar letters are equal."""
     return frozenset(map(look_of, own_words(name)))
 
@@ -98,7 +99,7 @@ NAMED_MAX = 10
 
 
 def some_of(names: Sequence[str]) -> str:
-    """Return the first local ids as text for a message."""
+    """Join the first few names or local ids for a message, with "…" if there are more."""
     return ", ".join(names[:NAMED_MAX]) + (", …" if names[NAMED_MAX:] else "")
 
 
@@ -131,6 +132,7 @@ class Movement:
     facts: Mapping[str, str]
 
     def __post_init__(self) -> None:
+        """Raise `Malformed` unless each fact is a single line of limited length."""
         for name, text in self.facts.items():
             if text:
                 _check_text(name, text)
@@ -153,6 +155,7 @@ class Pupil:
     """Whether the family wants only records that a law requires."""
 
     def __post_init__(self) -> None:
+        """Raise `Malformed` for an invalid local id, name or pseudonym."""
         _check_text("local_id", self.local_id)
         _check_text("name", self.name)
         if len(self.pseudonym) != SUBJECT_BYTES:
@@ -196,20 +199,20 @@ class Pupil:
 
     @property
     def is_former(self) -> bool:
-        """Whether the line is for an earlier stay of a pupil who has come back (`as_former`).
+        """Whether this is the earlier stay of a pupil who has left and come back (`as_former`).
 
         The new stay has a new portfolio.
         """
         return _FORMER.search(self.local_id) is not None
 
     def without(self, records: Container[bytes]) -> Pupil:
-        """Return the line without the movements from the given records."""
+        """Return a copy of the pupil without the enrolments, transfers and other facts from ``records``."""
         return replace(
             self, movements=tuple(movement for movement in self.movements if movement.record not in records)
         )
 
     def as_former(self) -> Pupil:
-        """Return the line for an earlier stay, with the last day in the local id.
+        """Return a copy of the pupil that stands for an earlier stay, with the last day in the local id.
 
         The pupil came back, and the new portfolio has taken the local id.
         """
@@ -237,10 +240,7 @@ class Pupil:
 
     @property
     def is_here(self) -> bool:
-        """Whether the pupil moves up with the class.
-
-        Pupils who have left do not, nor do second lines of a child.
-        """
+        """Whether the pupil attends the school now: has not left, and is no duplicate of another pupil."""
         return not self.left and not self.alias_of
 
     def class_at(self, level: str) -> str:
@@ -252,7 +252,7 @@ class Pupil:
         return movement.facts["level"] == self.level
 
     def _fact(self, name: str) -> str:
-        """Return the newest value of a fact; an empty text if no movement has the fact."""
+        """Return the newest value of a fact such as "class" or "school" in the pupil's records, or ""."""
         for movement in reversed(self.movements):
             if name in movement.facts:
                 return movement.facts[name]
@@ -275,12 +275,12 @@ class Change:
         """Return the change with the hash of an earlier record, which states the same fact."""
         return replace(self, after=replace(self.after, record=record)) if self.after and record else self
 
-    def back(self) -> Change:
+    def inverse(self) -> Change:
         """Return the change that undoes this change."""
         return replace(self, before=self.after, after=self.before)
 
     def applied(self, pupil: Pupil) -> Pupil:
-        """Return the line with this change. Applying a change twice has no further effect."""
+        """Return a copy of the pupil with this change of class or status. A repetition has no effect."""
         names = {movement.record for movement in (self.before, self.after) if movement}
         kept = [movement for movement in pupil.movements if movement.record not in names]
         movements = [*kept, self.after] if self.after else kept
@@ -288,7 +288,7 @@ class Change:
 
 
 def pupil_line(pupil: Pupil) -> list[object]:
-    """Return the pupil as a list for the file."""
+    """Serialise a pupil as a list for the class register's file."""
     movements = [_movement_line(movement) for movement in pupil.movements]
     return [pupil.local_id, pupil.pseudonym, pupil.name, movements, int(pupil.is_declined)]
 
@@ -308,7 +308,7 @@ def parse_pupil(line: object) -> Pupil:
 
 
 def change_line(change: Change) -> list[object]:
-    """Return a change as a list for the file."""
+    """Serialise a pending change to the class register as a list, for an entry's file."""
     movements = [movement and _movement_line(movement) for movement in (change.before, change.after)]
     return [change.record, pupil_line(change.pupil), *movements]
 
@@ -327,12 +327,12 @@ def parse_change(line: object) -> Change:
 
 
 def _movement_line(movement: Movement) -> list[object]:
-    """Return a movement as a list for the file."""
+    """Serialise a pupil's enrolment, transfer or other fact as a list: record hash and values."""
     return [movement.record, dict(movement.facts)]
 
 
 def _parse_movement(line: object) -> Movement:
-    """Return the movement from a list in the file; raise `Malformed` for an invalid list."""
+    """Parse a pupil's enrolment, transfer or other fact from a file's list; raise `Malformed` if invalid."""
     match line:
         case [bytes(record), dict(facts)] if set(facts) <= set(_FACTS) and all(
             isinstance(text, str) for text in facts.values()

@@ -137,7 +137,7 @@ class ProvenPlace:
 
     @property
     def origin(self) -> Origin:
-        """The origin of the era that contains the entry."""
+        """The name of the log (ledger, agency and era) that contains the entry."""
         return parse_origin(self.checkpoint.origin)
 
 
@@ -155,20 +155,20 @@ class Cards:
     """Whether the node asks for bodies that it has lost or cannot decrypt any more."""
 
     def log(self, origin: Origin) -> NoteVerifier:
-        """Return the verifier for the checkpoints of an era; raise `Unproven` without a card for the era."""
+        """Return the key that verifies checkpoints of the log ``origin``; raise `Unproven` if unknown."""
         era_keys = self.eras.get(str(origin))
         if era_keys is None:
             raise Unproven("the node shows no card of {agency} by the root key that the roster names", origin)
         return verifier_of(str(origin), era_keys.card.log_key)
 
     def logs_of(self, agency: str) -> tuple[NoteVerifier, ...]:
-        """Return the verifiers for all known eras of an agency, the oldest first."""
+        """Return the keys that verify an agency's checkpoints, before and after each repair, oldest first."""
         origins = sorted(origin for origin in map(parse_origin, self.eras) if origin.agency == agency)
         return tuple(map(self.log, origins))
 
     def cosigners(self, note: Note, origin: Origin) -> tuple[str, ...]:
-        """Return the agencies in the roster that have cosigned a checkpoint of the era ``origin``."""
-        cards = self._in(origin)
+        """Return the agencies in the roster that have cosigned a checkpoint of the log ``origin``."""
+        cards = self._cards_for(origin)
         ledger = self.roster.ledger
         return tuple(
             name
@@ -177,11 +177,11 @@ class Cards:
         )
 
     def is_certified(self, note: Note, origin: Origin) -> bool:
-        """Return whether a quorum of the roster has cosigned a checkpoint of the era ``origin``."""
-        return is_certified_by_cards(note, self.roster, self._in(origin))
+        """Return whether a quorum of the agencies has cosigned a checkpoint of the log ``origin``."""
+        return is_certified_by_cards(note, self.roster, self._cards_for(origin))
 
-    def keeping(self, origin: Origin, index: int) -> list[EraKeys]:
-        """Return the later eras that keep the entry at ``index`` of the era ``origin``, the newest first."""
+    def eras_keeping(self, origin: Origin, index: int) -> list[EraKeys]:
+        """Return the keys of a log's later repairs (eras) that keep the entry at ``index``, newest first."""
         origins = sorted(
             candidate for candidate in map(parse_origin, self.eras) if candidate.agency == origin.agency
         )
@@ -190,10 +190,10 @@ class Cards:
             keys for keys in later if keys.kept and keys.kept.era == origin.era and index < keys.kept.size
         ]
 
-    def _in(self, origin: Origin) -> dict[str, Card]:
-        """Return the cards that are valid in an era.
+    def _cards_for(self, origin: Origin) -> dict[str, Card]:
+        """Return each agency's card of keys for checking cosignatures of the log ``origin``.
 
-        The era's own agency may have had another witness key then.
+        The log's own agency may have had another witness key before a repair.
         """
         era_keys, newest = self.eras.get(str(origin)), self.newest.get(origin.agency)
         if era_keys is None or (newest is not None and newest.origin == str(origin)):
@@ -202,7 +202,7 @@ class Cards:
 
 
 def read_cards(rosters: Sequence[Roster], ledger_id: bytes) -> Procedure[Cards]:
-    """Fetch the cards from a node and check them with ``rosters``, which are all known versions."""
+    """Fetch the agencies' cards of keys from a node, and check them with all known ``rosters``."""
     raw, lacks_bodies = yield from fetch_cards()
     newest = parse_card_entries(raw, rosters[-1], ledger_id)
     return Cards(
@@ -229,7 +229,7 @@ def judge_receipt(receipt: bytes, entry_id: bytes, cards: Cards) -> ProvenPlace:
         cosigned=(),
         missing=(),
     )
-    return _cosigned(place, cards.cosigners(note, origin), cards)
+    return _with_cosigners(place, cards.cosigners(note, origin), cards)
 
 
 def fetch_place(entry_id: bytes, cards: Cards) -> Procedure[ProvenPlace]:
@@ -237,20 +237,24 @@ def fetch_place(entry_id: bytes, cards: Cards) -> Procedure[ProvenPlace]:
 
     Raises `ProblemAnswer` (404) if the node does not have the entry, and `Unproven` for a false receipt.
     """
-    return (yield from settled(judge_receipt((yield from fetch_receipt(entry_id)), entry_id, cards), cards))
+    return (
+        yield from certify_by_repair(
+            judge_receipt((yield from fetch_receipt(entry_id)), entry_id, cards), cards
+        )
+    )
 
 
-def settled(place: ProvenPlace, cards: Cards) -> Procedure[ProvenPlace]:
-    """Return the place as certified if the certified opening of a later era keeps the entry."""
+def certify_by_repair(place: ProvenPlace, cards: Cards) -> Procedure[ProvenPlace]:
+    """Return an entry's place as certified if a later repair of the log kept the entry and is certified."""
     if place.is_certified:
         return place
-    for later in cards.keeping(place.origin, place.index):
+    for later in cards.eras_keeping(place.origin, place.index):
         assert later.opening_id is not None and later.kept is not None
         kept = Checkpoint(origin=str(place.origin), size=later.kept.size, root=later.kept.root)
         with suppress(ProblemAnswer, Malformed, Unproven):
             opening = yield from fetch_place(later.opening_id, cards)
             if opening.is_certified and (yield from is_one_history(place.checkpoint, kept)):
-                return replace(_cosigned(place, opening.cosigned, cards), is_certified=True)
+                return replace(_with_cosigners(place, opening.cosigned, cards), is_certified=True)
     return place
 
 
@@ -270,7 +274,7 @@ def is_one_history(*pair: Checkpoint) -> Procedure[bool | None]:
 
 
 def _continues(old: Checkpoint, new: Checkpoint, branch: str) -> Procedure[bool | None]:
-    """Return whether the log grew from ``old`` to ``new`` on one branch; None if the node has no proof."""
+    """Return whether the node proves that ``new`` extends ``old`` on a branch; None without a proof."""
     try:
         proof = yield from fetch_consistency(parse_origin(new.origin), old.size, new.size, branch)
     except (Malformed, Unproven):
@@ -283,14 +287,14 @@ def _continues(old: Checkpoint, new: Checkpoint, branch: str) -> Procedure[bool 
 
 
 def _branches(origin: Origin) -> Procedure[list[str]]:
-    """Return the names of the branches of an era; an empty list if the node does not answer."""
+    """Fetch the names of a forked log's further branches; an empty list after a refusal or a bad answer."""
     try:
         return (yield from fetch_branches(origin))
     except (ProblemAnswer, Malformed):
         return []
 
 
-def _cosigned(place: ProvenPlace, names: tuple[str, ...], cards: Cards) -> ProvenPlace:
+def _with_cosigners(place: ProvenPlace, names: tuple[str, ...], cards: Cards) -> ProvenPlace:
     """Return the place with the agencies that have cosigned, and with the missing agencies."""
     missing = tuple(name for name in cards.roster.agencies if name not in names)
     return replace(place, cosigned=names, missing=missing)
@@ -329,14 +333,14 @@ class _Round:
     """Pairs of checkpoints, and whether the second continues the first. Many entries have the same few
     checkpoints."""
 
-    def tell(self, stored: Stored, word: Word, detail: str = "") -> None:
-        """Add a finding."""
+    def add_finding(self, stored: Stored, word: Word, detail: str = "") -> None:
+        """Note the result of renewing an entry's receipt, for the report to the user."""
         self.findings.append(ReceiptFinding(stored=stored, word=word, detail=detail))
 
-    def keep(self, stored: Stored, word: Word, detail: str = "") -> None:
-        """Store the entry's new state, then add a finding."""
+    def store_and_report(self, stored: Stored, word: Word, detail: str = "") -> None:
+        """Store the entry's new state in the outbox, and note the result for the report to the user."""
         self.outbox.update(stored)
-        self.tell(stored, word, detail)
+        self.add_finding(stored, word, detail)
 
 
 def renew(
@@ -346,7 +350,7 @@ def renew(
     *,
     settle: Settle = no_register,
 ) -> Procedure[Renewal]:
-    """Renew the receipts of all accepted entries, and return the findings.
+    """Fetch newer, cosigned receipts of accepted entries, resend lost entries, and return findings.
 
     ``cards`` is None if the node did not show its cards; then nothing is asked. Errors of the node end the
     run without an exception; errors of this computer's disk are raised.
@@ -384,14 +388,14 @@ def _renew_entry(run: _Round, stored: Stored) -> Procedure[None]:
         if place.origin.agency != run.target.agency:
             raise Unproven("it is of the log {origin}", place.checkpoint.origin)
     except (Malformed, Unproven) as error:
-        run.tell(stored, "false", str(error))
+        run.add_finding(stored, "false", str(error))
         return
     if lacks_bodies and not (yield from _send_bodies(run, stored)):
         return
-    yield from _compare(run, stored, (yield from settled(place, run.cards)))
+    yield from _store_if_better(run, stored, (yield from certify_by_repair(place, run.cards)))
 
 
-def _compare(run: _Round, stored: Stored, place: ProvenPlace) -> Procedure[None]:
+def _store_if_better(run: _Round, stored: Stored, place: ProvenPlace) -> Procedure[None]:
     """Store the new receipt if it proves more than the old receipt, or if the two contradict each other."""
     assert stored.receipt is not None
     cosigned = place.cosigned if place.is_certified else ()
@@ -399,9 +403,9 @@ def _compare(run: _Round, stored: Stored, place: ProvenPlace) -> Procedure[None]
     era = parse_origin(old.origin).era
     if place.origin.era != era:
         if cosigned or place.origin.era > era:
-            run.keep(accepted(stored, place.receipt, cosigned=cosigned), "moved")
+            run.store_and_report(accepted(stored, place.receipt, cosigned=cosigned), "moved")
     elif not is_same_place(stored.receipt, place.receipt):
-        run.keep(accepted(stored, place.receipt, cosigned=cosigned), "contradicts")
+        run.store_and_report(accepted(stored, place.receipt, cosigned=cosigned), "contradicts")
     elif cosigned:
         pair = old, place.checkpoint
         if pair not in run.continued:
@@ -409,7 +413,7 @@ def _compare(run: _Round, stored: Stored, place: ProvenPlace) -> Procedure[None]
         is_continued = run.continued[pair]
         if is_continued is not None:
             kept = accepted(stored, place.receipt, cosigned=cosigned, contradicts=not is_continued)
-            run.keep(kept, "certified" if is_continued else "contradicts")
+            run.store_and_report(kept, "certified" if is_continued else "contradicts")
 
 
 def _send_again(run: _Round, stored: Stored) -> Procedure[None]:
@@ -419,36 +423,38 @@ def _send_again(run: _Round, stored: Stored) -> Procedure[None]:
         receipt = yield from submit(body)
     except ProblemAnswer as answer:
         if not is_refusal(answer.problem.status):
-            run.tell(stored, "lost", f"{answer.problem.code}: {answer.problem.detail}")
+            run.add_finding(stored, "lost", f"{answer.problem.code}: {answer.problem.detail}")
             raise
         reason = reason_of(answer.problem)
-        run.settle([change.back() for change in reversed(stored.changes)])  # the log does not have the entry
-        run.keep(refused(stored, reason), "refused", reason)
+        run.settle(
+            [change.inverse() for change in reversed(stored.changes)]
+        )  # the log does not have the entry
+        run.store_and_report(refused(stored, reason), "refused", reason)
         return
     try:
         check_receipt(receipt, stored.entry_id, run.target.log)
     except (Malformed, Unproven) as error:
-        run.tell(stored, "false", str(error))
+        run.add_finding(stored, "false", str(error))
         return
-    run.keep(accepted(stored, receipt), "sent_again")
+    run.store_and_report(accepted(stored, receipt), "sent_again")
 
 
 def _send_bodies(run: _Round, stored: Stored) -> Procedure[bool]:
-    """Send an entry again whose bodies the node has lost; return whether the node accepted them."""
+    """Send an entry again whose private records the node has lost; return whether the node accepted them."""
     body = format_submission(stored.submission, run.target.sealing_key)
     try:
         yield from submit(body)
     except ProblemAnswer as answer:
-        run.tell(stored, "bodies_refused", f"{answer.problem.code}: {answer.problem.detail}")
+        run.add_finding(stored, "bodies_refused", f"{answer.problem.code}: {answer.problem.detail}")
         if not is_refusal(answer.problem.status):  # the node would answer the next entry in the same way
             raise
         return False
-    run.tell(stored, "bodies_sent")
+    run.add_finding(stored, "bodies_sent")
     return True
 
 
 def lines_of(renewal: Renewal) -> list[str]:
-    """Return the messages for the user. Newly certified receipts are normal and not mentioned."""
+    """Return the messages about renewed receipts for the user. A normal certification is not mentioned."""
     counts = [(word, sum(finding.word == word for finding in renewal.findings)) for word in COUNTED]
     lines = [say(RENEWING[word], count=count) for word, count in counts if count]
     return lines + [

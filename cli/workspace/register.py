@@ -54,7 +54,7 @@ class Register:
         )
 
     def after(self, changes: Iterable[Change]) -> Register:
-        """Return the register with the changes of entries, in the given order.
+        """Return the class register with the changes (enrolments, transfers and so on) applied in order.
 
         Repeated changes have no effect.
         """
@@ -77,7 +77,7 @@ class Register:
         return replace(self, pupils=pupils, withdrawn=withdrawn)
 
     def knowing(self, pupils: Iterable[Pupil]) -> Register:
-        """Return the register with ``pupils`` added. A pupil replaces the line with the same local id."""
+        """Return the register with ``pupils`` added. A pupil replaces the pupil with the same local id."""
         lines = {pupil.local_id: pupil for pupil in pupils}
         pseudonyms = {line.pseudonym for line in lines.values()}
         withdrawn = tuple(pupil for pupil in self.withdrawn if pupil.pseudonym not in pseudonyms)
@@ -85,7 +85,7 @@ class Register:
 
 
 def _add(pupils: dict[str, Pupil], line: Pupil) -> None:
-    """Add a line to ``pupils``. If the local id is taken, the new line gets a different local id."""
+    """Add a pupil to ``pupils``. If the local id is taken, the new pupil's id gets the suffix ``-2``."""
     while line.local_id in pupils:
         line = replace(line, local_id=f"{line.local_id}-2")
     pupils[line.local_id] = line
@@ -168,20 +168,20 @@ def with_own_ids(pupils: Sequence[Pupil], register: Register) -> list[Pupil]:
     local_ids = {pupil.pseudonym: pupil.local_id for pupil in register.pupils.values()}
     ids = {pupil.local_id: local_ids.get(pupil.pseudonym, "") for pupil in pupils if pupil.is_enrolled}
     return [
-        replace(pupil, movements=tuple(_renamed(movement, ids) for movement in pupil.movements))
+        replace(pupil, movements=tuple(_with_own_alias(movement, ids) for movement in pupil.movements))
         for pupil in pupils
     ]
 
 
-def _renamed(movement: Movement, ids: Mapping[str, str]) -> Movement:
-    """Return a movement with the ``alias_of`` that this register uses."""
+def _with_own_alias(movement: Movement, ids: Mapping[str, str]) -> Movement:
+    """Translate the reference to a duplicate's main local id (``alias_of``) into this register's ids."""
     if "alias_of" not in movement.facts:
         return movement
     return replace(movement, facts={"alias_of": ids.get(movement.facts["alias_of"], "")})
 
 
 def _has_all_movements(pupil: Pupil, other: Pupil) -> bool:
-    """Return whether a line contains all movements of the line ``other``."""
+    """Return whether ``pupil`` has all enrolments, transfers and other facts of ``other``."""
     return all(movement in pupil.movements for movement in other.movements)
 
 
@@ -248,7 +248,7 @@ def _changes(
     places: Mapping[bytes, tuple[Pupil, Movement]],
     classes: Mapping[bytes, str],
 ) -> Iterator[Change]:
-    """Yield the changes of one record: two if a corrected alias now refers to a different pupil."""
+    """Yield a record's changes to the class register: two if a corrected alias now names another pupil."""
     old, before = places.get(record.supersedes or b"", (None, None))
     if before and is_misfiled(record.fields):  # the old content must not be kept anywhere
         before = replace(before, facts={})
@@ -266,7 +266,7 @@ def _movement_of(
     before: Movement | None,
     classes: Mapping[bytes, str],
 ) -> tuple[Pupil | None, Movement | None]:
-    """Return the pupil and the movement that a record describes; None for both if it is a withdrawal."""
+    """Return a record's pupil, and the class register's new facts; two None for a withdrawal."""
     line, fields = lines.get(record.subject), record.fields
     if line is None or is_withdrawal(fields):
         return None, None

@@ -81,7 +81,7 @@ class FollowResult:
 
 
 def follow(workspace: Workspace, outbox: Outbox, client: HttpClient) -> FollowResult:
-    """Update the workspace from the rosters and cards that the agency's node shows.
+    """Fetch new rosters and keys from the agency's node, and store them in the workspace.
 
     Without a valid answer from the node the workspace stays as it is. After a change to a later era the
     outbox checks all accepted entries again, because the new era may have moved them.
@@ -204,8 +204,9 @@ class Session:
     """Ids of entries that an earlier command left waiting. Facts in them may have been withdrawn since."""
 
     def __post_init__(self) -> None:
+        """Note the entries that waited before this command, and compute the class register with them."""
         self._unasked = {stored.entry_id for stored in self.outbox.waiting()}
-        self._look_ahead()
+        self._apply_waiting_changes()
 
     def writer(self) -> Writer:
         """Return the school's data that fill in the missing fields of records."""
@@ -255,10 +256,10 @@ class Session:
             changes = entry.changes or changes_of(entry.records, self.register, named)
             complete.append(replace(entry, changes=changes))
         self.outbox.put(*complete)
-        self._look_ahead()
+        self._apply_waiting_changes()
 
     def follow(self) -> FollowResult:
-        """Update the workspace to the agency's current era and keys, and tell the user about changes.
+        """Fetch the agency's current rosters and keys into the workspace, and report a repair of the log.
 
         The node is asked only once in each command.
         """
@@ -296,7 +297,7 @@ class Session:
         target = self.workspace.target()
         asker = self._asker(target.agency, target.sealing_key)
         try:
-            return self._answer(self.client(timeout_s), make, asker)
+            return self._send_request(self.client(timeout_s), make, asker)
         except TooSlow as error:
             if timeout_s >= TIMEOUT_S:  # the next request would wait for a full minute again
                 self.followed = replace(self.follow(), failed=error)
@@ -312,14 +313,14 @@ class Session:
         if card is None or not card.urls:
             names = ", ".join(sorted(cards.newest)) if cards else "-"
             raise Usage("no address of agency {agency} is known here; known are {names}", agency, names)
-        return self._answer(
+        return self._send_request(
             HttpClient(card.urls[0], LOOK_TIMEOUT_S, line=self.line),
             make,
             self._asker(agency, card.sealing_key),
         )
 
     def _asker(self, agency: str, sealing_key: bytes) -> Asker:
-        """Return the key, the time and the recipient for a signed request to an agency."""
+        """Bundle the staff key, the time and the recipient for a signed request to an agency."""
         author = self.author()
         return Asker(
             signer=self.signer,
@@ -330,10 +331,10 @@ class Session:
             random=author.random,
         )
 
-    def _answer(
+    def _send_request(
         self, connection: HttpClient, make: Callable[[Asker], Procedure[Result]], asker: Asker
     ) -> Result:
-        """Return the node's answer.
+        """Send the request that ``make`` builds, and return the node's answer.
 
         If this computer's clock is wrong, repeat the request with the node's time.
         """
@@ -351,7 +352,7 @@ class Session:
                 return client.run(make(replace(asker, now_ms=node_ms)))
 
     def check(self, records: Sequence[Record], timeout_s: float = TIMEOUT_S) -> list[CheckVerdict]:
-        """Return the node's verdict on each record, in the same order. Nothing is signed or recorded.
+        """Ask the node whether it would accept each record; return verdicts in order. Nothing is recorded.
 
         The node judges up to 4,096 records in sequence, as if they were in one entry. Raises `Unreachable`,
         or `ProblemAnswer` if this key has no rights.
@@ -410,7 +411,7 @@ class Session:
         self.hear_of_families()
 
     def hear_of_families(self) -> None:
-        """Ask the node for the wishes of families, and apply them in this workspace.
+        """Fetch the families' erasures, disputes and restrictions from the node, and apply them here.
 
         Deletes records that the node has destroyed, notes records that families dispute, and marks pupils
         whose families want no optional records.
@@ -438,7 +439,7 @@ class Session:
                     self.screen.remark(say(DECLINED, ", ".join(names)))
 
     def look_after(self) -> Renewal:
-        """Ask the node for certified receipts of accepted entries, and return the changes to report."""
+        """Ask the node for cosigned receipts of accepted entries, store them, and return the findings."""
         self.check_alone()
         cards = self.follow().cards
         with self.client(LOOK_TIMEOUT_S) as client:
@@ -451,17 +452,17 @@ class Session:
         Without a connection to the node the entries keep waiting.
         """
         self.check_alone()
-        self._hold_back()
+        self._refuse_stale_entries()
         with self.client() as client, self.screen.progress() as progress:
             procedure = send_waiting(
                 self.outbox, self.workspace.target(), self.author(), settle=self.settle, progress=progress
             )
             delivery = client.run(procedure)
-        self._look_ahead()
+        self._apply_waiting_changes()
         return delivery
 
-    def _hold_back(self) -> None:
-        """Refuse old waiting entries that would restore a fact that a colleague has withdrawn.
+    def _refuse_stale_entries(self) -> None:
+        """Mark old waiting entries as refused if they would record again a fact that a colleague withdrew.
 
         A fact that was withdrawn in this workspace may be sent: the user knew about the withdrawal when
         signing.
@@ -483,13 +484,13 @@ class Session:
             withdrawn_here -= {fact for stored in self.outbox.waiting() for fact in stored.taken_back}
             restoring = {stored.entry_id: stored for stored, fact in withdrawn if fact not in withdrawn_here}
             for entry_id, stored in restoring.items():
-                if not self._is_sequenced(entry_id):
+                if not self._is_in_log(entry_id):
                     self.outbox.update(refused(stored, Sentence("{code}: {detail}", WITHDRAWN, _TAKEN_BACK)))
                     name = say("entry {entry}", entry_id.hex()[:16])
                     self.screen.remark(f"{name}: {say(_TAKEN_BACK)}")
 
-    def _is_sequenced(self, entry_id: bytes) -> bool:
-        """Return whether the log has an entry whose receipt is lost.
+    def _is_in_log(self, entry_id: bytes) -> bool:
+        """Ask the node whether its log already has a waiting entry, whose receipt was then lost.
 
         Then the withdrawal is newer than the entry.
         """
@@ -504,7 +505,7 @@ class Session:
             self._write(register)
 
     def save_register(self, register: Register) -> Register:
-        """Write the lines that differ from the current class register, and return the new register.
+        """Write the pupils that differ from the current class register to disk, and return the new register.
 
         Changes that only waiting entries make are not written to disk.
         """
@@ -520,17 +521,17 @@ class Session:
             self._write(self.settled.knowing([replace(settled, name=name)]))
         called = replace(pupil, name=name, movements=())
         for stored in self.outbox.waiting(with_refused=True):
-            if (renamed := stored.called(called)).changes != stored.changes:
+            if (renamed := stored.with_renamed_pupil(called)).changes != stored.changes:
                 self.outbox.update(renamed)
-        self._look_ahead()
+        self._apply_waiting_changes()
 
     def _write(self, register: Register) -> None:
         """Write the next version of the class register."""
         self.settled = write_register(self.workspace.register_path, register, self.signer)
-        self._look_ahead()
+        self._apply_waiting_changes()
 
-    def _look_ahead(self) -> None:
-        """Compute the class register with the changes of all waiting entries."""
+    def _apply_waiting_changes(self) -> None:
+        """Set ``register`` to the class register on disk plus the changes of all waiting entries."""
         waiting = self.outbox.waiting()
         self.register = self.settled.after(change for stored in waiting for change in stored.changes)
 

@@ -79,6 +79,7 @@ class Settings:
     more."""
 
     def __post_init__(self) -> None:
+        """Raise `Malformed` for an invalid agency, school code, ledger id or key."""
         check_name(self.agency, "agency")
         if not _UNIT.fullmatch(self.unit):
             raise Malformed(
@@ -150,7 +151,7 @@ class Workspace:
     def rosters(self) -> list[Roster]:
         """Return the roster versions in the workspace, each checked from the ledger id on."""
         if not (self.home / "roster" / "1.json").exists():
-            raise self._unconnected()
+            raise self._unconnected_error()
         return read_checked_rosters(DirectorySource(self.home), self.ledger_id)
 
     def record_schema(self) -> RecordSchema:
@@ -161,7 +162,7 @@ class Workspace:
         """Return address and keys of the agency's node; raise `Undone` before `staff connect`."""
         settings = self.settings
         if not (settings.url and settings.sealing_key and settings.log_key):
-            raise self._unconnected()
+            raise self._unconnected_error()
         verifier = parse_vkey(settings.log_key)
         return Target(
             ledger_id=self.ledger_id,
@@ -175,7 +176,7 @@ class Workspace:
         )
 
     def log(self, origin: str) -> NoteVerifier:
-        """Return the verifier for checkpoints of the agency's log in the era ``origin``.
+        """Return the key that verifies checkpoints of the agency's log ``origin``, now or before a repair.
 
         Raises `Unproven` for the log of another agency, or for an unknown era.
         """
@@ -201,7 +202,7 @@ class Workspace:
                 time.sleep(LOOK_S)
             yield
 
-    def _unconnected(self) -> Undone:
+    def _unconnected_error(self) -> Undone:
         """Return the error for a workspace without a node."""
         return Undone("{home} is not connected to a node yet: pledger staff connect --node URL", self.home)
 

@@ -41,7 +41,7 @@ class SharingTerms:
     until: datetime.date
 
     def arguments(self, number: str, ledger_id: bytes, agency: str, text: Sentence) -> dict[str, Any]:
-        """Return the arguments of ``allow`` for the agency that has the records.
+        """Build the arguments of the request ``allow``, which lets another agency see the records.
 
         ``text`` is what the family has read.
         """
@@ -89,14 +89,14 @@ def query(session: Session, number: str, agency: str) -> dict[str, Any]:
         asked = AnsweredQuery(
             agency=agency, share=share.hex(), ending=ending, day=session.now().date().isoformat()
         )
-        _keep(
+        _save_queries(
             session, [*(earlier for earlier in asked_before(session) if earlier.share != asked.share), asked]
         )
     return answer
 
 
 def asked_before(session: Session) -> list[AnsweredQuery]:
-    """Return the queries whose notes are not reported as destroyed, the oldest first."""
+    """Read the earlier queries for shared records whose notes staff have not yet reported as destroyed."""
     path = session.workspace.home / FILE
     if not path.exists():
         return []
@@ -118,10 +118,10 @@ def look_for_ended(session: Session) -> tuple[list[AnsweredQuery], list[LedgerEr
     for place, asked in enumerate(queries):
         if not asked.ended:
             try:
-                queries[place] = replace(asked, ended=_ended(session, asked))
+                queries[place] = replace(asked, ended=_fetch_end_day(session, asked))
             except LedgerError as error:
                 faults.append(error)
-    _keep(session, queries)
+    _save_queries(session, queries)
     return [asked for asked in queries if asked.ended], faults
 
 
@@ -145,7 +145,7 @@ def tell_destroyed(session: Session, ending: str) -> AnsweredQuery:
                 "the family still shares these records: type this command after the family has ended the "
                 "share"
             )
-    _keep(session, [asked for asked in asked_before(session) if asked not in matches])
+    _save_queries(session, [asked for asked in asked_before(session) if asked not in matches])
     return matches[0]
 
 
@@ -161,7 +161,7 @@ def only_other_agency(session: Session) -> str:
     return others[0]
 
 
-def _ended(session: Session, asked: AnsweredQuery) -> str:
+def _fetch_end_day(session: Session, asked: AnsweredQuery) -> str:
     """Return the day on which the family ended the sharing; an empty text if it has not ended."""
     return str(_ask(session, asked.agency, bytes.fromhex(asked.share), "ended").get("ended", ""))
 
@@ -176,7 +176,7 @@ def _ask(session: Session, agency: str, share: bytes, word: QueryWord) -> dict[s
     return session.ask_other(agency, lambda asker: ask_query(question, asker))
 
 
-def _keep(session: Session, asked: Sequence[AnsweredQuery]) -> None:
-    """Replace the stored queries."""
+def _save_queries(session: Session, asked: Sequence[AnsweredQuery]) -> None:
+    """Replace the workspace's file of queries for records that families share."""
     rows = [{name: getattr(query_, name) for name in AnsweredQuery.__slots__} for query_ in asked]
     replace_file(session.workspace.home / FILE, json.dumps(rows).encode())

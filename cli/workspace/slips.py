@@ -63,7 +63,7 @@ class Slip:
 
     @property
     def groups(self) -> str:
-        """The seed as digits that the family can type."""
+        """The slip's secret as groups of digits that the family can type."""
         return format_seed(self.seed)
 
     @property
@@ -81,7 +81,7 @@ def make_slips(
     with_further: bool,
     school: str = "",
 ) -> tuple[Answer, list[Slip]]:
-    """Record the keys of new slips; return the answer about these records, and the slips to print.
+    """Make access slips for families and record their keys; return the node's result, and the slips to print.
 
     No slips are returned unless the node has recorded all keys. ``school`` is the school's name for the
     family's page; "" means the school's code. If a family has opened a slip already, a further slip is made
@@ -109,13 +109,13 @@ def make_slips(
     if not with_further:  # a family that has opened a slip has the slip on paper
         opened = [pupil.slip for pupil, is_further in zip(pupils, takes_two, strict=True) if is_further]
         confirm_printed(session, opened)
-        _keep(session, OPENED_FILE, _numbers(session.workspace.home, OPENED_FILE).union(opened))
+        _save(session, OPENED_FILE, _numbers(session.workspace.home, OPENED_FILE).union(opened))
     first = [position for position, is_further in enumerate(takes_two) if not is_further]
     answer = Answer(value={}, parts=(), errors=())
     if first:
         numbers = [number_of(slip_key(seeds[position]).public_key) for position in first]
-        _keep(session, UNPRINTED_FILE, _numbers(session.workspace.home, UNPRINTED_FILE).union(numbers))
-        answer = _record(
+        _save(session, UNPRINTED_FILE, _numbers(session.workspace.home, UNPRINTED_FILE).union(numbers))
+        answer = _record_keys(
             session, [drafts[position] for position in first], [records[position] for position in first]
         )
         if answer.errors:
@@ -129,13 +129,13 @@ def make_slips(
         if is_further:
             details = {"key": key, "proof": proof, "holder": holder, "scope": scope, "who": _who(pupil, seed)}
             entered = enter(session, pupil, "slip", **details)
-        link = f"{url}{PAGE}#{seed.hex()}+{_in_link(pupil.name, school)}"
+        link = f"{url}{PAGE}#{seed.hex()}+{_encode_names(pupil.name, school)}"
         slips.append(Slip(pupil=pupil, seed=seed, link=link, entered=entered))
     return answer, slips
 
 
 def make_certificate(session: Session, pupil: Pupil, records: Sequence[bytes]) -> str:
-    """Record a certificate of these records (hashes) for a year; return the certificate's address.
+    """Have the node make a secret link that shows these records (hashes) for a year; return the link.
 
     The node does not receive the pupil's name. The family sees who made the certificate. Raises
     `ProblemAnswer` if a record may not be shown.
@@ -157,7 +157,7 @@ def make_certificate(session: Session, pupil: Pupil, records: Sequence[bytes]) -
 
 def confirm_printed(session: Session, numbers: Iterable[str]) -> None:
     """Store that the slips with these numbers are printed."""
-    _keep(session, UNPRINTED_FILE, _numbers(session.workspace.home, UNPRINTED_FILE).difference(numbers))
+    _save(session, UNPRINTED_FILE, _numbers(session.workspace.home, UNPRINTED_FILE).difference(numbers))
 
 
 def without_slip(home: Path, pupils: Iterable[Pupil], day: date) -> list[Pupil]:
@@ -179,7 +179,7 @@ def _who(pupil: Pupil, seed: bytes) -> bytes:
     return name_hash(pupil.name, name_secret(seed))
 
 
-def _in_link(*names: str) -> str:
+def _encode_names(*names: str) -> str:
     """Return names for a slip's link: lines in UTF-8, encoded as base64url without padding."""
     return base64.urlsafe_b64encode("\n".join(names).encode()).rstrip(b"=").decode()
 
@@ -210,12 +210,12 @@ def _numbers(home: Path, name: str) -> frozenset[str]:
     return frozenset(json.loads(read_file(path, bytes_max=NUMBERS_BYTES_MAX)) if path.exists() else ())
 
 
-def _keep(session: Session, name: str, numbers: Iterable[str]) -> None:
+def _save(session: Session, name: str, numbers: Iterable[str]) -> None:
     """Replace the slip numbers in a file of the workspace."""
     replace_file(session.workspace.home / name, json.dumps(sorted(numbers)).encode())
 
 
-def _record(session: Session, drafts: Sequence[Draft], records: Sequence[Record]) -> Answer:
+def _record_keys(session: Session, drafts: Sequence[Draft], records: Sequence[Record]) -> Answer:
     """Record the keys of slips at once, or not at all.
 
     Keys that the node has not accepted are deleted from the outbox, because nobody prints their slips.

@@ -95,13 +95,15 @@ def deliver(
     delivery = None if offline or not entries else session.send()
     if delivery is not None:
         remark_others(session.screen.remark, delivery, entries)
-    return tell(entries, delivery, drafts)
+    return delivery_answer(entries, delivery, drafts)
 
 
-def tell(entries: Sequence[Stored], delivery: Delivery | None, drafts: Sequence[Draft] = ()) -> Answer:
-    """Return the answer for the user about ``entries``. ``delivery`` is None if nothing was sent.
+def delivery_answer(
+    entries: Sequence[Stored], delivery: Delivery | None, drafts: Sequence[Draft] = ()
+) -> Answer:
+    """Build the answer that says which ``entries`` were recorded, were refused, or wait.
 
-    ``drafts`` give the columns for records that the node refused.
+    ``delivery`` is None if nothing was sent. ``drafts`` give the columns for refused records.
     """
     delivery = delivery or Delivery(outcomes=())
     outcomes = delivery.of(entry.entry_id for entry in entries)
@@ -125,12 +127,12 @@ def tell(entries: Sequence[Stored], delivery: Delivery | None, drafts: Sequence[
             "entries": [_entry_value(outcome) for outcome in outcomes]
             + [_waiting_value(stored) for stored in unsent],
         },
-        parts=tuple(_parts(outcomes, unsent, is_stopped=bool(stopped))),
+        parts=tuple(_result_lines(outcomes, unsent, is_stopped=bool(stopped))),
         errors=(*errors, *stopped),
     )
 
 
-def counted(kinds: Iterable[str]) -> str:
+def count_by_kind(kinds: Iterable[str]) -> str:
     """Return the number of records of each kind, in words."""
     parts = [
         say("{count} record of {kind}", count, kind, plural="{count} records of {kind}")
@@ -155,11 +157,11 @@ def remark_others(remark: Callable[[str], None], delivery: Delivery, entries: Se
             remark(say("entry {entry}, which had waited, was refused: {detail}", name, detail))
 
 
-def _parts(outcomes: Sequence[Outcome], left: Sequence[Stored], *, is_stopped: bool) -> Iterator[Part]:
+def _result_lines(outcomes: Sequence[Outcome], left: Sequence[Stored], *, is_stopped: bool) -> Iterator[Part]:
     """Yield the result in words: recorded entries, known records, and entries that still wait."""
     for outcome in outcomes:
         if outcome.stored is not None and outcome.problem is None:
-            yield _taken_line(outcome.stored, outcome.index)
+            yield _accepted_line(outcome.stored, outcome.index)
     known_records = [record for outcome in outcomes for record in outcome.known]
     if known_records:
         yield say("{count} already recorded, left alone:", len(known_records))
@@ -181,7 +183,7 @@ def _parts(outcomes: Sequence[Outcome], left: Sequence[Stored], *, is_stopped: b
         yield _waiting_line(left, is_stopped=is_stopped)
 
 
-def _taken_line(stored: Stored, index: int | None) -> str:
+def _accepted_line(stored: Stored, index: int | None) -> str:
     """Return the message for an entry that the node has accepted."""
     count, entry = len(stored.records), stored.entry_id.hex()[:16]
     if count == 1:

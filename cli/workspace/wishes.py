@@ -27,7 +27,7 @@ class Wishes(NamedTuple):
 
 
 def read_wishes(home: Path) -> Wishes:
-    """Return the wishes from the node's last answer."""
+    """Read which records families dispute or want to have erased, as stored from the node's last answer."""
     path = home / FILE
     if not path.exists():
         return Wishes({}, frozenset())
@@ -37,7 +37,7 @@ def read_wishes(home: Path) -> Wishes:
 
 
 def keep_wishes(home: Path, wishes: Wishes) -> int:
-    """Replace the stored wishes, and return the number of newly disputed records."""
+    """Store which records families dispute or want to have erased; return the count of new disputes."""
     before = read_wishes(home)
     if wishes != before:
         disputed = {name.hex(): said for name, said in sorted(wishes.disputed.items())}

@@ -9,8 +9,8 @@ from typing import Any, Protocol
 from cli.answer import Answer
 from cli.imports.rows import Draft
 from cli.terminal import output, prompts
-from cli.web.moves import check_still_there, move_pupils
-from cli.workspace.corrections import check_mends, open_tools, record_mends
+from cli.web.moves import check_enrolments_unchanged, move_pupils
+from cli.workspace.corrections import check_mends, prepare_corrections, record_mends
 from cli.workspace.enrolment import draft_leaving, draft_same_child
 from cli.workspace.precheck import make_plan, record_plan, refuse_plan, send_first
 from cli.workspace.register import Named
@@ -81,7 +81,7 @@ def move_up(
         ]
         move = move_pupils(session, pupils, to_class, day)
         if not offline and send_first(session) and not session.outbox.waiting():
-            check_still_there(session, move)
+            check_enrolments_unchanged(session, move)
         plan = make_plan(session, move.drafts, offline=offline, again=True)
         if plan.problems:
             return refuse_plan(plan)
@@ -92,7 +92,7 @@ def refile(clerk: WorkspaceOwner, name: str, local_id: str, *, offline: bool = F
     """Move a record to its right pupil; return hash and fields of the signed records."""
     with at_work(clerk) as session:
         right = session.child(local_id)
-        mender, find = open_tools(session, [name], offline=offline)
+        mender, find = prepare_corrections(session, [name], offline=offline)
         mend = mender.refile(find(name), right.pseudonym, f"record {name[:16]}")
         if not offline:
             check_mends(session, [mend])

@@ -221,13 +221,13 @@ WORDS = st.text("ab 1.-—«»№…ёЖщé", min_size=1, max_size=9)
 def test_a_simple_table_is_drawn_as_rich_draws_it(lines: list[tuple[str, str, str]]) -> None:
     """The slow package rich is loaded only for a table that has to be folded."""
     table = Table(columns=lines[0], rows=lines[1:])
-    assert output._drawn_simply(table, io.StringIO()) == output._folded(table, io.StringIO())
+    assert output._plain_table_text(table, io.StringIO()) == output._rich_table_text(table, io.StringIO())
 
 
 @pytest.mark.parametrize("cell", ["漢字", "e\u0301", "a\tb", "x" * output.PIPE_WIDTH])
 def test_a_table_of_other_widths_is_left_to_rich(cell: str) -> None:
     """These letters take two columns of a terminal, or none."""
-    assert output._drawn_simply(Table(columns=["a", "b"], rows=[[cell, ""]]), io.StringIO()) is None
+    assert output._plain_table_text(Table(columns=["a", "b"], rows=[[cell, ""]]), io.StringIO()) is None
 
 
 def test_a_pipe_gets_whole_lines() -> None:

@@ -129,7 +129,7 @@ def test_no_option_asks_for_itself() -> None:
 @pytest.mark.slow
 def test_every_command_that_needs_a_passphrase_takes_it_from_a_file() -> None:
     """The demo is left out, because its keys have no passphrase."""
-    asking = {"take_passphrase", "open_session", "_made", "_publish", "read_root_key"}
+    asking = {"take_passphrase", "open_session", "_made", "_sign_and_submit", "read_root_key"}
     for path, tree in trees().items():
         for function in walk(tree) if re.match("cli/(?!commands/demo.py)", path) else ():
             if not isinstance(function, ast.FunctionDef):

@@ -12,7 +12,7 @@ import pytest
 from cli.web.drawing import draw
 from cli.web.office import Preferences
 from cli.web.sheets import PrintedSheet, blank_form, slip_sheet, wish_sheet
-from cli.workspace.paper import EnteredRequest, find_waiting, told_of
+from cli.workspace.paper import EnteredRequest, describe_request, find_waiting
 from cli.workspace.pupil import Pupil
 from cli.workspace.session import Session
 from cli.workspace.slips import Slip
@@ -59,7 +59,7 @@ def sheets_with(text: str) -> list[PrintedSheet]:
     """Return a sheet of each sort, with this text in the place of every foreign value."""
     pupil = Pupil(local_id=text, pseudonym=bytes(32), name=text)
     made = EnteredRequest(record=b"\1" * 32)
-    wish = wish_sheet(session_with(unit=text), pupil, [told_of(erasure(text))], made)
+    wish = wish_sheet(session_with(unit=text), pupil, [describe_request(erasure(text))], made)
     slip = Slip(pupil=pupil, seed=bytes(16), link=f"https://node/{text}#00", entered=made)
     return [wish, blank_form(pupil), slip_sheet(slip, TODAY)]
 

@@ -21,7 +21,7 @@ from cli.workspace.colleagues import (
     take_file,
     write_colleagues,
 )
-from cli.workspace.corrections import DEFAULT_REASON, open_tools, record_mends
+from cli.workspace.corrections import DEFAULT_REASON, prepare_corrections, record_mends
 from cli.workspace.gradebook import NoMark
 from cli.workspace.no_marks import note_no_marks, read_no_marks, say_no_marks, without_mark
 from cli.workspace.outbox import Stored
@@ -84,7 +84,7 @@ def test_names_marks_and_corrections_reach_both_clerks_through_the_folder(
     assert sorted(mark.fields["value"] for mark in marks(colleague)) == ["4", "5"]
     with at_work(colleague) as session:
         old = next(mark for mark in marks_in(session.shared.entries()) if mark.fields["value"] == "4")
-        mender, find = open_tools(session, [old.hash.hex()], offline=True)
+        mender, find = prepare_corrections(session, [old.hash.hex()], offline=True)
         mend = mender.correct(find(old.hash.hex()), {"value": "3"}, DEFAULT_REASON, "by hand")
         assert record_mends(session, [mend], offline=False).value["recorded"] == 1
     look(colleague, clerk)
@@ -393,7 +393,7 @@ def test_an_enrolment_that_was_taken_back_stays_so(clerk: Clerk, colleague: Cler
     assert pupil.enrolment is not None
     with at_work(clerk) as session:
         name = pupil.enrolment.record.hex()
-        mender, find = open_tools(session, [name], offline=True)
+        mender, find = prepare_corrections(session, [name], offline=True)
         mend = mender.withdraw(find(name), DEFAULT_REASON, "by hand")
         assert record_mends(session, [mend], offline=False).value["recorded"] == 1
     assert "7b-01" not in clerk.register().pupils

@@ -104,7 +104,7 @@ def test_a_change_made_twice_is_made_once_and_can_be_undone() -> None:
     mended = change(pupil(), before=enrolment(1, "8а"), after=enrolment(2, "8б"))
     once = register().after([move, mended])
     assert once.after([mended]) == once
-    assert once.after([mended.back(), move.back()]) == register()
+    assert once.after([mended.inverse(), move.inverse()]) == register()
 
 
 def test_no_child_ever_takes_the_line_of_another() -> None:
