@@ -204,7 +204,7 @@ def test_who_lost_the_key_gets_names_and_records_back(clerk: Clerk, colleague: C
         add_colleague(session, bytes.fromhex(new.key), "the same with a new key")
         data = file_for(session, bytes.fromhex(new.key))
     with at_work(new) as session:
-        with pytest.raises(Unproven, match="not named"):
+        with pytest.raises(Unproven, match="not added"):
             take_file(session, data)
         taken = take_file(session, data, bytes.fromhex(colleague.key))
     assert (taken.entries, len(taken.pupils)) == (2, 3)
@@ -311,7 +311,7 @@ def test_who_is_no_colleague_any_more_gets_and_gives_nothing(
     look(colleague, clerk)
     assert clerk.register().pupils["7a-01"].name == "Сказкина Алёна"
     with at_work(clerk) as session:
-        with pytest.raises(LedgerError, match="is over"):
+        with pytest.raises(LedgerError, match="has expired"):
             file_for(session, bytes.fromhex(colleague.key))
         with pytest.raises(LedgerError, match="only names"):
             file_for(session, key("stranger").public_key)
