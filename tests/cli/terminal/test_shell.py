@@ -138,7 +138,9 @@ def test_every_command_that_needs_a_passphrase_takes_it_from_a_file() -> None:
                 ast.unparse(syntax.func) for syntax in ast.walk(function) if isinstance(syntax, ast.Call)
             }
             names = [syntax.arg for syntax in ast.walk(function) if isinstance(syntax, ast.arg)]
-            assert not called & asking or "passphrase_file" in names, f"{path}: {function.name}"
+            assert not called & asking or any(name.endswith("passphrase_file") for name in names), (
+                f"{path}: {function.name}"
+            )
 
 
 @pytest.mark.slow
