@@ -50,6 +50,7 @@ from tests.support.agencies import (
     Agency,
     Nodes,
     RunningNode,
+    ServedNode,
     free_ports,
     wait_for,
 )
@@ -375,7 +376,7 @@ def test_the_node_of_another_agency_at_the_address_is_told(tmp_path: Path, nodes
 @pytest.mark.slow
 def test_a_waiting_node_says_for_which_agencies_and_since_when(tmp_path: Path, nodes: Nodes) -> None:
     agency = founded(tmp_path, ("centre", "district", "sport"))["district"]
-    nodes.start(agency)
+    nodes.serve(agency)
     found = examined(agency)
     text = found["waits"]["text"]
     assert "centre, sport" in text and time.strftime("%Y-", time.gmtime()) in text
@@ -387,7 +388,7 @@ def test_a_waiting_node_says_for_which_agencies_and_since_when(tmp_path: Path, n
 def test_a_roster_version_that_a_running_node_has_not_read_is_told(tmp_path: Path, nodes: Nodes) -> None:
     """No other node learns of the version until this node restarts."""
     agency = founded(tmp_path, FOUR)["district"]
-    nodes.start(agency)
+    nodes.serve(agency)
     assert "start" not in seen(agency)
     second_roster(agency, "north")
     found = examined(agency)["start"]
@@ -398,11 +399,11 @@ def test_a_roster_version_that_a_running_node_has_not_read_is_told(tmp_path: Pat
 def test_a_database_that_is_older_than_the_peers_copies_is_told(tmp_path: Path, nodes: Nodes) -> None:
     """The instance record was restored too, so only the peers know."""
     made = founded(tmp_path, ("centre", "district", "sport"))
-    running = start_all(made, nodes)
+    running = serve_all(made, nodes)
     district = made["district"]
     running["district"].stop()
     shutil.copytree(district.config().data, tmp_path / "older")
-    running["district"] = nodes.start(district)
+    running["district"] = nodes.serve(district)
     wait_for(lambda: running["district"].status()["is_sequencing"], "all to have heard")
     receipt = answer_to(district, district.grant())
     assert isinstance(receipt, bytes)
@@ -411,7 +412,7 @@ def test_a_database_that_is_older_than_the_peers_copies_is_told(tmp_path: Path, 
     running["district"].stop()
     shutil.rmtree(district.config().data)
     shutil.copytree(tmp_path / "older", district.config().data)
-    nodes.start(district)
+    nodes.serve(district)
     wait_for(lambda: "restored" in seen(district), "what the others say")
     assert "restored or rebuilt" in told(district, "restored")
 
@@ -423,7 +424,7 @@ def test_an_older_key_database_is_told_and_outbox_send_restores_the_content(
 ) -> None:
     district = founded(tmp_path)["district"]
     keys = district.log_path.with_name("keys.db")
-    nodes.start(district).stop()
+    nodes.serve(district).stop()
     shutil.copy(keys, tmp_path / "older")
     running = nodes.start(district)
     grant(district, "clerk")
@@ -446,16 +447,13 @@ def test_an_older_key_database_is_told_and_outbox_send_restores_the_content(
     assert "had lost the content of 1 entry" in said.stderr
     assert examined(district) == {}
     running.stop()
-    nodes.start(district)
+    nodes.serve(district)
     assert examined(district) == {}
 
 
-def start_all(agencies: dict[str, Agency], nodes: Nodes) -> dict[str, Any]:
-    """Start the district's node as a process, which the doctor examines, and the other nodes in threads."""
-    running = {
-        name: (nodes.start if name == "district" else nodes.serve)(agency)
-        for name, agency in agencies.items()
-    }
+def serve_all(agencies: dict[str, Agency], nodes: Nodes) -> dict[str, ServedNode]:
+    """Serve all nodes, and wait until the district's node takes entries."""
+    running = {name: nodes.serve(agency) for name, agency in agencies.items()}
     wait_for(lambda: running["district"].status()["is_sequencing"], "all to have heard")
     return running
 
@@ -479,20 +477,20 @@ def test_a_copy_that_stops_at_a_damaged_leaf_is_told(tmp_path: Path, nodes: Node
         spoiled = leaf[:-200] + bytes([leaf[-200] ^ 1]) + leaf[-199:]
         database.execute("UPDATE leaf SET leaf = ? WHERE place & 0xffffff = 1", (spoiled,))
     nodes.serve(sport, on_word=True)
-    nodes.start(made["district"])
-    wait_for(lambda: "others" in seen(made["district"]), "the fault")
-    assert "test/sport/1" in told(made["district"], "others")
+    nodes.serve(made["district"])
+    wait_for(lambda: "others" in seen(made["district"]), "a finding about the peer")
+    wait_for(lambda: "test/sport/1" in told(made["district"], "others"), "the fault of the log")
 
 
 @pytest.mark.slow
 def test_a_fork_is_led_through_to_a_new_era(tmp_path: Path, nodes: Nodes) -> None:
     """At each step the doctor names the next command."""
     made = founded(tmp_path, ("district", "sport"))
-    running = start_all(made, nodes)
+    running = serve_all(made, nodes)
     district = made["district"]
     running["district"].stop()
     shutil.copytree(district.config().data, tmp_path / "older")
-    running["district"] = nodes.start(district)
+    running["district"] = nodes.serve(district)
     wait_for(lambda: running["district"].status()["is_sequencing"], "both to have heard")
     size = running["district"].status()["size"]
     accept(district, district.grant())
@@ -501,7 +499,7 @@ def test_a_fork_is_led_through_to_a_new_era(tmp_path: Path, nodes: Nodes) -> Non
     running["sport"].stop()
     shutil.rmtree(district.config().data)
     shutil.copytree(tmp_path / "older", district.config().data)
-    running["district"] = nodes.start(district, "--alone")
+    running["district"] = nodes.serve(district, on_word=True)
     for number in range(3):
         accept(district, district.grant(f"clerk {number}"))
     sport = nodes.serve(made["sport"])
@@ -519,7 +517,7 @@ def test_a_fork_is_led_through_to_a_new_era(tmp_path: Path, nodes: Nodes) -> Non
     wait_for(lambda: "start" in seen(district), "the opening to be seen")
     running["district"].stop()
     assert "the opening of test/district/2 waits" in told(district, "start")
-    nodes.start(district)
+    nodes.serve(district)
     wait_for(lambda: seen(district) == [], "the new era", 2 * DEADLINE_S)
 
 
@@ -571,7 +569,7 @@ def test_a_failed_commit_is_told_until_a_commit_succeeds(agency: Agency, nodes: 
 def test_witnesses_that_do_not_cosign_are_named(tmp_path: Path, nodes: Nodes) -> None:
     """The finding ends when the witnesses are back."""
     made = founded(tmp_path, ("centre", "district", "sport"))
-    running = start_all(made, nodes)
+    running = serve_all(made, nodes)
     district = made["district"]
     running["centre"].stop()
     running["sport"].stop()
