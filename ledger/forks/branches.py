@@ -153,7 +153,8 @@ class Branches:
         return Head(branch.head.era, size, self._root_of(branch, size))
 
     def covers(self, closed: Head, head: Head) -> bool:
-        """Return whether the log state ``closed`` includes ``head``, of the same era; False if unknown."""
+        """Return whether the log state ``closed`` equals or continues the state ``head`` in the same era;
+        False if no known branch contains ``closed``."""
         is_known = head == closed or self.holding(closed) is not None
         return is_known and head.era == closed.era and self.contains((closed,), head)
 
@@ -198,7 +199,7 @@ class Branches:
 
 @dataclass(frozen=True, slots=True)
 class _Cut:
-    """A branch that ends at the state ``head``."""
+    """A view of a log's branch, shortened so that the last leaf is that of the log state ``head``."""
 
     branch: BranchReader
     head: Head

@@ -72,7 +72,8 @@ def is_given_up(
     node: str,
     owner: str,
 ) -> bool:
-    """Return whether the witness ``node`` is released from ``own``, a checkpoint of a losing branch.
+    """Return whether the witness ``node`` is no longer bound by ``own``, a checkpoint that it cosigned,
+    because too many agencies cosigned the fork's opposite side.
 
     A checkpoint is given up, for ever, once n - q + 1 agencies have cosigned a contradicting checkpoint of
     the same or a later era. n is the number of ``agencies`` in the roster version under which the checkpoint

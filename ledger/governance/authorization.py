@@ -66,7 +66,7 @@ class PlacedAdopt:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class AdoptedRosters:
-    """The adopts below a size of a log, and the agency's last card below that size."""
+    """The roster versions that a log had accepted at some size, and the agency's card (keys) at that size."""
 
     adopts: Sequence[PlacedAdopt]
     card: PlacedCard | None
@@ -212,7 +212,8 @@ def judge_moved_author(
 
 
 def gives_no_right(authority: Authority, key: bytes, place: Place, covers: Callable[[Grant], bool]) -> bool:
-    """Return whether a staff key's signature at ``place`` in the log must be disregarded.
+    """Return whether a staff key's signature at ``place`` in the log is worthless, because the key was stolen
+    or the key's grant was declared void.
 
     This is so if the key was already stolen, or if a grant of the key is void and no valid grant ``covers``
     the signed record.
@@ -277,7 +278,8 @@ def apply(authority: Authority, record: Governance, body: bytes, author: bytes, 
 
 
 def _judge_card(authority: Authority, card: Card, place: Place) -> list[Violation]:
-    """Return the rules that a new card (the agency's keys) breaks: wrong predecessor, or reused keys."""
+    """Return the rules that an agency's new card (list of keys) breaks: the card does not name the previous
+    card, changes the log key within an era, or reuses a key for another purpose."""
     before = authority.card
     number, hash_before = (1, None) if before is None else (before.card.number + 1, before.hash)
     findings: list[tuple[str, str]] = []
@@ -305,7 +307,8 @@ def _judge_card(authority: Authority, card: Card, place: Place) -> list[Violatio
 
 
 def _judge_adopt(authority: Authority, adopt: Adopt, place: Place) -> list[Violation]:
-    """Return the rules that a record breaks by accepting a roster version and naming the agencies' cards."""
+    """Return the rules that a log's record of accepting a roster version breaks: the version is missing or
+    goes back, the root key is in use, or the named cards of the agencies are incomplete or older."""
     roster = authority.rosters.get(adopt.hash)
     if roster is None:
         text = Sentence("roster version {version} ({hash}…) is missing", adopt.version, adopt.hash.hex()[:16])
@@ -374,7 +377,8 @@ def _judge_grant(authority: Authority, grant: Grant, place: Place) -> list[Viola
 
 
 def _judge_revoke(authority: Authority, revoke: Revoke, place: Place) -> list[Violation]:
-    """Return the rules that a revocation breaks.
+    """Return the rules that a staff key's revocation breaks: the key is the agency's own, or the key is
+    called suspect from a log position that is not yet written.
 
     A registrar must not lock out the root key, the node or another registrar: only a new roster or card ends
     their offices.
@@ -413,7 +417,8 @@ def _void_spans_after(authority: Authority, placed: PlacedCard) -> dict[bytes, t
 
 
 def _is_void(authority: Authority, placed: PlacedGrant) -> bool:
-    """Return whether a later card dropped the registrar of this grant and voided the grant."""
+    """Return whether a staff key's grant is void: a later card of the agency dropped the registrar key that
+    signed the grant, and distrusts the part of the log with the grant."""
     spans = authority.void.get(placed.author, ())
     later = bisect_right(spans, placed.place, key=lambda span: span.end)
     return later < len(spans) and spans[later].start <= placed.place

@@ -185,7 +185,8 @@ NO_TRANSITIONS: Mapping[int, Note] = {}
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Certified:
-    """The certified size of a log, and the transition into each roster version."""
+    """How many leaves of a log a quorum has cosigned, and the first certified checkpoint under each roster
+    version."""
 
     size: int
     transitions: Mapping[int, Note]
@@ -364,7 +365,7 @@ def _pinned_card(
 
 
 def _witnesses(ledger: str, cards: Mapping[str, Card]) -> dict[str, NoteVerifier]:
-    """Return the verifier of each agency's cosignatures."""
+    """Return, by agency, the verifier that checks cosignatures with the witness key on the agency's card."""
     return {name: witness_verifier(ledger, name, card) for name, card in cards.items()}
 
 

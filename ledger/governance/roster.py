@@ -248,7 +248,8 @@ def check_usable(roster: Roster) -> None:
 
 
 def signing_text(roster: Roster) -> str:
-    """Return the text of the note that root keys sign for this version."""
+    """Return the text that the agencies' root keys sign to approve a roster version: ledger name, version
+    number and hash."""
     return f"{roster.ledger}/roster\n{roster.version}\n{base64.b64encode(roster.hash).decode()}\n"
 
 
@@ -360,7 +361,8 @@ def voters(before: Roster, after: Roster) -> tuple[list[str], int]:
 
 
 def _only_changed_agency(before: Roster, after: Roster) -> str | None:
-    """Return the agency that ``after`` drops or gives a new root key.
+    """Return the single agency that the roster ``after`` drops or gives a new root key, compared with
+    ``before``.
 
     Returns None if anything else has changed too.
     """

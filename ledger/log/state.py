@@ -54,7 +54,8 @@ being judged."""
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Moving:
-    """The entries that an opening moves, and the part of them that stands in the log already.
+    """How far a fork's repair has got with appending the entries of abandoned branches: the announced count
+    and root, and the tree of the entries so far.
 
     ``tree`` is never changed in place.
     """
@@ -244,7 +245,8 @@ class _NextState:
         )
 
     def step(self, raw: bytes, leaf: Leaf | Violation, outcomes: Iterator[bool]) -> Judged:
-        """Judge the next leaf and add it to the log. ``outcomes`` yields results of signature checks."""
+        """Check the next leaf by all rules, append the leaf to this state even if invalid, and return the
+        verdict. ``outcomes`` yields the results of the signature checks."""
         index = self._tree.size
         if isinstance(leaf, Violation):
             hash_ = leaf_hash(raw)
@@ -302,7 +304,9 @@ class _NextState:
         return self._moving is not None and not self._moving.is_complete
 
     def _count_moved(self, name: bytes, index: int) -> list[Violation]:
-        """Count an entry that a repair moved; after the last, compare the list with the announced root."""
+        """Add an entry's hash (``name``) to the tally of entries that a fork's repair has moved into this
+        log. After the last entry, return a violation if the tally's root is not the root that the repair
+        announced."""
         moving = self._moving
         assert moving is not None
         moving.tree.append(name)
@@ -314,7 +318,12 @@ class _NextState:
         return [violation("reconcile.moved", text, index=index)]
 
     def _moved_violations(self, leaf: Leaf, kinds: list[str], index: int) -> list[Violation]:
-        """Count an entry that a fork's repair moved, and return the violations: wrong list, hour or kind."""
+        """Add a leaf to the tally of entries that a fork's repair moved here from an abandoned branch, and
+        return the rules that the leaf breaks.
+
+        The leaf must carry the hour of the repair, and hold no card, roster adoption or repair record. The
+        finished tally must match the entries that the repair announced.
+        """
         assert self._moving is not None
         violations = self._count_moved(leaf_hash(leaf.header.entry_id), index)
         if leaf.received_hour != self._moving.hour:
@@ -328,12 +337,14 @@ class _NextState:
         return violations
 
     def _link(self, hash_: bytes) -> None:
-        """Add the hash of a leaf to the chain and to the tree."""
+        """Append a leaf's hash to the log's Merkle tree, and store the hash as the link that the next leaf
+        must name."""
         self._tree.append(hash_)
         self._head = hash_
 
     def _prefix_violations(self, leaf: Leaf, index: int) -> list[Violation]:
-        """Return the rules that a leaf breaks here: wrong link, hour, ledger or agency, repeated entry."""
+        """Return the rules that a leaf breaks as the log's next leaf: it does not name the previous leaf's
+        hash, has an earlier hour, was signed for another ledger or agency, or repeats an entry."""
         header, base = leaf.header, self._base
         checks: tuple[tuple[bool, str, Callable[[], str]], ...] = (
             (
@@ -375,7 +386,8 @@ class _NextState:
         *,
         is_moved: bool,
     ) -> Author | None:
-        """Judge the author and the public records of an entry; return the author if there is a valid one.
+        """Check that an entry's author may write, and apply the entry's public records (cards, grants and so
+        on) to the log state. Return the author, or None if the key may not write.
 
         What is wrong is added to ``violations``. The records take effect only if the list stays empty.
         """
@@ -413,7 +425,9 @@ class _NextState:
         return author
 
     def _judge_reconcile(self, record: Reconcile, leaf: Leaf, opening: Authority) -> list[Violation]:
-        """Return the rules that a fork's repair record breaks: wrong kept state, branches, hour or root.
+        """Return the rules that the repair record in an era's first leaf breaks: the record misstates where
+        the log continues or which branches end, has another hour than the leaf, or a root for no moved
+        entries.
 
         ``opening`` says who may write, by the roster version that this leaf accepts.
         """

@@ -30,8 +30,8 @@ class Recipient:
 
 
 def is_shown(portfolio: Portfolio, record: Record, scope: Scope, purpose: str) -> bool:
-    """Return whether a grant lets staff read a record for a purpose. The record must be live and not
-    erased."""
+    """Return whether staff with the grant ``scope`` may read a pupil's record for ``purpose``. Corrected,
+    withdrawn and erased records are never shown."""
     kind = portfolio.record_schema.kinds.get(record.kind)
     if kind is None or record.hash not in portfolio.live or _is_erased(portfolio, kind, record):
         return False

@@ -69,7 +69,7 @@ _DATA = "data:text/plain;base64,"
 
 
 def signed(document: Document, issuer: str, signer: Signer, created: str) -> Document:
-    """Return a document with the signature of one of the issuer's keys.
+    """Return a copy of a W3C credential or status list with a Data Integrity ``proof``, signed by ``signer``.
 
     ``created`` is the time of signing, such as ``2026-12-21T00:00:00Z``.
     """
@@ -85,7 +85,7 @@ def signed(document: Document, issuer: str, signer: Signer, created: str) -> Doc
 
 
 def key_id(issuer: str, public_key: bytes) -> str:
-    """Return the id of a key in the issuer's document.
+    """Return the URL that names a public key in the ``did:web`` document of a credential's issuer.
 
     The id contains a hash of the key, not the key. Otherwise a verifier could use the key in the id, without
     checking that the issuer's document has this key.
@@ -113,7 +113,7 @@ def issuer_document(issuer: str, keys: Iterable[bytes]) -> Document:
 
 
 def status_list(issuer: str, url: str, in_force: Iterable[int], valid: tuple[str, str]) -> Document:
-    """Return the list in which verifiers see whether an award is revoked.
+    """Build the W3C status list in which verifiers see whether an award (a credential) is revoked.
 
     ``in_force`` has the places of the valid awards: all other places are marked as revoked. ``valid`` has the
     first and the last moment at which verifiers may use the list.

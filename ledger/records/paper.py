@@ -57,7 +57,8 @@ records is destroyed."""
 
 
 def request_fault(record: Record, held: PortfolioRecords) -> str:
-    """Return what is wrong with the request behind a record; "" if nothing is wrong.
+    """Return why the signed request attached to a record does not justify the record (false signature,
+    different content, used before, unconfirmed); "" if the request is good.
 
     The request can be a family's or that of staff. `TAKES_TWO` is returned only if nothing else is wrong.
     """
@@ -88,7 +89,8 @@ def request_fault(record: Record, held: PortfolioRecords) -> str:
 
 
 def paper_act(first: Envelope, held: PortfolioRecords, second: Envelope | None = None) -> RequestedRecord:
-    """Build the record that staff request for a family: a paper form, a new access slip, or a slip's end.
+    """Build the record that the signed staff request ``first`` asks for on a family's behalf: to enter a
+    paper form, or to register or cancel a printed access slip.
 
     ``second`` is the colleague's confirmation. The record has the date of the last signature. Raises
     `Malformed` if no record can be made, with the reason.

@@ -70,7 +70,8 @@ class RecordAuthor:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PortfolioSummary:
-    """Summary of a portfolio.
+    """The few facts about a pupil that most checks need: enrolment, notice to the family, and the family's
+    refusals and erasures.
 
     The summary is enough to judge a plain record (`is_plain`) whose identity no live record has.
     """
@@ -192,7 +193,8 @@ def parse_summary(data: bytes) -> PortfolioSummary:
 
 
 def order_in_entry(records: Iterable[Record]) -> list[Record]:
-    """Return the records of an entry in the order in which they are judged."""
+    """Sort an entry's records for checking: first the kinds on which later records depend (`_FIRST`),
+    otherwise by hash."""
     by_hash = sorted(records, key=attrgetter("hash"))
     if not any(record.kind in _FIRST for record in by_hash):
         return by_hash
@@ -478,7 +480,7 @@ def _superseded_record(portfolio: Portfolio, record: Record) -> Record | None:
 
 
 def _judge_supersedes(portfolio: Portfolio, record: Record) -> list[Finding]:
-    """Check that the superseded record is live and of the same kind."""
+    """Refuse a correction or withdrawal unless the record to replace is current and of the same kind."""
     if record.supersedes is None:
         return []
     old = _superseded_record(portfolio, record)
@@ -497,7 +499,7 @@ def _judge_supersedes(portfolio: Portfolio, record: Record) -> list[Finding]:
 
 
 def _judge_pupil(summary: PortfolioSummary, kind: Kind, record: Record) -> list[Finding]:
-    """Check a record against the summary of the portfolio.
+    """Return the rules that a new record breaks given the pupil's enrolment and the family's wishes.
 
     The checks are: a notice and an enrolment exist, the family has not declined or erased this kind, and no
     date is before the first enrolment. Acts of the family are exempt: otherwise a school could block them by
@@ -577,7 +579,7 @@ def _judge_scope(kind: Kind, record: Record, author: RecordAuthor) -> list[Findi
 def _judge_basis(
     portfolio: Portfolio, kind: Kind, record: Record, old: Record | None, day: int
 ) -> list[Finding]:
-    """Check the legal basis of a record.
+    """Refuse a record that names neither the law for this kind of record nor a family's consent in force.
 
     A withdrawal may have the basis of the withdrawn record, even if that basis has ended.
     """
@@ -629,7 +631,8 @@ def _judge_act_of_family(portfolio: Portfolio, record: Record, author: RecordAut
 
 
 def portfolio_records(portfolio: Portfolio) -> PortfolioRecords:
-    """Return the records that decide about a family's requests and rights."""
+    """Return a view of a pupil's current and replaced records, with queries for the family's access keys and
+    requests."""
     return PortfolioRecords(
         record_schema=portfolio.record_schema,
         live=portfolio.live,
@@ -639,7 +642,8 @@ def portfolio_records(portfolio: Portfolio) -> PortfolioRecords:
 
 
 def _judge_consent(portfolio: Portfolio, kind: Kind, consent_hash: bytes, day: int) -> list[Finding]:
-    """Check that the consent is in force and names the kind."""
+    """Refuse a record unless the family's consent ``consent_hash`` is in force on ``day`` and covers this
+    kind of record."""
     fault = consent_fault(portfolio, consent_hash, day)
     if not fault and kind.name not in portfolio.live[consent_hash].fields["kinds"]:
         fault = Sentence("the consent does not name {kind}", kind.name)

@@ -89,7 +89,7 @@ class Record(NamedTuple):
     request: dict[str, Any] | None = None
 
     def content(self) -> tuple[Any, ...]:
-        """Return the content without salts and source.
+        """Return pupil, office, kind, period, fields and replaced record as a tuple, to compare two records.
 
         Two records with equal content are the same fact, written twice.
         """
@@ -132,7 +132,7 @@ def make_record(
 
 
 def blank(record: Record) -> Record:
-    """Return a copy of the record that names no pupil.
+    """Return an anonymous copy of a record, with zeros in place of the pupil's pseudonym.
 
     The salts and the subject are zeros, and the source is left out.
     """

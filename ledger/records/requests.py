@@ -159,14 +159,15 @@ class PortfolioRecords:
         return replace(self, live=self.known, ended={})
 
     def keys(self) -> dict[bytes, Record]:
-        """Return the family's keys in force: public key to record."""
+        """Map each public key with which the family can now access this portfolio to the record that
+        registered the key. Stolen keys are left out."""
         records = (record for record in self.live.values() if record.kind == KEY_KIND)
         return {
             bytes.fromhex(record.fields["key"]): record for record in records if not self.is_stolen(record)
         }
 
     def ended_keys(self) -> Iterator[tuple[Record, Record]]:
-        """Yield each key that staff ended, with the record that ended the key.
+        """Yield the record of each family access key that staff cancelled, with the cancelling record.
 
         Keys that ended because the family chose new digits for a slip are left out.
         """
@@ -219,7 +220,8 @@ class PortfolioRecords:
 
 
 def number_of(key: bytes) -> str:
-    """Return the number by which people name a key: 8 hex digits, as printed on the slip."""
+    """Hash a family's public key to the 8 hex digits that are printed on the access slip to identify the
+    key."""
     return hashlib.sha256(key).hexdigest()[:8]
 
 

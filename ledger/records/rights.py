@@ -127,7 +127,8 @@ def may_confirm(scope: Scope, portfolio: bytes) -> bool:
 
 
 def needs_confirmation(asked: Envelope, kind: str, fields: dict[str, object]) -> bool:
-    """Return whether a colleague has to confirm a request of staff.
+    """Return whether a second member of staff must confirm a request made on a family's behalf, such as a
+    consent on paper or a new access slip.
 
     One member of staff is enough for a new objection or restriction, and to end a slip or a share.
     """
@@ -164,7 +165,8 @@ def last_day_of(slip: Record) -> datetime.date:
 
 
 def may_ask(action: str, key: Record) -> bool:
-    """Return whether a family's key may ask for an action. The key must be in force.
+    """Return whether the family's access key in the record ``key`` may send the request named ``action``. The
+    caller checks that the key is in force.
 
     The key of an unopened slip can only open the slip.
     """
@@ -188,7 +190,8 @@ def may_take_back(act: Record, key: Record, held: PortfolioRecords) -> bool:
 
 
 def other_opened_on(slip: Record, held: PortfolioRecords) -> str:
-    """Return the day (ISO) on which the family activated another access slip, which blocks ``slip``.
+    """Return the day (ISO) on which the family first activated a printed access slip, if that forbids a
+    single member of staff to register the further slip ``slip``.
 
     Returns "" if nothing blocks the slip. One member of staff prints a child's first slip. After the family
     has activated a slip, a further slip needs two members.
@@ -236,7 +239,7 @@ def _has_come_of_age(held: PortfolioRecords, day: int) -> bool:
 
 
 def _keys_ever(held: PortfolioRecords) -> list[Record]:
-    """Return all records with keys of the family, live and ended."""
+    """Return every record that registered an access key for the pupil's family, current or replaced."""
     return [record for record in held.known.values() if record.kind == KEY_KIND]
 
 
@@ -263,7 +266,8 @@ def is_in_force(act: Record, held: PortfolioRecords) -> bool:
 
 
 def slip_ended_on(act: Record, held: PortfolioRecords) -> str:
-    """Return the day (ISO) on which staff cancelled the access slip that asked for ``act``; "" if never."""
+    """Return the day (ISO) on which staff cancelled the printed access slip with which the family made the
+    decision ``act``, such as a consent; "" if never."""
     days = (
         envelope_of(after).day.isoformat()
         for key, after in held.ended_keys()

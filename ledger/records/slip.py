@@ -66,7 +66,8 @@ def name_secret(seed: bytes) -> bytes:
 
 
 def name_hash(name: str, secret: bytes) -> bytes:
-    """Return the hash of a pupil's name (32 bytes) for the record of a slip.
+    """Hash a pupil's name with ``secret`` to 32 bytes, for the record that registers the family's printed
+    access slip.
 
     With the hash the school confirms the name, and no node can read the name.
     """
@@ -74,7 +75,8 @@ def name_hash(name: str, secret: bytes) -> bytes:
 
 
 def draw_digits(random: Callable[[int], bytes]) -> str:
-    """Return 16 random digits for a family to write on a slip. The last digit is a check digit."""
+    """Draw a secret number of 16 digits, which a family writes on the printed access slip. The last digit is
+    a check digit."""
     drawn = f"{int.from_bytes(random(16)) % 10 ** (DIGITS - 1):0{DIGITS - 1}}"
     return drawn + str(-_luhn(drawn + "0") % 10)
 

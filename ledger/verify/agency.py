@@ -72,7 +72,7 @@ class ProofTarget:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _Peek:
-    """What the files of a branch claim, before anything is judged."""
+    """The checkpoint sizes and the repair record that a branch's files claim, still unverified."""
 
     era: int
     branch: str
@@ -163,7 +163,8 @@ class AgencyVerifier:
         return parts
 
     def certify(self, cards: Mapping[bytes, SignedCard]) -> None:
-        """Find how many leaves of each branch are certified, the earliest era first.
+        """Work out and store, for each branch of the agency's log, how many leaves a quorum of agencies has
+        cosigned.
 
         ``cards`` has the cards of all logs, by record hash.
         """
@@ -194,7 +195,7 @@ class AgencyVerifier:
             log.check_level()
 
     def certified_size(self, log: LogVerifier) -> int:
-        """Return how many leaves of a branch are certified.
+        """Return how many first leaves of the branch ``log`` a quorum of agencies has cosigned.
 
         Checkpoints of the branch certify leaves, and so does a certified later era that keeps them.
         """
@@ -233,7 +234,7 @@ class AgencyVerifier:
         return [text for log in self.logs for text in log.warnings]
 
     def read(self, era: int, branch: str, file: str | Tile) -> bytes | None:
-        """Return the content of a file, or None if the file cannot be read.
+        """Return the bytes of a published file of this agency's log, by era and branch; None if unreadable.
 
         Errors are not reported here, but where the file is judged.
         """
@@ -594,7 +595,8 @@ class _Judgement:
             log.add("log.late_entry", f"entry {entry_id.hex()} of a late branch is not in the log")
 
     def _in_log(self, entry_id: bytes) -> bool:
-        """Return whether an entry stands in the log."""
+        """Return whether the valid history of the agency's log, earlier eras included, has an entry with this
+        id."""
         return self._log.has_before(self._log.state.size, entry_id)
 
     def _is_repaired(self, era: int) -> bool:
@@ -621,7 +623,8 @@ class _Judgement:
             )
 
     def _judge_evidence(self, era: int) -> None:
-        """Report a fork that the evidence of an era proves.
+        """Verify an era's files of fork evidence, and report the earliest proven fork: as a problem, or as a
+        warning if the fork is repaired.
 
         Evidence that proves nothing is only a warning: the sender of the files could have left out the
         evidence.
@@ -658,7 +661,8 @@ class _Judgement:
         return Suspects(ledger_id=self._agency.empty.ledger_id, log_keys=keys, root_keys=roots)
 
     def _judge_unproven(self, era: int) -> None:
-        """Report the signed checkpoints of an era whose leaves nobody shows."""
+        """Report each signed checkpoint of an era that matches no available branch: as a problem, or as a
+        warning after a repair."""
         origin = self._agency.origin(era)
         keys = named(verifier_of(str(origin), key) for key in self._suspects(era).log_keys)
         for file, raw in self._agency.pieces(era, "unproven"):

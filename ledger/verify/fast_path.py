@@ -47,7 +47,8 @@ of records."""
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PlainLeaves:
-    """The result for the plain leaves of a bundle, without the rules that depend on earlier leaves."""
+    """Summary of a bundle of private leaves that passed the fast check. Rules that depend on earlier leaves
+    are not checked yet."""
 
     width: int
     prev: bytes
@@ -70,7 +71,8 @@ result."""
 
 
 def judge_later(bundle: bytes, width: int) -> Judge:
-    """Return a function that runs `judge_bundle` only when it is called: the simplest `JudgeAhead`."""
+    """Return a function that runs the fast check of a bundle of leaves (`judge_bundle`) when called. This is
+    the `JudgeAhead` that does no work in advance."""
     return lambda: judge_bundle(bundle, width)
 
 

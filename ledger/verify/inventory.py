@@ -175,7 +175,8 @@ def parse_saved(data: bytes) -> Saved:
 
 
 def _read_row(row: Sequence[str]) -> tuple[Record, RecordProof]:
-    """Parse a record and its proof from a row of a family's saved file; raise `Malformed` if they differ."""
+    """Parse a record and its proof from three texts in a family's saved file; raise `Malformed` if the proof
+    is for another record."""
     owner, shown, proof = row
     record = parse_record(bytes.fromhex(owner), bytes.fromhex(shown))
     record_proof = parse_record_proof(str(proof).encode())

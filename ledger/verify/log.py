@@ -99,7 +99,8 @@ class EntryIndex:
         return {entry: index for entry, index in places.items() if index < size}
 
     def add_private(self, entry_ids: Sequence[bytes], start: int) -> bool:
-        """Add the private entries from index ``start`` on, if all are new. Return whether they were added."""
+        """Note the ids of consecutive private entries, the first at log position ``start``, and return True.
+        If any id is a duplicate, note nothing and return False."""
         if len(set(entry_ids)) < len(entry_ids) or any(
             self.find(entry_id) is not None for entry_id in entry_ids
         ):
@@ -109,12 +110,14 @@ class EntryIndex:
         return True
 
     def repeated(self, most: int) -> tuple[list[tuple[int, bytes]], int]:
-        """Return the repeated entries that were added: none, because `add_private` refuses them."""
+        """Return an empty list and the count 0: unlike `LateIndex`, this index never accepts a duplicate
+        entry."""
         return [], 0
 
 
 class LateIndex(EntryIndex):
-    """An `EntryIndex` that needs little memory. `find` knows only public entries."""
+    """An `EntryIndex` that saves memory: ids of private entries go to a temporary file, and duplicates are
+    found only at the end. `find` knows only public entries."""
 
     def __init__(self, scratch: Scratch) -> None:
         """Take the function that opens a temporary file, once too many entries wait in memory."""
@@ -134,7 +137,8 @@ class LateIndex(EntryIndex):
             self.add_private([entry_id], index)
 
     def add_private(self, entry_ids: Sequence[bytes], start: int) -> bool:
-        """Add the private entries from index ``start`` on, also repeated entries. Return True."""
+        """Buffer the ids of consecutive private entries, the first at log position ``start``; write a full
+        buffer to disk. Always return True, because duplicates are found later by `repeated`."""
         for index, entry_id in enumerate(entry_ids, start):
             self._shares[hash(entry_id) % _SHARES] += entry_id[:_PRINT] + index.to_bytes(_PLACE)
         self._waiting += len(entry_ids)
@@ -143,7 +147,8 @@ class LateIndex(EntryIndex):
         return True
 
     def repeated(self, most: int) -> tuple[list[tuple[int, bytes]], int]:
-        """Return the private entries that are repeated, and how many there are. Closes the file.
+        """Find the private entries that stand in the log more than once; return the first duplicates and the
+        total count. Close the temporary file.
 
         The list has at most ``most`` entries, the first in the log, each with its index and the first 20
         bytes of its id.
@@ -157,7 +162,7 @@ class LateIndex(EntryIndex):
         return first, count
 
     def _write(self) -> None:
-        """Write the entries that wait in memory to the file."""
+        """Append the buffered entry ids and log positions to the temporary file, and empty the buffer."""
         if self._file is None:
             self._file = self._scratch()
         starts = [self._file.seek(0, 2)]
@@ -169,7 +174,8 @@ class LateIndex(EntryIndex):
         self._waiting = 0
 
     def _rows(self, share: int) -> Iterator[bytes]:
-        """Yield the packed ids and positions in the hash partition ``share``, from file and memory."""
+        """Yield blocks of packed (entry id, log position) pairs from the hash bucket number ``share``: first
+        from the temporary file, then from memory."""
         for starts in self._written:
             assert self._file is not None
             self._file.seek(starts[share])
@@ -178,7 +184,8 @@ class LateIndex(EntryIndex):
 
 
 def _repeated(rows: bytes) -> Iterator[tuple[int, bytes]]:
-    """Yield index and id of each entry in ``rows`` that stands there for the second time or later."""
+    """Yield log position and id prefix of each duplicate entry in ``rows``, a run of packed (id prefix,
+    position) pairs. First occurrences are skipped."""
     prints = [rows[at : at + _PRINT] for at in range(0, len(rows), _ROW)]
     seen = set(prints)
     if len(seen) == len(prints):
@@ -216,7 +223,8 @@ class Earlier:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class BranchNotes:
-    """What is kept from all branches of an era while they are read, apart from problems."""
+    """The log sizes, states and leaf that the verifiers of an era's branches must remember for later
+    comparison."""
 
     sizes: Sequence[int]
     """Sizes at which the roots of branches are compared, ascending."""
@@ -347,13 +355,15 @@ class LogVerifier:
         return [card.card.log_key] if card and card.place.era == self.origin.era else []
 
     def root_at(self, size: int) -> bytes | None:
-        """Return the root of the first ``size`` leaves; None if the size is not compared or not reached."""
+        """Return the Merkle root of the first ``size`` leaves, if `run` remembered a root at this size; else
+        None."""
         return self.roots.get(size)
 
     def certify(
         self, cards: Mapping[bytes, SignedCard], transitions: Mapping[int, note.Note] = NO_TRANSITIONS
     ) -> Certified:
-        """Find how many leaves are certified, and warn of cosignatures that do not count.
+        """Work out, store and return how many leaves of this branch a quorum has cosigned; warn of invalid
+        cosignatures.
 
         ``cards`` has the cards of all logs, and ``transitions`` the valid transitions of earlier eras.
         """
@@ -470,7 +480,8 @@ class LogVerifier:
         self._keep_violations([violation(rule, text, index=index)])
 
     def _keep_violations(self, found: Sequence[Violation]) -> None:
-        """Store the violations with the smallest indexes, at most `PROBLEMS_MAX` of each sort.
+        """Add ``found`` to the branch's problems; beyond `PROBLEMS_MAX` of a sort, drop those latest in the
+        log.
 
         Undecided rules and false data are two sorts, so a thousand missing files cannot hide a false file.
         Problems at the end of the log, which may be no part of the log (`demote`), cannot hide earlier
@@ -551,14 +562,16 @@ class LogVerifier:
             self.opened = self.state
 
     def _peek(self, tile: Tile) -> bytes | None:
-        """Return the content of a file, or None. Problems are reported when the file is read in its turn."""
+        """Read the file of a bundle of leaves in advance; return None on errors, which the regular read
+        reports later."""
         with suppress(Malformed, Undecided):
             name = self._path(tile)
             return self._source.read(name, bytes_max=layout.bytes_max(layout.parse_tree_path(name)))
         return None
 
     def _add_plain_leaves(self, tile: Tile, stretch: PlainLeaves) -> bool:
-        """Append a bundle that passed the fast check. Return False and change nothing if in doubt."""
+        """Advance the log state, entry index and record count by a bundle of private leaves that passed the
+        fast check. Return False and change nothing if the leaves need the full check."""
         start = self.state.size
         is_wanted = self._asked.wanted is not None and start <= self._asked.wanted < start + stretch.width
         after = None if is_wanted else extend_plain(self.state, stretch)
@@ -597,7 +610,8 @@ class LogVerifier:
         return self._seen.find(entry_id) is not None or self._earlier.has(entry_id)
 
     def _count(self, judged: Judged) -> None:
-        """Count the records of a judged leaf, and add the entry to the index.
+        """Add a checked leaf's records to the report's totals, and the entry's id to the index of seen
+        entries. Keep the leaf if a proof asks for it.
 
         Warn if a valid leaf says that earlier entries are suspect.
         """
@@ -630,7 +644,8 @@ class LogVerifier:
         return note.verifier_of(str(self.origin), keys[0]) if keys else None
 
     def _check_checkpoint(self, file: str, raw: bytes, *, is_whole: bool) -> None:
-        """Check signature, origin and root of a checkpoint, and report the problems."""
+        """Check a checkpoint file's signature, log name and root against the leaves read; keep a good
+        checkpoint in `notes`, and report a bad checkpoint as a problem."""
         claim = parse_checkpoint(note.parse_note(raw).text)
         if claim.origin != str(self.origin):
             self.add("checkpoint.origin", f"{self._path(file)} is of {claim.origin[:200]!r}")

@@ -52,7 +52,8 @@ def is_proof(data: bytes) -> bool:
 def verify_proof(
     data: bytes, source: Source, ledger_id: bytes, check_signatures: VerifyMany, level: Level = "leaf"
 ) -> Report:
-    """Verify a proof and the log in ``source``, and return the report.
+    """Verify a receipt or record proof (``data``) against the ledger's published files in ``source``, verify
+    that agency's log too, and return the report.
 
     At the level ``certified`` the entry must be certified, by the cosignatures on the proof or by the files
     of the log. The logs of other agencies are read only for their cards, so their problems are not reported.
@@ -135,7 +136,8 @@ def _with_certified_size(
 
 
 def _with_level_problem(report: Report, size: int, index: int, level: Level) -> Report:
-    """Return the report with the certified size, and a problem if the entry is not certified but must be."""
+    """Return a copy of the report with ``size`` as the number of certified leaves; add a problem if ``level``
+    demands a quorum's cosignatures and leaf ``index`` lies beyond."""
     report = replace(report, logs=tuple(replace(line, certified_size=size) for line in report.logs))
     if level == "leaf" or not report.logs or index < size:
         return report
@@ -148,7 +150,8 @@ def _checkpoint_of(proof: TlogProof) -> Checkpoint:
 
 
 def _origin_of(proof: TlogProof) -> Origin:
-    """Return the origin that a proof claims; raise `Malformed` if the checkpoint has extension lines."""
+    """Return the log's name (ledger, agency, era) from a proof's unverified checkpoint; raise `Malformed` if
+    the checkpoint has extension lines."""
     checkpoint = _checkpoint_of(proof)
     if checkpoint.extensions:  # each of a thousand cosignatures would be checked over them
         raise Malformed("a checkpoint of a ledger's log has no extension lines")

@@ -126,7 +126,7 @@ def count_bodies(**counts: int) -> dict[str, int]:
 
 
 def problems_of(log: str, violations: Iterable[Violation], *, is_signed: bool = True) -> list[Problem]:
-    """Return the violations as problems of a log.
+    """Wrap each rule violation as a report's `Problem`, which also names the log and who is at fault.
 
     If the log's key signed the leaves (``is_signed``), the log's owner is at fault for all of them: the
     author named in a false leaf may never have seen the leaf. Otherwise the sender of the files is at fault.

@@ -22,7 +22,8 @@ def read_checked_rosters(source: Source, ledger_id: bytes) -> list[Roster]:
 
 
 def read_rosters(source: Source, ledger_id: bytes) -> tuple[list[Roster], list[Violation]]:
-    """Return the valid roster versions in hand, and the violation that ended the list, if any.
+    """Read and verify the roster versions in ``source``, from version 1 on; return the valid versions, and
+    the violation that stopped the reading, if any.
 
     The list ends before the first invalid version. So the list is empty if version 1 is invalid.
     """
