@@ -19,7 +19,7 @@ from ledger.verify.inventory import (
     FILE_BYTES_MAX,
     Conviction,
     LogNotes,
-    Saved,
+    SavedRecords,
     check_saved,
     convictions,
     parse_saved,
@@ -72,7 +72,7 @@ def _read_saved_file(path: Path) -> bytes:
     return proof_in(read_file(path, bytes_max=FILE_BYTES_MAX))
 
 
-def _summary(name: str, saved: Saved) -> str:
+def _summary(name: str, saved: SavedRecords) -> str:
     """Summarise a family's saved file: how many records, and whether the node signed a list of them."""
     stand = say(
         "{path}: {count} record, which is in the log",
@@ -107,7 +107,7 @@ COMMANDS = [group("family", "Check the files that a family saved of a node's ans
 
 
 def judge_saved(
-    files: Mapping[str, Saved], source: Source, ledger_id: bytes, progress: Progress
+    files: Mapping[str, SavedRecords], source: Source, ledger_id: bytes, progress: Progress
 ) -> list[Conviction]:
     """Check a family's saved ``files`` (by name) against the log; return proofs that the node hid records.
 

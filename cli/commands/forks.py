@@ -19,7 +19,7 @@ from cli.errors import Usage
 from cli.terminal import output
 from cli.terminal.options import ADDRESS, EXISTING_FILE, FILE, HEX32, command, directory_option, group
 from ledger.errors import Undecided, Unproven
-from ledger.forks.evidence import Fork, Suspects, check_evidence, parse_evidence
+from ledger.forks.evidence import Fork, SuspectKeys, check_evidence, parse_evidence
 from ledger.log.layout import EVIDENCE_BYTES_MAX
 from ledger.origin import Origin, check_name, is_era, parse_origin
 from ledger.verify.ledger import open_agencies
@@ -160,7 +160,7 @@ COMMANDS = [
 ]
 
 
-def suspects_of(keys: str, ledger_id: bytes, origin: Origin) -> Suspects:
+def suspects_of(keys: str, ledger_id: bytes, origin: Origin) -> SuspectKeys:
     """Return the log keys and root keys that evidence of a fork of ``origin`` can accuse.
 
     ``keys`` is a node's directory or any source of logs. Raises `Unproven` for another ledger.
@@ -187,7 +187,7 @@ def suspects_of(keys: str, ledger_id: bytes, origin: Origin) -> Suspects:
         for history in histories:
             history.run()
         logs = [log for history in histories for log in history.logs if log.origin == origin]
-        return Suspects(
+        return SuspectKeys(
             ledger_id=ledger_id,
             log_keys={key for log in logs for key in log.log_keys()},
             root_keys={

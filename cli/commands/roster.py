@@ -42,7 +42,7 @@ from ledger.governance.events import Adopt, Card, Governance, format_governance
 from ledger.governance.roster import (
     RECOVERY_BELOW,
     ROSTER_BYTES_MAX,
-    Ends,
+    LogEnd,
     Roster,
     check_first,
     check_next,
@@ -241,7 +241,7 @@ def _check_recovery(agencies: Mapping[str, bytes], recovery_key: bytes | None) -
         )
 
 
-def _fetch_log_end(first: Origin, versions: Sequence[Roster], place: LogEndQuery) -> Ends:
+def _fetch_log_end(first: Origin, versions: Sequence[Roster], place: LogEndQuery) -> LogEnd:
     """Fetch the size and root at which an agency's log ends in the next roster, from the node at ``place``.
 
     The agencies that sign the roster compare this end with their copies. The log continues with an era after
@@ -258,7 +258,7 @@ def _fetch_log_end(first: Origin, versions: Sequence[Roster], place: LogEndQuery
             origin,
         )
     head = Head(origin.era, fetched[1].size, fetched[1].root)
-    return Ends(head=head, next_era=max(newest, origin.era) + 1)
+    return LogEnd(head=head, next_era=max(newest, origin.era) + 1)
 
 
 def _founders(roster: Roster) -> tuple[list[str], int]:

@@ -86,11 +86,11 @@ class Branches:
 
     def cut(self, heads: Iterable[Head]) -> Branches:
         """Return the branches that contain any of these log states, each shortened to the last such state."""
-        ends: dict[Head, _Cut] = {}
+        ends: dict[Head, _ShortenedBranch] = {}
         for head in heads:
             branch = self.holding(head)
             if branch is not None and (branch.head not in ends or ends[branch.head].head.size < head.size):
-                ends[branch.head] = _Cut(branch, head)
+                ends[branch.head] = _ShortenedBranch(branch, head)
         return Branches(ends.values())
 
     def history(self, head: Head) -> History:
@@ -198,7 +198,7 @@ class Branches:
 
 
 @dataclass(frozen=True, slots=True)
-class _Cut:
+class _ShortenedBranch:
     """A view of a log's branch, shortened so that the last leaf is that of the log state ``head``."""
 
     branch: BranchReader

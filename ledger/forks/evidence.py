@@ -89,7 +89,7 @@ class Fork:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Suspects:
+class SuspectKeys:
     """The keys that evidence may convict: all log keys and root keys of the log that the caller knows."""
 
     ledger_id: bytes
@@ -167,7 +167,7 @@ def parse_evidence(raw: bytes) -> Fork:
     raise Malformed("evidence is two notes, two notes with two leaves, or two openings")
 
 
-def check_evidence(raw: bytes, suspects: Suspects) -> Fork:
+def check_evidence(raw: bytes, suspects: SuspectKeys) -> Fork:
     """Verify encoded fork evidence against the keys of ``suspects``, and return the proven fork.
 
     Raise `Malformed` or `Unproven` if ``raw`` proves no fork.
@@ -336,14 +336,14 @@ def _read_card(side: list[Any]) -> Card:
     raise Malformed("an opening is shown by header, signature, card, and the card's place and path")
 
 
-def _check_openings(one: list[Any], two: list[Any], origin: Origin, suspects: Suspects) -> None:
+def _check_openings(one: list[Any], two: list[Any], origin: Origin, suspects: SuspectKeys) -> None:
     """Raise `Unproven` unless a root key signed both first leaves of an era, with different log keys."""
     cards = [_check_opening(side, origin, suspects) for side in (one, two)]
     if cards[0].log_key == cards[1].log_key:
         raise Unproven("both openings name one log key: its checkpoints are what could differ")
 
 
-def _check_opening(side: list[Any], origin: Origin, suspects: Suspects) -> Card:
+def _check_opening(side: list[Any], origin: Origin, suspects: SuspectKeys) -> Card:
     """Verify that a root key signed the card in one half of fork evidence, and return the card.
 
     Raise `Unproven` if the signature or the card's inclusion proof is wrong.

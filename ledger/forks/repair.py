@@ -37,7 +37,7 @@ from ledger.governance.events import (
     format_governance,
     parse_governance,
 )
-from ledger.governance.roster import Ends
+from ledger.governance.roster import LogEnd
 from ledger.log.leaf import Leaf, make_leaf, own_violations, parse_leaf
 from ledger.log.state import ChainState, Seen, extend, is_bound, reconcile_of, with_any_entry_movable
 from ledger.origin import Head
@@ -70,7 +70,7 @@ class RejectedEntry:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Lists:
+class RepairLists:
     """The entries that an opening moves or rejects, both in the order in which they were judged."""
 
     moved: tuple[Leaf, ...]
@@ -86,7 +86,7 @@ class Lists:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Facts:
+class BranchFacts:
     """Facts about a log that the leaves do not show. Branches are named by their heads."""
 
     certified: Collection[Head] = ()
@@ -99,14 +99,14 @@ class Facts:
     an older roster."""
     signed: Mapping[Head, Collection[int]] = field(default_factory=dict)
     """Sizes of the signed checkpoints of a branch, below its head."""
-    ends: Ends | None = None
+    ends: LogEnd | None = None
     """Where the adopted roster version ends the log, if this version also brings the root key that signs the
     opening."""
-    cut_off: Collection[Ends] = ()
+    cut_off: Collection[LogEnd] = ()
     """All ``ends`` for this agency: leaves beyond them are not kept."""
 
 
-def choose_kept(branches: Branches, facts: Facts) -> Head:
+def choose_kept(branches: Branches, facts: BranchFacts) -> Head:
     """Choose the state from which a forked log continues after its repair.
 
     Raise `Undecided` if a certified checkpoint lacks leaves. If a roster ends the log (``facts.ends``), the
@@ -155,7 +155,7 @@ def choose_lists(
     closes: Iterable[Head],
     seen: Seen,
     verify_many: crypto.VerifyMany = crypto.verify_many,
-) -> Lists:
+) -> RepairLists:
     """Decide which entries of the abandoned branches ``closes`` a fork's repair moves, and which it rejects.
 
     The branches are read in the order of their roots. Each entry that the kept history lacks is judged once,
@@ -187,7 +187,7 @@ def choose_lists(
             moved.append(leaf)
         else:
             rejected.append(RejectedEntry(entry_id=entry_id, rule=broken, leaf=leaf))
-    return Lists(moved=tuple(moved), rejected=tuple(rejected))
+    return RepairLists(moved=tuple(moved), rejected=tuple(rejected))
 
 
 def check_lists(
@@ -196,7 +196,7 @@ def check_lists(
     branches: Branches,
     seen: Seen,
     verify_many: crypto.VerifyMany = crypto.verify_many,
-) -> tuple[list[Violation], Lists | None]:
+) -> tuple[list[Violation], RepairLists | None]:
     """Recompute the moved and rejected entries of a fork's repair, and compare them with ``reconcile``.
 
     Return the violations, and the recomputed lists. If a closed branch is missing, there is no verdict:
@@ -228,7 +228,7 @@ def branch_status(
     *,
     settled: Collection[int],
     closed: Branches,
-    ends: Iterable[Ends] = (),
+    ends: Iterable[LogEnd] = (),
 ) -> BranchStatus:
     """Classify the branch ``head`` of a forked log.
 
@@ -246,7 +246,7 @@ def branch_status(
     return "late" if closed.holding(head) is None else "closed"
 
 
-def is_ended(head: Head, end: Ends) -> bool:
+def is_ended(head: Head, end: LogEnd) -> bool:
     """Return whether a log state lies beyond the place where a roster (list of agencies) ends the log.
 
     The leaves beyond are stored and shown, but are no part of the log.
@@ -254,7 +254,7 @@ def is_ended(head: Head, end: Ends) -> bool:
     return (end.head.era, end.head.size) < (head.era, head.size) and head.era < end.next_era
 
 
-def is_cut_off(era: int, adopted: int, version: int, end: Ends) -> bool:
+def is_cut_off(era: int, adopted: int, version: int, end: LogEnd) -> bool:
     """Return whether a repaired log's first leaf (the opening) is invalid because a roster ended the log.
 
     ``era`` is the era of the opening, and ``adopted`` the roster version that the opening adopts. ``version``
@@ -293,7 +293,7 @@ def late_entries(
     return late
 
 
-def _newest_certified(branches: Branches, facts: Facts) -> Head:
+def _newest_certified(branches: Branches, facts: BranchFacts) -> Head:
     """Return the newest checkpoint that a quorum cosigned; raise `Undecided` if its leaves are missing.
 
     If false witnesses certified two contradicting checkpoints, the later checkpoint is kept.
@@ -303,7 +303,7 @@ def _newest_certified(branches: Branches, facts: Facts) -> Head:
     return newest
 
 
-def _histories(branches: Branches, facts: Facts) -> Iterator[History]:
+def _histories(branches: Branches, facts: BranchFacts) -> Iterator[History]:
     """Yield the history of each branch from which the repaired log could continue."""
     for branch in branches.all:
         is_cut = any(is_ended(branch.head, end) for end in facts.cut_off)
@@ -312,7 +312,7 @@ def _histories(branches: Branches, facts: Facts) -> Iterator[History]:
                 yield branches.history(branch.head)
 
 
-def _choose_history(branches: Branches, facts: Facts, candidates: list[History]) -> History:
+def _choose_history(branches: Branches, facts: BranchFacts, candidates: list[History]) -> History:
     """Choose the history to keep: at each fork, take the side that most agencies cosigned last."""
     reference, at = candidates[0], dict[History, Position | None]()
     while True:
@@ -342,7 +342,7 @@ def _longest(candidates: Iterable[History], branches: Branches) -> History:
 
 
 def _most_cosigned(
-    branches: Branches, facts: Facts, groups: Mapping[bytes, Sequence[History]], at: Position
+    branches: Branches, facts: BranchFacts, groups: Mapping[bytes, Sequence[History]], at: Position
 ) -> bytes:
     """Choose a side at a fork: return the hash of the next leaf on the side that most agencies cosigned last.
 
@@ -360,7 +360,7 @@ def _most_cosigned(
     return max(sorted(groups), key=weight)
 
 
-def _sound_end(branches: Branches, facts: Facts, chosen: History, certified: Head) -> Head:
+def _sound_end(branches: Branches, facts: BranchFacts, chosen: History, certified: Head) -> Head:
     """Return the last signed log state of the history ``chosen`` that has no invalid leaf, but never a state
     before ``certified``, which a quorum cosigned. A fork's repair continues from there."""
     end = chosen[-1]
@@ -468,7 +468,7 @@ class OpeningPlan:
 
     bodies: tuple[bytes, ...]
     reconcile: Reconcile
-    lists: Lists
+    lists: RepairLists
 
     def lost_revokes(self) -> list[Revoke]:
         """Return the key revocations in entries that the repair rejects.

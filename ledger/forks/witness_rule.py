@@ -17,7 +17,7 @@ from dataclasses import dataclass
 from ledger.errors import Undecided
 from ledger.forks.branches import Branches
 from ledger.forks.repair import is_ended
-from ledger.governance.roster import Ends, quorum_of
+from ledger.governance.roster import LogEnd, quorum_of
 from ledger.origin import Head
 from ledger.sentence import Sentence
 
@@ -35,7 +35,7 @@ class LogFacts:
     cosigned: Iterable[Head]
     """Checkpoints of the log that this node has cosigned and not given up. The newest of each branch is
     enough."""
-    ends: Collection[Ends] = ()
+    ends: Collection[LogEnd] = ()
     """All ``ends`` for this agency, in the roster versions up to the version that the candidate adopts."""
 
 

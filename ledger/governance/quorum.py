@@ -184,7 +184,7 @@ NO_TRANSITIONS: Mapping[int, Note] = {}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Certified:
+class CertifiedExtent:
     """How many leaves of a log a quorum has cosigned, and the first certified checkpoint under each roster
     version."""
 
@@ -227,7 +227,7 @@ def certify(
     authority: Authority,
     cards: Mapping[bytes, SignedCard],
     before: Mapping[int, Note] = NO_TRANSITIONS,
-) -> Certified:
+) -> CertifiedExtent:
     """Return the largest log size that a quorum cosigned in ``notes``, which can be in any order.
 
     The result also has the first such checkpoint of each roster version: the transitions. ``before`` has the
@@ -241,7 +241,7 @@ def certify(
             version = transition_of(note, authority)
             if version is not None:
                 transitions.setdefault(version, note)
-    return Certified(size=size, transitions=transitions)
+    return CertifiedExtent(size=size, transitions=transitions)
 
 
 def is_certified_by_cards(note: Note, roster: Roster, cards: Mapping[str, Card]) -> bool:

@@ -55,7 +55,7 @@ class _Agency(MapForm, frozen=True):
     root_key: _Hex32
 
 
-class _Ends(MapForm, frozen=True):
+class _LogEndJson(MapForm, frozen=True):
     era: Annotated[int, between(1, ERA_MAX - 1)]
     size: Annotated[int, between(0, 2**62)]
     root: _Hex32
@@ -71,12 +71,12 @@ class _Version(MapForm, frozen=True):
     agencies: Annotated[list[_Agency], bounded(1, AGENCIES_MAX)]
     recovery_key: _Hex32 | None
     sunset: Annotated[int, between(0, DAY_MAX)] | None
-    ends: dict[_Name, _Ends]
+    ends: dict[_Name, _LogEndJson]
     statute: dict[str, Any]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Ends:
+class LogEnd:
     """The end of an agency's log, in a roster version that drops the agency or changes the agency's root key.
 
     ``head`` is the last state that counts, and ``next_era`` the first era in which the agency can go on.
@@ -100,7 +100,7 @@ class Roster:
     recovery_key: bytes | None
     sunset: int | None
     """The last day (since 1970) on which staff may write, or None."""
-    ends: Mapping[str, Ends]
+    ends: Mapping[str, LogEnd]
     record_schema_json: dict[str, Any]
 
     @cached_property
@@ -123,7 +123,7 @@ class Membership:
     """The root keys and ends of an agency, by roster version."""
 
     root_keys: dict[int, bytes] = field(default_factory=dict)
-    ends: dict[int, Ends] = field(default_factory=dict)
+    ends: dict[int, LogEnd] = field(default_factory=dict)
 
 
 def members_of(rosters: Iterable[Roster]) -> dict[str, Membership]:
@@ -181,7 +181,7 @@ def _parse(raw: bytes) -> Roster:
         recovery_key=None if value.recovery_key is None else bytes.fromhex(value.recovery_key),
         sunset=value.sunset,
         ends={
-            name: Ends(head=Head(end.era, end.size, bytes.fromhex(end.root)), next_era=end.next_era)
+            name: LogEnd(head=Head(end.era, end.size, bytes.fromhex(end.root)), next_era=end.next_era)
             for name, end in value.ends.items()
         },
         record_schema_json=value.statute,
@@ -204,7 +204,7 @@ def format_roster(
     before: bytes | None = None,
     recovery_key: bytes | None = None,
     sunset: int | None = None,
-    ends: Mapping[str, Ends] | None = None,
+    ends: Mapping[str, LogEnd] | None = None,
 ) -> bytes:
     """Return the JSON bytes of a new roster version; raise `Malformed` if agencies could not use it."""
     value = {

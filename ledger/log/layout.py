@@ -75,7 +75,7 @@ class Source(Protocol):
 
 
 @runtime_checkable
-class ListsBranches(Protocol):
+class BranchLister(Protocol):
     """A source that cannot list files, but knows the branches of each era: a node."""
 
     def branches(self, origin: Origin) -> list[str]:

@@ -40,7 +40,7 @@ from ledger.governance.events import (
     Revoke,
     parse_governance,
 )
-from ledger.governance.roster import Ends, Roster
+from ledger.governance.roster import LogEnd, Roster
 from ledger.log.leaf import Leaf, own_violations, parse_leaf
 from ledger.origin import Head, Origin, Place
 from ledger.rules import Violation, in_order, violation
@@ -53,7 +53,7 @@ being judged."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Moving:
+class MoveProgress:
     """How far a fork's repair has got with appending the entries of abandoned branches: the announced count
     and root, and the tree of the entries so far.
 
@@ -88,7 +88,7 @@ class ChainState:
     """Index of an adopt whose roster version is missing. After this leaf nobody knows who may write."""
     kept: Head | None = None
     """The state that this era continues; None in era 1."""
-    moving: Moving | None = None
+    moving: MoveProgress | None = None
     """The entries that the opening of a later era moves; None before the opening, and in era 1."""
 
     @property
@@ -98,7 +98,7 @@ class ChainState:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Judged:
+class JudgedLeaf:
     """A leaf with the verdict on the leaf; ``leaf`` is None if the bytes are no leaf."""
 
     index: int
@@ -179,7 +179,7 @@ def extend(
     raws: Sequence[bytes],
     seen: Seen,
     verify_many: crypto.VerifyMany = crypto.verify_many,
-) -> tuple[ChainState, list[Judged]]:
+) -> tuple[ChainState, list[JudgedLeaf]]:
     """Judge the next leaves of a log; return the new state and the verdict on each leaf.
 
     ``raws`` are the encoded leaves. ``state`` is not changed. All signatures are checked as a batch:
@@ -193,7 +193,7 @@ def extend(
     return fold.state(), judged
 
 
-def append(state: ChainState, leaf: Leaf, seen: Seen, *, is_signed: bool) -> tuple[ChainState, Judged]:
+def append(state: ChainState, leaf: Leaf, seen: Seen, *, is_signed: bool) -> tuple[ChainState, JudgedLeaf]:
     """Judge the next leaf of a log, already parsed; return the new state and the verdict.
 
     ``is_signed`` says whether the signature of the entry is valid. For the rest, this function works like
@@ -244,7 +244,7 @@ class _NextState:
             moving=self._moving,
         )
 
-    def step(self, raw: bytes, leaf: Leaf | Violation, outcomes: Iterator[bool]) -> Judged:
+    def step(self, raw: bytes, leaf: Leaf | Violation, outcomes: Iterator[bool]) -> JudgedLeaf:
         """Check the next leaf by all rules, append the leaf to this state even if invalid, and return the
         verdict. ``outcomes`` yields the results of the signature checks."""
         index = self._tree.size
@@ -252,7 +252,7 @@ class _NextState:
             hash_ = leaf_hash(raw)
             moved = self._count_moved(hash_, index) if self._is_moving() else []
             self._link(hash_)
-            return Judged(index=index, hash=hash_, leaf=None, author=None, violations=(leaf, *moved))
+            return JudgedLeaf(index=index, hash=hash_, leaf=None, author=None, violations=(leaf, *moved))
         is_moved = self._is_moving()
         violations = own_violations(leaf, is_signed=next(outcomes), index=index)
         violations += self._prefix_violations(leaf, index)
@@ -264,7 +264,7 @@ class _NextState:
         self._new.add(leaf.header.entry_id)
         self._hour = max(self._hour, leaf.received_hour)
         self._link(leaf.hash)
-        return Judged(
+        return JudgedLeaf(
             index=index,
             hash=leaf.hash,
             leaf=leaf,
@@ -515,16 +515,16 @@ def office_violations(
     return violations
 
 
-def _announced_moves(records: list[Governance]) -> Moving | None:
+def _announced_moves(records: list[Governance]) -> MoveProgress | None:
     """Start the count of entries that a fork's repair promises to move; None without a repair record."""
     for record in records:
         if isinstance(record, Reconcile):
             count, root = record.moved
-            return Moving(hour=record.hour, count=count, root=root, tree=CompactRange())
+            return MoveProgress(hour=record.hour, count=count, root=root, tree=CompactRange())
     return None
 
 
-def _end_between(kept: Authority, opening: Authority) -> Ends | None:
+def _end_between(kept: Authority, opening: Authority) -> LogEnd | None:
     """Return where a roster last ended this agency's log between two roster versions, or None.
 
     The versions are those in force before the repair (``kept``) and after it (``opening``).

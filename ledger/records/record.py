@@ -173,7 +173,7 @@ def parse_pair(value: codec.Value) -> Record:
 def _parse_owner(owner_part: bytes) -> record_codec.Owner:
     """Parse the part of a record that names pupil and legal basis; raise `Malformed` with the reason."""
     value = codec.decode(owner_part, bytes_max=PART_BYTES_MAX)
-    owner = codec.typed(record_codec.AnyOwner, value, "owner part")
+    owner = codec.typed(record_codec.AnyOwnerPart, value, "owner part")
     if (owner.basis.act is None) == (owner.basis.consent is None):
         raise Malformed("basis must be {act: <id of a legal act>} or {consent: <record hash>}")
     if not record_codec.is_canonical_encoding(owner, owner_part):
@@ -198,10 +198,10 @@ def _parse_content(shown_part: bytes) -> record_codec.Content:
     return shown.kind, shown.period, shown.fields
 
 
-def parse_shown(shown_part: bytes) -> record_codec.AnyShown:
+def parse_shown(shown_part: bytes) -> record_codec.AnyShownPart:
     """Parse the part of a record that outsiders see (kind, period, fields); raise `Malformed` if invalid."""
     value = codec.decode(shown_part, bytes_max=PART_BYTES_MAX)
-    return codec.typed(record_codec.AnyShown, value, "shown part")
+    return codec.typed(record_codec.AnyShownPart, value, "shown part")
 
 
 def padding_hashes(seed: bytes, count: int) -> list[bytes]:

@@ -52,7 +52,7 @@ Content: TypeAlias = tuple[str, str, dict[str, Any]]
 """kind, period, fields."""
 
 
-class _Owner(Struct, forbid_unknown_fields=True, omit_defaults=True, kw_only=True):
+class _OwnerPart(Struct, forbid_unknown_fields=True, omit_defaults=True, kw_only=True):
     """An owner part without a request. The members are in the order of their encoded keys."""
 
     basis: Basis
@@ -64,7 +64,7 @@ class _Owner(Struct, forbid_unknown_fields=True, omit_defaults=True, kw_only=Tru
     supersedes: _Hash | None = None
 
 
-class AnyOwner(Struct, forbid_unknown_fields=True, omit_defaults=True, kw_only=True):
+class AnyOwnerPart(Struct, forbid_unknown_fields=True, omit_defaults=True, kw_only=True):
     """An owner part, with or without a request."""
 
     basis: Basis
@@ -77,7 +77,7 @@ class AnyOwner(Struct, forbid_unknown_fields=True, omit_defaults=True, kw_only=T
     supersedes: _Hash | None = None
 
 
-class AnyShown(Struct, forbid_unknown_fields=True):
+class AnyShownPart(Struct, forbid_unknown_fields=True):
     """A shown part with fields of any type."""
 
     fields: dict[str, Any]
@@ -86,7 +86,7 @@ class AnyShown(Struct, forbid_unknown_fields=True):
     salt: _Id
 
 
-class _Shown(Struct, forbid_unknown_fields=True):
+class _ShownPart(Struct, forbid_unknown_fields=True):
     """A shown part whose fields are texts and integers."""
 
     fields: dict[str, str | _Integer]
@@ -103,7 +103,7 @@ class _Bodies(Struct, forbid_unknown_fields=True):
     scopes: Annotated[list[bytes], Meta(max_length=0)]
 
 
-_read_owner, _read_shown = Decoder(_Owner).decode, Decoder(_Shown).decode
+_read_owner, _read_shown = Decoder(_OwnerPart).decode, Decoder(_ShownPart).decode
 _read_bodies = Decoder(_Bodies).decode
 _write = Encoder(order="deterministic").encode
 _BELOW_LETTERS = bytes(range(0xC2))
@@ -166,12 +166,12 @@ def is_canonical_encoding(value: Struct, part: bytes) -> bool:
 
 def owner_part(**members: Any) -> bytes:
     """Encode the part of a record that names pupil and legal basis. Call `owner_of` to check the values."""
-    return _write(_Owner(**members))
+    return _write(_OwnerPart(**members))
 
 
 def shown_part(kind: str, period: str, fields: dict[str, Any], salt: bytes) -> bytes:
     """Encode the part of a record that outsiders may see. Call `content_of` to check the values."""
-    return _write(_Shown(fields, kind, period, salt))
+    return _write(_ShownPart(fields, kind, period, salt))
 
 
 def _are_normal(kind: str, period: str, fields: dict[str, Any]) -> bool:

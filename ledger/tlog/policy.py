@@ -50,7 +50,7 @@ def parse_policy(text: str) -> Policy:
     lines = text.split("\n")
     if len(lines) > LINES_MAX:
         raise Malformed("a policy has at most {most} lines", LINES_MAX)
-    reader = _Reader()
+    reader = _PolicyParser()
     for number, line in enumerate(lines, start=1):
         words = line.split("#", 1)[0].split()
         try:
@@ -73,7 +73,7 @@ def check_quorum(policy: Policy, note: Note) -> None:
         raise Unproven("the checkpoint lacks the cosignatures of the policy's quorum {quorum}", policy.quorum)
 
 
-class _Reader:
+class _PolicyParser:
     """Collects the definitions of a policy, line by line."""
 
     def __init__(self) -> None:

@@ -23,7 +23,7 @@ from ledger.crypto import VerifyMany
 from ledger.errors import LedgerError, Malformed, Undecided, Unproven
 from ledger.forks import repair
 from ledger.forks.branches import START, Branches, History
-from ledger.forks.evidence import Suspects, check_evidence, false_witnesses
+from ledger.forks.evidence import SuspectKeys, check_evidence, false_witnesses
 from ledger.governance.authorization import SignedCard
 from ledger.governance.events import Reconcile
 from ledger.governance.quorum import NO_TRANSITIONS, is_beyond, witness_verifier
@@ -49,7 +49,7 @@ from ledger.tlog.merkle import EMPTY_ROOT
 from ledger.tlog.note import KeyName, NoteVerifier, is_signed, named, verifier_of
 from ledger.tlog.tiles import Tile, bundles_of, decode_bundle
 from ledger.verify.fast_path import JudgeAhead
-from ledger.verify.log import BranchNotes, Earlier, EntryIndex, LateIndex, LogVerifier, Scratch
+from ledger.verify.log import BranchNotes, EarlierEntries, EntryIndex, LateIndex, LogVerifier, Scratch
 from ledger.verify.report import Level, LogReport, Problem, problems_of
 
 CLOSED_TIMES_MAX = 8
@@ -71,7 +71,7 @@ class ProofTarget:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class _Peek:
+class _BranchClaims:
     """The checkpoint sizes and the repair record that a branch's files claim, still unverified."""
 
     era: int
@@ -188,7 +188,7 @@ class AgencyVerifier:
                 main.check_level()
             return
         try:
-            _Judgement(self, log).judge(witnesses)
+            _BranchJudge(self, log).judge(witnesses)
         except Undecided as error:
             self.undecided.append((log.origin.era, violation("reconcile.missing", str(error))))
         if level == "certified":
@@ -307,7 +307,7 @@ class AgencyVerifier:
         """Whether the newest roster version in hand does not have this agency any more."""
         return self.agency not in self.rosters[-1].agencies
 
-    def _read_claims(self) -> Iterator[_Peek]:
+    def _read_claims(self) -> Iterator[_BranchClaims]:
         """Yield the unverified checkpoint sizes and repair record of each branch, the earliest era first."""
         for era, branch in self._find_branches():
             listed = self._transition_files(era, branch) if self.places is not None else ()
@@ -315,7 +315,7 @@ class AgencyVerifier:
             size = self._claimed_size(era, branch, "checkpoint")
             sizes = {size, *(self._claimed_size(era, branch, file) for file in files)}
             opening = self._read_reconcile(era, branch, size) if era > 1 and size else None
-            yield _Peek(era=era, branch=branch, sizes=sizes, reconcile=opening)
+            yield _BranchClaims(era=era, branch=branch, sizes=sizes, reconcile=opening)
 
     def _transition_files(self, era: int, branch: str) -> list[int]:
         """Return the roster versions for which a branch may have a file with the first certified checkpoint.
@@ -336,7 +336,7 @@ class AgencyVerifier:
             return parse_checkpoint(note.parse_note(self.read(era, branch, file) or b"").text).size
         return 0
 
-    def _notes_by_era(self, peeks: Iterable[_Peek]) -> dict[int, BranchNotes]:
+    def _notes_by_era(self, peeks: Iterable[_BranchClaims]) -> dict[int, BranchNotes]:
         """Work out, by era, at which log sizes the verifier must remember roots and states to compare."""
         sizes: dict[int, set[int]] = {}
         for peek in peeks:
@@ -371,7 +371,7 @@ class AgencyVerifier:
 
     def _listed_branches(self, era: int) -> list[str]:
         """Ask the source for the names of a forked log's side branches; empty unless a node answers."""
-        if isinstance(self.source, layout.ListsBranches):
+        if isinstance(self.source, layout.BranchLister):
             with suppress(LedgerError):
                 return self.source.branches(self.origin(era))
         return []
@@ -393,7 +393,7 @@ class AgencyVerifier:
                 with suppress(LedgerError):
                     yield era, parse_checkpoint(note.parse_note(raw).text).size
 
-    def _verify_branch(self, peek: _Peek, asked: BranchNotes, entries: EntryIndex) -> None:
+    def _verify_branch(self, peek: _BranchClaims, asked: BranchNotes, entries: EntryIndex) -> None:
         """Read and check a branch's leaves, and add the branch's verifier to ``logs``."""
         try:
             start, earlier = self._start_state(peek)
@@ -420,10 +420,10 @@ class AgencyVerifier:
         if log.is_whole and not log.branch:
             self._proven.append(log)
 
-    def _start_state(self, peek: _Peek) -> tuple[ChainState, Earlier]:
+    def _start_state(self, peek: _BranchClaims) -> tuple[ChainState, EarlierEntries]:
         """Return the log state before a branch's first leaf, and the entries that the log had by then."""
         if peek.era == 1:
-            return self.empty, Earlier()
+            return self.empty, EarlierEntries()
         if peek.reconcile is None:
             # Judge the branch after the last proven era: this reports that there is no opening.
             last = next((log for log in reversed(self._proven) if log.origin.era < peek.era), None)
@@ -432,7 +432,7 @@ class AgencyVerifier:
             return open_era(last.state, peek.era), last.entries_before(last.state.size)
         kept = peek.reconcile.kept
         if kept == START:
-            return open_era(self.empty, peek.era), Earlier()
+            return open_era(self.empty, peek.era), EarlierEntries()
         log, state = self._branch_with(kept), self._kept[kept]
         if log is None or state is None:
             raise Undecided(
@@ -471,7 +471,7 @@ class AgencyVerifier:
         )
 
 
-class _Judgement:
+class _BranchJudge:
     """Judges all branches of an agency by their relation to the log, which ends with the branch ``log``."""
 
     def __init__(self, agency: AgencyVerifier, log: LogVerifier) -> None:
@@ -654,11 +654,11 @@ class _Judgement:
         else:
             self._report(era, "log.forked", f"evidence of a fork: {first.kind} {first.index}")
 
-    def _suspects(self, era: int) -> Suspects:
+    def _suspects(self, era: int) -> SuspectKeys:
         """Return the agency's log keys and root keys against which fork evidence of this era is checked."""
         keys = {key for log in self._agency.of_era[era] for key in log.log_keys()}
         roots = set(self._agency.membership.root_keys.values())
-        return Suspects(ledger_id=self._agency.empty.ledger_id, log_keys=keys, root_keys=roots)
+        return SuspectKeys(ledger_id=self._agency.empty.ledger_id, log_keys=keys, root_keys=roots)
 
     def _judge_unproven(self, era: int) -> None:
         """Report each signed checkpoint of an era that matches no available branch: as a problem, or as a

@@ -67,7 +67,7 @@ class Inventory:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Saved:
+class SavedRecords:
     """The content of a file that a family saved or was shown: records of a child, each with a proof."""
 
     inventory: Inventory | None = None
@@ -143,7 +143,7 @@ def parse_inventory(raw: bytes, signature: bytes) -> Inventory:
     )
 
 
-def parse_saved(data: bytes) -> Saved:
+def parse_saved(data: bytes) -> SavedRecords:
     """Parse a file of records and proofs that a family saved; raise `Malformed` for any other file.
 
     The file is a node's answer to ``see`` with proofs, or a record proof that says whose record it shows. The
@@ -154,7 +154,7 @@ def parse_saved(data: bytes) -> Saved:
         if shown.owner_part is None:
             raise Malformed("this proof does not say whose record it shows: pledger prove --for-family")
         record = parse_record(shown.owner_part, shown.shown_part)
-        return Saved(records={record.hash: record}, proofs={record.hash: shown})
+        return SavedRecords(records={record.hash: record}, proofs={record.hash: shown})
     try:
         match parse_json(data, "records"):
             case {"inventory": list(signed), "proofs": [_, *_] as rows}:
@@ -171,7 +171,7 @@ def parse_saved(data: bytes) -> Saved:
     if len({record.subject for record in records.values()}) != 1:
         raise Malformed("the file has records of more than one child")
     proofs = {record.hash: proof for record, proof in pairs}
-    return Saved(inventory=inventory, records=records, proofs=proofs, others=others - records.keys())
+    return SavedRecords(inventory=inventory, records=records, proofs=proofs, others=others - records.keys())
 
 
 def _read_row(row: Sequence[str]) -> tuple[Record, RecordProof]:
@@ -215,7 +215,7 @@ class LogNotes:
             self.days[head] = leaf.day if leaf is not None else 0
 
 
-def check_saved(saved: Saved, desk_keys: Set[bytes], notes: LogNotes) -> None:
+def check_saved(saved: SavedRecords, desk_keys: Set[bytes], notes: LogNotes) -> None:
     """Check the proofs and the inventory in a family's file; raise `Unproven` if anything is false.
 
     Each record must stand in the log. A node key must have signed the inventory, and the inventory must be of
@@ -234,7 +234,7 @@ def check_saved(saved: Saved, desk_keys: Set[bytes], notes: LogNotes) -> None:
         raise Unproven("the inventory does not match the records in the file")
 
 
-def contradiction(one: Saved, other: Saved) -> set[bytes]:
+def contradiction(one: SavedRecords, other: SavedRecords) -> set[bytes]:
     """Return the hashes of the records in which two of a node's signed lists of a child's records differ.
 
     The result is empty unless both inventories are of the same child at the same state of the log.
@@ -247,7 +247,7 @@ def contradiction(one: Saved, other: Saved) -> set[bytes]:
 
 
 def hidden_records(
-    saved: Saved, shown: Saved, notes: LogNotes, statutes: Sequence[RecordSchema]
+    saved: SavedRecords, shown: SavedRecords, notes: LogNotes, statutes: Sequence[RecordSchema]
 ) -> Iterator[bytes]:
     """Yield the hashes of records that ``shown`` proves, but the node's signed list in ``saved`` omits.
 
@@ -282,7 +282,7 @@ class Conviction:
 
 
 def convictions(
-    files: Mapping[str, Saved], notes: LogNotes, statutes: Sequence[RecordSchema]
+    files: Mapping[str, SavedRecords], notes: LogNotes, statutes: Sequence[RecordSchema]
 ) -> list[Conviction]:
     """Compare families' saved files in pairs, and return each proof that the node hides records.
 

@@ -9,7 +9,7 @@ The leaves are not read again to compare whole ids, because a source may answer 
 
 `EntryIndex` answers at once and needs some 38 bytes of memory for each entry. `LateIndex` answers at once
 only for public entries, which are few. Private entries go to a temporary file, and repeated private entries
-are found at the end: they change nothing in later leaves. `Earlier` has the entries of earlier eras.
+are found at the end: they change nothing in later leaves. `EarlierEntries` has the entries of earlier eras.
 
 Python's ``hash`` decides into which bucket or share an entry goes, because nobody outside knows the key of
 this hash. If the id decided, an author could put all entries into the same bucket.
@@ -30,10 +30,10 @@ from ledger.errors import LedgerError, Malformed, Undecided
 from ledger.governance import quorum
 from ledger.governance.authorization import PlacedCard, SignedCard
 from ledger.governance.events import describe_suspect_entries
-from ledger.governance.quorum import NO_TRANSITIONS, Certified
+from ledger.governance.quorum import NO_TRANSITIONS, CertifiedExtent
 from ledger.log import layout
 from ledger.log.layout import LogPath, Progress, Source, format_tree_path, transition_file
-from ledger.log.state import ChainState, Judged, extend, head_of, repeated_text
+from ledger.log.state import ChainState, JudgedLeaf, extend, head_of, repeated_text
 from ledger.origin import Head
 from ledger.persistent import LayeredMap
 from ledger.rules import Violation, violation
@@ -198,7 +198,7 @@ def _repeated(rows: bytes) -> Iterator[tuple[int, bytes]]:
 
 
 @dataclass(frozen=True, slots=True)
-class Earlier:
+class EarlierEntries:
     """The entries of all earlier eras that a log continues. There can be as many eras as cards."""
 
     short: LayeredMap[bytes, int] = field(default_factory=LayeredMap)
@@ -213,12 +213,12 @@ class Earlier:
         places = ((entries.find(entry_id), size) for entries, size in self.long)
         return any(index is not None and index < size for index, size in places)
 
-    def with_era(self, entries: EntryIndex, size: int) -> Earlier:
+    def with_era(self, entries: EntryIndex, size: int) -> EarlierEntries:
         """Return a copy of this set of entries that also has the first ``size`` entries of ``entries``."""
         short = entries.positions_below(size)
         if short is None:
-            return Earlier(self.short, (*self.long, (entries, size)))
-        return Earlier(self.short.with_items(short), self.long)
+            return EarlierEntries(self.short, (*self.long, (entries, size)))
+        return EarlierEntries(self.short.with_items(short), self.long)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -247,7 +247,7 @@ class LogVerifier:
         progress: Progress,
         *,
         branch: str,
-        earlier: Earlier,
+        earlier: EarlierEntries,
         judge_ahead: JudgeAhead,
         transitions: Iterable[int],
         asked: BranchNotes,
@@ -272,7 +272,7 @@ class LogVerifier:
         self.is_whole = False
         """Whether all leaves of a checkpoint that the log's key signed are in hand, and give the root."""
         self.checkpoint: Checkpoint | None = None
-        self.wanted_leaf: Judged | None = None
+        self.wanted_leaf: JudgedLeaf | None = None
         self.records_public = self.records_private = 0
         self.paths_read: set[str] = set()
         self.warnings: list[str] = []
@@ -288,7 +288,7 @@ class LogVerifier:
         self._asked = asked
         self._transitions = {transition_file(version): version for version in transitions}
         self._notes: list[tuple[str, note.Note, Checkpoint]] = []
-        self.certified = Certified(size=0, transitions={})
+        self.certified = CertifiedExtent(size=0, transitions={})
         self._is_proven = False
         """Whether the log's key signed these leaves. Only then is the owner at fault for problems in them."""
 
@@ -330,7 +330,7 @@ class LogVerifier:
         index = self._seen.find(entry_id)
         return (index is not None and index < size) or self._earlier.has(entry_id)
 
-    def entries_before(self, size: int) -> Earlier:
+    def entries_before(self, size: int) -> EarlierEntries:
         """Return the set of all entries up to leaf ``size``, for a repaired log that continues from there."""
         return self._earlier.with_era(self._seen, size)
 
@@ -361,7 +361,7 @@ class LogVerifier:
 
     def certify(
         self, cards: Mapping[bytes, SignedCard], transitions: Mapping[int, note.Note] = NO_TRANSITIONS
-    ) -> Certified:
+    ) -> CertifiedExtent:
         """Work out, store and return how many leaves of this branch a quorum has cosigned; warn of invalid
         cosignatures.
 
@@ -402,7 +402,7 @@ class LogVerifier:
         more: Iterable[note.Note],
         cards: Mapping[bytes, SignedCard],
         transitions: Mapping[int, note.Note] = NO_TRANSITIONS,
-    ) -> Certified:
+    ) -> CertifiedExtent:
         """Return how far a quorum has cosigned the log, by this branch's checkpoints and ``more``.
 
         The caller makes sure that the leaves give the roots of ``more``.
@@ -421,7 +421,7 @@ class LogVerifier:
         claimed = self.checkpoint.size if self.checkpoint else 0
         return claimed if self._asked.ended is None else min(claimed, self._asked.ended)
 
-    def _missing_transition_text(self, found: Certified) -> str:
+    def _missing_transition_text(self, found: CertifiedExtent) -> str:
         """Return a text that names the first roster version without a certified checkpoint; "" if none."""
         terms = list(self.state.authority.adopted_at(self.state.size).terms())[:-1]
         lacking = [
@@ -609,7 +609,7 @@ class LogVerifier:
         """Return whether an entry stands in the log already."""
         return self._seen.find(entry_id) is not None or self._earlier.has(entry_id)
 
-    def _count(self, judged: Judged) -> None:
+    def _count(self, judged: JudgedLeaf) -> None:
         """Add a checked leaf's records to the report's totals, and the entry's id to the index of seen
         entries. Keep the leaf if a proof asks for it.
 

@@ -15,7 +15,7 @@ from ledger.errors import LedgerError, Malformed, Undecided, Unproven
 from ledger.governance.authorization import SignedCard
 from ledger.log.layout import Source
 from ledger.log.leaf import Leaf, own_violations, parse_leaf
-from ledger.log.state import Judged
+from ledger.log.state import JudgedLeaf
 from ledger.origin import Head, Origin, parse_origin
 from ledger.rules import Violation, check_none, violation
 from ledger.sentence import Sentence
@@ -230,7 +230,7 @@ def _verify_proof_bytes(data: bytes, key: NoteVerifier) -> tuple[Leaf, Checkpoin
     return leaf, checkpoint, None
 
 
-def _with_log_problems(report: Report, own: AgencyVerifier, shown: Judged | None = None) -> Report:
+def _with_log_problems(report: Report, own: AgencyVerifier, shown: JudgedLeaf | None = None) -> Report:
     """Add the problems of the agency's log to the report, and a problem if the log lacks the entry ``shown``.
 
     An entry that was left behind is no part of the log, which is a problem of the proof. Rules that the entry

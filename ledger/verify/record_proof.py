@@ -29,7 +29,7 @@ from ledger.json_reader import Json
 from ledger.log.leaf import Leaf, parse_leaf
 from ledger.origin import parse_origin
 from ledger.records.record import Record, join_hashes, parse_shown
-from ledger.records.record_codec import AnyShown
+from ledger.records.record_codec import AnyShownPart
 from ledger.rules import violation
 from ledger.tlog.checkpoint import Checkpoint
 from ledger.tlog.merkle import HASH_BYTES, check_inclusion, prove_inclusion_in
@@ -47,7 +47,7 @@ class RecordProof:
     proof: TlogProof
     leaf: Leaf
     shown_part: bytes
-    shown: AnyShown
+    shown: AnyShownPart
     owner_hash: bytes
     position: int
     path: tuple[bytes, ...]

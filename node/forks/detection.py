@@ -21,7 +21,7 @@ from ledger import codec
 from ledger.crypto import VerifyMany
 from ledger.errors import LedgerError, Undecided, Unproven
 from ledger.forks.evidence import (
-    Suspects,
+    SuspectKeys,
     check_evidence,
     parse_evidence,
     prove_fork,
@@ -356,10 +356,10 @@ class Forks:
             return key
         return None
 
-    def suspects(self, origin: Origin) -> Suspects:
+    def suspects(self, origin: Origin) -> SuspectKeys:
         """Return the log keys and root keys against which evidence of a log's fork is checked."""
         rosters = self._rosters()
-        return Suspects(
+        return SuspectKeys(
             ledger_id=rosters[0].hash,
             log_keys=self._log_keys(origin),
             root_keys=self._root_keys(origin.agency),

@@ -27,7 +27,14 @@ from ledger.crypto import Signer
 from ledger.errors import Conflict, LedgerError, Malformed, Refused, Undecided
 from ledger.forks import repair
 from ledger.forks.branches import Branches
-from ledger.forks.repair import Facts, Lists, OpeningPlan, OpeningTerms, opening_leaves, plan_opening
+from ledger.forks.repair import (
+    BranchFacts,
+    OpeningPlan,
+    OpeningTerms,
+    RepairLists,
+    opening_leaves,
+    plan_opening,
+)
 from ledger.governance.authorization import Authority
 from ledger.governance.events import Adopt, Card, Reconcile, Revoke, parse_governance
 from ledger.governance.roster import Roster
@@ -145,7 +152,7 @@ def _closed_heads(stored: StoredLogs, own: Origin) -> Iterator[Head]:
         yield from reconcile.closes if reconcile else ()
 
 
-def _all_lists(stored: StoredLogs, own: Origin) -> Iterator[Lists]:
+def _all_lists(stored: StoredLogs, own: Origin) -> Iterator[RepairLists]:
     """Yield, for each repair of the log, the entries that it took over and those that it rejected."""
     branches = stored.branches(own.agency)
     for place in stored.history(own):
@@ -412,7 +419,7 @@ def card_number(plan: OpeningPlan) -> int:
     return next(card.number for body in plan.bodies if isinstance(card := parse_governance(body), Card))
 
 
-def _facts(promises: Promises, own: Origin, hour: int, branches: Branches) -> Facts:
+def _facts(promises: Promises, own: Origin, hour: int, branches: Branches) -> BranchFacts:
     """Collect what decides which leaves a repair keeps: certified, cosigned and valid sizes of branches."""
     store, rosters = promises.store, promises.rosters()
     certified, signed, sound = set(), {}, {}
@@ -443,7 +450,7 @@ def _facts(promises: Promises, own: Origin, hour: int, branches: Branches) -> Fa
     cut_off = [roster.ends[own.agency] for roster in rosters if own.agency in roster.ends]
     adopted = promises.logs.state(own).authority.roster
     is_new = bool(cut_off) and adopted is not None and own.agency in _newest_ends(rosters, adopted)
-    return Facts(
+    return BranchFacts(
         certified=certified,
         last_cosigned=last,
         sound=sound,

@@ -13,7 +13,7 @@ from functools import cache
 from ledger.errors import Undecided
 from ledger.forks.branches import Branches
 from ledger.forks.witness_rule import LogFacts, is_given_up, why_not_cosign
-from ledger.governance.roster import Ends, Roster
+from ledger.governance.roster import LogEnd, Roster
 from ledger.origin import Head, Origin, witness_key_name
 from ledger.tlog.note import parse_line
 from node.forks.detection import Forks
@@ -101,7 +101,7 @@ class Promises:
             own, cosigned(), branches, agencies=agencies, node=self.agency, owner=origin.agency
         )
 
-    def _ends(self, origin: Origin) -> list[Ends]:
+    def _ends(self, origin: Origin) -> list[LogEnd]:
         """Return the positions at which roster versions that this log has accepted cut the log off."""
         ending = [roster for roster in self.rosters() if origin.agency in roster.ends]
         adopted = self.logs.state(origin).authority.roster if ending else None

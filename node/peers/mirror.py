@@ -22,7 +22,7 @@ from ledger.errors import Malformed, Refused, Undecided, Unproven
 from ledger.governance.roster import Roster
 from ledger.log.layout import LogPath, format_tree_path, transition_file
 from ledger.log.leaf import parse_leaf
-from ledger.log.state import ChainState, Judged, Seen, extend, reconcile_of
+from ledger.log.state import ChainState, JudgedLeaf, Seen, extend, reconcile_of
 from ledger.origin import Origin
 from ledger.tlog.checkpoint import Checkpoint, open_checkpoint
 from ledger.tlog.merkle import check_consistency, leaf_hash, root_at
@@ -234,7 +234,7 @@ class Mirror:
 
     def _judge_leaves(
         self, state: ChainState, raws: Sequence[bytes], check_signatures: VerifyMany, new: set[bytes]
-    ) -> tuple[ChainState, list[Judged]]:
+    ) -> tuple[ChainState, list[JudgedLeaf]]:
         """Judge leaf by leaf; return the new state and the verdicts.
 
         Raise `Refused` for rules that a leaf of the main branch breaks, and `Undecided` if something is

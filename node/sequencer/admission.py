@@ -23,7 +23,7 @@ from ledger.errors import Malformed, StoreError
 from ledger.governance.authorization import Author
 from ledger.governance.events import Grant, parse_governance, parse_scope, scope_commitment
 from ledger.log.leaf import Leaf
-from ledger.log.state import Judged
+from ledger.log.state import JudgedLeaf
 from ledger.origin import Place
 from ledger.records.entry import PrivateBodies, records_root
 from ledger.records.paper import NUMBER_DIGITS, scan_of
@@ -127,7 +127,7 @@ class Admission:
     def admit(
         self,
         submission: Submission,
-        judged: Judged,
+        judged: JudgedLeaf,
         author: Author,
         record_schema: RecordSchema,
         place: Place,
@@ -476,7 +476,9 @@ def check_root(private: PrivateBodies, submission: Submission) -> list[Violation
     return [] if is_same else [violation("record.root", "these records are not those of the signed root")]
 
 
-def check_scopes(openings: Sequence[bytes], judged: Judged, record_schema: RecordSchema) -> list[Violation]:
+def check_scopes(
+    openings: Sequence[bytes], judged: JudgedLeaf, record_schema: RecordSchema
+) -> list[Violation]:
     """Return violations unless the rights sent in clear match the entry's grants and the record schema."""
     wanted = sorted(record.scope for record in judged.governance if isinstance(record, Grant))
     if sorted(map(scope_commitment, openings)) != wanted:

@@ -20,7 +20,7 @@ from ledger.errors import Conflict, LedgerError, Malformed, Refused, StoreError
 from ledger.governance.authorization import EARLY_DAYS, Author, Authority, gives_no_right, judge_author
 from ledger.governance.events import Card, Grant, parse_scope
 from ledger.log.leaf import Leaf, make_leaf, parse_leaf
-from ledger.log.state import ChainState, Judged, append, extend
+from ledger.log.state import ChainState, JudgedLeaf, append, extend
 from ledger.origin import Origin, Place
 from ledger.records.entry import Entry, PrivateBodies
 from ledger.records.record import Record
@@ -510,7 +510,7 @@ class _Taken:
     """An accepted submission that is not written yet."""
 
     leaf: Leaf
-    judged: Judged
+    judged: JudgedLeaf
     stored: StoredEntry | None
     private: PrivateBodies | None
 
@@ -561,7 +561,7 @@ class _Batch:
         return place
 
     def _admit(
-        self, submission: Submission, judged: Judged, author: Author, state: ChainState, place: Place
+        self, submission: Submission, judged: JudgedLeaf, author: Author, state: ChainState, place: Place
     ) -> StoredEntry | None:
         """Check an entry's records; return the private parts to store, or raise `Refused`."""
         admitted = self.admission.admit(submission, judged, author, _schema_of(state.authority), place)

@@ -17,9 +17,9 @@ from ledger.errors import Malformed, Undecided
 from ledger.forks.branches import START, Branches
 from ledger.governance.authorization import Authority, apply
 from ledger.governance.events import Reconcile, parse_governance
-from ledger.governance.roster import Ends, Roster
+from ledger.governance.roster import LogEnd, Roster
 from ledger.log.leaf import Leaf, parse_leaf
-from ledger.log.state import ChainState, Judged, Moving, Seen, open_era, open_log, reconcile_of
+from ledger.log.state import ChainState, JudgedLeaf, MoveProgress, Seen, open_era, open_log, reconcile_of
 from ledger.origin import Head, Origin, Place, parse_origin
 from ledger.tlog.checkpoint import parse_checkpoint
 from ledger.tlog.merkle import CompactRange, HashReader, leaf_hash, range_at, root_at
@@ -276,7 +276,9 @@ class StoredLogs:
                 return parse_leaf(self._store.leaf(str(origin), index, branch)).received_hour
         return 0
 
-    def _moving(self, origin: Origin, branch: str, size: int, reconcile: Reconcile | None) -> Moving | None:
+    def _moving(
+        self, origin: Origin, branch: str, size: int, reconcile: Reconcile | None
+    ) -> MoveProgress | None:
         """Return how far a repaired log has copied the entries that it takes over; None without a repair."""
         first = next(iter(self._store.governance(str(origin), branch)), None)
         if reconcile is None or first is None or first[0] != 0:
@@ -285,10 +287,10 @@ class StoredLogs:
         tree = CompactRange()
         for raw in self._store.leaves(str(origin), 1, min(size, 1 + count), branch):
             tree.append(_moved_hash(raw))
-        return Moving(hour=reconcile.hour, count=count, root=root, tree=tree)
+        return MoveProgress(hour=reconcile.hour, count=count, root=root, tree=tree)
 
 
-def stored_leaf(judged: Judged, raw: bytes) -> StoredLeaf:
+def stored_leaf(judged: JudgedLeaf, raw: bytes) -> StoredLeaf:
     """Return a judged leaf in the form for the store.
 
     A leaf that breaks a rule does not change who may write.
@@ -325,7 +327,7 @@ def is_era_cut_off(origin: Origin, adopted: Roster | None, rosters: Iterable[Ros
     return any(_is_cut_off_by(origin.era, adopted, version, end) for version, end in ends)
 
 
-def _is_cut_off_by(era: int, adopted: Roster | None, version: int, end: Ends) -> bool:
+def _is_cut_off_by(era: int, adopted: Roster | None, version: int, end: LogEnd) -> bool:
     """Return whether a roster version that ends a log at ``end`` makes this era of the log invalid.
 
     The version excludes all eras between the log's end and ``end.next_era``. A later era is excluded only if

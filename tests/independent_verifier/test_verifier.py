@@ -16,7 +16,7 @@ import pytest
 
 from ledger.errors import Malformed
 from ledger.governance.events import Card, Revoke
-from ledger.governance.roster import Ends, format_roster, parse_roster, roster_hash
+from ledger.governance.roster import LogEnd, format_roster, parse_roster, roster_hash
 from ledger.log.leaf import parse_leaf
 from ledger.origin import Head, Place
 from ledger.records.record_types import default_schema_json
@@ -254,7 +254,7 @@ def test_a_dropped_agency_has_no_vote_on_its_going(signers: list[str]) -> None:
     world = World()
     first = world.roster
     agencies = {name: root for name, root in first.agencies.items() if name != "sport"}
-    ends = {"sport": Ends(head=Head(1, 2, world.logs["sport"].state.tree.root()), next_era=2)}
+    ends = {"sport": LogEnd(head=Head(1, 2, world.logs["sport"].state.tree.root()), next_era=2)}
     raw = format_roster(
         ledger="test",
         agencies=agencies,

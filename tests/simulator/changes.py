@@ -10,7 +10,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable
 
-from ledger.governance.roster import Ends
+from ledger.governance.roster import LogEnd
 from ledger.origin import Origin
 from ledger.tlog.merkle import root_at
 from node.agency_node import Node
@@ -50,7 +50,7 @@ class ChangeStory:
         self._chance = options.chance("changes")
         self._finisher = operators[self._chance.choice(list(operators))]
         """The operator whose directory gets each new version."""
-        self._ends: dict[Origin, Ends] = {}
+        self._ends: dict[Origin, LogEnd] = {}
 
     @property
     def machines(self) -> list[str]:
@@ -121,7 +121,7 @@ class ChangeStory:
                 _check_end(host.node, origin, end)
 
 
-def _check_end(node: Node, origin: Origin, end: Ends) -> None:
+def _check_end(node: Node, origin: Origin, end: LogEnd) -> None:
     """Raise `Broken` unless a node holds a dropped agency's log up to its end."""
     held = node.store.size(str(origin))
     if held < end.head.size or root_at(node.store.reader(str(origin)), end.head.size) != end.head.root:

@@ -9,7 +9,7 @@ from tempfile import TemporaryDirectory
 
 from ledger.errors import Malformed, Undecided
 from ledger.forks.branches import Branches
-from ledger.forks.evidence import Suspects, check_evidence
+from ledger.forks.evidence import SuspectKeys, check_evidence
 from ledger.log.leaf import parse_leaf
 from ledger.log.state import is_bound
 from ledger.origin import Origin
@@ -93,7 +93,7 @@ def check_evidence_held(host: Host, ledger: Participants) -> None:
             roots = {
                 roster.agencies[origin.agency] for roster in node.rosters if origin.agency in roster.agencies
             }
-            check_evidence(piece, Suspects(ledger_id=node.ledger_id, log_keys=log_keys, root_keys=roots))
+            check_evidence(piece, SuspectKeys(ledger_id=node.ledger_id, log_keys=log_keys, root_keys=roots))
             ledger.convicting.add(piece)
 
 

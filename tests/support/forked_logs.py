@@ -10,7 +10,7 @@ from typing import Any
 from ledger.crypto import Signer, verify_many
 from ledger.forks.branches import Branches
 from ledger.forks.repair import (
-    Facts,
+    BranchFacts,
     OpeningPlan,
     OpeningTerms,
     choose_closes,
@@ -161,11 +161,15 @@ def sign_opening(state: ChainState, plan: OpeningPlan, root: Signer) -> Entry:
 
 
 def reopened(
-    logs: Sequence[Log], facts: Facts | None = None, era: int = 2, kept: Head | None = None, **options: Any
+    logs: Sequence[Log],
+    facts: BranchFacts | None = None,
+    era: int = 2,
+    kept: Head | None = None,
+    **options: Any,
 ) -> Log:
     """Return the era that an honest owner of ``logs`` opens, with its moved entries."""
     branches = branches_of(logs)
-    head = kept or choose_kept(branches, facts or Facts())
+    head = kept or choose_kept(branches, facts or BranchFacts())
     office = options.pop("log_office", "")
     log = era_after(logs, head, era, office)
     plan = plan_for(log, logs, choose_closes(branches, head), **options)

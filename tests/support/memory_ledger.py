@@ -27,9 +27,9 @@ from ledger.governance.events import (
     make_scope,
     scope_commitment,
 )
-from ledger.governance.roster import Ends, Roster, format_roster, parse_roster, signing_text
+from ledger.governance.roster import LogEnd, Roster, format_roster, parse_roster, signing_text
 from ledger.log.leaf import make_leaf, parse_leaf
-from ledger.log.state import ChainState, Judged, extend, open_log
+from ledger.log.state import ChainState, JudgedLeaf, extend, open_log
 from ledger.origin import Head, Origin, root_key_name, witness_key_name
 from ledger.records.entry import Entry, PrivateBodies, sign_private, sign_public
 from ledger.records.family import OPEN_DOMAIN
@@ -135,11 +135,11 @@ class Log:
     def leaf(self, entry: Entry, *, hour: int = HOUR, prev: bytes | None = None) -> bytes:
         return make_leaf(entry, prev=self.state.head if prev is None else prev, received_hour=hour).raw
 
-    def judge(self, *raws: bytes) -> list[Judged]:
+    def judge(self, *raws: bytes) -> list[JudgedLeaf]:
         """Return the verdicts on further leaves, without appending them."""
         return extend(self.state, raws, self.entry_ids().__contains__)[1]
 
-    def judged(self) -> list[Judged]:
+    def judged(self) -> list[JudgedLeaf]:
         return extend(self.first, self.leaves, self.before.__contains__)[1]
 
     def entry_ids(self) -> frozenset[bytes]:
@@ -199,9 +199,9 @@ class Log:
         }
         return {name: cards.get(name) for name in self.world.roster.agencies if name != self.agency}
 
-    def end(self) -> Ends:
+    def end(self) -> LogEnd:
         """Return the end that a roster would state for the log as it is now."""
-        return Ends(head=Head(self.origin.era, self.state.size, self.state.tree.root()), next_era=2)
+        return LogEnd(head=Head(self.origin.era, self.state.size, self.state.tree.root()), next_era=2)
 
     def adopt(self, **changes: Any) -> Adopt:
         roster = self.world.roster

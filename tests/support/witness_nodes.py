@@ -11,7 +11,7 @@ from random import Random
 from typing import Any, TypeVar
 
 from ledger import crypto
-from ledger.governance.roster import Ends
+from ledger.governance.roster import LogEnd
 from ledger.origin import Head
 from ledger.tlog.note import parse_note
 from node.agency_node import Node
@@ -89,7 +89,7 @@ class WitnessNodes:
         for name in world.roster.agencies.keys() - set(names):
             published = self.nodes[name].tree.published(self.agencies[name].origin)
             assert published is not None
-            ends[name] = Ends(head=Head(1, published[1].size, published[1].root), next_era=2)
+            ends[name] = LogEnd(head=Head(1, published[1].size, published[1].root), next_era=2)
         world.next_roster({name: f"{name} root" for name in names}, ends=ends)
         for node in self.nodes.values():
             node.take_roster((world.roster.raw, world.versions[-1][1]))

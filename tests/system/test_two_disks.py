@@ -124,15 +124,15 @@ def fill(agency: Agency, pupils: Classes, *lists: List, salts: Random = os.urand
 
 # The thief.
 
-Facts = dict[str, list[int | bytes]]
+BranchFacts = dict[str, list[int | bytes]]
 """The values about a pupil by column, in the order of the log."""
 
 
-def stolen(agency: Agency) -> dict[bytes, Facts]:
+def stolen(agency: Agency) -> dict[bytes, BranchFacts]:
     """Return all values that a disk holds about each pupil, by the pupil's tag."""
     disk = sqlite3.connect(agency.log_path)
     disk.row_factory = sqlite3.Row
-    found: dict[bytes, Facts] = defaultdict(lambda: defaultdict(list))
+    found: dict[bytes, BranchFacts] = defaultdict(lambda: defaultdict(list))
     for rows in (
         "SELECT * FROM portfolio JOIN record USING (place) ORDER BY place, identity",
         "SELECT subject, data_key AS summary_key, sealed AS summary FROM summaries",
@@ -144,7 +144,7 @@ def stolen(agency: Agency) -> dict[bytes, Facts]:
     return found
 
 
-def traits(facts: Facts) -> Iterator[tuple[str, float]]:
+def traits(facts: BranchFacts) -> Iterator[tuple[str, float]]:
     """Yield named numbers by which pupils can be sorted."""
     for column, values in facts.items():
         yield f"{column}: how many", len(values)
@@ -156,7 +156,7 @@ def traits(facts: Facts) -> Iterator[tuple[str, float]]:
             yield f"{column}: {name}, sum", sum(series)
 
 
-def blocks(facts: Facts) -> set[int | bytes]:
+def blocks(facts: BranchFacts) -> set[int | bytes]:
     """Return the numbers and blocks of bytes that might be equal on another disk."""
     found: set[int | bytes] = set()
     for values in facts.values():
@@ -169,7 +169,7 @@ def blocks(facts: Facts) -> set[int | bytes]:
     return found
 
 
-def attack(disks: Sequence[dict[bytes, Facts]], tags: Sequence[Classes]) -> dict[str, int]:
+def attack(disks: Sequence[dict[bytes, BranchFacts]], tags: Sequence[Classes]) -> dict[str, int]:
     """Return the traits that match more pupils rightly than chance, with their counts."""
     hits: dict[str, int] = defaultdict(int)
     for ours, theirs in zip(*tags, strict=True):

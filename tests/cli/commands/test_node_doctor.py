@@ -24,7 +24,7 @@ from cli.i18n import in_language
 from cli.main import pledger
 from ledger.errors import StoreError
 from ledger.governance.events import Revoke, format_governance
-from ledger.governance.roster import Ends, format_roster, parse_roster
+from ledger.governance.roster import LogEnd, format_roster, parse_roster
 from ledger.origin import Head
 from ledger.tlog.proof import parse_proof
 from node.api.routes import answer
@@ -279,7 +279,7 @@ def second_roster(agency: Agency, dropped: str) -> None:
     """Put a roster version 2 without the ``dropped`` agency into an agency's directory."""
     first = agency.world.roster
     kept = {name: key for name, key in first.agencies.items() if name != dropped}
-    ends = {dropped: Ends(head=Head(1, 0, bytes(32)), next_era=2)}
+    ends = {dropped: LogEnd(head=Head(1, 0, bytes(32)), next_era=2)}
     raw = format_roster(
         ledger="test",
         agencies=kept,

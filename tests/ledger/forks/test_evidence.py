@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 from ledger import codec
 from ledger.errors import LedgerError, Malformed, Unproven
 from ledger.forks import evidence
-from ledger.forks.evidence import Suspects, check_evidence, kept_evidence, parse_evidence
+from ledger.forks.evidence import SuspectKeys, check_evidence, kept_evidence, parse_evidence
 from ledger.governance.events import KEYS_MAX, URLS_MAX
 from ledger.log.layout import EVIDENCE_BYTES_MAX
 from ledger.log.leaf import parse_leaf
@@ -49,9 +49,9 @@ def side(leaves: list[bytes], origin: str = ORIGIN) -> SignedHistory:
     return SignedHistory(signed(len(leaves), root_of(leaves), origin=origin), MemoryTree(leaves))
 
 
-def suspects(*, log: str = "log", ledger_id: bytes = bytes(32)) -> Suspects:
+def suspects(*, log: str = "log", ledger_id: bytes = bytes(32)) -> SuspectKeys:
     """Return the keys known of the log."""
-    return Suspects(ledger_id=ledger_id, log_keys=[key(log).public_key], root_keys=[ROOT_KEY.public_key])
+    return SuspectKeys(ledger_id=ledger_id, log_keys=[key(log).public_key], root_keys=[ROOT_KEY.public_key])
 
 
 def prove(ours: SignedHistory, theirs: SignedHistory) -> bytes | None:

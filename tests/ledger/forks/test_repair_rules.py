@@ -13,8 +13,8 @@ from ledger.crypto import verify_many
 from ledger.errors import Undecided
 from ledger.forks.branches import START, Branches
 from ledger.forks.repair import (
-    Facts,
-    Lists,
+    BranchFacts,
+    RepairLists,
     branch_status,
     check_lists,
     choose_closes,
@@ -23,7 +23,7 @@ from ledger.forks.repair import (
     late_entries,
 )
 from ledger.governance.events import HEADS_MAX, Reconcile, Revoke
-from ledger.governance.roster import Ends
+from ledger.governance.roster import LogEnd
 from ledger.log.leaf import Leaf, make_leaf, parse_leaf
 from ledger.log.state import reconcile_of
 from ledger.origin import Head
@@ -74,9 +74,9 @@ def judge_lists(new: Log, logs: list[Log]) -> list[str]:
 def test_a_certified_branch_is_kept_even_if_another_is_longer() -> None:
     short, long = forked([2, 9], shared=1)
     branches = branches_of([short, long])
-    assert choose_kept(branches, Facts()) == Branch(long).head
+    assert choose_kept(branches, BranchFacts()) == Branch(long).head
     at_parting = Branches([Branch(short), Branch(long)]).head_at(Branch(short), 4)
-    assert choose_kept(branches, Facts(certified=[at_parting])) == Branch(short).head
+    assert choose_kept(branches, BranchFacts(certified=[at_parting])) == Branch(short).head
 
 
 def test_at_every_parting_the_branch_with_most_last_cosignatures_is_followed() -> None:
@@ -87,23 +87,23 @@ def test_at_every_parting_the_branch_with_most_last_cosignatures_is_followed() -
     work(three, 2)
     branches = branches_of([one, two, three])
     votes = dict(zip("abc", heads(one, one, two), strict=True))
-    assert choose_kept(branches, Facts(last_cosigned=votes)) == Branch(one).head
+    assert choose_kept(branches, BranchFacts(last_cosigned=votes)) == Branch(one).head
     at_two = branches.head_at(Branch(one), 5)
     votes = {"a": at_two, "b": at_two, "c": Branch(two).head, "d": Branch(three).head}
-    assert choose_kept(branches, Facts(last_cosigned=votes)) == Branch(three).head
-    assert choose_kept(branches, Facts(last_cosigned={"c": Branch(two).head})) == Branch(two).head
+    assert choose_kept(branches, BranchFacts(last_cosigned=votes)) == Branch(three).head
+    assert choose_kept(branches, BranchFacts(last_cosigned={"c": Branch(two).head})) == Branch(two).head
 
 
 def test_an_unsound_tail_is_cut_at_a_signed_checkpoint() -> None:
     """The newest checkpoint below an invalid leaf is kept, and the tail is closed."""
     [log] = forked([6])
     whole = Branch(log).head
-    facts = Facts(sound={whole: 6}, signed={whole: [3, 5, 7]})
+    facts = BranchFacts(sound={whole: 6}, signed={whole: [3, 5, 7]})
     kept = choose_kept(branches_of([log]), facts)
     assert (kept.size, choose_closes(branches_of([log]), kept)) == (5, [whole])
     certified = branches_of([log]).head_at(Branch(log), 7)
     assert choose_kept(branches_of([log]), replace(facts, certified=[certified])) == certified
-    assert choose_kept(branches_of([log]), Facts(sound={whole: 0})) == START
+    assert choose_kept(branches_of([log]), BranchFacts(sound={whole: 0})) == START
 
 
 def test_an_era_can_be_passed_over_and_is_closed_like_a_branch() -> None:
@@ -114,7 +114,7 @@ def test_an_era_can_be_passed_over_and_is_closed_like_a_branch() -> None:
     dishonest(wrong, nothing(early))
     work(wrong, 2, hour=HOUR + 5)
     votes = dict.fromkeys("ab", Branch(log).head)
-    new = reopened([log, wrong], Facts(last_cosigned=votes), era=3)
+    new = reopened([log, wrong], BranchFacts(last_cosigned=votes), era=3)
     assert opening_of(new).kept == Branch(log).head
     assert opening_of(new).closes == tuple(heads(wrong))
     assert ids(new, 1) == ids(wrong, 1)
@@ -122,15 +122,15 @@ def test_an_era_can_be_passed_over_and_is_closed_like_a_branch() -> None:
 
 def test_the_end_that_the_roster_states_is_always_kept() -> None:
     log, other = forked([5, 1])
-    end = Ends(head=branches_of([log]).head_at(Branch(log), 3), next_era=2)
-    assert choose_kept(branches_of([log, other]), Facts(ends=end)) == end.head
+    end = LogEnd(head=branches_of([log]).head_at(Branch(log), 3), next_era=2)
+    assert choose_kept(branches_of([log, other]), BranchFacts(ends=end)) == end.head
 
 
 def test_a_certified_checkpoint_without_its_leaves_decides_nothing() -> None:
     log, other = forked([2, 1])
     later = reopened([log, other])
     with pytest.raises(Undecided):
-        choose_kept(branches_of([log, other]), Facts(certified=heads(later)))
+        choose_kept(branches_of([log, other]), BranchFacts(certified=heads(later)))
 
 
 # the lists
@@ -178,7 +178,7 @@ def test_an_opening_that_drops_an_entry_is_found_by_whoever_holds_the_branch() -
 
 def commitment_of(leaves: tuple[Leaf, ...]) -> tuple[int, bytes]:
     """Return the count and root that a reconcile states for the moved leaves."""
-    return Lists(moved=leaves, rejected=()).commitments()[0]
+    return RepairLists(moved=leaves, rejected=()).commitments()[0]
 
 
 @covers("reconcile.lists")
@@ -273,11 +273,11 @@ def test_a_thousand_way_fork_is_planned_and_closes_what_one_opening_can() -> Non
         other.append(leaf.raw)
         many.append(Branch(other))
     branches = Branches(many)
-    kept = choose_kept(branches, Facts())
+    kept = choose_kept(branches, BranchFacts())
     closes = choose_closes(branches, kept)
     assert len(closes) == HEADS_MAX == len(set(closes)) and kept not in closes
     assert closes == sorted(closes, key=lambda head: head.root)
-    assert kept == choose_kept(Branches(many[::-1]), Facts())
+    assert kept == choose_kept(Branches(many[::-1]), BranchFacts())
 
 
 # late branches and their entries
@@ -313,7 +313,7 @@ def test_leaves_beyond_an_end_are_ended_and_no_opening_of_a_thief_counts() -> No
     """A root-key thief opens era 2 past the state at which the roster ends the log."""
     kept, closed = forked([4, 1])
     stolen = reopened([kept, closed])
-    end = Ends(head=branches_of([kept]).head_at(Branch(kept), 3), next_era=3)
+    end = LogEnd(head=branches_of([kept]).head_at(Branch(kept), 3), next_era=3)
     branches = branches_of([kept, closed, stolen])
     log = branches.history(end.head)
     none = Branches([])
@@ -323,9 +323,9 @@ def test_leaves_beyond_an_end_are_ended_and_no_opening_of_a_thief_counts() -> No
     ]
     assert words == ["ended", "ended"]
     assert branch_status(branches, end.head, log, settled=[], closed=none, ends=[end]) == "part"
-    facts = Facts(ends=end, last_cosigned=dict.fromkeys("abc", Branch(stolen).head))
+    facts = BranchFacts(ends=end, last_cosigned=dict.fromkeys("abc", Branch(stolen).head))
     assert choose_kept(branches, facts) == end.head
-    assert choose_kept(branches, Facts(cut_off=[Ends(head=end.head, next_era=3)])) in heads(closed)
+    assert choose_kept(branches, BranchFacts(cut_off=[LogEnd(head=end.head, next_era=3)])) in heads(closed)
 
 
 # histories

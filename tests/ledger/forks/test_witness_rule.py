@@ -9,7 +9,7 @@ import pytest
 
 from ledger.errors import Undecided
 from ledger.forks.witness_rule import LogFacts, contradicting_needed, is_given_up, why_not_cosign
-from ledger.governance.roster import Ends, quorum_of
+from ledger.governance.roster import LogEnd, quorum_of
 from ledger.origin import Head
 from tests.support.forked_logs import Branch, branches_of, dishonest, era_after, forked, nothing, reopened
 from tests.support.memory_ledger import Log
@@ -70,7 +70,7 @@ def test_a_root_key_thief_is_cut_off_by_the_roster_and_binds_no_witness() -> Non
     """A witness that cosigned the thief's era is free again once the roster ends the log before that era."""
     kept, closed = forked([4, 2])
     stolen = reopened([kept, closed])
-    end = Ends(head=branches_of([kept]).head_at(Branch(kept), 3), next_era=3)
+    end = LogEnd(head=branches_of([kept]).head_at(Branch(kept), 3), next_era=3)
     mended = era_after([kept], end.head, 3)
     dishonest(mended, nothing(end.head))
     logs = [kept, closed, stolen, mended]

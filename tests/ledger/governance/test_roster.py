@@ -15,7 +15,7 @@ from hypothesis import strategies as st
 from ledger.errors import LedgerError, Malformed, Unproven
 from ledger.governance.roster import (
     ROSTER_BYTES_MAX,
-    Ends,
+    LogEnd,
     Roster,
     check_chain,
     check_first,
@@ -35,7 +35,7 @@ from ledger.tlog import note
 from tests.support.damaged_bytes import extended, truncated
 from tests.support.memory_ledger import World, key, seed
 
-END = Ends(head=Head(1, 7, seed("root")), next_era=2)
+END = LogEnd(head=Head(1, 7, seed("root")), next_era=2)
 
 
 def small_schema() -> dict[str, Any]:
@@ -248,7 +248,7 @@ def test_a_version_that_does_not_follow_is_refused(changes: dict[str, Any]) -> N
 
 
 @pytest.mark.parametrize("ends", [{}, {"a2": END}, {"a4": END, "a1": END}, {"a4": END, "a9": END}])
-def test_ends_are_stated_for_exactly_those_that_end(ends: dict[str, Ends]) -> None:
+def test_ends_are_stated_for_exactly_those_that_end(ends: dict[str, LogEnd]) -> None:
     """An agency that is dropped without an end could go on writing."""
     first = roster(names(4))
     after = roster(names(3), follows=first, ends=ends)
@@ -385,14 +385,14 @@ def test_a_changed_byte_is_refused_or_another_version(at: int, change: int) -> N
 def test_a_roster_comes_back_as_it_was_written() -> None:
     first = roster(names(3))
     second = roster(
-        names(2), follows=first, sunset=30_000, ends={"a3": Ends(head=Head(3, 9, seed("r")), next_era=5)}
+        names(2), follows=first, sunset=30_000, ends={"a3": LogEnd(head=Head(3, 9, seed("r")), next_era=5)}
     )
     assert second.version == 2
     assert second.before == first.hash
     assert second.agencies == {name: key(f"{name} root").public_key for name in names(2)}
     assert second.recovery_key == key("recovery").public_key
     assert second.sunset == 30_000
-    assert second.ends == {"a3": Ends(head=Head(3, 9, seed("r")), next_era=5)}
+    assert second.ends == {"a3": LogEnd(head=Head(3, 9, seed("r")), next_era=5)}
     assert second.record_schema == first.record_schema
 
 

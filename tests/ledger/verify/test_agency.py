@@ -9,7 +9,7 @@ import pytest
 
 from ledger.forks.evidence import prove_fork, prove_notes, prove_openings
 from ledger.forks.repair import opening_leaves
-from ledger.governance.roster import Ends
+from ledger.governance.roster import LogEnd
 from ledger.log.leaf import parse_leaf
 from ledger.origin import Head
 from ledger.tlog.checkpoint import Checkpoint, sign_checkpoint
@@ -286,7 +286,7 @@ def ended_at(log: Log, head: Head, next_era: int, *, dropped: bool = False) -> F
         recovery = {"recovery_key": key("recovery").public_key}
     else:
         agencies["district"] = key("district root 2").public_key
-    end = Ends(head=head, next_era=next_era)
+    end = LogEnd(head=head, next_era=next_era)
     roster = later_roster(world, agencies=agencies, ends={"district": end}, **recovery)
     signatures = world.sign_roster(roster, ["centre", "sport"])
     return {"roster/2.json": roster.raw, "roster/2.note": signatures}

@@ -22,7 +22,7 @@ from nacl import signing
 from ledger.crypto import verify_many
 from ledger.errors import Malformed, Undecided
 from ledger.governance.events import Revoke
-from ledger.governance.roster import Ends
+from ledger.governance.roster import LogEnd
 from ledger.origin import Head, Place
 from ledger.tlog import note
 from ledger.tlog.checkpoint import Checkpoint, format_checkpoint, parse_checkpoint, sign_checkpoint
@@ -693,7 +693,7 @@ def test_a_log_that_goes_on_beyond_its_end_is_named() -> None:
     first, log = world.roster, world.logs["sport"]
     agencies = {name: root for name, root in first.agencies.items() if name != "sport"}
     for root, expected in ((leaf_hash(log.leaves[0]), "verified"), (bytes(32), "failed")):
-        ends = {"sport": Ends(head=Head(1, 1, root), next_era=2)}
+        ends = {"sport": LogEnd(head=Head(1, 1, root), next_era=2)}
         second = roster([], follows=first, agencies=agencies, ends=ends)
         note = world.sign_roster(second, ["centre", "district"])
         files = world.tree() | {"roster/2.json": second.raw, "roster/2.note": note}

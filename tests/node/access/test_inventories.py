@@ -19,7 +19,7 @@ from cli.errors import Usage
 from ledger.errors import LedgerError, Malformed, Unproven
 from ledger.records.record import Record, parse_record
 from ledger.tlog.proof import parse_proof
-from ledger.verify.inventory import Conviction, LogNotes, Saved, hidden_records, parse_saved
+from ledger.verify.inventory import Conviction, LogNotes, SavedRecords, hidden_records, parse_saved
 from ledger.verify.record_proof import make_record_proof
 from node.access.retention import Retention
 from node.protocol.signed_request import Asker, ask_staff
@@ -50,17 +50,18 @@ def save(parent: Parent) -> bytes:
     return json.dumps(hexed(answer)).encode()
 
 
-def judge(school: School, *files: bytes | Saved) -> list[Conviction]:
+def judge(school: School, *files: bytes | SavedRecords) -> list[Conviction]:
     """Return the convictions that the files prove, given the node's log."""
     school.node.publish()
     parsed = {
-        str(at): file if isinstance(file, Saved) else parse_saved(file) for at, file in enumerate(files)
+        str(at): file if isinstance(file, SavedRecords) else parse_saved(file)
+        for at, file in enumerate(files)
     }
     source = Tree(school.node.tree.read)
     return judge_saved(parsed, source, school.agency.world.ledger_id, lambda *_: None)
 
 
-def shown(school: School, fact: Record) -> Saved:
+def shown(school: School, fact: Record) -> SavedRecords:
     """Return the record proof that a member of staff gives a family."""
     entry = school.agency.enrol("anna")
     assert entry.private is not None
@@ -273,7 +274,7 @@ class HonestSchool:
     def asker(self, person: Person) -> Asker:
         return replace(person.asker(), now_ms=self.now_ms)
 
-    def exhibits(self) -> Iterator[Saved]:
+    def exhibits(self) -> Iterator[SavedRecords]:
         """Yield a proof of every record that was ever signed for the child."""
         for entry, signed in self.signed:
             receipt = parse_proof(self.school.node.sequencer.receipt(entry.entry.header.entry_id))

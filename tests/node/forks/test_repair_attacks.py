@@ -187,7 +187,7 @@ def force(net: Net, entry: Entry, moved: list[Entry]) -> None:
     """Open an era without the node's check of the lists, as a dishonest operator can."""
     node = net.peers[OWNER].node
     with pytest.MonkeyPatch.context() as patch:
-        given = repair.Lists(moved=(), rejected=())
+        given = repair.RepairLists(moved=(), rejected=())
         patch.setattr(repair_rules, "check_lists", lambda *_: ([], given))
         patch.setattr(repair, "opening_leaves", _with_moved(moved))
         node.open_era(entry)

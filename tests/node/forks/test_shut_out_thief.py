@@ -10,7 +10,7 @@ from ledger.crypto import SigningKey
 from ledger.errors import Unproven
 from ledger.forks.branches import Branches
 from ledger.forks.repair import OpeningTerms, opening_leaves, plan_opening
-from ledger.governance.roster import Ends, format_roster, parse_roster
+from ledger.governance.roster import LogEnd, format_roster, parse_roster
 from ledger.log.state import extend
 from ledger.origin import Head, Origin
 from ledger.records.record_types import default_schema_json
@@ -48,7 +48,7 @@ def _renew_root(net: Net) -> None:
         record_schema=default_schema_json(),
         version=2,
         before=world.roster.hash,
-        ends={OWNER: Ends(head=Head(1, state.size, state.tree.root()), next_era=2)},
+        ends={OWNER: LogEnd(head=Head(1, state.size, state.tree.root()), next_era=2)},
     )
     pair = raw, world.sign_roster(parse_roster(raw), ["centre", "sport"])
     for peer in net.peers.values():

@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 from ledger import codec
-from ledger.governance.roster import RECOVERY_BELOW, Ends, Head, format_roster, parse_roster
+from ledger.governance.roster import RECOVERY_BELOW, Head, LogEnd, format_roster, parse_roster
 from ledger.origin import Origin
 from ledger.records.record_types import default_schema_json
 from ledger.tlog.merkle import prove_consistency, root_at
@@ -458,7 +458,7 @@ def test_a_clock_years_ahead_dates_no_entry(three: Net, is_set_at_stop: bool) ->
 
 
 def second_roster(
-    world: World, names: tuple[str, ...], ends: dict[str, Ends] | None = None, signers: tuple[str, ...] = ()
+    world: World, names: tuple[str, ...], ends: dict[str, LogEnd] | None = None, signers: tuple[str, ...] = ()
 ) -> tuple[bytes, bytes]:
     """Return roster version 2, signed by ``signers`` or else by the agencies that stay."""
     first = world.roster
@@ -516,7 +516,7 @@ def test_an_agency_that_a_roster_drops_stops_and_is_served_on(tmp_path: Path) ->
         net.start_all()
         opened(net)
         first = net.agencies["centre"]
-        ends = {"youth": Ends(head=Head(1, 0, bytes(32)), next_era=2)}
+        ends = {"youth": LogEnd(head=Head(1, 0, bytes(32)), next_era=2)}
         raw, note = second_roster(first.world, THREE, ends)
         net.peers["centre"].node.take_roster((raw, note))
         net.wait_for(lambda: all(peer.node.rosters[-1].version == 2 for peer in net.peers.values()), 120)
@@ -539,7 +539,7 @@ def test_an_agency_that_a_roster_drops_stops_and_is_served_on(tmp_path: Path) ->
 def test_an_agency_that_left_cosigns_what_is_carried_to_it(tmp_path: Path) -> None:
     """The earlier quorum may need the cosignature, and files are the only way to some nodes."""
     with ledger(tmp_path, FOUR) as made:
-        ends = {"youth": Ends(head=Head(1, 0, bytes(32)), next_era=2)}
+        ends = {"youth": LogEnd(head=Head(1, 0, bytes(32)), next_era=2)}
         youth, log = made.nodes["youth"], made.agencies["district"]
         youth.take_roster(second_roster(log.world, THREE, ends))
         made.append("district", log.grant())
@@ -566,7 +566,7 @@ def test_what_an_agency_wrote_before_it_left_reaches_everybody(tmp_path: Path) -
         net.stop("youth")
         root = root_at(centre.node.store.reader("test/youth/1"), size)
         pair = second_roster(
-            centre.agency.world, THREE, {"youth": Ends(head=Head(1, size, root), next_era=2)}
+            centre.agency.world, THREE, {"youth": LogEnd(head=Head(1, size, root), next_era=2)}
         )
         centre.node.take_roster(pair)
         net.blocked.clear()
@@ -580,7 +580,7 @@ def test_a_founder_that_never_came_is_dropped_and_the_others_certify(net: Net) -
     net.wait(60)
     centre = net.peers["centre"]
     assert centre.node.store.certified_size("test/centre/1") == 0
-    ends = {"sport": Ends(head=Head(1, 0, bytes(32)), next_era=2)}
+    ends = {"sport": LogEnd(head=Head(1, 0, bytes(32)), next_era=2)}
     pair = second_roster(centre.agency.world, ("centre", "district"), ends, THREE)
     centre.node.take_roster(pair)
     logs = ("test/centre/1", "test/district/1")
@@ -596,7 +596,7 @@ def test_agencies_that_a_roster_drops_still_cosign_what_replaces_them(tmp_path: 
     with net_of(tmp_path, *FOUR) as net:
         first = net.agencies["centre"]
         dropped = ("sport", "youth")
-        ends = {name: Ends(head=Head(1, 0, bytes(32)), next_era=2) for name in dropped}
+        ends = {name: LogEnd(head=Head(1, 0, bytes(32)), next_era=2) for name in dropped}
         names = ("centre", "district", "late")
         raw, _ = pair = second_roster(first.world, names, ends)
         pair = raw, first.world.sign_roster(parse_roster(raw), list(FOUR))

@@ -10,7 +10,7 @@ import pytest
 
 from ledger.errors import LedgerError
 from ledger.governance.events import format_governance
-from ledger.governance.roster import Ends, format_roster, parse_roster
+from ledger.governance.roster import LogEnd, format_roster, parse_roster
 from ledger.log.state import open_log
 from ledger.origin import Head, Origin
 from ledger.records.entry import sign_public
@@ -212,7 +212,7 @@ def test_whoever_leaves_before_it_was_pinned_is_pinned_first(founded: WitnessNod
     founded.mirror_all()
     node, world = founded.nodes["district"], founded.agencies["district"].world
     agencies = {name: root for name, root in world.roster.agencies.items() if name != "centre"}
-    ends = {"centre": Ends(head=Head(1, 1, bytes(32)), next_era=2)}
+    ends = {"centre": LogEnd(head=Head(1, 1, bytes(32)), next_era=2)}
     second = parse_roster(roster_after(world, agencies | {"north": key("north root").public_key}, ends=ends))
     others = {name: mirror.state for name, mirror in node.mirrors.items()}
     first = wanted_adopt(node.sequencer.state, others, [*node.rosters, second])
@@ -248,7 +248,7 @@ def replace_centre(made: WitnessNodes, size: int = 1) -> None:
     """Give the district a roster version in which the north replaces the centre."""
     node, world = made.nodes["district"], made.agencies["district"].world
     agencies = {name: root for name, root in world.roster.agencies.items() if name != "centre"}
-    ends = {"centre": Ends(head=Head(1, size, bytes(32)), next_era=2)}
+    ends = {"centre": LogEnd(head=Head(1, size, bytes(32)), next_era=2)}
     agencies["north"] = key("north root").public_key
     node.rosters.append(parse_roster(roster_after(world, agencies, ends=ends)))
     node.sequencer.state = with_rosters(node.sequencer.state, node.rosters)
@@ -281,7 +281,7 @@ def test_a_version_that_ends_this_agency_is_not_adopted_by_its_desk(founded: Wit
     node, world = founded.nodes["district"], founded.agencies["district"].world
     others = {name: mirror.state for name, mirror in node.mirrors.items()}
     agencies = dict(world.roster.agencies)
-    ends = {"district": Ends(head=Head(1, 2, bytes(32)), next_era=2)}
+    ends = {"district": LogEnd(head=Head(1, 2, bytes(32)), next_era=2)}
     changed = agencies | {"district": key("new root").public_key}
     without = {name: root for name, root in agencies.items() if name != "district"} | {
         "north": key("north root").public_key
