@@ -409,7 +409,8 @@ def _card_table(before: Card | None, following: Card) -> Table:
 
 
 def _card_rows(before: Card | None, following: Card) -> Iterator[tuple[str, str, list[str]]]:
-    """Yield label and text of each key and address on a card, with the earlier card's texts for the label."""
+    """Yield label and text of each key and address on the card ``following``, with the texts that the card
+    ``before`` had under the label. Then yield the keys whose grants the card ends."""
     old = [before] if before else []
     for what, values in _card_values(following).items():
         earlier = [value for card in old for value in _card_values(card)[what]]

@@ -128,7 +128,7 @@ class DemoRun:
     processes: dict[str, subprocess.Popen[bytes]] = field(default_factory=dict)
 
     def tell(self, text: str) -> None:
-        """Print a line of progress."""
+        """Print a line of progress on standard error, with the seconds since the demonstration began."""
         output.remark(f"[{time.monotonic() - self.start_s:5.1f} s] {text}")
 
     def pledger(self, typed: str, code: int = output.DONE) -> dict[str, Any]:
@@ -468,7 +468,8 @@ def _verify(run: DemoRun, ledger_id: str) -> str:
 
 
 def _privacy_expectations(country: Country) -> dict[str, Any]:
-    """Return sample names and numbers that must be in no file, and counts of the family's actions."""
+    """Return the expected values for a privacy check of the demonstration: sample names and numbers that must
+    be in no file, and how often the family shared, withdrew and erased."""
     texts = [path.read_text("utf-8") for path in country.folder.glob("*.csv")]
     rows = [row for text in texts for row in csv.DictReader(text.replace(";", ",").splitlines())]
     secret = ("name", "document_no", "order_no")

@@ -76,7 +76,7 @@ class _Chosen:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _Gathered:
-    """The logs of a ledger that several sources have."""
+    """The combined source for an export, the ledger's name and id, and the agencies without a log."""
 
     source: _Chosen
     ledger: str

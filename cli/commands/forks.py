@@ -252,7 +252,7 @@ def _find_fork(log: str, known: Sequence[ForkReport]) -> ForkReport:
 
 
 def _describe_fork(report: ForkReport) -> Iterator[Part]:
-    """Yield an explanation of a fork for operators."""
+    """Yield lines and a table that explain a forked log to operators: evidence, branches, and what to do."""
     for fork in map(parse_evidence, report.evidence[:1]):
         yield f"{report.origin} has forked: {_explanation(fork)}"
         yield "  it accuses a key, not a person: a cloned or restored machine and a thief look the same"
@@ -289,6 +289,7 @@ def _explanation(fork: Fork) -> str:
 
 
 def _fork_value(fork: Fork) -> dict[str, Any]:
-    """Return a fork as a JSON value."""
+    """Return a proven fork for ``--json``: the log's name, the sort of fork, its index, and the accused key.
+    """
     accused = _accused_key([fork.evidence])
     return {"origin": str(fork.origin), "kind": fork.kind, "index": fork.index, "accused": accused}

@@ -114,7 +114,7 @@ def send_command(
 
 
 def pauses(random: Callable[[], float]) -> Iterator[float]:
-    """Yield the pause in seconds before each further attempt.
+    """Yield the seconds to wait before each further attempt to send the outbox, without end.
 
     The pause doubles each time, multiplied by a random factor from 0.5 to 1.5. ``random`` returns numbers
     from 0 to 1. Without the random factor, all workspaces of a district would send in the same second when
@@ -322,7 +322,8 @@ def _waiting_time(stored: Stored) -> str:
 
 
 def _kinds_text(stored: Stored) -> str:
-    """Return the kinds of an entry's records as text."""
+    """Return the kinds of an entry's records, joined by commas; "governance" for an entry without such
+    records."""
     return ", ".join(dict.fromkeys(record.kind for record in stored.records)) or say("governance")
 
 

@@ -150,7 +150,8 @@ def _check_stopped(directory: Path) -> None:
 
 
 def _lost_suffix() -> str:
-    """Return the text that is added to the names of replaced files."""
+    """Return the suffix ``.lost-`` with the current date and time, for renaming the files that a restore
+    replaces."""
     return f".lost-{now():%Y-%m-%d-%H%M%S}"
 
 

@@ -118,7 +118,7 @@ def first_roster(wish: DraftChanges) -> bytes:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LogEndQuery:
-    """The node that is asked for the ends of logs."""
+    """The node to ask at which size and root an agency's log ends in the next roster."""
 
     url: str
     """The node's address."""
@@ -222,7 +222,7 @@ def read_record_schema(source: str) -> dict[str, Any]:
 
 
 def read_all_public(paths: Sequence[Path]) -> list[dict[str, str]]:
-    """Return the content of the agencies' public files.
+    """Read each agency's ``agency.json``, which has its name and public root key, and return the contents.
 
     Raises `Malformed` for an invalid file, and `Usage` if two files are of the same agency.
     """

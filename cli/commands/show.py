@@ -337,7 +337,7 @@ def _find(session: Session, prefix: str, entries: Sequence[Stored]) -> tuple[Sto
 
 
 def _record_value(session: Session, stored: Stored, record: Record, sequel: Sequel | None) -> dict[str, Any]:
-    """Return a record as a JSON value."""
+    """Return a record for ``--json``: hash, kind, fields, pupil's local id, source row, and corrections."""
     pupil = session.register.with_pupil(record.subject)
     return {
         "record": record.hash.hex(),
@@ -352,13 +352,14 @@ def _record_value(session: Session, stored: Stored, record: Record, sequel: Sequ
 
 
 def _entry_line(stored: Stored) -> str:
-    """Return a line of text about an entry."""
+    """Return a line with an entry's id, its state in the outbox, and the node's reason if it was refused."""
     state, reason = say_word("state", stored.word), translated(stored.reason)
     return say("entry     {entry}, {state} {reason}", stored.entry_id.hex(), state, reason).rstrip()
 
 
 def _record_lines(value: dict[str, Any], sequel: Sequel | None) -> list[str]:
-    """Return the lines of text about a record."""
+    """Return the lines that ``pledger show`` prints for a record: hash, kind, pupil, fields, and corrections.
+    """
     fields = ", ".join(f"{name}={field}" for name, field in value["fields"].items())
     pupil = value["pupil"] or say("not in the register")
     of = [say("  of      record {record}", value["supersedes"])] if value["supersedes"] else []

@@ -140,7 +140,8 @@ def recorded_command(
 
 
 def _state(count: int, before: int) -> Sentence:
-    """Return "recorded", "in part" or "nothing yet", by comparing ``count`` records with ``before``."""
+    """Say how far marks are recorded ("recorded", "in part", "nothing yet"), by comparing the ``count`` of
+    records with the number ``before`` that is expected."""
     if not count:
         return Sentence("nothing yet")
     return Sentence("recorded") if count >= RECORDED_FROM * before else Sentence("in part")
@@ -378,7 +379,7 @@ def _make_new_workspace(home: Path, settings: Settings, passphrase_file: Path | 
 
 
 def _show_workspace(workspace: Workspace) -> None:
-    """Print the data of a workspace, and the next step."""
+    """Print a workspace's public key, agency, school, node address and folder, and the user's next step."""
     settings, key = workspace.settings, workspace.public_key().hex()
     value: dict[str, Any] = {
         "key": key,
@@ -416,7 +417,8 @@ def _grant_rows(authority: Authority, key: bytes) -> list[list[object]]:
 
 
 def _revoked_row(authority: Authority, key: bytes) -> list[object]:
-    """Return the table row of a revoked key without a grant."""
+    """Return the table row for a staff key that was revoked but never granted: the key, and the revocation's
+    place in the log."""
     place = authority.revoked[key]
     return [key.hex(), None, None, None, f"{place.era}:{place.index}"]
 

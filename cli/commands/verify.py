@@ -77,7 +77,8 @@ def verify(target: str, ledger_id: bytes, keys: str | None, level: Level, dask: 
 
 
 def _finish(verdict: str) -> None:
-    """End the program with the exit code for a verdict."""
+    """End the program with the exit code for the verifier's ``verdict``: verified, failed, or else
+    incomplete."""
     output.finish({"verified": output.DONE, "failed": output.FAILED}.get(verdict, output.INCOMPLETE))
 
 

@@ -169,7 +169,7 @@ class ColumnReader:
         return self._texts[column.place]
 
     def _headers(self) -> list[tuple[str, ...]]:
-        """Return the header of each column.
+        """Return for each column the texts of its header lines, from top to bottom and without repetitions.
 
         If the file has lost the merged cells, a header text also applies to the empty cells to the right.
         """
@@ -447,13 +447,14 @@ def _without_teacher(header: str) -> str:
 
 
 def _single_value(values: Iterable[str]) -> str:
-    """Return the value if there is a single value, else ""."""
+    """Return the only item of ``values``; "" if there are none or several."""
     values = list(values)
     return values[0] if len(values) == 1 else ""
 
 
 def _place_if_after_subject(place: int, subject_places: Sequence[int]) -> int:
-    """Return ``place`` if one of several columns of subjects stands directly to the left, else -1."""
+    """Return the column number ``place`` if the table has several columns of subjects and such a column
+    stands directly to the left; else -1."""
     return place if len(subject_places) > 1 and place - 1 in subject_places else -1
 
 

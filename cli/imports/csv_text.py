@@ -55,7 +55,8 @@ class Decoded:
 
 
 def decode(data: bytes, file: str, encoding: str = "") -> Decoded:
-    """Return the text of ``data``.
+    """Decode the bytes of a text file by its byte order mark, else by ``encoding``, else as UTF-8 or by a
+    guess.
 
     Raises `ListMalformed` if the bytes are not text in the encoding; the error names the row and what to do.
     """

@@ -144,7 +144,8 @@ def _counts_columns(cells: Sequence[str]) -> bool:
 
 
 def _are_parts_of_names(texts: Mapping[tuple[str, ...], int]) -> bool:
-    """Return whether two or three columns have parts of names.
+    """Return whether the ``texts`` of two or three neighbouring columns look like surname, first name and
+    patronymic.
 
     This is so if most rows with text in the first two columns have words, and no numbers, in all columns.
     """
@@ -466,7 +467,8 @@ class _LineReader:
         return header
 
     def _is_title_of(self, number: int, header: int) -> bool:
-        """Return whether a line above a header is a title.
+        """Return whether the row ``number`` is a title of the table, and no part of the header in the row
+        ``header``.
 
         A title has another text above the names, or only texts in its left half.
         """

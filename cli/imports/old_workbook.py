@@ -173,7 +173,7 @@ class _Texts:
         self._ends = list(accumulate(map(len, parts)))[::-1]
 
     def are_left(self) -> bool:
-        """Return whether there is more to read."""
+        """Return whether the current binary record of the XLS file still has unread bytes."""
         return self._at < len(self._data)
 
     def read(self, length_bytes: int) -> str:

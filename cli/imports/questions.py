@@ -64,7 +64,8 @@ class Question(NamedTuple):
 
     @property
     def key(self) -> tuple[str, str]:
-        """The key under which the answer is stored."""
+        """The key under which the answer is stored: the field, and the word or column that the question is
+        about."""
         return self.field, self.about
 
 
@@ -147,7 +148,8 @@ class ReadingContext:
         return ""
 
     def meaning(self, name: str, text: str, header: str = "") -> str | None:
-        """Return the value that a cell means for a field.
+        """Return the value for the record's field ``name`` that a cell's ``text`` stands for, and cache it.
+        An unclear text adds a question for the user.
 
         Return "" or `NOTHING` if the cell has no value, and None if a person must answer a question first.
         """

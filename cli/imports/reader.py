@@ -76,7 +76,7 @@ def _split_csv(text: str, start: int, delimiters: Sequence[str], file: str) -> l
 
 
 def _delimiter_score(lines: Iterable[CsvLine]) -> tuple[float, int]:
-    """Return how well a delimiter fits, for comparison.
+    """Score how evenly a delimiter has split a CSV file's ``lines`` into cells. The highest score wins.
 
     The result is the share of rows with the usual number of cells, and this number. Rows with a single cell
     do not count.

@@ -367,7 +367,8 @@ class _TableReader:
         )
 
     def read(self, kind: str) -> Iterator[Row]:
-        """Yield the records of the table, if the table has records of this kind."""
+        """Yield a `Row` for each record of ``kind`` in the table. Rows that are unclear add questions for the
+        user."""
         if kind != self.kind and not (("kind", "") in self._context.answers and self._has_results(kind)):
             return
         if self._context.answers.get(("table", f"{self.table.number}!")) == NOTHING or self._is_preliminary():
@@ -396,7 +397,8 @@ class _TableReader:
         )  # many wrong sums: a column has another meaning
 
     def _rows_with_results(self, reader: ColumnReader, kind: str) -> Iterator[int]:
-        """Yield the numbers of the rows that have a result."""
+        """Yield the numbers of the pupils' rows below a header. In a table of marks, skip rows without any
+        mark."""
         places = [column.place for column in reader.columns if column.field in RESULTS[kind]]
         for number in reader.block.rows:
             looks = [look_of_mark(self.table.grid.rows[number][place]) for place in places]

@@ -205,7 +205,8 @@ class RecordReader:
         }
 
     def _is_decided(self, column: Column) -> bool:
-        """Return whether a column of marks is used. Ask a person if the column has an open question."""
+        """Return whether a column of marks needs no more answers. Else ask the user whether its marks are
+        final, or for its subject."""
         about = self._table.about(column)
         if column.asks == "final":
             self._context.ask("column", about, column.title, (VALUE, NOTHING))
@@ -270,7 +271,8 @@ class RecordReader:
         )
 
     def _column_of_field(self, name: str, column: Column | None, reader: ColumnReader) -> Column | None:
-        """Return the column of a field; None if there is none.
+        """Return the table's column that holds the field ``name`` for the marks in ``column``; None if no
+        column does.
 
         If there are several columns of subjects, return the column directly to the left of the marks.
         """

@@ -171,7 +171,7 @@ class Draft(NamedTuple):
 
 @dataclass(frozen=True, kw_only=True)
 class Writer:
-    """The author of records and the current day: all data that is needed to complete a row."""
+    """The data that turn a row into a record: record schema, the author's school, its pupils, and today."""
 
     record_schema: RecordSchema
     unit: str

@@ -60,7 +60,8 @@ Value = tuple[Any, str]
 
 
 def value_of(text: str, part: Part, name: str = "") -> Value:
-    """Return the value of a text for the field ``name`` with the schema ``part``."""
+    """Convert a cell's text to the type (date, integer, list, text) that the schema ``part`` gives the field
+    ``name``. Return the value, and an error message or ""."""
     if part.get("format") == "date":
         return _parse_date(text)
     if part.get("type") == "integer":

@@ -159,7 +159,7 @@ _YES = ("1", "true")
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _Shared:
-    """Data that the cells of all sheets use."""
+    """A workbook's shared texts, number formats and first day, which the cells of all sheets refer to."""
 
     texts: Mapping[str, str]
     formats: Sequence[str]

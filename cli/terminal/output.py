@@ -203,7 +203,7 @@ def show_answer(answer: Answer, **more: Any) -> None:
 
 
 def _exit_code(errors: Sequence[LedgerError]) -> int:
-    """Return the exit code for several errors.
+    """Return the highest exit code that the ``errors`` of a command call for; 0 without errors.
 
     A refusal is more important than a node that did not answer, because a person must correct something.
     """

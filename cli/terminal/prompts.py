@@ -85,7 +85,7 @@ def ask_new_passphrase(question: str) -> str:
 
 
 def check_wanted(question: str, *parts: Part, yes: bool) -> None:
-    """Show ``parts`` and ask a question. Return if the answer is yes.
+    """Show the lines and tables ``parts``, and ask the user to confirm an action. With ``yes``, ask nothing.
 
     Raises `click.Abort` if the answer is no, and `Usage` if there is no terminal to ask.
     """

@@ -52,7 +52,7 @@ SHOWN = 20
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _Wanted:
-    """The files for a check."""
+    """An uploaded file to verify, with the ledger id and the keys or node to verify it against."""
 
     name: str
     ledger_id: bytes
@@ -129,12 +129,13 @@ def _read_uploads(office: Office, sent: PageRequest) -> _Wanted:
 
 
 def _is_saved(data: bytes) -> bool:
-    """Return whether a file may be a file that a family saved on its page."""
+    """Return whether uploaded bytes look like the JSON file that a family saves from its page, and are no
+    award."""
     return data.startswith(b"{") and not is_award(data)
 
 
 def _dossier(file: Upload) -> bytes:
-    """Return the content of a dossier; raise `Usage` for another file.
+    """Return an upload's bytes if it is a dossier (a ZIP file with a whole ledger); else raise `Usage`.
 
     No other file may be written to the disk.
     """

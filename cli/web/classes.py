@@ -103,7 +103,8 @@ def chosen_book(office: Office, sent: PageRequest) -> tuple[Gradebook, TermEnd]:
 
 
 def _term_choices(office: Office, book: Gradebook, end: TermEnd) -> Mapping[str, Any]:
-    """Return the values that a page needs to let the user choose a term."""
+    """Return the template values for the menu of terms: school year, all ends of terms, and the chosen
+    ``end``."""
     return {
         "year": book.year,
         "year_path": book.year.replace("/", "-"),

@@ -35,7 +35,8 @@ def show_colleagues(office: Office, sent: PageRequest) -> Answer:
 
 
 def _page(office: Office, *, told: ResultMessage | None = None, trouble: Trouble | None = None) -> Page:
-    """Return the page with the colleagues, and with a message or an error above them."""
+    """Return the page that lists the colleagues with whom entries are exchanged, below the message ``told``
+    or the error ``trouble``."""
     assert office.signer is not None
     seen = office.seen()
     return Page(

@@ -62,7 +62,7 @@ def subject_name(code: str) -> str:
 
 
 def mark_text(fields: Mapping[str, Any]) -> str:
-    """Return a mark for use in a table."""
+    """Return the mark in a record's ``fields`` as text for a table. "Pass" and "fail" are translated."""
     value = str(fields["value"])
     return value if fields["scale"] != "pass_fail" else value_text("value", value, fields)
 

@@ -158,7 +158,8 @@ def _record_in(
 
 
 def _go_to_print(office: Office, pupil: Pupil, sheet: PrintedSheet, made: EnteredRequest) -> GoTo:
-    """Lead to the printed page that the family keeps."""
+    """Keep the ``sheet`` that confirms a family's request in memory, and redirect to its page for printing.
+    Add a note if a colleague still has to confirm the request."""
     text = say(
         "It is not in force yet. A colleague has to confirm it by {until}: under Classes, number {number}.",
         day(made.until) if made.until else "",
@@ -197,7 +198,8 @@ def _wish_form(office: Office, sent: PageRequest, pupil: Pupil, name: str, title
 def _arguments(
     office: Office, session: Session, seen: WorkspaceView, sent: PageRequest, pupil: Pupil, name: str
 ) -> dict[str, Any]:
-    """Return the arguments of the request for the node; raise `Usage` if the user has left out a choice."""
+    """Build the arguments of a family's request ``name`` (such as erase or dispute) from the submitted form;
+    raise `Usage` if the user has left out a choice."""
     kinds = sorted(set(sent.texts("kinds")))
     if name in ("erase", "allow") and not kinds:
         raise Usage("choose at least one kind of record")

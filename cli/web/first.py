@@ -172,7 +172,8 @@ def _setup_page(**values: object) -> Page:
 
 
 def _node_form(office: Office, typed: str = "", trouble: Trouble | None = None) -> Page:
-    """Return the form for the node's address."""
+    """Return the page that asks for the node's address, filled with the ``typed`` or else the stored address.
+    """
     workspace = office.workspace
     url = typed or (workspace.settings.url if workspace else "")
     return Page(template="connect.html", values={"url": url, "trouble": trouble})
@@ -187,7 +188,7 @@ def _create_workspace(office: Office, new: _New, agency: str) -> None:
 
 
 def _passphrase(sent: PageRequest) -> str:
-    """Return the new passphrase, with spaces at the ends if they were typed.
+    """Return the new passphrase from the set-up form, exactly as it was typed.
 
     Raises `Malformed` if the passphrase is too short, or if the second input differs.
     """

@@ -80,7 +80,8 @@ def choose_file(office: Office, sent: PageRequest) -> Answer:
 
 
 def _upload_page(office: Office, **values: Any) -> Page:
-    """Return the page where the user chooses a file."""
+    """Return the page where the user chooses a file of marks or pupils to import; ``values`` go to the
+    template."""
     return Page(template="import.html", values={"has_pupils": bool(office.seen().register.pupils), **values})
 
 
@@ -179,7 +180,8 @@ class Difference:
 
 
 def _conflicts(session: Session, preview: Preview) -> list[Difference]:
-    """Return the cells with different values in the ledger. The user can correct the ledger from them."""
+    """Return the imported cells for which the ledger already has another value, so that the user can correct
+    the ledger."""
     pairs = preview.plan.foreseen.pairs() if preview.plan and preview.plan.foreseen else ()
     wrong = [
         (draft, verdict.existing)
@@ -394,7 +396,8 @@ def _sign(office: Office, chosen: Chosen) -> Answer:
 
 
 def _signed_message(preview: Preview, done: Done) -> ResultMessage:
-    """Return the message about a list that was signed."""
+    """Return the message after an import was signed: how many records are recorded or wait, and what was left
+    out."""
     enrolled = len(preview.enrolment.chosen) if preview.enrolment else 0
     texts, waiting = list[str](), done.value["waiting"]
     if waiting:

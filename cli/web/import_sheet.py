@@ -181,7 +181,8 @@ def _sort_of(table: TableReading, column: Column) -> tuple[str, str]:
 
 
 def _title(column: Column) -> str:
-    """Return the title for the heading of a column."""
+    """Return a column's heading in the import's preview: the subject for marks, else the label of its field.
+    """
     if column.field == VALUE:
         return column.says.get("subject_code") or column.word or say("Mark")
     return say("Pupil") if column.field in NAME_FIELDS else field_name(column.field)

@@ -302,7 +302,8 @@ class Office:
             self.lock()
 
     def prefer(self, preferences: Preferences) -> None:
-        """Store new preferences; raise `Malformed` for values that could not be read again."""
+        """Apply the user's preferences and write them to their file; raise `Malformed` if the file would be
+        unreadable."""
         data = format_preferences(preferences)
         parse_toml(data)
         self.preferences = preferences

@@ -99,7 +99,7 @@ def refuse(shown: Shown, *texts: str) -> Page:
 
 
 def _page(shown: Shown, **values: Any) -> Page:
-    """Return the page for a proposal or a refusal."""
+    """Return the page on which the user confirms new records, or reads why they cannot be signed."""
     defaults = {"rows": (), "notes": (), "proposal": "", "refusals": ()}
     return Page(template="proposal.html", values={**defaults, "shown": shown, **values})
 
@@ -185,7 +185,7 @@ def _change_rows(session: Session, mends: Sequence[Mend]) -> list[Row]:
 
 
 def _changes_in(session: Session, mend: Mend, *, with_name: bool) -> list[Row]:
-    """Return the changes of a single correction or withdrawal."""
+    """Return table rows (label or pupil, old value, new value) for a single correction or withdrawal."""
     old, new = mend.old.fields, mend.new[0].fields
     if mend.action == "correct":
         name = f"{_pupil_name(session, mend.old)}: " if with_name else ""

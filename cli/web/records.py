@@ -116,7 +116,7 @@ def add_record(office: Office, sent: PageRequest, pupil: Pupil) -> Answer:
 
 
 def _form_values(typed: Mapping[str, str]) -> dict[str, str]:
-    """Return the typed values by the names of the form fields."""
+    """Return the ``typed`` values of a record's fields, with each name prefixed as in the HTML form."""
     return {f"{FIELD}{name}": text for name, text in typed.items()}
 
 

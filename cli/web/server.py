@@ -47,17 +47,19 @@ def refill(page: str, action: str, typed: PageRequest) -> str:
 
 
 class _Copy(HTMLParser):
-    """Copies a page, and changes the values of some fields."""
+    """Copies a page's HTML, and puts the values that the user had typed back into a form."""
 
     def __init__(self, action: str, typed: PageRequest) -> None:
-        """Start a copy that fills the ``typed`` values into the forms for ``action``."""
+        """Start an empty copy of the HTML. The ``typed`` values go into the forms that are sent to
+        ``action``."""
         super().__init__()
         self.parts: list[str] = []
         self._action, self._typed = action, typed
         self._is_inside, self._select, self._is_text = False, "", False
 
     def handle_starttag(self, tag: str, attributes: list[tuple[str, str | None]]) -> None:
-        """Copy a start tag, with the typed value if the tag is a field of the form."""
+        """Append an HTML start tag to the output, with the typed value if the tag is a field of the form.
+        Unfold details, and remove autofocus."""
         about = dict(attributes)
         about.pop("autofocus", None)  # a second Enter after the passphrase would send the form
         if tag == "form":
@@ -76,7 +78,8 @@ class _Copy(HTMLParser):
             self.parts.append(escape(self._typed.text(about["name"] or "")))
 
     def _fill(self, tag: str, about: dict[str, str | None]) -> None:
-        """Change the value of a field, or select a choice."""
+        """Put the user's earlier input into the HTML attributes ``about`` of a form field, in place: set the
+        value of an input, or tick exactly the chosen options, checkboxes and radio buttons."""
         sort, values = about.get("type"), self._typed.texts(about.get("name") or self._select)
         if tag == "option" or sort in ("checkbox", "radio"):
             mark = "selected" if tag == "option" else "checked"
@@ -87,26 +90,27 @@ class _Copy(HTMLParser):
             about["value"] = values[0]
 
     def handle_startendtag(self, tag: str, attributes: list[tuple[str, str | None]]) -> None:
-        """Copy a tag that has no end tag."""
+        """Append a self-closing HTML tag to the output, unchanged."""
         self.parts.append(self.get_starttag_text() or "")
 
     def handle_endtag(self, tag: str) -> None:
-        """Copy an end tag."""
+        """Append an HTML end tag to the output, and stop skipping a text area's old text."""
         self._is_text = False
         self.parts.append(f"</{tag}>")
 
     def handle_data(self, data: str) -> None:
-        """Copy text, except the old text of a field that was filled in."""
+        """Append the text between HTML tags to the output, except the old text of a refilled text area."""
         if not self._is_text:
             self.parts.append(escape(data, quote=False))
 
     def handle_decl(self, declaration: str) -> None:
-        """Copy the document type."""
+        """Append the page's doctype declaration to the output, unchanged."""
         self.parts.append(f"<!{declaration}>")
 
 
 def _attribute(item: tuple[str, str | None]) -> str:
-    """Return an attribute as HTML."""
+    """Format a pair of name and value as an escaped HTML attribute with a leading space; None gives the name
+    alone."""
     name, value = item
     return f" {name}" if value is None else f' {name}="{escape(value)}"'
 
@@ -209,7 +213,8 @@ class Server:
         return answer
 
     async def _static(self, request: web.Request) -> web.StreamResponse:
-        """Return a style sheet or a script."""
+        """Serve the style sheet or script that the URL names from the package's static files; else answer
+        404."""
         path = STATIC / request.match_info["name"]
         if path not in STATIC.iterdir():
             raise web.HTTPNotFound
@@ -360,7 +365,7 @@ def _run_screen(screen: Screen, office: Office, sent: PageRequest) -> Answer:
 
 
 async def _read_form(request: web.Request, bytes_max: int) -> PageRequest:
-    """Return the fields and files of a request.
+    """Return the values in an HTTP request's path, and the fields and uploaded files of its form.
 
     Files are read into memory, because aiohttp's own parser writes large files to the disk.
     """

@@ -15,7 +15,7 @@ SCHOOL_NAME_MAX, TELEPHONE_MAX = 120, 40
 
 
 def show_settings(office: Office, sent: PageRequest) -> Answer:
-    """Show all settings."""
+    """Show the settings page: the user's preferences, public key, workspace data and number of colleagues."""
     seen = office.seen()
     return Page(
         template="settings.html",
@@ -29,7 +29,7 @@ def show_settings(office: Office, sent: PageRequest) -> Answer:
 
 
 def save(office: Office, sent: PageRequest) -> Answer:
-    """Store the preferences of the user."""
+    """Store language, minutes until the automatic lock, school name and telephone from the settings form."""
     language = next((code for code in LANGUAGES if code == sent.text("language")), None)
     minutes = next(choice for choice in LOCK_AFTER_MIN if str(choice) == sent.text("minutes"))
     name = clean(sent.text("school_name"))[:SCHOOL_NAME_MAX]
@@ -40,7 +40,7 @@ def save(office: Office, sent: PageRequest) -> Answer:
 
 
 def set_language(office: Office, sent: PageRequest) -> Answer:
-    """Change the language of the pages."""
+    """Store the chosen language in the user's preferences, and redirect to the same page."""
     wanted = next(code for code in LANGUAGES if code == sent.text("language"))
     office.prefer(replace(office.preferences, language=wanted))
     return GoTo(sent.page)

@@ -121,6 +121,6 @@ def wish_sheet(
 
 
 def blank_form(pupil: Pupil) -> PrintedSheet:
-    """Return an empty form that a family fills in and signs."""
+    """Build the empty paper form on which a pupil's family ticks and signs a request, such as an erasure."""
     parts = (("wishes", WISHES), ("lines", SIGNED), ("", KNOW))
     return PrintedSheet(pupil=pupil, number=pupil.local_id, parts=parts)

@@ -189,7 +189,8 @@ def wrong_records(delivery: Delivery, register: Register) -> list[WrongRecord]:
 
 
 def _refused_records(outcome: Outcome, register: Register) -> Iterator[WrongRecord]:
-    """Yield the refused records of an entry."""
+    """Yield source row, pupil and reason for each record that the node refused in an entry, except
+    repetitions."""
     problem, stored = outcome.problem, outcome.stored or outcome.signed
     assert problem is not None
     subjects = {record.hash: record.subject for record in stored.records}
@@ -217,7 +218,8 @@ def _title(stored: Stored, register: Register) -> str:
 
 
 def _plain_title(stored: Stored, register: Register) -> str:
-    """Return the files of an entry, or the kinds of the records if there are no files.
+    """Return a title for an entry: the names of the files that it was imported from, else the kinds of its
+    records.
 
     Without files the title also names the pupil if there is only one.
     """

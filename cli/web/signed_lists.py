@@ -37,7 +37,7 @@ def show_newest(office: Office, sent: PageRequest) -> Answer:
 
 
 def show_all(office: Office, sent: PageRequest) -> Answer:
-    """Show all signed lists."""
+    """Show the page with every list of records that was signed, instead of only the newest lists."""
     return _lists_page(office, len(office.seen().entries))
 
 
@@ -109,7 +109,8 @@ def _with_list(screen: ListScreen) -> Callable[[Office, PageRequest], Answer]:
 
 
 def show_list(office: Office, sent: PageRequest, chosen: SignedList) -> Answer:
-    """Show the records of a list."""
+    """Show the records that were signed together as a table, with a form to correct the fields that they
+    share."""
     seen = office.seen()
     content = _content(seen, chosen)
     common, kind = content.common, seen.record_schema.kinds.get(content.kind)
@@ -205,7 +206,8 @@ def correct_all(office: Office, sent: PageRequest, chosen: SignedList) -> Answer
 
 
 def take_back(office: Office, sent: PageRequest, chosen: SignedList) -> Answer:
-    """Withdraw all records of a list.
+    """Ask the user for a reason, then sign and send withdrawals for all records of the ``chosen`` signed
+    list.
 
     The first request only shows the records. A correction is undone instead.
     """
@@ -241,7 +243,8 @@ def take_back(office: Office, sent: PageRequest, chosen: SignedList) -> Answer:
 
 
 def _undo(office: Office, chosen: SignedList) -> Answer:
-    """Propose to restore the values from before a correction."""
+    """Propose new corrections that restore the values from before the ``chosen`` signed list of corrections.
+    """
     seen = office.seen()
     records = seen.signed.records
     pairs = [
@@ -275,7 +278,7 @@ def _topic_of(record: Record) -> str:
 
 
 def _count_problems(problems: Sequence[CellProblem]) -> Iterator[tuple[str, int]]:
-    """Yield each problem once, with the number of records."""
+    """Yield each distinct message among ``problems``, with the number of times that it occurs."""
     yield from Counter(str(problem.text) for problem in problems).items()
 
 
@@ -283,7 +286,8 @@ def _count_problems(problems: Sequence[CellProblem]) -> Iterator[tuple[str, int]
 
 
 def send(office: Office, sent: PageRequest) -> Answer:
-    """Send all waiting entries, and the refused entries that the user has chosen."""
+    """Start a job that renews receipts, then sends the node all waiting entries and the chosen refused
+    entries."""
     again = {bytes.fromhex(text) for text in sent.texts("entry")}
 
     def do(session: Session) -> Answer:
@@ -298,7 +302,8 @@ def send(office: Office, sent: PageRequest) -> Answer:
 
 
 def _delivery_page(session: Session, delivery: Delivery) -> Page:
-    """Return the page with the results of sending."""
+    """Return the page that says how many records the node accepted, already had or refused, and how many
+    still wait."""
     accepted = [outcome for outcome in delivery.outcomes if outcome.stored and not outcome.problem]
     return Page(
         template="sent.html",
@@ -314,7 +319,7 @@ def _delivery_page(session: Session, delivery: Delivery) -> Page:
 
 
 def discard(office: Office, sent: PageRequest) -> Answer:
-    """Delete entries that are not recorded, after the user has confirmed."""
+    """Ask the user to confirm, then delete the chosen waiting or refused entries from the outbox."""
     wanted = set(sent.texts("entry"))
     if not sent.text("yes"):
         return Page(template="discard.html", values={"lists": lists_with(office.seen(), list(wanted))})

@@ -94,7 +94,8 @@ def make_for_pupil(office: Office, sent: PageRequest, pupil: Pupil) -> Answer:
 def _ask_what_happened(
     office: Office, pupil: Pupil, said: str = "", slips: Sequence[Mapping[str, Any]] = ()
 ) -> Page:
-    """Ask what has happened. If the family has several slips, also ask which slip is meant."""
+    """Return the page that asks why a family needs a new access slip (the printed code for a child's
+    records), and which slip is meant if there are several."""
     values = {
         "title": say("A slip for the family"),
         "said": said,
@@ -153,7 +154,8 @@ def _make_and_print(
 
 
 def show_sheets(office: Office, sent: PageRequest) -> Answer:
-    """Show the sheets for printing, until the user confirms that they are printed."""
+    """Show the pages to print for families (access slips or confirmations), which the office keeps in memory.
+    """
     printing = office.kept(sent.text("printing"), Printing)
     if printing is None:
         return GoTo("classes")
@@ -163,7 +165,8 @@ def show_sheets(office: Office, sent: PageRequest) -> Answer:
 
 
 def mark_printed(office: Office, sent: PageRequest) -> Answer:
-    """Delete the secrets of slips that the user has confirmed as printed."""
+    """Note in the workspace that the families' access slips are printed, drop their secret codes from memory,
+    and redirect."""
     printing = office.kept(sent.text("printing"), Printing)
     if printing is None:
         return GoTo("classes")

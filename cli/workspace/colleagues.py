@@ -138,7 +138,8 @@ def write_colleagues(home: Path, colleagues: Colleagues, signer: SigningKey) -> 
 
 
 def _parse_row(row: object) -> Colleague:
-    """Return a colleague from the stored file; raise `Malformed` for an invalid row."""
+    """Parse a list from the workspace's file of colleagues into a `Colleague`; raise `Malformed` if it is
+    invalid."""
     match row:
         case [
             bytes(key),
@@ -202,7 +203,8 @@ def _keys_of_school(session: Session) -> set[bytes]:
 
 
 def file_for(session: Session, reader: bytes) -> bytes:
-    """Return a file with all accepted entries and all names, for a USB stick or a mail.
+    """Return a signed file for a colleague, encrypted for ``reader``, with the accepted entries and the
+    pupils' names.
 
     ``reader`` is a colleague's key, or the own key for a second computer. Raises `Usage` if the key has no
     right to the records, or if the colleague's last day is over.
@@ -248,7 +250,7 @@ def names_for(session: Session, reader: bytes, classes: Collection[tuple[str, st
 
 
 def _with_class_only(enrolment: Movement) -> Movement:
-    """Return an enrolment with school, class and level only."""
+    """Return a copy of a pupil's enrolment that keeps only school, class, stage, level and first day."""
     wanted = ("school", "class", "stage", "level", "since")
     return replace(
         enrolment, facts={name: enrolment.facts[name] for name in wanted if name in enrolment.facts}
@@ -256,7 +258,8 @@ def _with_class_only(enrolment: Movement) -> Movement:
 
 
 def _for_colleague(stored: Stored) -> Stored:
-    """Return an entry without the data that only this computer needs."""
+    """Return a copy of an outbox entry for a colleague's file, without local data such as register changes
+    and earlier receipts."""
     return replace(stored, changes=(), number=0, reason="", earlier=(), taken_back=frozenset())
 
 
@@ -458,7 +461,8 @@ def exchange(session: Session) -> int:
 
 
 def _is_exchange_open(session: Session, colleague: Colleague) -> bool:
-    """Return whether the exchange with a colleague has not ended."""
+    """Return whether entries are still exchanged with a colleague: no last day is set, or that day has not
+    passed."""
     return not colleague.until or colleague.until >= session.now().date().isoformat()
 
 
@@ -471,7 +475,8 @@ def _remove_files_for_others(folder: Path, own_key: bytes, sharing: Collection[b
 
 
 def _folder_name(reader: bytes) -> str:
-    """Return the name of a reader's subfolder."""
+    """Return the name of a colleague's subfolder in the shared folder: 16 hex digits of the key ``reader``.
+    """
     return reader.hex()[:16]
 
 
@@ -481,7 +486,8 @@ def _file_suffix(writer: bytes) -> str:
 
 
 def _subfolder(folder: Path, reader: bytes) -> Path:
-    """Return the path of a reader's subfolder, which is created if necessary."""
+    """Create, if missing, the subfolder of the shared ``folder`` for files to the key ``reader``; return its
+    path."""
     path = folder / _folder_name(reader)
     with disk_errors(path):
         path.mkdir(parents=True, exist_ok=True)

@@ -234,7 +234,8 @@ class Mender:
             )
 
     def _was_done(self, old: Record, fields: Mapping[str, Any]) -> bool:
-        """Return whether this change was signed before; raise `Refused` if ``old`` is otherwise not live."""
+        """Return whether a correction or withdrawal of ``old`` with these ``fields`` was signed before. Raise
+        `Refused` if ``old`` was changed in another way, or never recorded."""
         after = self.signed.successors.get(old.hash)
         if after is not None and after.fields != fields:
             key = (
@@ -260,7 +261,8 @@ class Mender:
         supersedes: bytes | None,
         subject: bytes | None = None,
     ) -> Record:
-        """Return a new record with kind and office of the old record."""
+        """Build an unsigned record with fresh salts and the given fields. Kind, office and by default the
+        pupil come from ``old``."""
         return make_record(
             subject=subject or old.subject,
             kind=old.kind,
@@ -411,7 +413,8 @@ def _fetch_record(session: Session, record_hash: bytes) -> Record:
 
 
 def _not_found_message(name: str, count: int) -> str:
-    """Return the message for digits that fit no record, or more than one."""
+    """Return the error text for a typed hash prefix ``name`` that matches no record signed here, or ``count``
+    records."""
     if count:
         return say("{count} records signed here start with {name}: type more digits", count, name)
     if _HASH.fullmatch(name):

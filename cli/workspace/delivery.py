@@ -319,7 +319,7 @@ def _sign_without(stored: Stored, dropped: set[bytes], author: EntrySigner) -> S
 
 
 def _sign_entry(records: Sequence[Record], labels: Sequence[str], author: EntrySigner) -> Stored:
-    """Return the records as one signed entry."""
+    """Sign the records as a single entry with the author's key; return it for the outbox, not stored yet."""
     bodies = PrivateBodies(padding_seed=author.random(32), records=tuple(records))
     entry = sign_private(
         bodies,

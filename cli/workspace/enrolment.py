@@ -118,7 +118,8 @@ class Enrolment:
         )
 
     def parts(self) -> list[Part]:
-        """Return the plan in words, with a table of the children who need attention."""
+        """Return lines that count the pupils to enrol by class, and a table of the children who need
+        attention."""
         classes = ", ".join(f"{name} ({size})" for name, size in self.classes.items())
         plan = say(
             "{count} pupil to enrol, by class: {classes}",
@@ -171,7 +172,8 @@ def read_enrolment(
 
 
 def forget_refused(session: Session, enrolment: Enrolment) -> None:
-    """Drop refused enrolments whose pupils are all enrolled anew."""
+    """Delete from the outbox each refused entry of enrolments whose pupils are all in the new ``enrolment``.
+    """
     enrolled = {child.pupil.pseudonym for child in enrolment.chosen}
     for stored in enrolment.refused:
         if enrolled.issuperset(change.pupil.pseudonym for change in stored.changes):

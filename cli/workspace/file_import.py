@@ -68,7 +68,8 @@ class Preview:
 def look_at(
     session: Session, file: ImportedFile, *, offline: bool = False, dry_run: bool = False, again: bool = False
 ) -> Preview:
-    """Read a file and return the records that would be signed.
+    """Read a school's file with the remembered answers, check its records with the node, and return a
+    preview. Nothing new is signed.
 
     With ``offline`` the node is not asked. With ``dry_run`` it is asked without sending the waiting entries
     first. With ``again`` the file may restore withdrawn facts. Raises `ListMalformed` if the file cannot be
@@ -139,7 +140,7 @@ def school_of(session: Session, remembered: ImportMemory) -> SchoolData:
 
 
 def _subject_names(codes: Sequence[str]) -> list[str]:
-    """Return codes of subjects as words."""
+    """Return school subjects as people write them, with spaces for the underscores in ``codes``."""
     return [code.replace("_", " ") for code in codes]
 
 

@@ -66,7 +66,8 @@ class ImportMemory:
         return replace(self, words=words, used=used, columns=all_columns)
 
     def without(self, reading: Reading) -> ImportMemory:
-        """Return the memory without the answers about the columns of a file."""
+        """Return a copy that forgets the remembered answers about columns for files with the headers of
+        ``reading``."""
         name = headers_of(reading)
         return replace(self, columns={key: said for key, said in self.columns.items() if key != name})
 
@@ -83,7 +84,8 @@ def headers_of(reading: Reading) -> str:
 
 
 def read_import_memory(path: Path, signer: SigningKey) -> ImportMemory:
-    """Return the memory from a file; raise `Malformed` or `Unproven` for a damaged file."""
+    """Decrypt the user's answers to questions about earlier imports; raise `Malformed` or `Unproven` for a
+    damaged file."""
     match read_locked(path, signer, bytes_max=BYTES_MAX):
         case None:
             return ImportMemory()
@@ -95,7 +97,7 @@ def read_import_memory(path: Path, signer: SigningKey) -> ImportMemory:
 
 
 def write_import_memory(path: Path, memory: ImportMemory, signer: SigningKey) -> None:
-    """Write the memory to a file, durable on return."""
+    """Encrypt the user's answers to questions about imports into the file ``path``, durable on return."""
     used = {name: list(values) for name, values in memory.used.items()}
     words = {name: dict(meanings) for name, meanings in memory.words.items()}
     columns = {name: dict(said) for name, said in memory.columns.items()}

@@ -87,7 +87,8 @@ def answer_to(asked: AskedQuestion, typed: str, kind: Kind) -> tuple[str, str]:
 def _word_question(
     question: Question, reading: Reading, school: SchoolData, kind: Kind, today: date
 ) -> AskedQuestion:
-    """Return a question in words, with the answers that fit the field."""
+    """Put an open question about an imported file into the user's language, with the answers to choose from.
+    """
     name = question.field
     if name == "mark":
         text = say(
@@ -154,7 +155,8 @@ def _value_question_text(question: Question, reading: Reading) -> str:
 
 
 def _choices(question: Question, school: SchoolData, kind: Kind, today: date) -> dict[str, str]:
-    """Return the possible answers; nothing for a name, a number or a day, which have to be typed."""
+    """Return the answers offered for a question about an import, as value to label; none if the answer must
+    be typed."""
     name = question.field
     if name == "subject_code":
         return subject_choices(question.word, school)

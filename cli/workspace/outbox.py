@@ -230,7 +230,8 @@ class Outbox:
         open_entries.update(added)
 
     def update(self, *entries: Stored) -> None:
-        """Store the new state of entries, durable on return.
+        """Rewrite the entries' files, and move each into the folder for its state, such as accepted. Durable
+        on return.
 
         An interruption before the last step can leave an entry in two folders. The state that is further on
         counts then.
@@ -411,7 +412,7 @@ class Outbox:
         return self._is_accepted(name) if stored is None else stored.state != "refused"
 
     def _is_accepted(self, name: str) -> bool:
-        """Return whether the file is in one of the folders for accepted entries."""
+        """Return whether the entry file ``name`` is in the folder for accepted or for certified entries."""
         return (self._accepted / name).exists() or (self._certified / name).exists()
 
     def _read_taken_back(self) -> dict[str, list[bytes]]:
@@ -487,11 +488,12 @@ class Outbox:
         return self._known
 
     def _read_unaccepted(self) -> Iterator[Stored]:
-        """Read the entries that are not accepted."""
+        """Read from disk the entries that still wait for the node, or that the node has refused."""
         return self._read_all(self._folder, self._names(self._accepted, self._certified))
 
     def _read_every_entry(self) -> Iterator[Stored]:
-        """Read all entries of the outbox."""
+        """Yield all entries from disk: first the certified, then the accepted, then the waiting and refused
+        entries."""
         yield from self._read_all(self._certified, ())
         yield from self._read_all(self._accepted, self._names(self._certified))
         yield from self._read_unaccepted()
@@ -502,7 +504,7 @@ class Outbox:
         return {path.name for folder in folders for path in entry_files(folder)}
 
     def _read_all(self, folder: Path, done: Container[str]) -> Iterator[Stored]:
-        """Yield the entries in a folder.
+        """Yield the decrypted entries in a folder of the outbox. Unchanged files come from a cache.
 
         Files in ``done`` are skipped: an interruption can leave a file in two folders.
         """
@@ -521,13 +523,15 @@ class Outbox:
             yield cached[1]
 
     def _folder_of(self, stored: Stored) -> Path:
-        """Return the folder for an entry in the present state."""
+        """Return the folder for an entry's file: for certified entries, for accepted entries, or else the
+        outbox itself."""
         if stored.state != "accepted":
             return self._folder
         return self._certified if stored.is_certified else self._accepted
 
     def _read(self, path: Path, data: bytes) -> Stored:
-        """Return the entry from the content of a file; raise `Unproven` for wrong content or a wrong name."""
+        """Decrypt ``data``, the file at ``path``, into an entry; raise `Unproven` if it is damaged or has a
+        wrong name."""
         try:
             stored = self._decrypt(data)
         except Unproven:
@@ -560,14 +564,14 @@ class Outbox:
 
     @staticmethod
     def _make_folder(folder: Path) -> None:
-        """Create a folder if necessary."""
+        """Create a missing folder of the outbox that only its owner can read, and sync it to disk."""
         if not folder.is_dir():
             make_folder(folder, mode=0o700)
             sync_folders([folder])
 
     @staticmethod
     def _name(entry_id: bytes) -> str:
-        """Return the file name for an entry id."""
+        """Return the name of an entry's file in the outbox: the entry id in hex, with the suffix."""
         return f"{entry_id.hex()}{SUFFIX}"
 
 
@@ -680,7 +684,8 @@ def _record_parts(stored: Stored) -> bytes:
 
 
 def _state_value(stored: Stored) -> list[object]:
-    """Return the state of an entry for the file, without the records."""
+    """Return the list that an entry's file stores beside the private records: state, receipt, signature,
+    labels and so on."""
     submission, private = stored.submission, stored.submission.private
     return [
         FORMAT,

@@ -121,7 +121,8 @@ class OutboxIndex:
             }
 
     def _open(self, names: Set[str]) -> SqliteDatabase:
-        """Open the index if it fits key and files, else replace the file with an empty index."""
+        """Open the SQLite index. Start an empty index if it is damaged, is of another staff key, or lists
+        files outside ``names``."""
         with suppress(StoreError), ExitStack() as opened:
             database = opened.enter_context(SqliteDatabase(self._path, [_SCHEMA]))
             owners = {tag for (tag,) in database.rows("SELECT tag FROM owner")}
@@ -136,7 +137,8 @@ class OutboxIndex:
         return database
 
     def _add_new(self, database: SqliteDatabase, names: Set[str]) -> None:
-        """Add the entries that are not in the index yet."""
+        """Insert the entry files in ``names`` that the SQLite index lacks, each with its search tags (keyed
+        hashes)."""
         new_names = sorted(names - {name for (name,) in database.rows("SELECT name FROM entry")})
         if not new_names:
             return

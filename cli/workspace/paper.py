@@ -63,7 +63,8 @@ class Waiting:
 
 
 def enter(session: Session, pupil: Pupil, name: str, **arguments: Any) -> EnteredRequest:
-    """Send the request ``name`` to the node for a pupil's family; raise `ProblemAnswer` if it is refused."""
+    """Send a family's request from a paper form (``name``, such as "erase") to the node; raise
+    `ProblemAnswer` if it is refused."""
     return _parse_answer(_ask(session, name, subject=pupil.pseudonym, **arguments))
 
 
@@ -102,7 +103,8 @@ def family_of(session: Session, pupil: Pupil) -> dict[str, Any]:
 
 
 def pupil_of(session: Session, waiting: Waiting) -> Pupil:
-    """Return the pupil of a request; raise `Usage` if the class register does not have the pupil.
+    """Return the pupil whom a colleague's unconfirmed request is about; raise `Usage` if the class register
+    lacks the pupil.
 
     Nobody should confirm a request without knowing the child.
     """
@@ -196,7 +198,8 @@ def _check_kinds(request: Envelope, record_schema: RecordSchema) -> None:
 
 
 def _ask(session: Session, name: str, **arguments: Any) -> dict[str, Any]:
-    """Send a signed request to the node, and return the answer."""
+    """Sign the staff request ``name`` with its arguments, send it to the agency's node, and return the
+    answer."""
     return session.ask(lambda asker: ask_staff(name, arguments, asker))
 
 

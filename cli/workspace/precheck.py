@@ -71,7 +71,8 @@ class CheckedDrafts:
         return Counter(map(attrgetter("word"), self.verdicts))
 
     def is_wrong(self, verdict: CheckVerdict) -> bool:
-        """Return whether a person has to correct the row.
+        """Return whether the node's ``verdict`` on a record, such as a conflict, means that a person must
+        correct the imported row.
 
         Records that a family had erased are only skipped.
         """
@@ -248,7 +249,8 @@ def _correction_command(draft: Draft, record: bytes, record_schema: RecordSchema
 
 
 def _verdict_text(verdict: CheckVerdict) -> str:
-    """Return the reason against a record in words."""
+    """Return why the node would refuse a record, in the user's language: the broken rule, or an earlier
+    withdrawal."""
     if verdict.word == "withdrawn":
         return say(_WITHDRAWN, verdict.text)
     return f"{verdict.rule}: {translated_under(verdict.rule or '', verdict.text or '')}"
@@ -358,7 +360,8 @@ def _ordered(problems: Iterable[CellProblem]) -> list[CellProblem]:
 
 
 def _not_waiting(session: Session, drafts: Sequence[Draft]) -> tuple[list[Draft], list[CellProblem]]:
-    """Return the drafts that are not in the outbox yet, and problems.
+    """Return the drafts whose facts do not wait in the outbox yet, and a problem for each clash with a
+    waiting record.
 
     A draft is a problem if the outbox has the same fact with different values.
     """
@@ -468,7 +471,8 @@ def _refused_as_a_whole(drafts: Sequence[Draft], answer: ProblemAnswer) -> CellP
 
 
 def send_first(session: Session) -> bool:
-    """Send all entries that were waiting before; return whether all were sent.
+    """Send the outbox's waiting entries before a new list is checked; return False and tell the user if
+    sending stopped.
 
     The node needs them for correct verdicts on new records.
     """

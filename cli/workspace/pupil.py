@@ -67,7 +67,7 @@ class Namesakes:
             self.add(pupil)
 
     def add(self, pupil: Pupil) -> None:
-        """Add a pupil to the search."""
+        """Index a pupil under each word of the name, so that later searches by name find the pupil."""
         for word in _comparable_words(pupil.name):
             self._called.setdefault(word, []).append(pupil)
 
@@ -139,7 +139,8 @@ class Movement:
 
     @property
     def day(self) -> str:
-        """The ISO date of an enrolment or transfer; an empty text for an alias or a slip."""
+        """The ISO date on which the pupil entered the class or left; an empty text for other facts, such as
+        an alias."""
         return self.facts.get("since") or self.facts.get("left", "").partition(",")[0]
 
 
@@ -225,12 +226,14 @@ class Pupil:
 
     @property
     def slip(self) -> str:
-        """The number of the newest slip for the family; an empty text if no slip was made."""
+        """The number of the newest slip (the family's printed access code); an empty text if no slip was
+        made."""
         return self._fact("slip")
 
     @property
     def slip_year(self) -> str:
-        """The school year of the newest slip. A family can open the slip until the year ends."""
+        """The school year of the newest slip (printed access code). A family can open the slip until the year
+        ends."""
         return self._fact("slip_year")
 
     @property

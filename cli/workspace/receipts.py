@@ -322,7 +322,7 @@ class Renewal:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _Round:
-    """Data for one run of `renew`, and the findings so far."""
+    """The outbox, node and keys for a single run of `renew`, and the findings about receipts so far."""
 
     outbox: Outbox
     target: Target
@@ -375,7 +375,8 @@ def renew(
 
 
 def _renew_entry(run: _Round, stored: Stored) -> Procedure[None]:
-    """Ask the node for the newest receipt of an entry, and handle the answer."""
+    """Fetch and check an entry's newest receipt, and store it if it proves more. Resend what the node has
+    lost."""
     try:
         receipt, lacks_bodies = yield from fetch_kept_receipt(stored.entry_id)
     except ProblemAnswer as answer:

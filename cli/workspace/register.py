@@ -130,7 +130,8 @@ class Merged:
 
 
 def merge_pupils(register: Register, pupils: Iterable[Pupil], *, theirs: bool = False) -> Merged:
-    """Return the register together with the pupils of another register.
+    """Return a copy of the class register with the ``pupils`` of another register merged in, and the ids of
+    new pupils.
 
     By default a known pupil's line stays as it is. With ``theirs`` the line from ``pupils`` replaces the
     known line, under the known local id, unless the known line already contains all movements of the new line
@@ -226,7 +227,8 @@ NOBODY = Named()
 
 
 def changes_of(records: Sequence[Record], register: Register, named: Named = NOBODY) -> tuple[Change, ...]:
-    """Return the changes that an entry with these records makes in the register."""
+    """Return the changes to the class register (enrolments, transfers and so on) that these records make once
+    accepted."""
     if not any(record.kind in _KINDS for record in records):
         return ()
     lines = {

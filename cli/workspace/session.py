@@ -209,7 +209,8 @@ class Session:
         self._apply_waiting_changes()
 
     def writer(self) -> Writer:
-        """Return the school's data that fill in the missing fields of records."""
+        """Collect the data that turn imported rows into records: record schema, school, pupils' pseudonyms
+        and today."""
         unit, pupils = self.workspace.settings.unit, self.register.pupils.values()
         return Writer(
             record_schema=self.record_schema,
@@ -379,7 +380,8 @@ class Session:
         return self.register.pupils[typed]
 
     def child(self, local_id: str) -> Pupil:
-        """Return the pupil for a typed local id.
+        """Return the pupil for a typed local id (the school's number), following a duplicate to the main
+        pupil.
 
         A child who was enrolled twice has two lines in the class register. The result is the main line.
         """
@@ -447,7 +449,8 @@ class Session:
             return client.run(procedure)
 
     def send(self) -> Delivery:
-        """Send all waiting entries and return the results.
+        """Send the outbox's waiting entries to the agency's node, update the class register, and return each
+        entry's outcome.
 
         Without a connection to the node the entries keep waiting.
         """
@@ -526,7 +529,8 @@ class Session:
         self._apply_waiting_changes()
 
     def _write(self, register: Register) -> None:
-        """Write the next version of the class register."""
+        """Write ``register`` to disk as the next version of the class register, then reapply the waiting
+        entries' changes in memory."""
         self.settled = write_register(self.workspace.register_path, register, self.signer)
         self._apply_waiting_changes()
 

@@ -167,7 +167,8 @@ def _fetch_end_day(session: Session, asked: AnsweredQuery) -> str:
 
 
 def _ask(session: Session, agency: str, share: bytes, word: QueryWord) -> dict[str, Any]:
-    """Send a query to another agency's node, together with the own agency's grants for this key."""
+    """Send a query about a family's shared records to another agency's node, with this key's grants; return
+    the answer."""
     scopes = session.ask(ask_scopes)
     if not scopes:
         raise Usage("your agency's node has no grant of yours: ask your registrar")

@@ -51,7 +51,7 @@ _LOOPBACK = ("localhost", "127.0.0.1", "::1")
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Slip:
-    """A slip for one child, ready to print."""
+    """The printed sheet with the secret code by which a family opens a child's records."""
 
     pupil: Pupil
     seed: bytes = field(repr=False)
@@ -156,12 +156,12 @@ def make_certificate(session: Session, pupil: Pupil, records: Sequence[bytes]) -
 
 
 def confirm_printed(session: Session, numbers: Iterable[str]) -> None:
-    """Store that the slips with these numbers are printed."""
+    """Remove ``numbers`` from the workspace's list of families' access slips that are not printed yet."""
     _save(session, UNPRINTED_FILE, _numbers(session.workspace.home, UNPRINTED_FILE).difference(numbers))
 
 
 def without_slip(home: Path, pupils: Iterable[Pupil], day: date) -> list[Pupil]:
-    """Return the pupils who need a slip in the school year of ``day``.
+    """Return the pupils whose families need a slip (a printed access code) in the school year of ``day``.
 
     They have no slip that was printed in this school year. Pupils are left out if their family is known to
     have opened an earlier slip.
@@ -175,7 +175,8 @@ def without_slip(home: Path, pupils: Iterable[Pupil], day: date) -> list[Pupil]:
 
 
 def _who(pupil: Pupil, seed: bytes) -> bytes:
-    """Return the hash of a pupil's name for the record of a slip."""
+    """Hash a pupil's name with a secret from the access slip's ``seed``, so that the slip's record does not
+    reveal the name."""
     return name_hash(pupil.name, name_secret(seed))
 
 
@@ -205,18 +206,20 @@ def address_for_families(session: Session) -> str:
 
 
 def _numbers(home: Path, name: str) -> frozenset[str]:
-    """Return the slip numbers in a file of the workspace; an empty set if there is no file."""
+    """Read the numbers of families' access slips from the workspace's JSON file ``name``; none if the file is
+    missing."""
     path = home / name
     return frozenset(json.loads(read_file(path, bytes_max=NUMBERS_BYTES_MAX)) if path.exists() else ())
 
 
 def _save(session: Session, name: str, numbers: Iterable[str]) -> None:
-    """Replace the slip numbers in a file of the workspace."""
+    """Overwrite the workspace's JSON file ``name`` with these numbers of families' access slips."""
     replace_file(session.workspace.home / name, json.dumps(sorted(numbers)).encode())
 
 
 def _record_keys(session: Session, drafts: Sequence[Draft], records: Sequence[Record]) -> Answer:
-    """Record the keys of slips at once, or not at all.
+    """Sign and send the records with the public keys of new access slips for families; return the node's
+    result.
 
     Keys that the node has not accepted are deleted from the outbox, because nobody prints their slips.
     """

@@ -240,7 +240,8 @@ def _obstacle_problem(obstacle: Obstacle, stored: Stored, drafts: Mapping[str, D
 
 
 def row_problem(draft: Draft, detail: str, text: str) -> CellProblem:
-    """Return the problem of a draft, with the row in the file.
+    """Return the error ``text`` about a draft record as a `CellProblem`, with its file, row, columns and
+    values.
 
     The column is named too if ``detail`` begins with the name of a field.
     """
@@ -257,18 +258,20 @@ def row_problem(draft: Draft, detail: str, text: str) -> CellProblem:
 
 
 def _entry_value(outcome: Outcome) -> dict[str, Any]:
-    """Return an entry that was sent as a JSON object."""
+    """Return the outcome of a sent entry for ``--json``: entry id, state, index in the log, and record
+    hashes."""
     if outcome.stored is None:
         return _value(outcome.signed, "already_recorded", None, is_kept=False)
     return _value(outcome.stored, outcome.stored.state, outcome.index)
 
 
 def _waiting_value(stored: Stored) -> dict[str, Any]:
-    """Return an entry that was not sent as a JSON object."""
+    """Return an entry that still waits in the outbox for ``--json``: entry id, state and record hashes."""
     return _value(stored, "waiting", None)
 
 
 def _value(stored: Stored, state: str, index: int | None, *, is_kept: bool = True) -> dict[str, Any]:
-    """Return an entry as a JSON object."""
+    """Return an entry's id, ``state``, log ``index`` and record hashes as JSON. Without ``is_kept``, list no
+    records."""
     records = [record.hash.hex() for record in stored.records] if is_kept else []
     return {"entry_id": stored.entry_id.hex(), "state": state, "index": index, "records": records}
