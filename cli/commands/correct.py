@@ -32,7 +32,7 @@ from cli.terminal.prompts import open_session, with_session
 from cli.workspace.corrections import (
     DEFAULT_REASON,
     REASONS,
-    Mend,
+    MendedRecord,
     check_mends,
     prepare_corrections,
     preview,
@@ -92,7 +92,7 @@ def withdraw_command(session: Session, names: tuple[str, ...], reason: str, yes:
     If a record belongs to another pupil, move it on the pupil's page in the office.
     """
     mender, find = prepare_corrections(session, names, offline=offline)
-    mends: list[Mend] = []
+    mends: list[MendedRecord] = []
     for name in map(str.lower, names):
         whole = records_of(session, name)
         mends += [mender.take_back(record, reason, _record_label(record.hash.hex())) for record in whole]
@@ -106,7 +106,7 @@ def _record_label(name: str) -> str:
     return say("record {record}", name[:16])
 
 
-def _mend_value(mend: Mend) -> dict[str, Any]:
+def _mend_value(mend: MendedRecord) -> dict[str, Any]:
     """Return a correction or withdrawal, with the old and the new records, as a JSON value."""
     return {
         "action": mend.action,
@@ -116,7 +116,9 @@ def _mend_value(mend: Mend) -> dict[str, Any]:
     }
 
 
-def _confirm_and_record(session: Session, mends: Sequence[Mend], *, yes: bool, offline: bool) -> Answer:
+def _confirm_and_record(
+    session: Session, mends: Sequence[MendedRecord], *, yes: bool, offline: bool
+) -> Answer:
     """Check corrections with the node, show old and new values, ask the user, then sign and send them."""
     is_new = any(mend.new for mend in mends)
     if is_new and not offline:

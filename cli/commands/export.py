@@ -50,7 +50,7 @@ FROM = click.option(
 LEDGER = click.option("--ledger", "ledger_id", type=HEX32, help="The ledger id, to refuse any other ledger.")
 
 
-class _Chosen:
+class _CombinedSource:
     """Reads each log from the source that has the longest copy of it."""
 
     def __init__(self, sources: Sequence[Source], by_agency: dict[str, Source]) -> None:
@@ -75,10 +75,10 @@ class _Chosen:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class _Gathered:
+class _GatheredLogs:
     """The combined source for an export, the ledger's name and id, and the agencies without a log."""
 
-    source: _Chosen
+    source: _CombinedSource
     ledger: str
     ledger_id: bytes
     missing: Sequence[str]
@@ -139,7 +139,7 @@ def publish_command(target: str, urls: Sequence[str], ledger_id: bytes | None) -
 
 
 @contextlib.contextmanager
-def _open_sources(urls: Sequence[str], ledger_id: bytes | None) -> Iterator[_Gathered]:
+def _open_sources(urls: Sequence[str], ledger_id: bytes | None) -> Iterator[_GatheredLogs]:
     """Open the nodes or folders at ``urls``; yield a combined source with the longest copy of each log."""
     with contextlib.ExitStack() as stack:
         sources = [stack.enter_context(open_source(url)) for url in urls]
@@ -152,8 +152,8 @@ def _open_sources(urls: Sequence[str], ledger_id: bytes | None) -> Iterator[_Gat
             name for roster_version in (roster, *versions) for name in roster_version.agencies
         )
         by_agency = _choose_sources(sources, versions or [roster], list(names))
-        yield _Gathered(
-            source=_Chosen(sources, by_agency),
+        yield _GatheredLogs(
+            source=_CombinedSource(sources, by_agency),
             ledger=roster.ledger,
             ledger_id=ledger_id or roster.hash,
             missing=[name for name in names if name not in by_agency],

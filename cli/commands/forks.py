@@ -289,7 +289,7 @@ def _explanation(fork: Fork) -> str:
 
 
 def _fork_value(fork: Fork) -> dict[str, Any]:
-    """Return a proven fork for ``--json``: the log's name, the sort of fork, its index, and the accused key.
-    """
+    """Return a proven fork for ``--json``: the log's name, the sort of fork, its index, and the accused
+    key."""
     accused = _accused_key([fork.evidence])
     return {"origin": str(fork.origin), "kind": fork.kind, "index": fork.index, "accused": accused}

@@ -26,7 +26,7 @@ from cli.terminal import output
 from cli.terminal.options import command, group, home_option, now, passphrase_option, yes_option
 from cli.terminal.prompts import check_wanted, unlock_workspace, with_session
 from cli.workspace.delivery import Delivery, Outcome
-from cli.workspace.outbox import Outbox, Stored
+from cli.workspace.outbox import Outbox, OutboxEntry
 from cli.workspace.receipts import ReceiptFinding, lines_of
 from cli.workspace.session import Session, hold_session
 from cli.workspace.settings import Workspace, open_workspace
@@ -51,10 +51,10 @@ sleep = time.sleep
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class _Try:
+class _SendAttempt:
     """The result of an attempt to send: the waiting entries, and what happened to them."""
 
-    entries: tuple[Stored, ...] = ()
+    entries: tuple[OutboxEntry, ...] = ()
     outcomes: tuple[Outcome, ...] = ()
     findings: tuple[ReceiptFinding, ...] = ()
     stopped: LedgerError | None = None
@@ -133,7 +133,9 @@ def is_passing(error: LedgerError | None) -> bool:
     return isinstance(error, Unreachable)
 
 
-def _try_to_send(workspace: Workspace, signer: SigningKey, *, again: bool, named: Sequence[str]) -> _Try:
+def _try_to_send(
+    workspace: Workspace, signer: SigningKey, *, again: bool, named: Sequence[str]
+) -> _SendAttempt:
     """Renew receipts and send the waiting entries once; return the results, and whether a retry may help."""
     try:
         with hold_session(workspace, signer, output, now) as session:
@@ -146,8 +148,8 @@ def _try_to_send(workspace: Workspace, signer: SigningKey, *, again: bool, named
             waiting = session.outbox.waiting()
             refused = len(session.outbox.waiting(with_refused=True)) - len(waiting)
     except Conflict as error:
-        return _Try(stopped=error, is_passing=True, has_begun=False)
-    return _Try(
+        return _SendAttempt(stopped=error, is_passing=True, has_begun=False)
+    return _SendAttempt(
         entries=(*(outcome.signed for outcome in delivery.outcomes), *waiting),
         outcomes=delivery.outcomes,
         findings=renewal.findings,
@@ -169,7 +171,7 @@ def _requeue_refused(outbox: Outbox, named: Sequence[str]) -> None:
     outbox.let_wait([outbox.find(name, refused)[0] for name in named] if named else refused)
 
 
-def _show_attempts(tries: Sequence[_Try]) -> None:
+def _show_attempts(tries: Sequence[_SendAttempt]) -> None:
     """Print the combined result of all attempts to send the outbox."""
     outcomes = tuple(outcome for tried in tries for outcome in tried.outcomes)
     if tries[-1].stopped and not tries[-1].has_begun:
@@ -303,13 +305,13 @@ def only_here_command(session: Session, yes: bool) -> None:
     )
 
 
-def _signing_time(stored: Stored) -> str:
+def _signing_time(stored: OutboxEntry) -> str:
     """Return the time at which an entry was signed, as text in UTC."""
     moment = datetime.datetime.fromtimestamp(stored.created_ms / 1000, datetime.UTC)
     return f"{moment:%Y-%m-%d %H:%M}"
 
 
-def _waiting_time(stored: Stored) -> str:
+def _waiting_time(stored: OutboxEntry) -> str:
     """Return how long an entry has waited, as people read it; "" for an accepted entry."""
     if stored.state == "accepted":
         return ""
@@ -321,13 +323,13 @@ def _waiting_time(stored: Stored) -> str:
     )
 
 
-def _kinds_text(stored: Stored) -> str:
+def _kinds_text(stored: OutboxEntry) -> str:
     """Return the kinds of an entry's records, joined by commas; "governance" for an entry without such
     records."""
     return ", ".join(dict.fromkeys(record.kind for record in stored.records)) or say("governance")
 
 
-def _entry_value(stored: Stored) -> dict[str, Any]:
+def _entry_value(stored: OutboxEntry) -> dict[str, Any]:
     """Return an entry of the outbox as a JSON value."""
     return {
         "entry_id": stored.entry_id.hex(),

@@ -21,7 +21,7 @@ from cli.errors import Undone, Usage
 from cli.terminal import output
 from cli.terminal.options import ALL_KINDS, NO_STAFF_ROLES
 from cli.workspace.delivery import Delivery, EntrySigner, send_waiting
-from cli.workspace.outbox import Outbox, Stored
+from cli.workspace.outbox import Outbox, OutboxEntry
 from cli.workspace.receipts import LOOK_TIMEOUT_S, Cards, lines_of, read_cards, renew
 from cli.workspace.settings import Target
 from ledger.crypto import SigningKey
@@ -125,7 +125,7 @@ def scope_for(record_schema: RecordSchema, role: str, kinds: str, *, unit: str, 
 
 def sign_governance(
     records: Sequence[Governance], author: EntrySigner, scopes: Sequence[bytes] = ()
-) -> Stored:
+) -> OutboxEntry:
     """Sign grants or revocations as an entry. ``scopes`` are the rights that the grants name by hash."""
     bodies = [format_governance(record) for record in records]
     entry = sign_public(
@@ -135,10 +135,10 @@ def sign_governance(
         created_day=author.day,
         signer=author.signer,
     )
-    return Stored(submission=Submission(entry=entry, scopes=tuple(scopes)), created_ms=author.now_ms)
+    return OutboxEntry(submission=Submission(entry=entry, scopes=tuple(scopes)), created_ms=author.now_ms)
 
 
-def submit_governance(agency: AgencyDirectory, stored: Stored, author: EntrySigner) -> Delivery:
+def submit_governance(agency: AgencyDirectory, stored: OutboxEntry, author: EntrySigner) -> Delivery:
     """Put a signed entry into the agency's outbox, then send all entries that wait there or were lost."""
     outbox = agency.outbox(author.signer)
     same_entry = [entry for entry in outbox.waiting(with_refused=True) if entry.entry_id == stored.entry_id]

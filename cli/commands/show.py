@@ -20,8 +20,8 @@ from cli.i18n import current, headings, say, say_word, translated
 from cli.terminal import output
 from cli.terminal.options import FILE, HEX32, command, home_option
 from cli.terminal.prompts import with_session
-from cli.workspace.corrections import Sequel, read_signed, sequel_of
-from cli.workspace.outbox import Stored
+from cli.workspace.corrections import LaterChange, read_signed, sequel_of
+from cli.workspace.outbox import OutboxEntry
 from cli.workspace.public_log import ask_agency, read_log
 from cli.workspace.session import Session
 from cli.workspace.settings import Target, Workspace, open_workspace
@@ -254,7 +254,7 @@ def _connect(url: str | None, ledger_id: bytes | None, home: Path) -> Iterator[t
         yield client, ledger_id
 
 
-def _checked_receipt(stored: Stored, workspace: Workspace) -> _Receipt:
+def _checked_receipt(stored: OutboxEntry, workspace: Workspace) -> _Receipt:
     """Verify an entry's receipt with the log's key; return the entry's place, hour and cosigners."""
     assert stored.receipt is not None
     log = workspace.log(_receipt_origin(stored.receipt))
@@ -273,7 +273,7 @@ def _receipt_origin(receipt: bytes) -> str:
     return parse_checkpoint(parse_note(parse_proof(receipt).checkpoint).text).origin
 
 
-def _earlier_receipts(stored: Stored) -> list[dict[str, Any]]:
+def _earlier_receipts(stored: OutboxEntry) -> list[dict[str, Any]]:
     """Return the earlier receipts of an entry as JSON values, with the full text of each receipt.
 
     Two receipts of the same era, but of different histories, prove a fork to everybody who has them.
@@ -291,7 +291,7 @@ def _earlier_receipts(stored: Stored) -> list[dict[str, Any]]:
     ]
 
 
-def _earlier_lines(stored: Stored) -> list[str]:
+def _earlier_lines(stored: OutboxEntry) -> list[str]:
     """Return a line of text for each earlier receipt of an entry."""
     origin = _receipt_origin(stored.receipt) if stored.receipt else ""
     entry = stored.entry_id.hex()[:16]
@@ -321,7 +321,7 @@ def _earlier_line(earlier: dict[str, Any], entry: str, *, is_other_era: bool) ->
     )
 
 
-def _find(session: Session, prefix: str, entries: Sequence[Stored]) -> tuple[Stored, Record | None]:
+def _find(session: Session, prefix: str, entries: Sequence[OutboxEntry]) -> tuple[OutboxEntry, Record | None]:
     """Return the entry or record whose hash starts with the hex digits ``prefix``.
 
     For a misfiled record the result is the record without its erased content, and the entry that withdrew it.
@@ -336,7 +336,9 @@ def _find(session: Session, prefix: str, entries: Sequence[Stored]) -> tuple[Sto
     ), misfiled[0]
 
 
-def _record_value(session: Session, stored: Stored, record: Record, sequel: Sequel | None) -> dict[str, Any]:
+def _record_value(
+    session: Session, stored: OutboxEntry, record: Record, sequel: LaterChange | None
+) -> dict[str, Any]:
     """Return a record for ``--json``: hash, kind, fields, pupil's local id, source row, and corrections."""
     pupil = session.register.with_pupil(record.subject)
     return {
@@ -351,15 +353,15 @@ def _record_value(session: Session, stored: Stored, record: Record, sequel: Sequ
     }
 
 
-def _entry_line(stored: Stored) -> str:
+def _entry_line(stored: OutboxEntry) -> str:
     """Return a line with an entry's id, its state in the outbox, and the node's reason if it was refused."""
     state, reason = say_word("state", stored.word), translated(stored.reason)
     return say("entry     {entry}, {state} {reason}", stored.entry_id.hex(), state, reason).rstrip()
 
 
-def _record_lines(value: dict[str, Any], sequel: Sequel | None) -> list[str]:
-    """Return the lines that ``pledger show`` prints for a record: hash, kind, pupil, fields, and corrections.
-    """
+def _record_lines(value: dict[str, Any], sequel: LaterChange | None) -> list[str]:
+    """Return the lines that ``pledger show`` prints for a record: hash, kind, pupil, fields, and
+    corrections."""
     fields = ", ".join(f"{name}={field}" for name, field in value["fields"].items())
     pupil = value["pupil"] or say("not in the register")
     of = [say("  of      record {record}", value["supersedes"])] if value["supersedes"] else []

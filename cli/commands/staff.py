@@ -140,15 +140,15 @@ def recorded_command(
 
 
 def _state(count: int, before: int) -> Sentence:
-    """Say how far marks are recorded ("recorded", "in part", "nothing yet"), by comparing the ``count`` of
-    records with the number ``before`` that is expected."""
+    """Rate a school's progress as "recorded", "in part" or "nothing yet", by comparing its ``count`` of
+    records in a period with its count ``before``, in an earlier period."""
     if not count:
         return Sentence("nothing yet")
     return Sentence("recorded") if count >= RECORDED_FROM * before else Sentence("in part")
 
 
 @dataclass(slots=True)
-class _Written:
+class _LostKeyScan:
     """Finds the place in the log where the day of the loss begins, and counts the later entries of the lost
     key."""
 
@@ -239,12 +239,12 @@ def lost_command(key: bytes | None, since: datetime.date | None, set_aside: bool
     )
 
 
-def _find_entries_of(workspace: Workspace, lost: bytes, since: datetime.date) -> _Written | None:
+def _find_entries_of(workspace: Workspace, lost: bytes, since: datetime.date) -> _LostKeyScan | None:
     """Read the node's public log to find the entries of the lost key.
 
     Return None if the log cannot be read. The registrar can find the place later.
     """
-    written = _Written(lost, day_number(since))
+    written = _LostKeyScan(lost, day_number(since))
     try:
         target = workspace.target()
         with HttpClient(target.url) as client, output.progress() as progress:

@@ -47,14 +47,14 @@ _LINE_END = re.compile(rb"\r\n|\n|\r")
 
 
 @dataclass(frozen=True, slots=True)
-class Decoded:
+class DecodedText:
     """A decoded text without the byte order mark, and a remark for the user ("" if there is none)."""
 
     text: str
     remark: str = ""
 
 
-def decode(data: bytes, file: str, encoding: str = "") -> Decoded:
+def decode(data: bytes, file: str, encoding: str = "") -> DecodedText:
     """Decode the bytes of a text file by its byte order mark, else by ``encoding``, else as UTF-8 or by a
     guess.
 
@@ -63,15 +63,15 @@ def decode(data: bytes, file: str, encoding: str = "") -> Decoded:
     for mark, name in _MARKS:
         if data.startswith(mark):
             _check_same(encoding, name, file)
-            return Decoded(_decode_strictly(data[len(mark) :], name, file))
+            return DecodedText(_decode_strictly(data[len(mark) :], name, file))
     if encoding:
-        return Decoded(_decode_strictly(data, encoding, file))
+        return DecodedText(_decode_strictly(data, encoding, file))
     if b"\0" in data[:2000]:
         raise no_list(
             file, Sentence("the text cannot be read: try --encoding utf-16, or save it as CSV UTF-8")
         )
     try:
-        return Decoded(data.decode())
+        return DecodedText(data.decode())
     except UnicodeDecodeError as error:
         return _decode_by_guess(data, error.start, file)
 
@@ -98,7 +98,7 @@ def _decode_strictly(data: bytes, encoding: str, file: str) -> str:
         raise no_list(file, text, row=_row_of(data, error.start), value=bad) from None
 
 
-def _decode_by_guess(data: bytes, start: int, file: str) -> Decoded:
+def _decode_by_guess(data: bytes, start: int, file: str) -> DecodedText:
     """Decode bytes that are not UTF-8 in the Russian, Western or Central European encoding that fits."""
     row, text, encoding, word = _row_of(data, start), data.decode(_RUSSIAN, errors="replace"), _RUSSIAN, _WORD
     if _ODD.search(text):
@@ -113,7 +113,7 @@ def _decode_by_guess(data: bytes, start: int, file: str) -> Decoded:
             raise no_list(file, wrong, row=row, value=data[start : start + 8].hex(" "))
     sample = word.search(text)
     place = Sentence("{row}, where it says {word}", row, repr(sample[0].strip())) if sample else str(row)
-    return Decoded(
+    return DecodedText(
         text,
         Sentence(
             "{file}: not UTF-8, read as {encoding}; look at row {place}. If that is wrong, name "

@@ -170,7 +170,7 @@ class Draft(NamedTuple):
 
 
 @dataclass(frozen=True, kw_only=True)
-class Writer:
+class WriterContext:
     """The data that turn a row into a record: record schema, the author's school, its pupils, and today."""
 
     record_schema: RecordSchema
@@ -229,7 +229,7 @@ _ROW_DIGITS = 5
 who is first in a list."""
 
 
-def draft_row(row: Row, kind: Kind, writer: Writer, source: str = "") -> Draft | list[CellProblem]:
+def draft_row(row: Row, kind: Kind, writer: WriterContext, source: str = "") -> Draft | list[CellProblem]:
     """Return the draft of a row's record, or all errors of the row.
 
     ``source`` names the list in the record; the number of the row is added.
@@ -269,7 +269,7 @@ def draft_row(row: Row, kind: Kind, writer: Writer, source: str = "") -> Draft |
 
 
 def draft_rows(
-    rows: Iterable[Row], kind: Kind, writer: Writer, digest: bytes
+    rows: Iterable[Row], kind: Kind, writer: WriterContext, digest: bytes
 ) -> tuple[list[Draft], list[CellProblem]]:
     """Return the drafts of a list, and all errors of the list. ``digest`` is the SHA-256 of the file.
 
@@ -319,8 +319,8 @@ def _stated_fields(draft: Draft, kind: Kind) -> dict[str, Any]:
     return {name: value for name, value in draft.fields.items() if name not in kind.identity}
 
 
-def _content_of(row: Row, kind: Kind, writer: Writer, school: str) -> _ParsedRow:
-    """Parse and check the fields of a row, without the pupil. Results are cached in `Writer.seen`."""
+def _content_of(row: Row, kind: Kind, writer: WriterContext, school: str) -> _ParsedRow:
+    """Parse and check the fields of a row, without the pupil. Results are cached in `WriterContext.seen`."""
     key = kind.name, school, *((name, text) for name, text in row.cells.items() if name != LOCAL_ID)
     content = writer.seen.get(key)
     if content is None:
@@ -328,7 +328,7 @@ def _content_of(row: Row, kind: Kind, writer: Writer, school: str) -> _ParsedRow
     return content
 
 
-def _read_content(row: Row, kind: Kind, writer: Writer, school: str) -> _ParsedRow:
+def _read_content(row: Row, kind: Kind, writer: WriterContext, school: str) -> _ParsedRow:
     """Turn the texts of a row into fields, and check the fields against the schema."""
     fields, faults = dict[str, Any](), dict[str, str]()
     parts = kind.schema["properties"]
@@ -365,7 +365,7 @@ def _field_of(path: str) -> str:
 RandomBytes = Callable[[int], bytes]
 
 
-class Making(Sequence[Record]):
+class LazyRecords(Sequence[Record]):
     """The records of ``drafts``. Each record is made on first access, while the node checks earlier
     records."""
 

@@ -158,7 +158,7 @@ _YES = ("1", "true")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class _Shared:
+class _WorkbookTables:
     """A workbook's shared texts, number formats and first day, which the cells of all sheets refer to."""
 
     texts: Mapping[str, str]
@@ -220,7 +220,7 @@ class Workbook:
         read_xml(self._package.unpack(path), start)
         self.visible = [name for name in self.sheets if name not in hidden]
         texts, styles = roles.get("sharedStrings"), roles.get("styles")
-        self._shared = _Shared(
+        self._shared = _WorkbookTables(
             texts=_read_texts(texts) if texts else {},
             formats=_read_formats(styles) if styles else [],
             first_day=first_day,
@@ -290,7 +290,7 @@ def _read_formats(xml: bytes) -> list[str]:
 class _SheetReader:
     """Receives the XML of a sheet tag by tag, and collects the cells."""
 
-    def __init__(self, shared: _Shared, file: str) -> None:
+    def __init__(self, shared: _WorkbookTables, file: str) -> None:
         """Start an empty sheet. ``shared`` has the workbook's texts and formats."""
         self._shared, self.cells = shared, SheetCells(file)
         self._row = self._column = 0

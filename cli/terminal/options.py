@@ -41,7 +41,7 @@ _ISO = re.compile("[0-9]{4}-[0-9]{2}-[0-9]{2}")
 _AS_ON_PAPER = re.compile("([0-9]{2})[.]([0-9]{2})[.]([0-9]{4})")
 
 
-class Typed(click.types.StringParamType):
+class TypedText(click.types.StringParamType):
     """A typed id, name or number. Digits of every keyboard become 0 to 9."""
 
     def convert(self, value: object, param: click.Parameter | None, ctx: click.Context | None) -> str:
@@ -105,7 +105,7 @@ class LogPlace(click.ParamType[Place]):
 HEX32 = Hex32()
 ISO_DATE = IsoDate()
 LOG_PLACE = LogPlace()
-TYPED = Typed()
+TYPED = TypedText()
 ADDRESS = click.types.StringParamType()
 """A path, or an address that may be a path. The text is not changed."""
 

@@ -51,7 +51,7 @@ SHOWN = 20
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class _Wanted:
+class _FilesToVerify:
     """An uploaded file to verify, with the ledger id and the keys or node to verify it against."""
 
     name: str
@@ -103,7 +103,7 @@ def show_progress(office: Office, sent: PageRequest) -> Answer:
     return page_of(office.apart, sent.text("number"))
 
 
-def _read_uploads(office: Office, sent: PageRequest) -> _Wanted:
+def _read_uploads(office: Office, sent: PageRequest) -> _FilesToVerify:
     """Collect uploaded file, ledger id and keys for a check; raise `Usage` for a missing or wrong file."""
     file, beside = sent.files.get("file"), sent.files.get("beside")
     if file is None:
@@ -112,9 +112,9 @@ def _read_uploads(office: Office, sent: PageRequest) -> _Wanted:
     if _is_saved(file.data) and len(file.data) > SAVED_BYTES_MAX:
         raise _too_large_error(file)
     if not is_proof(file.data) and not is_award(file.data) and not _is_saved(file.data):
-        return _Wanted(name=file.name, ledger_id=ledger_id, keys=_dossier(file))
+        return _FilesToVerify(name=file.name, ledger_id=ledger_id, keys=_dossier(file))
     if beside is not None:
-        return _Wanted(name=file.name, ledger_id=ledger_id, proof=file.data, keys=_dossier(beside))
+        return _FilesToVerify(name=file.name, ledger_id=ledger_id, proof=file.data, keys=_dossier(beside))
     workspace = office.workspace
     if workspace is None or workspace.ledger_id != ledger_id or not workspace.settings.log_key:
         raise Usage(
@@ -122,10 +122,12 @@ def _read_uploads(office: Office, sent: PageRequest) -> _Wanted:
             "which the records are checked."
         )
     if _is_saved(file.data):
-        return _Wanted(name=file.name, ledger_id=ledger_id, proof=file.data, node=workspace.settings.url)
+        return _FilesToVerify(
+            name=file.name, ledger_id=ledger_id, proof=file.data, node=workspace.settings.url
+        )
     logs = (workspace.settings.log_key, *workspace.settings.earlier_logs)
     policy = "".join(f"log {log_key}\n" for log_key in logs) + "quorum none\n"
-    return _Wanted(name=file.name, ledger_id=ledger_id, proof=file.data, keys=policy.encode())
+    return _FilesToVerify(name=file.name, ledger_id=ledger_id, proof=file.data, keys=policy.encode())
 
 
 def _is_saved(data: bytes) -> bool:
@@ -154,7 +156,7 @@ def _too_large_error(file: Upload) -> Usage:
     return Usage("{name} is too large for this page. Ask your IT support to check it.", file.name)
 
 
-def _verify_files(wanted: _Wanted, day: date, shown: Work) -> Page:
+def _verify_files(wanted: _FilesToVerify, day: date, shown: Work) -> Page:
     """Verify the uploaded files with a ``pledger`` command, and return the result page. ``day`` is today."""
     with TemporaryDirectory(prefix="pledger-") as folder:
         path = Path(folder) / "keys"
@@ -179,7 +181,7 @@ def _verify_files(wanted: _Wanted, day: date, shown: Work) -> Page:
     )
 
 
-def _saved_page(wanted: _Wanted, report: Mapping[str, Any], day: date) -> Page:
+def _saved_page(wanted: _FilesToVerify, report: Mapping[str, Any], day: date) -> Page:
     """Return the result page for a file that a family saved; on success it lists the child's records."""
     values = {"name": wanted.name, "ledger": wanted.ledger_id.hex(), "day": day, "text": report.get("text")}
     if "convicted" not in report:

@@ -18,7 +18,7 @@ from cli.web.proposal import ResultMessage, propose_wish
 from cli.web.pupils import NOTHING, about_pupil, pupil_values, rows_about, written_by_hand
 from cli.web.records import shown_of
 from cli.web.sheets import PrintedSheet, blank_form, wish_sheet
-from cli.web.slips import Printing
+from cli.web.slips import PrintJob
 from cli.workspace.paper import (
     ENDED,
     OUTSIDE,
@@ -68,7 +68,7 @@ def choose_wish(office: Office, sent: PageRequest, pupil: Pupil) -> Answer:
 def print_blank_form(office: Office, sent: PageRequest, pupil: Pupil) -> Answer:
     """Print an empty form for the family."""
     own = f"pupils/{in_address(pupil.pseudonym)}/paper"
-    printing = Printing(title=say("A form to fill in"), sheets=[blank_form(pupil)], back=own)
+    printing = PrintJob(title=say("A form to fill in"), sheets=[blank_form(pupil)], back=own)
     return GoTo(f"print/{office.keep(printing)}")
 
 
@@ -165,7 +165,7 @@ def _go_to_print(office: Office, pupil: Pupil, sheet: PrintedSheet, made: Entere
         day(made.until) if made.until else "",
         made.number,
     )
-    printing = Printing(
+    printing = PrintJob(
         title=say("For the family"),
         sheets=[sheet],
         back=f"pupils/{in_address(pupil.pseudonym)}",

@@ -15,7 +15,7 @@ from cli.imports.values import NAMED_FIELDS
 from cli.spoken import UNTOLD, spoken, texts, value_text
 from cli.web.answers import PageRequest
 from cli.web.drawing import day
-from cli.workspace.outbox import Stored
+from cli.workspace.outbox import OutboxEntry
 from ledger.records.record import Record
 from ledger.records.record_types import (
     Kind,
@@ -53,7 +53,7 @@ class Field:
 
 
 def fields_of(
-    kind: Kind, entries: Iterable[Stored], today: datetime.date, without: Sequence[str] = (UNIT_FIELD,)
+    kind: Kind, entries: Iterable[OutboxEntry], today: datetime.date, without: Sequence[str] = (UNIT_FIELD,)
 ) -> list[Field]:
     """Return the form fields for a new record of ``kind``, except the fields in ``without``.
 

@@ -28,7 +28,7 @@ ASIDE = Sentence("archive the folder")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class _New:
+class _SetupValues:
     """The values that a new user has typed, mostly from the registrar's paper."""
 
     url: str
@@ -52,7 +52,7 @@ def make_key(office: Office, sent: PageRequest) -> Answer:
     """Create the user's staff key and workspace, after checking the node against the typed ledger id."""
     typed = {name: sent.text(name) for name in ("url", "ledger", "unit", "is_office")}
     try:
-        new = _New(
+        new = _SetupValues(
             url=_address(typed["url"]),
             ledger_id=sent.digits("ledger"),
             unit=typed["unit"],
@@ -82,7 +82,7 @@ def make_key(office: Office, sent: PageRequest) -> Answer:
 
 def make_key_offline(office: Office, sent: PageRequest) -> Answer:
     """Make the key without an answer from the node. The workspace is connected later."""
-    new = office.kept(sent.text("new"), _New)
+    new = office.kept(sent.text("new"), _SetupValues)
     if new is None:
         return GoTo("first")
     _create_workspace(office, new, sent.text("agency"))
@@ -92,7 +92,7 @@ def make_key_offline(office: Office, sent: PageRequest) -> Answer:
 
 def show_form_again(office: Office, sent: PageRequest) -> Answer:
     """Show the set-up form with the typed values, so that the user can correct them."""
-    new = office.kept(sent.text("new"), _New)
+    new = office.kept(sent.text("new"), _SetupValues)
     if new is None:
         return GoTo("first")
     is_office = "1" if new.is_office else ""  # as the browser sends it
@@ -172,14 +172,14 @@ def _setup_page(**values: object) -> Page:
 
 
 def _node_form(office: Office, typed: str = "", trouble: Trouble | None = None) -> Page:
-    """Return the page that asks for the node's address, filled with the ``typed`` or else the stored address.
-    """
+    """Return the page that asks for the node's address, filled with the ``typed`` or else the stored
+    address."""
     workspace = office.workspace
     url = typed or (workspace.settings.url if workspace else "")
     return Page(template="connect.html", values={"url": url, "trouble": trouble})
 
 
-def _create_workspace(office: Office, new: _New, agency: str) -> None:
+def _create_workspace(office: Office, new: _SetupValues, agency: str) -> None:
     """Create the workspace with a new key, and unlock the office."""
     ledger_id = new.ledger_id.hex()
     settings = Settings(ledger_id=ledger_id, agency=agency, unit=new.unit, is_office=new.is_office)

@@ -54,7 +54,7 @@ LEFT_OUT, HEADER = "out", "header"
 
 
 @dataclass(slots=True, kw_only=True)
-class Chosen:
+class ImportState:
     """An imported file in the state that a page shows. The user may go back to an earlier page."""
 
     file: ImportedFile
@@ -90,27 +90,27 @@ def read_upload(office: Office, sent: PageRequest) -> Answer:
 
     A corrected file keeps the earlier answers, except for answers about rows.
     """
-    upload, before = sent.files.get("file"), office.kept(sent.text("list"), Chosen)
+    upload, before = sent.files.get("file"), office.kept(sent.text("list"), ImportState)
     if upload is None:
         return _upload_page(office, trouble=trouble_of(Usage("choose a file first")))
     if before is None:
-        return _begin_reading(office, Chosen(file=ImportedFile(name=upload.name, data=upload.data)))
+        return _begin_reading(office, ImportState(file=ImportedFile(name=upload.name, data=upload.data)))
     kept = {
         key: answer
         for key, answer in before.file.answers.items()
         if key[0] not in ("line", "pupil", "enrol", "mark")
     }
     return _begin_reading(
-        office, Chosen(file=replace(before.file, name=upload.name, data=upload.data, answers=kept))
+        office, ImportState(file=replace(before.file, name=upload.name, data=upload.data, answers=kept))
     )
 
 
-def _begin_reading(office: Office, chosen: Chosen) -> Answer:
+def _begin_reading(office: Office, chosen: ImportState) -> Answer:
     """Start a background job that reads the file with all answers, asks the node, and shows the preview."""
     return office.begin(say("Reading {file}", chosen.file.name), partial(_read_and_show, office, chosen))
 
 
-def _read_and_show(office: Office, chosen: Chosen, session: Session) -> Page:
+def _read_and_show(office: Office, chosen: ImportState, session: Session) -> Page:
     """Read the file and ask the node; return the preview page, or a page about why the file is unreadable."""
     try:
         chosen.preview, chosen.signed = look_at(session, chosen.file, again=chosen.again), set()
@@ -127,7 +127,7 @@ def _read_and_show(office: Office, chosen: Chosen, session: Session) -> Page:
 
 
 def _preview_page(
-    office: Office, chosen: Chosen, *, about: str = "", trouble: Exception | None = None
+    office: Office, chosen: ImportState, *, about: str = "", trouble: Exception | None = None
 ) -> Page:
     """Return the preview page of an imported file. ``about`` is the column, row or fact to change."""
     preview = chosen.preview
@@ -154,12 +154,12 @@ def _preview_page(
     )
 
 
-def _encodings(chosen: Chosen) -> Sequence[str]:
+def _encodings(chosen: ImportState) -> Sequence[str]:
     """Return the encodings that the user can choose; none for a workbook."""
     return () if chosen.file.data.startswith((WORKBOOK_MARK, OLD_MARK)) else ENCODINGS
 
 
-def read_anew(office: Office, sent: PageRequest, chosen: Chosen) -> Answer:
+def read_anew(office: Office, sent: PageRequest, chosen: ImportState) -> Answer:
     """Read a text file again, in the encoding that the user has chosen."""
     encoding = sent.text("encoding")
     file = replace(chosen.file, encoding=encoding if encoding in ENCODINGS else "")
@@ -253,7 +253,7 @@ def _change_form_values(preview: Preview, about: str, today: datetime.date) -> d
 # Answers
 
 
-def submit_answers(office: Office, sent: PageRequest, chosen: Chosen) -> Answer:
+def submit_answers(office: Office, sent: PageRequest, chosen: ImportState) -> Answer:
     """Apply the user's answers about an imported file; then sign, read it again, or open a small form."""
     action, _, about = sent.text("do").partition(" ")
     said, faults = _typed_answers(sent, chosen)
@@ -278,7 +278,7 @@ def submit_answers(office: Office, sent: PageRequest, chosen: Chosen) -> Answer:
     return _begin_reading(office, changed)
 
 
-def _typed_answers(sent: PageRequest, chosen: Chosen) -> tuple[dict[tuple[str, str], str], list[str]]:
+def _typed_answers(sent: PageRequest, chosen: ImportState) -> tuple[dict[tuple[str, str], str], list[str]]:
     """Return the answers in the form, and messages about invalid answers."""
     preview = chosen.preview
     assert preview is not None
@@ -320,7 +320,7 @@ def _typed_changes(sent: PageRequest) -> dict[tuple[str, str], str]:
     }
 
 
-def _notice(office: Office, sent: PageRequest, chosen: Chosen) -> Notice | None:
+def _notice(office: Office, sent: PageRequest, chosen: ImportState) -> Notice | None:
     """Return the privacy notice that families were shown, from the form or an earlier answer, or None."""
     upload = sent.files.get("notice")
     with suppress(ValueError):
@@ -330,7 +330,7 @@ def _notice(office: Office, sent: PageRequest, chosen: Chosen) -> Notice | None:
     return chosen.file.notice
 
 
-def correct(office: Office, sent: PageRequest, chosen: Chosen) -> Answer:
+def correct(office: Office, sent: PageRequest, chosen: ImportState) -> Answer:
     """Correct a record in the ledger to the value of a cell. The family sees the old record too."""
     preview = chosen.preview
     assert preview is not None and preview.plan is not None and preview.plan.foreseen is not None
@@ -361,7 +361,7 @@ def correct(office: Office, sent: PageRequest, chosen: Chosen) -> Answer:
 # Signing
 
 
-def _sign(office: Office, chosen: Chosen) -> Answer:
+def _sign(office: Office, chosen: ImportState) -> Answer:
     """Start a background job that signs and sends the previewed records of an imported file."""
 
     def do(session: Session) -> Answer:
@@ -445,7 +445,7 @@ def left_unsigned(office: Office) -> tuple[str, int] | None:
     """Return the name and job number of the last imported file if its records are unsigned; else None."""
     for work in reversed([*office.worker.all.values()]):
         page = None if work.is_running or work.result.exception() else work.result.result()
-        chosen = office.kept(page.values.get("list", ""), Chosen) if isinstance(page, Page) else None
+        chosen = office.kept(page.values.get("list", ""), ImportState) if isinstance(page, Page) else None
         if chosen is not None:
             plan = chosen.preview.plan if chosen.preview and not chosen.signed else None
             return (chosen.file.name, work.number) if plan and plan.drafts else None
@@ -453,7 +453,7 @@ def left_unsigned(office: Office) -> tuple[str, int] | None:
 
 
 def _with_file(
-    step: Callable[[Office, PageRequest, Chosen], Answer],
+    step: Callable[[Office, PageRequest, ImportState], Answer],
 ) -> Callable[[Office, PageRequest], Answer]:
     """Wrap a page function, so that it gets the uploaded file that the office keeps in memory.
 
@@ -462,7 +462,7 @@ def _with_file(
 
     def open_file(office: Office, sent: PageRequest) -> Answer:
         """Find the stored file, and run the step; ask for the file again if it is forgotten."""
-        chosen = office.kept(sent.text("list"), Chosen)
+        chosen = office.kept(sent.text("list"), ImportState)
         if chosen is None:
             forgotten = Usage("the file is no longer open: choose it again. Nothing from it was signed")
             return _upload_page(office, trouble=trouble_of(forgotten))
@@ -471,7 +471,7 @@ def _with_file(
     return open_file
 
 
-_STEPS: Mapping[str, Callable[[Office, PageRequest, Chosen], Answer]] = {
+_STEPS: Mapping[str, Callable[[Office, PageRequest, ImportState], Answer]] = {
     "sheet": submit_answers,
     "read": read_anew,
     "correct": correct,

@@ -83,7 +83,7 @@ class SheetTable:
 
 
 @dataclass(frozen=True, kw_only=True)
-class Cells:
+class CellVerdicts:
     """The verdicts on all cells of a file."""
 
     taken: Mapping[tuple[str, str], str] = field(default_factory=dict)
@@ -95,11 +95,11 @@ class Cells:
     children: Mapping[str, ListedChild] = field(default_factory=dict)
 
 
-def cells_of(preview: Preview) -> Cells:
+def cells_of(preview: Preview) -> CellVerdicts:
     """Return the verdict on each cell: to be signed, in the ledger already, or wrong."""
     plan, wrong = preview.plan, dict[tuple[str, str], list[str]]()
     if plan is None:
-        return Cells(is_open=True)
+        return CellVerdicts(is_open=True)
     for problem in plan.problems:
         wrong.setdefault(problem.where, []).append(translated(problem.text))
     pairs = list(plan.foreseen.pairs()) if plan.foreseen else []
@@ -107,7 +107,7 @@ def cells_of(preview: Preview) -> Cells:
         draft.where: [say("recorded differently")] for draft, verdict in pairs if verdict.word == "conflict"
     }
     children = preview.enrolment.children if preview.enrolment else ()
-    return Cells(
+    return CellVerdicts(
         taken={draft.where: _result_of(draft) for draft in plan.drafts},
         known=frozenset(draft.where for draft, verdict in pairs if verdict.word == "recorded"),
         wrong=wrong,
@@ -135,7 +135,7 @@ def tables_of(preview: Preview, *, shows_all: bool) -> list[SheetTable]:
     ]
 
 
-def _sheet_table(table: TableReading, kind: str, cells: Cells, *, shows_all: bool) -> SheetTable:
+def _sheet_table(table: TableReading, kind: str, cells: CellVerdicts, *, shows_all: bool) -> SheetTable:
     """Build a table of the import's preview. Without ``shows_all``, later rows without remarks are hidden."""
     rows = [_sheet_row(table, number, kind, cells) for number in sorted(table.grid.rows)]
     sure, shown = 0, list[SheetRow]()
@@ -181,8 +181,8 @@ def _sort_of(table: TableReading, column: Column) -> tuple[str, str]:
 
 
 def _title(column: Column) -> str:
-    """Return a column's heading in the import's preview: the subject for marks, else the label of its field.
-    """
+    """Return a column's heading in the import's preview: the subject for marks, else the label of its
+    field."""
     if column.field == VALUE:
         return column.says.get("subject_code") or column.word or say("Mark")
     return say("Pupil") if column.field in NAME_FIELDS else field_name(column.field)
@@ -193,7 +193,7 @@ def _term_line(column: Column) -> str:
     return word(column.says["term"], "term") if column.field == VALUE and "term" in column.says else ""
 
 
-def _sheet_row(table: TableReading, number: int, kind: str, cells: Cells) -> SheetRow:
+def _sheet_row(table: TableReading, number: int, kind: str, cells: CellVerdicts) -> SheetRow:
     """Build a row of the import's preview: its cells with verdicts and remarks, and the chosen pupil."""
     role = table.lines.roles.get(number, "out")
     columns = table.columns_of(number)
@@ -223,7 +223,7 @@ def _sheet_row(table: TableReading, number: int, kind: str, cells: Cells) -> She
     )
 
 
-def _verdict_on(where: tuple[str, str], cells: Cells, *, is_open: bool) -> str:
+def _verdict_on(where: tuple[str, str], cells: CellVerdicts, *, is_open: bool) -> str:
     """Return "take" for a cell to sign, "known" if it is recorded already, "ask" if undecided, else ""."""
     if where in cells.taken:
         return "take"

@@ -18,13 +18,13 @@ from cli.imports.rows import Draft, Row, make_records
 from cli.web.answers import Answer, GoTo, Page, PageRequest, in_address
 from cli.web.drawing import day
 from cli.web.office import Office, Route, WorkspaceView
-from cli.web.proposal import ResultMessage, Shown, propose, propose_draft, refusal_text, refuse
+from cli.web.proposal import ProposalTexts, ResultMessage, propose, propose_draft, refusal_text, refuse
 from cli.web.pupils import about_pupil, class_address, class_in, classes_of, of_class, pupil_values
 from cli.web.records import other_pupil, other_pupils, shown_of
 from cli.workspace.enrolment import ListedChild, Notice, draft_same_child, read_enrolment
 from cli.workspace.precheck import fetch_verdicts, make_plan, record_plan, send_first
 from cli.workspace.pupil import LEVEL, VOCATIONAL, Pupil, some_of, stage_of
-from cli.workspace.register import Named
+from cli.workspace.register import PupilNames
 from cli.workspace.session import Session
 from cli.workspace.submit import typed_draft
 from ledger.records.record_types import school_year
@@ -46,7 +46,7 @@ def add_pupil(office: Office, sent: PageRequest) -> Answer:
         is_said = {"1": True} if sent.text("is_another") else {}
         enrolment = read_enrolment(session, [row], notice, is_said)
         child = enrolment.children[0]
-        shown = Shown(
+        shown = ProposalTexts(
             title=say("Enrol {name}", typed["name"]),
             about="",
             back=f"pupils/{in_address(child.pupil.pseudonym)}",
@@ -210,14 +210,16 @@ def move_up(office: Office, sent: PageRequest) -> Answer:
     def do(session: Session) -> Answer:
         """Ask the node about the records, and show the proposal."""
         typed = {"to": to_class, "date": day, "chosen": " ".join(sent.texts("chosen"))}
-        shown = Shown(title=say("Move up"), about="", back="classes", form=f"{class_page}/up", typed=typed)
+        shown = ProposalTexts(
+            title=say("Move up"), about="", back="classes", form=f"{class_page}/up", typed=typed
+        )
         return _propose_move(office, session, shown, [pupil.local_id for pupil in chosen], to_class, day)
 
     return office.begin(say("Asking the node"), do)
 
 
 def _propose_move(
-    office: Office, session: Session, shown: Shown, local_ids: Sequence[str], to_class: str, day: str
+    office: Office, session: Session, shown: ProposalTexts, local_ids: Sequence[str], to_class: str, day: str
 ) -> Page:
     """Return the page that proposes to move pupils to a class, or the reasons against the move."""
     pupils = session.register.pupils
@@ -234,7 +236,7 @@ def _propose_move(
         return refuse(
             shown, *(f"{pupils[draft.local_id].name}: {refusal_text(verdict)}" for draft, verdict in wrong)
         )
-    named = Named(classes=move.classes)
+    named = PupilNames(classes=move.classes)
     return propose(
         office,
         session,

@@ -27,7 +27,7 @@ from cli.workspace.colleagues import Colleagues, read_colleagues
 from cli.workspace.corrections import SignedRecords, read_signed
 from cli.workspace.gradebook import Gradebook, NoMark, is_term_mark
 from cli.workspace.no_marks import read_no_marks, without_mark
-from cli.workspace.outbox import EntryCache, Stored
+from cli.workspace.outbox import EntryCache, OutboxEntry
 from cli.workspace.pupil import Pupil
 from cli.workspace.receipts import ReceiptFinding
 from cli.workspace.register import Register
@@ -110,7 +110,7 @@ class WorkspaceView:
     record_schema: RecordSchema
     register: Register
     """The class register with the changes of all waiting entries."""
-    entries: tuple[Stored, ...]
+    entries: tuple[OutboxEntry, ...]
     """All entries that were signed here or by colleagues, the oldest first."""
     colleagues: Colleagues
     no_marks: frozenset[NoMark]

@@ -19,7 +19,13 @@ from cli.web.answers import Answer, GoTo, Page, PageRequest
 from cli.web.fields import line_about, value_said
 from cli.web.office import Office, Route
 from cli.web.signed import refusal_of
-from cli.workspace.corrections import DEFAULT_REASON, Mend, check_mends, prepare_corrections, record_mends
+from cli.workspace.corrections import (
+    DEFAULT_REASON,
+    MendedRecord,
+    check_mends,
+    prepare_corrections,
+    record_mends,
+)
 from cli.workspace.precheck import corrected, make_plan, record_plan, who_left, withdrawn_here
 from cli.workspace.pupil import Pupil
 from cli.workspace.session import Session
@@ -40,7 +46,7 @@ class ResultMessage:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Shown:
+class ProposalTexts:
     """Texts and addresses for the page where the user decides about a proposal."""
 
     title: str
@@ -71,7 +77,7 @@ class Proposal:
 def propose(
     office: Office,
     session: Session,
-    shown: Shown,
+    shown: ProposalTexts,
     records: Sequence[Record],
     sign: Callable[[Session], Done],
     rows: Sequence[Row],
@@ -87,25 +93,27 @@ def propose(
     return _page(shown, rows=rows, notes=notes, proposal=office.keep(proposal))
 
 
-def propose_wish(office: Office, shown: Shown, enter: Callable[[Session], GoTo], rows: Sequence[Row]) -> Page:
+def propose_wish(
+    office: Office, shown: ProposalTexts, enter: Callable[[Session], GoTo], rows: Sequence[Row]
+) -> Page:
     """Return the page that shows a family's request, with the button that sends the request to the node."""
     proposal = Proposal(records=frozenset(), sign=enter, back=shown.back)
     return _page(shown, rows=rows, proposal=office.keep(proposal))
 
 
-def refuse(shown: Shown, *texts: str) -> Page:
+def refuse(shown: ProposalTexts, *texts: str) -> Page:
     """Return a page with the reasons why nothing can be signed."""
     return _page(shown, refusals=texts)
 
 
-def _page(shown: Shown, **values: Any) -> Page:
+def _page(shown: ProposalTexts, **values: Any) -> Page:
     """Return the page on which the user confirms new records, or reads why they cannot be signed."""
     defaults = {"rows": (), "notes": (), "proposal": "", "refusals": ()}
     return Page(template="proposal.html", values={**defaults, "shown": shown, **values})
 
 
 def propose_draft(
-    office: Office, session: Session, shown: Shown, draft: Draft, rows: Sequence[Row] = ()
+    office: Office, session: Session, shown: ProposalTexts, draft: Draft, rows: Sequence[Row] = ()
 ) -> Page:
     """Ask the node about a record, and return the page that proposes the record.
 
@@ -155,7 +163,11 @@ def propose_draft(
 
 
 def propose_mends(
-    office: Office, session: Session, shown: Shown, mends: Sequence[Mend], notes: Sequence[str] = ()
+    office: Office,
+    session: Session,
+    shown: ProposalTexts,
+    mends: Sequence[MendedRecord],
+    notes: Sequence[str] = (),
 ) -> Page:
     """Ask the node about corrections and withdrawals, and return the page that shows old and new values."""
     mends = [mend for mend in mends if mend.new]
@@ -173,7 +185,7 @@ def propose_mends(
     )
 
 
-def _change_rows(session: Session, mends: Sequence[Mend]) -> list[Row]:
+def _change_rows(session: Session, mends: Sequence[MendedRecord]) -> list[Row]:
     """Return old and new values for corrections. The same change in several records is shown once."""
     counted = Counter(row for mend in mends for row in _changes_in(session, mend, with_name=len(mends) == 2))
     if len(mends) <= 2:
@@ -184,7 +196,7 @@ def _change_rows(session: Session, mends: Sequence[Mend]) -> list[Row]:
     ]
 
 
-def _changes_in(session: Session, mend: Mend, *, with_name: bool) -> list[Row]:
+def _changes_in(session: Session, mend: MendedRecord, *, with_name: bool) -> list[Row]:
     """Return table rows (label or pupil, old value, new value) for a single correction or withdrawal."""
     old, new = mend.old.fields, mend.new[0].fields
     if mend.action == "correct":

@@ -18,9 +18,9 @@ from cli.web.office import Office, Route, Screen, WorkspaceView
 from cli.web.proposal import ResultMessage
 from cli.web.report_card import card_of
 from cli.web.signed import refusal_of
-from cli.workspace.corrections import Sequel, sequel_of
+from cli.workspace.corrections import LaterChange, sequel_of
 from cli.workspace.gradebook import SchoolClass, by_level
-from cli.workspace.outbox import Stored
+from cli.workspace.outbox import OutboxEntry
 from cli.workspace.pupil import Pupil, search_pupils
 from cli.workspace.register import Register
 from cli.workspace.slips import make_certificate
@@ -190,11 +190,11 @@ class SignedRecord:
 
     record: Record
     state: str
-    """The state of the entry, as `Stored.word`."""
+    """The state of the entry, as `OutboxEntry.word`."""
     reason: str
     """The reason for which the node refused the record; "" if the node did not refuse."""
     signed_ms: int
-    sequel: Sequel | None
+    sequel: LaterChange | None
     """The correction or withdrawal that was signed here; None if there is none."""
 
     @property
@@ -203,7 +203,7 @@ class SignedRecord:
         return self.sequel is None and self.state != "refused"
 
 
-def records_about(pupil: Pupil, entries: Iterable[Stored], register: Register) -> list[SignedRecord]:
+def records_about(pupil: Pupil, entries: Iterable[OutboxEntry], register: Register) -> list[SignedRecord]:
     """Return the signed records about a pupil, the newest first, each with its correction or withdrawal."""
     own = [entry for entry in entries if any(record.subject == pupil.pseudonym for record in entry.records)]
     return [

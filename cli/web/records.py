@@ -25,7 +25,7 @@ from cli.web.fields import (
 )
 from cli.web.objections import disputed_record
 from cli.web.office import Office, Route, WorkspaceView
-from cli.web.proposal import Shown, propose_draft, propose_mends, refuse
+from cli.web.proposal import ProposalTexts, propose_draft, propose_mends, refuse
 from cli.web.pupils import (
     NOTHING,
     about_pupil,
@@ -37,7 +37,7 @@ from cli.web.pupils import (
     written_by_hand,
 )
 from cli.web.signed import all_signed
-from cli.workspace.corrections import DEFAULT_REASON, REASONS, Mender, prepare_corrections
+from cli.workspace.corrections import DEFAULT_REASON, REASONS, CorrectionBuilder, prepare_corrections
 from cli.workspace.enrolment import draft_leaving
 from cli.workspace.gradebook import TERMS, NoMark, is_term_mark, stay_on
 from cli.workspace.no_marks import say_no_marks
@@ -55,11 +55,15 @@ UNIT_FIELDS = (UNIT_FIELD, "from_org")
 """Fields with the code of the school that keeps the portfolio. The program fills them in."""
 
 
-def shown_of(pupil: Pupil, title: str, path: str = "", typed: Mapping[str, str] | None = None) -> Shown:
+def shown_of(
+    pupil: Pupil, title: str, path: str = "", typed: Mapping[str, str] | None = None
+) -> ProposalTexts:
     """Build title, back link and form link of the page on which the user confirms a change about a pupil."""
     page = f"pupils/{in_address(pupil.pseudonym)}"
     form = f"{page}/{path}" if path else ""
-    return Shown(title=title, about=f"{pupil.name}, {pupil.class_name}", back=page, form=form, typed=typed)
+    return ProposalTexts(
+        title=title, about=f"{pupil.name}, {pupil.class_name}", back=page, form=form, typed=typed
+    )
 
 
 def _form(
@@ -198,7 +202,12 @@ def _ask_what_is_wrong(
 
 
 def _propose_refiling(
-    office: Office, session: Session, shown: Shown, mender: Mender, old: Record, other: Pupil
+    office: Office,
+    session: Session,
+    shown: ProposalTexts,
+    mender: CorrectionBuilder,
+    old: Record,
+    other: Pupil,
 ) -> Answer:
     """Propose to move a record to the right pupil.
 

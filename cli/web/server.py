@@ -40,13 +40,13 @@ _KEPT = ("hidden", "password", "file")
 
 def refill(page: str, action: str, typed: PageRequest) -> str:
     """Return a page's HTML with the ``typed`` values in the forms for ``action``, and details unfolded."""
-    copy = _Copy(action, typed)
+    copy = _FormRefiller(action, typed)
     copy.feed(page)
     copy.close()
     return "".join(copy.parts)
 
 
-class _Copy(HTMLParser):
+class _FormRefiller(HTMLParser):
     """Copies a page's HTML, and puts the values that the user had typed back into a form."""
 
     def __init__(self, action: str, typed: PageRequest) -> None:

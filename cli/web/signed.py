@@ -16,7 +16,7 @@ from cli.spoken import spoken
 from cli.web.answers import in_address
 from cli.web.office import WorkspaceView
 from cli.workspace.delivery import Delivery, Outcome, is_repetition
-from cli.workspace.outbox import Stored
+from cli.workspace.outbox import OutboxEntry
 from cli.workspace.register import Register
 from ledger.records.record_types import is_withdrawal
 from ledger.records.requests import KEY_KIND
@@ -122,7 +122,7 @@ class SignedList:
 def all_signed(seen: WorkspaceView) -> list[SignedList]:
     """Return all signed lists, the newest first."""
     live = {record.hash for record in seen.live}
-    together = dict[tuple[object, ...], list[Stored]]()
+    together = dict[tuple[object, ...], list[OutboxEntry]]()
     for entry in seen.entries:
         author = entry.submission.entry.header.author
         group = entry.created_ms, author, _title(entry, seen.register), entry.word, entry.reason
@@ -149,7 +149,7 @@ def all_signed(seen: WorkspaceView) -> list[SignedList]:
     ]
 
 
-def _signer_of(seen: WorkspaceView, stored: Stored) -> str:
+def _signer_of(seen: WorkspaceView, stored: OutboxEntry) -> str:
     """Return the name of the colleague who signed an entry; an empty text for the own key."""
     author = stored.submission.entry.header.author
     colleague = seen.colleagues.called(author)
@@ -207,7 +207,7 @@ def _refused_records(outcome: Outcome, register: Register) -> Iterator[WrongReco
             )
 
 
-def _title(stored: Stored, register: Register) -> str:
+def _title(stored: OutboxEntry, register: Register) -> str:
     """Return a title for an entry, which says whether the records are withdrawals or corrections."""
     title = _plain_title(stored, register)
     if not stored.records:
@@ -217,7 +217,7 @@ def _title(stored: Stored, register: Register) -> str:
     return say("Corrected: {list}", title) if all(record.supersedes for record in stored.records) else title
 
 
-def _plain_title(stored: Stored, register: Register) -> str:
+def _plain_title(stored: OutboxEntry, register: Register) -> str:
     """Return a title for an entry: the names of the files that it was imported from, else the kinds of its
     records.
 

@@ -14,7 +14,7 @@ from cli.web.answers import Answer, GoTo, Page, PageRequest, in_address
 from cli.web.drawing import subject_name, term_name
 from cli.web.fields import cells_between, fields_of, filled, line_about, typed_in, value_said
 from cli.web.office import Office, Route, WorkspaceView
-from cli.web.proposal import ResultMessage, Shown, propose_mends, refuse, result_message
+from cli.web.proposal import ProposalTexts, ResultMessage, propose_mends, refuse, result_message
 from cli.web.pupils import class_of
 from cli.web.signed import SignedList, all_signed, lists_with, wrong_records
 from cli.web.trouble import trouble_of
@@ -188,7 +188,7 @@ def correct_all(office: Office, sent: PageRequest, chosen: SignedList) -> Answer
         """Ask the node about the corrections, and show the proposal."""
         names = [record.hash.hex() for record in content.records]
         mender, _ = prepare_corrections(session, names, offline=True)
-        shown = Shown(title=say("Correct the whole list"), about=chosen.title, back=list_page)
+        shown = ProposalTexts(title=say("Correct the whole list"), about=chosen.title, back=list_page)
         try:
             mends = [
                 mender.correct(record, cells, DEFAULT_REASON, _label(office.seen(), record))
@@ -243,8 +243,8 @@ def take_back(office: Office, sent: PageRequest, chosen: SignedList) -> Answer:
 
 
 def _undo(office: Office, chosen: SignedList) -> Answer:
-    """Propose new corrections that restore the values from before the ``chosen`` signed list of corrections.
-    """
+    """Propose new corrections that restore the values from before the ``chosen`` signed list of
+    corrections."""
     seen = office.seen()
     records = seen.signed.records
     pairs = [
@@ -256,7 +256,9 @@ def _undo(office: Office, chosen: SignedList) -> Answer:
     def do(session: Session) -> Answer:
         """Ask the node about the corrections, and show the proposal."""
         mender, _ = prepare_corrections(session, [latest.hash.hex() for latest, _ in pairs], offline=True)
-        shown = Shown(title=say("Undo the correction"), about=chosen.title, back=f"signed/{chosen.address}")
+        shown = ProposalTexts(
+            title=say("Undo the correction"), about=chosen.title, back=f"signed/{chosen.address}"
+        )
         mends = [
             mender.correct(latest, cells_between(latest, original), DEFAULT_REASON, _label(seen, latest))
             for latest, original in pairs

@@ -17,7 +17,15 @@ from cli.web.proposal import ResultMessage
 from cli.web.pupils import about_pupil, class_in, of_class, pupil_values
 from cli.web.sheets import PrintedSheet, slip_sheet, wish_sheet
 from cli.workspace.enrolment import family_languages
-from cli.workspace.paper import ENDED, Waiting, countersign, enter, family_of, find_waiting, pupil_of
+from cli.workspace.paper import (
+    ENDED,
+    UnconfirmedRequest,
+    countersign,
+    enter,
+    family_of,
+    find_waiting,
+    pupil_of,
+)
 from cli.workspace.pupil import Pupil
 from cli.workspace.session import Session
 from cli.workspace.slips import confirm_printed, make_slips, without_slip
@@ -32,7 +40,7 @@ SORTS = {
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Printing:
+class PrintJob:
     """Sheets that are ready to print."""
 
     title: str
@@ -143,7 +151,7 @@ def _make_and_print(
         for slip in made
         if slip.entered.number
     ]
-    printing = Printing(
+    printing = PrintJob(
         title=title,
         sheets=[slip_sheet(slip, office.today, holder=holder) for slip in made],
         back=back,
@@ -154,9 +162,9 @@ def _make_and_print(
 
 
 def show_sheets(office: Office, sent: PageRequest) -> Answer:
-    """Show the pages to print for families (access slips or confirmations), which the office keeps in memory.
-    """
-    printing = office.kept(sent.text("printing"), Printing)
+    """Show the pages to print for families (access slips or confirmations), which the office keeps in
+    memory."""
+    printing = office.kept(sent.text("printing"), PrintJob)
     if printing is None:
         return GoTo("classes")
     languages = family_languages(office.seen().record_schema)
@@ -167,7 +175,7 @@ def show_sheets(office: Office, sent: PageRequest) -> Answer:
 def mark_printed(office: Office, sent: PageRequest) -> Answer:
     """Note in the workspace that the families' access slips are printed, drop their secret codes from memory,
     and redirect."""
-    printing = office.kept(sent.text("printing"), Printing)
+    printing = office.kept(sent.text("printing"), PrintJob)
     if printing is None:
         return GoTo("classes")
 
@@ -196,7 +204,9 @@ def show_waiting_request(office: Office, sent: PageRequest) -> Answer:
     return office.begin(say("Asking the node"), do)
 
 
-def _confirmation_page(office: Office, session: Session, found: Waiting, *, is_other: bool = False) -> Page:
+def _confirmation_page(
+    office: Office, session: Session, found: UnconfirmedRequest, *, is_other: bool = False
+) -> Page:
     """Return the page on which the second member of staff confirms a request.
 
     ``is_other`` says that the user has chosen a different form than the colleague.
@@ -219,7 +229,7 @@ def confirm(office: Office, sent: PageRequest) -> Answer:
 
     If the family has signed a form, the user has to choose the same scanned form as the colleague.
     """
-    found, scan = office.kept(sent.text("waiting"), Waiting), sent.files.get("form")
+    found, scan = office.kept(sent.text("waiting"), UnconfirmedRequest), sent.files.get("form")
     if found is None:
         return GoTo("classes")
 
@@ -232,7 +242,7 @@ def confirm(office: Office, sent: PageRequest) -> Answer:
             told = ResultMessage(sort="good", text=say("Confirmed."))
             return GoTo(f"classes/after/{office.keep(told)}")
         sheet = wish_sheet(session, pupil, [found.wish], made)
-        printing = Printing(title=say("For the family"), sheets=[sheet], back="classes")
+        printing = PrintJob(title=say("For the family"), sheets=[sheet], back="classes")
         return GoTo(f"print/{office.keep(printing)}")
 
     return office.begin(say("Confirming"), do)

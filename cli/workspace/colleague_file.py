@@ -16,7 +16,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 
 from cli.workspace.no_marks import Noted, format_no_marks, parse_no_marks
-from cli.workspace.outbox import FILE_BYTES_MAX, Stored, format_stored, parse_stored
+from cli.workspace.outbox import FILE_BYTES_MAX, OutboxEntry, format_stored, parse_stored
 from cli.workspace.pupil import Pupil, parse_pupil, pupil_line
 from ledger import codec, crypto
 from ledger.crypto import SigningKey
@@ -38,7 +38,7 @@ class ColleagueFile:
     made_ms: int = 0
     """Time of writing (milliseconds since 1970). An older file can arrive later, and must not restore old
     names."""
-    entries: tuple[Stored, ...] = ()
+    entries: tuple[OutboxEntry, ...] = ()
     pupils: tuple[Pupil, ...] = ()
     no_marks: Noted = field(default_factory=dict)
 

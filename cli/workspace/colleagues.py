@@ -22,7 +22,7 @@ from cli.workspace.colleague_file import BYTES_MAX as FILE_BYTES_MAX
 from cli.workspace.colleague_file import ColleagueFile, open_colleague_file, seal_colleague_file, writer_of
 from cli.workspace.locked_file import read_locked, write_locked
 from cli.workspace.no_marks import format_no_marks, note_no_marks, read_no_marks
-from cli.workspace.outbox import Stored
+from cli.workspace.outbox import OutboxEntry
 from cli.workspace.pupil import Movement, Pupil, pupil_line
 from cli.workspace.register import merge_pupils, with_own_ids
 from cli.workspace.session import Session
@@ -257,18 +257,18 @@ def _with_class_only(enrolment: Movement) -> Movement:
     )
 
 
-def _for_colleague(stored: Stored) -> Stored:
+def _for_colleague(stored: OutboxEntry) -> OutboxEntry:
     """Return a copy of an outbox entry for a colleague's file, without local data such as register changes
     and earlier receipts."""
     return replace(stored, changes=(), number=0, reason="", earlier=(), taken_back=frozenset())
 
 
-def _accepted_entries(session: Session, wanted: Collection[bytes] | None = None) -> list[Stored]:
+def _accepted_entries(session: Session, wanted: Collection[bytes] | None = None) -> list[OutboxEntry]:
     """Return accepted entries that were signed here or by colleagues.
 
     ``wanted`` are entry ids; None means all.
     """
-    entries = list[Stored]()
+    entries = list[OutboxEntry]()
     for outbox in (session.outbox, session.shared):
         ids = outbox.accepted_ids()
         entries += outbox.accepted_among(ids if wanted is None else set(ids).intersection(wanted))
@@ -350,7 +350,7 @@ def take_file(
     return ColleagueFileSummary(entries=len(new), pupils=pupils)
 
 
-def _check_entry(session: Session, stored: Stored) -> None:
+def _check_entry(session: Session, stored: OutboxEntry) -> None:
     """Raise `Malformed` or `Unproven` unless the agency's log has this entry with exactly these records."""
     header = stored.submission.entry.header
     if stored.receipt is None or stored.state != "accepted" or stored.submission.private is None:
@@ -374,7 +374,7 @@ def _pupil_digests(pupils: Iterable[Pupil]) -> dict[bytes, bytes]:
     return {pupil.pseudonym: _digest(pupil_line(pupil)[1:]) for pupil in pupils}
 
 
-def _ended_records(session: Session, new: Iterable[Stored]) -> set[bytes]:
+def _ended_records(session: Session, new: Iterable[OutboxEntry]) -> set[bytes]:
     """Return the hashes of records that were corrected or withdrawn, here or by colleagues."""
     entries = [*session.outbox.entries(), *session.shared.entries(), *new]
     live = [entry for entry in entries if entry.state != "refused"]
@@ -385,7 +385,7 @@ def _take_pupils(
     session: Session,
     pupils: Sequence[Pupil],
     colleague: Colleague | None,
-    new: Iterable[Stored],
+    new: Iterable[OutboxEntry],
     *,
     is_own: bool,
 ) -> Sequence[str]:
@@ -475,8 +475,8 @@ def _remove_files_for_others(folder: Path, own_key: bytes, sharing: Collection[b
 
 
 def _folder_name(reader: bytes) -> str:
-    """Return the name of a colleague's subfolder in the shared folder: 16 hex digits of the key ``reader``.
-    """
+    """Return the name of a colleague's subfolder in the shared folder: 16 hex digits of the key
+    ``reader``."""
     return reader.hex()[:16]
 
 

@@ -21,7 +21,7 @@ from cli.errors import CellProblem, ListRefused, Usage, advice_on
 from cli.i18n import headings, say, say_label, translated_under
 from cli.imports.values import value_of
 from cli.workspace.delivery import sign_records
-from cli.workspace.outbox import PREFIX_MIN, Stored
+from cli.workspace.outbox import PREFIX_MIN, OutboxEntry
 from cli.workspace.register import Register
 from cli.workspace.session import Session
 from cli.workspace.submit import deliver, delivery_answer
@@ -56,7 +56,7 @@ RandomBytes = Callable[[int], bytes]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Mend:
+class MendedRecord:
     """A mistake and the new records that correct it; no new records if the mistake was corrected before."""
 
     action: ActionName
@@ -107,7 +107,7 @@ class SignedRecords:
                 yield record
 
 
-def read_signed(entries: Sequence[Stored], record_schema: RecordSchema) -> SignedRecords:
+def read_signed(entries: Sequence[OutboxEntry], record_schema: RecordSchema) -> SignedRecords:
     """Index the records in signed entries by hash, with their states and their corrections or withdrawals."""
     pairs = [(record, stored.state) for stored in entries for record in stored.records]
     successors = {
@@ -145,13 +145,13 @@ def _erased_record(record_hash: bytes, withdrawal: Record) -> Record:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Mender:
+class CorrectionBuilder:
     """Makes the records that correct mistakes. ``random`` returns the bytes for salts."""
 
     signed: SignedRecords
     random: RandomBytes = field(repr=False)
 
-    def correct(self, old: Record, cells: Mapping[str, str], reason: str, label: str) -> Mend:
+    def correct(self, old: Record, cells: Mapping[str, str], reason: str, label: str) -> MendedRecord:
         """Build the record that replaces ``old`` with some fields changed; an empty value removes the field.
 
         ``cells`` are the new values as typed. Raises `ListRefused` for invalid fields, `Refused` if ``old``
@@ -175,25 +175,25 @@ class Mender:
         basis = old.basis if old.basis.consent else Basis(act=applied_kind(kind, fields).act)
         period = expected_period(kind, fields) or old.period
         new = () if is_done else (self._record(old, fields, basis, period, f"correction {reason}", old.hash),)
-        return Mend(action="correct", label=label, old=old, new=new)
+        return MendedRecord(action="correct", label=label, old=old, new=new)
 
-    def withdraw(self, old: Record, reason: str, label: str, action: ActionName = "withdraw") -> Mend:
+    def withdraw(self, old: Record, reason: str, label: str, action: ActionName = "withdraw") -> MendedRecord:
         """Build the record that withdraws ``old``; no new record if the same withdrawal was signed before."""
         fields = {"reason_code": reason}
         is_done = self._was_done(old, fields)
         new = () if is_done else (self._record(old, fields, old.basis, old.period, None, old.hash),)
-        return Mend(action=action, label=label, old=old, new=new)
+        return MendedRecord(action=action, label=label, old=old, new=new)
 
-    def take_back(self, old: Record, reason: str, label: str) -> Mend:
+    def take_back(self, old: Record, reason: str, label: str) -> MendedRecord:
         """Build the withdrawal of a record's latest version. A withdrawn record stays as it is."""
         latest = old
         while (after := self.signed.successors.get(latest.hash)) is not None:
             latest = after
         if is_withdrawal(latest.fields):
-            return Mend(action="withdraw", label=label, old=old, new=())
+            return MendedRecord(action="withdraw", label=label, old=old, new=())
         return self.withdraw(latest, reason, label)
 
-    def refile(self, old: Record, right_subject: bytes, label: str) -> Mend:
+    def refile(self, old: Record, right_subject: bytes, label: str) -> MendedRecord:
         """Return the withdrawal of a record from the wrong child, and the same fact for the right child.
 
         Raises `Usage` if the record is about the right child already, or rests on the consent of the wrong
@@ -277,7 +277,7 @@ class Mender:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Sequel:
+class LaterChange:
     """What happened to a record later: the record that corrects, withdraws or moves it."""
 
     what: Literal["corrected", "withdrawn", "moved"]
@@ -305,7 +305,7 @@ class Sequel:
         return texts[self.what] + ("" if self.state == "accepted" else say(" (not sent yet)"))
 
 
-def sequel_of(record: Record, entries: Sequence[Stored], register: Register) -> Sequel | None:
+def sequel_of(record: Record, entries: Sequence[OutboxEntry], register: Register) -> LaterChange | None:
     """Return how a record was later corrected, withdrawn or moved, and by which record; else None."""
     for stored in entries:
         for after in stored.records:
@@ -314,18 +314,20 @@ def sequel_of(record: Record, entries: Sequence[Stored], register: Register) -> 
     return None
 
 
-def _sequel(record: Record, after: Record, stored: Stored, register: Register) -> Sequel:
+def _sequel(record: Record, after: Record, stored: OutboxEntry, register: Register) -> LaterChange:
     """Classify ``after`` as a correction, a withdrawal, or a move of ``record`` to another pupil."""
     if not is_withdrawal(after.fields):
-        return Sequel(what="corrected", record=after, state=stored.state)
+        return LaterChange(what="corrected", record=after, state=stored.state)
     moved = moved_record(record, after, stored) if after.fields["reason_code"] == MISFILED else None
     if moved is None:
-        return Sequel(what="withdrawn", record=after, state=stored.state)
+        return LaterChange(what="withdrawn", record=after, state=stored.state)
     pupil = register.with_pupil(moved.subject)
-    return Sequel(what="moved", record=moved, state=stored.state, pupil=pupil.local_id if pupil else None)
+    return LaterChange(
+        what="moved", record=moved, state=stored.state, pupil=pupil.local_id if pupil else None
+    )
 
 
-def moved_record(record: Record, after: Record, stored: Stored) -> Record | None:
+def moved_record(record: Record, after: Record, stored: OutboxEntry) -> Record | None:
     """Find the copy for the right pupil in the entry that withdraws a misfiled record, or return None.
 
     A record whose content was deleted has no fields to compare. Then the label alone decides.
@@ -353,8 +355,8 @@ def fields_text(fields: Mapping[str, Any]) -> str:
 
 def prepare_corrections(
     session: Session, names: Iterable[str], *, offline: bool
-) -> tuple[Mender, Callable[[str], Record]]:
-    """Return a `Mender`, which builds corrections, and a function that finds a record by its hash prefix.
+) -> tuple[CorrectionBuilder, Callable[[str], Record]]:
+    """Return a `CorrectionBuilder`, and a function that finds a record by its hash prefix.
 
     ``names`` are all digits that the function will be called with. With ``offline`` the node is not asked for
     records that were signed elsewhere.
@@ -380,7 +382,7 @@ def prepare_corrections(
             )
         return matches[0]
 
-    return Mender(signed=signed, random=os.urandom), find
+    return CorrectionBuilder(signed=signed, random=os.urandom), find
 
 
 def records_of(session: Session, name: str) -> Sequence[Record]:
@@ -424,7 +426,7 @@ def _not_found_message(name: str, count: int) -> str:
     )
 
 
-def check_mends(session: Session, mends: Sequence[Mend]) -> None:
+def check_mends(session: Session, mends: Sequence[MendedRecord]) -> None:
     """Raise `ListRefused` with all corrections that the node would refuse.
 
     If the node cannot answer, nothing is raised; the node will judge the entry when it is sent. The same
@@ -456,7 +458,7 @@ def check_mends(session: Session, mends: Sequence[Mend]) -> None:
             raise ListRefused(problems)
 
 
-def record_mends(session: Session, mends: Sequence[Mend], *, offline: bool) -> Answer:
+def record_mends(session: Session, mends: Sequence[MendedRecord], *, offline: bool) -> Answer:
     """Sign and store the corrections, send them unless ``offline``, and return the result."""
     entries = [
         stored
@@ -473,7 +475,7 @@ def record_mends(session: Session, mends: Sequence[Mend], *, offline: bool) -> A
     return replace(nothing_sent, value={**nothing_sent.value, "already_recorded": len(mends)}, parts=parts)
 
 
-def _notices_last(mends: Sequence[Mend]) -> list[list[tuple[Record, str]]]:
+def _notices_last(mends: Sequence[MendedRecord]) -> list[list[tuple[Record, str]]]:
     """Split correcting records, with their labels, into two lists: all others, then the privacy notices.
 
     Notices are withdrawn last, because without a notice the node accepts no withdrawal of other records.
@@ -484,7 +486,9 @@ def _notices_last(mends: Sequence[Mend]) -> list[list[tuple[Record, str]]]:
     ]
 
 
-def _withdrawn_facts(session: Session, mends: Sequence[Mend], stored: Stored) -> frozenset[bytes]:
+def _withdrawn_facts(
+    session: Session, mends: Sequence[MendedRecord], stored: OutboxEntry
+) -> frozenset[bytes]:
     """Return the tags of the facts (pupil, kind, key fields) that an entry withdraws or replaces."""
     hashes, tags = {record.hash for record in stored.records}, session.outbox.tags
     ended = [mend for mend in mends if mend.new and mend.new[0].hash in hashes]
@@ -492,7 +496,7 @@ def _withdrawn_facts(session: Session, mends: Sequence[Mend], stored: Stored) ->
     return frozenset(fact for fact in facts if fact)
 
 
-def preview(session: Session, mends: Sequence[Mend]) -> Table:
+def preview(session: Session, mends: Sequence[MendedRecord]) -> Table:
     """Return a table with the old and new values of corrections, for the user to confirm."""
     rows = [row for mend in mends if mend.new for row in _preview_rows(session, mend)]
     title = say("{count} to correct", len(mends))
@@ -502,7 +506,7 @@ def preview(session: Session, mends: Sequence[Mend]) -> Table:
     return Table(columns=columns, rows=rows[:ROWS_SHOWN], title=title)
 
 
-def _preview_rows(session: Session, mend: Mend) -> list[list[str]]:
+def _preview_rows(session: Session, mend: MendedRecord) -> list[list[str]]:
     """Return the changes for the old record's pupil, and the new records for another pupil."""
     rows = [
         [say_label(mend.label), _local_id_of(session, mend.old), mend.old.kind, *row] for row in mend.rows

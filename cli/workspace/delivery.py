@@ -21,7 +21,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field, replace
 
 from cli.i18n import say
-from cli.workspace.outbox import Outbox, Stored, accepted, refused
+from cli.workspace.outbox import Outbox, OutboxEntry, accepted, refused
 from cli.workspace.pupil import Change
 from cli.workspace.settings import Target
 from ledger.crypto import SigningKey
@@ -91,9 +91,9 @@ class RecordedFact:
 class Outcome:
     """What happened to an entry when it was sent."""
 
-    signed: Stored
+    signed: OutboxEntry
     """The entry as it was first signed."""
-    stored: Stored | None
+    stored: OutboxEntry | None
     """The entry as it is in the outbox now; None if all of its records were recorded already."""
     index: int | None = None
     known: tuple[RecordedFact, ...] = ()
@@ -126,9 +126,9 @@ def no_register(changes: Sequence[Change]) -> None:
 
 def sign_records(
     records: Sequence[Record], labels: Sequence[str], author: EntrySigner, progress: Progress = _no_progress
-) -> list[Stored]:
+) -> list[OutboxEntry]:
     """Return signed entries with up to 4,096 records each. ``labels`` are the sources of the records."""
-    entries: list[Stored] = []
+    entries: list[OutboxEntry] = []
     for cut in range(0, len(records), RECORDS_MAX):
         end = cut + RECORDS_MAX
         entries.append(_sign_entry(records[cut:end], labels[cut:end], author))
@@ -172,10 +172,10 @@ def send_waiting(
 
 
 def _request_groups(
-    waiting: Sequence[Stored], target: Target, author: EntrySigner
-) -> Iterator[list[tuple[Stored, bytes]]]:
+    waiting: Sequence[OutboxEntry], target: Target, author: EntrySigner
+) -> Iterator[list[tuple[OutboxEntry, bytes]]]:
     """Yield the waiting entries with their encrypted bodies, in groups that each fit into one request."""
-    parcel, weight = list[tuple[Stored, bytes]](), 0
+    parcel, weight = list[tuple[OutboxEntry, bytes]](), 0
     for stored in waiting:
         own_weight = len(stored.records) + ENTRY_WEIGHT
         if parcel and weight + own_weight > TOGETHER_MAX:
@@ -197,9 +197,9 @@ class _AcceptedEntries:
         """Start an empty batch. ``settle`` applies changes to the class register."""
         self._outbox = outbox
         self._settle = settle
-        self._entries: list[Stored] = []
+        self._entries: list[OutboxEntry] = []
 
-    def add(self, stored: Stored) -> None:
+    def add(self, stored: OutboxEntry) -> None:
         """Add an accepted entry, to be stored later."""
         self._entries.append(stored)
 
@@ -210,7 +210,7 @@ class _AcceptedEntries:
             self._outbox.update(*self._entries)
             self._entries = []
 
-    def apply_known(self, stored: Stored, equal: Mapping[bytes, Obstacle]) -> None:
+    def apply_known(self, stored: OutboxEntry, equal: Mapping[bytes, Obstacle]) -> None:
         """Store the batch, then update the class register for records that the ledger has already."""
         self.flush()
         changes = (change for change in stored.changes if change.record in equal)
@@ -222,7 +222,7 @@ def is_repetition(one: Obstacle) -> bool:
     return one.is_equal is True
 
 
-def equal_records(problem: ProblemDocument, stored: Stored) -> dict[bytes, Obstacle]:
+def equal_records(problem: ProblemDocument, stored: OutboxEntry) -> dict[bytes, Obstacle]:
     """Return the node's reasons by record if it refused only records that it has already; else nothing."""
     hashes = {record.hash for record in stored.records}
     equal = {
@@ -236,7 +236,7 @@ def equal_records(problem: ProblemDocument, stored: Stored) -> dict[bytes, Obsta
 def _handle_answer(
     outbox: Outbox,
     accepted_entries: _AcceptedEntries,
-    stored: Stored,
+    stored: OutboxEntry,
     response: Response,
     target: Target,
     author: EntrySigner,
@@ -300,7 +300,7 @@ def _reason_line(code: str, detail: str) -> str:
     return text if len(text) <= REASON_CHARS_MAX else text[:REASON_CHARS_MAX]
 
 
-def _sign_without(stored: Stored, dropped: set[bytes], author: EntrySigner) -> Stored | None:
+def _sign_without(stored: OutboxEntry, dropped: set[bytes], author: EntrySigner) -> OutboxEntry | None:
     """Return the entry signed again without the ``dropped`` records; None if no record is left."""
     pairs = zip(stored.records, stored.labels, strict=True)
     remaining = [pair for pair in pairs if pair[0].hash not in dropped]
@@ -318,7 +318,7 @@ def _sign_without(stored: Stored, dropped: set[bytes], author: EntrySigner) -> S
     )
 
 
-def _sign_entry(records: Sequence[Record], labels: Sequence[str], author: EntrySigner) -> Stored:
+def _sign_entry(records: Sequence[Record], labels: Sequence[str], author: EntrySigner) -> OutboxEntry:
     """Sign the records as a single entry with the author's key; return it for the outbox, not stored yet."""
     bodies = PrivateBodies(padding_seed=author.random(32), records=tuple(records))
     entry = sign_private(
@@ -328,7 +328,7 @@ def _sign_entry(records: Sequence[Record], labels: Sequence[str], author: EntryS
         created_day=author.day,
         signer=author.signer,
     )
-    return Stored(
+    return OutboxEntry(
         submission=Submission(entry=entry, private=bodies),
         created_ms=author.now_ms,
         labels=tuple(labels),

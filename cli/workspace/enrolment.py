@@ -22,9 +22,9 @@ from cli.errors import CellProblem, Usage
 from cli.i18n import LANGUAGES, Language, headings, say
 from cli.imports.names import is_named, loose
 from cli.imports.rows import LOCAL_ID, Draft, Row, SimilarIds, draft_row
-from cli.workspace.outbox import Stored
+from cli.workspace.outbox import OutboxEntry
 from cli.workspace.pupil import LEVEL, Namesakes, Pupil, stage_of
-from cli.workspace.register import Named
+from cli.workspace.register import PupilNames
 from cli.workspace.session import Session
 from cli.workspace.submit import typed_draft
 from ledger.errors import Malformed
@@ -96,7 +96,7 @@ class Enrolment:
     children: Sequence[ListedChild]
     drafts: Sequence[Draft] = ()
     problems: Sequence[CellProblem] = ()
-    refused: Sequence[Stored] = field(default=(), repr=False)
+    refused: Sequence[OutboxEntry] = field(default=(), repr=False)
     """Enrolments that the node refused earlier. Their pupils are not in the class register."""
 
     @property
@@ -110,9 +110,9 @@ class Enrolment:
         return Counter(child.row.cells["class"] for child in self.chosen)
 
     @property
-    def named(self) -> Named:
+    def named(self) -> PupilNames:
         """Names and classes of the children who will be enrolled. Records do not contain them."""
-        return Named(
+        return PupilNames(
             newcomers=tuple(child.pupil for child in self.chosen if not child.pupil.is_enrolled),
             classes={child.pupil.pseudonym: child.row.cells["class"] for child in self.chosen},
         )
@@ -172,8 +172,8 @@ def read_enrolment(
 
 
 def forget_refused(session: Session, enrolment: Enrolment) -> None:
-    """Delete from the outbox each refused entry of enrolments whose pupils are all in the new ``enrolment``.
-    """
+    """Delete from the outbox each refused entry of enrolments whose pupils are all in the new
+    ``enrolment``."""
     enrolled = {child.pupil.pseudonym for child in enrolment.chosen}
     for stored in enrolment.refused:
         if enrolled.issuperset(change.pupil.pseudonym for change in stored.changes):

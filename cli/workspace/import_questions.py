@@ -87,8 +87,8 @@ def answer_to(asked: AskedQuestion, typed: str, kind: Kind) -> tuple[str, str]:
 def _word_question(
     question: Question, reading: Reading, school: SchoolData, kind: Kind, today: date
 ) -> AskedQuestion:
-    """Put an open question about an imported file into the user's language, with the answers to choose from.
-    """
+    """Put an open question about an imported file into the user's language, with the answers to choose
+    from."""
     name = question.field
     if name == "mark":
         text = say(

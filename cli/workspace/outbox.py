@@ -88,7 +88,7 @@ RandomBytes = Callable[[int], bytes]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Stored:
+class OutboxEntry:
     """A signed entry with the state that the outbox keeps."""
 
     submission: Submission
@@ -141,7 +141,7 @@ class Stored:
         private = self.submission.private
         return [] if private is None else list(replace(private, gone=self.gone).hashes)
 
-    def without(self, record_hashes: Container[bytes]) -> Stored:
+    def without(self, record_hashes: Container[bytes]) -> OutboxEntry:
         """Return the entry without the content of the records in ``record_hashes``."""
         private = self.submission.private
         if private is None:
@@ -157,7 +157,7 @@ class Stored:
             gone=(*self.gone, *lost),
         )
 
-    def with_renamed_pupil(self, pupil: Pupil) -> Stored:
+    def with_renamed_pupil(self, pupil: Pupil) -> OutboxEntry:
         """Return the entry with the pupil's new name in its pending changes to the class register."""
         changes = (
             replace(change, pupil=pupil) if change.pupil.pseudonym == pupil.pseudonym else change
@@ -173,7 +173,7 @@ class Stored:
         return ""
 
 
-EntryCache: TypeAlias = dict[Path, tuple[tuple[int, int, int], Stored]]
+EntryCache: TypeAlias = dict[Path, tuple[tuple[int, int, int], OutboxEntry]]
 """Path of a file to the entry in the file, with the file's time, size and inode number when it was read."""
 
 
@@ -201,11 +201,11 @@ class Outbox:
         self.tags = Tags(signer.seed, record_schema)
         self._index = OutboxIndex(folder / INDEX_FILE, self.tags, self._tags_of_file)
         self._last = 0
-        self._known: dict[str, Stored] | None = None
+        self._known: dict[str, OutboxEntry] | None = None
         """Entries that are not accepted, by file name; None before they are read. No other process can change
         them, because the workspace is locked."""
 
-    def put(self, *entries: Stored) -> None:
+    def put(self, *entries: OutboxEntry) -> None:
         """Store new entries behind all others; raise `Conflict` for an entry that exists already.
 
         The entries are on disk when the method returns. An entry with a number keeps the number, because the
@@ -213,7 +213,7 @@ class Outbox:
         """
         if entries:
             self._make_folder(self._folder)
-        open_entries, added, files = self._unaccepted(), dict[str, Stored](), dict[Path, bytes]()
+        open_entries, added, files = self._unaccepted(), dict[str, OutboxEntry](), dict[Path, bytes]()
         for stored in entries:
             name = self._name(stored.entry_id)
             if self._is_accepted(name):
@@ -229,7 +229,7 @@ class Outbox:
         create_files(files)
         open_entries.update(added)
 
-    def update(self, *entries: Stored) -> None:
+    def update(self, *entries: OutboxEntry) -> None:
         """Rewrite the entries' files, and move each into the folder for its state, such as accepted. Durable
         on return.
 
@@ -252,13 +252,13 @@ class Outbox:
                 open_entries[name] = stored
         remove_files(*old_paths)
 
-    def uncertified(self) -> Iterator[Stored]:
+    def uncertified(self) -> Iterator[OutboxEntry]:
         """Yield the accepted entries whose receipts are not certified."""
         yield from map(
             self._accepted_entry, sorted(self._names(self._accepted) - self._names(self._certified))
         )
 
-    def accepted_among(self, entry_ids: Iterable[bytes]) -> Iterator[Stored]:
+    def accepted_among(self, entry_ids: Iterable[bytes]) -> Iterator[OutboxEntry]:
         """Yield the accepted entries with the given ids, certified or not. Unknown ids are skipped."""
         names = self._names(self._accepted, self._certified)
         yield from map(self._accepted_entry, names.intersection(map(self._name, entry_ids)))
@@ -301,13 +301,13 @@ class Outbox:
         self._make_folder(self._folder)
         replace_file(self._folder / OTHER_FILE, entry_id)
 
-    def let_wait(self, entries: Iterable[Stored]) -> None:
+    def let_wait(self, entries: Iterable[OutboxEntry]) -> None:
         """Queue entries that the node has refused for sending again."""
         self.update(
             *(replace(entry, state="waiting", reason="") for entry in entries if entry.state == "refused")
         )
 
-    def drop(self, stored: Stored) -> None:
+    def drop(self, stored: OutboxEntry) -> None:
         """Delete an entry whose records are all recorded already, or were signed again in another entry."""
         name = self._name(stored.entry_id)
         self._unaccepted().pop(name, None)
@@ -341,11 +341,11 @@ class Outbox:
                 deleted += count
         return deleted
 
-    def entries(self) -> list[Stored]:
+    def entries(self) -> list[OutboxEntry]:
         """Return all entries in the outbox, the oldest first."""
         return sorted(self._read_every_entry(), key=lambda stored: (stored.created_ms, stored.number))
 
-    def about(self, names: Iterable[str] = (), facts: Iterable[bytes] = ()) -> list[Stored]:
+    def about(self, names: Iterable[str] = (), facts: Iterable[bytes] = ()) -> list[OutboxEntry]:
         """Find the entries with the given records and with all their corrections, the oldest first.
 
         ``names`` are the first digits of records or entries, ``facts`` are tags (`Tags.fact`). The result can
@@ -384,20 +384,22 @@ class Outbox:
             if fact in facts and self._is_in_force(name)
         }
 
-    def waiting(self, *, with_refused: bool = False) -> list[Stored]:
+    def waiting(self, *, with_refused: bool = False) -> list[OutboxEntry]:
         """Return the entries that have to be sent, in the order in which they were stored."""
         wanted = {"waiting", "refused"} if with_refused else {"waiting"}
         entries = (stored for stored in self._unaccepted().values() if stored.state in wanted)
         return sorted(entries, key=lambda stored: stored.number)
 
-    def find(self, prefix: str, among: Sequence[Stored] | None = None) -> tuple[Stored, Record | None]:
+    def find(
+        self, prefix: str, among: Sequence[OutboxEntry] | None = None
+    ) -> tuple[OutboxEntry, Record | None]:
         """Return the entry and record whose hash starts with the hex digits ``prefix``.
 
         If the digits name an entry by its id, the record is None. Raises `Usage` unless exactly one entry or
         record fits. ``among`` are all entries of the outbox, if the caller has read them already.
         """
         _check_prefix(prefix)
-        matches: list[tuple[Stored, Record | None]] = []
+        matches: list[tuple[OutboxEntry, Record | None]] = []
         for stored in self.entries() if among is None else among:
             if stored.entry_id.hex().startswith(prefix):
                 matches.append((stored, None))
@@ -446,7 +448,7 @@ class Outbox:
         except StoreError:
             return files
 
-    def _related_tags(self, stored: Stored, tags: Set[bytes]) -> set[bytes]:
+    def _related_tags(self, stored: OutboxEntry, tags: Set[bytes]) -> set[bytes]:
         """Return the search tags of records that match ``tags``, and of their copies for the right pupil."""
         records = [record for record in stored.records if not tags.isdisjoint(self.tags.of(record))]
         moved_labels = {stored.label_of(record.hash) for record in records if is_misfiled(record.fields)}
@@ -464,7 +466,7 @@ class Outbox:
             yield from self.tags.of(record)
         yield from (self.tags.name(record_hash.hex()) for record_hash in stored.gone)
 
-    def _accepted_entry(self, name: str) -> Stored:
+    def _accepted_entry(self, name: str) -> OutboxEntry:
         """Read an accepted entry from the folder that contains the file."""
         path = self._certified / name
         path = path if path.exists() else self._accepted / name
@@ -476,7 +478,7 @@ class Outbox:
         with disk_errors(self._folder):
             return sum(path.stat().st_size for folder in folders for path in entry_files(folder))
 
-    def _unaccepted(self) -> dict[str, Stored]:
+    def _unaccepted(self) -> dict[str, OutboxEntry]:
         """Return the entries that are not accepted, by file name.
 
         They are read once, and then kept up to date.
@@ -487,11 +489,11 @@ class Outbox:
             self._last = max((stored.number for stored in entries), default=0)
         return self._known
 
-    def _read_unaccepted(self) -> Iterator[Stored]:
+    def _read_unaccepted(self) -> Iterator[OutboxEntry]:
         """Read from disk the entries that still wait for the node, or that the node has refused."""
         return self._read_all(self._folder, self._names(self._accepted, self._certified))
 
-    def _read_every_entry(self) -> Iterator[Stored]:
+    def _read_every_entry(self) -> Iterator[OutboxEntry]:
         """Yield all entries from disk: first the certified, then the accepted, then the waiting and refused
         entries."""
         yield from self._read_all(self._certified, ())
@@ -503,7 +505,7 @@ class Outbox:
         """Return the names of all entry files in some folders."""
         return {path.name for folder in folders for path in entry_files(folder)}
 
-    def _read_all(self, folder: Path, done: Container[str]) -> Iterator[Stored]:
+    def _read_all(self, folder: Path, done: Container[str]) -> Iterator[OutboxEntry]:
         """Yield the decrypted entries in a folder of the outbox. Unchanged files come from a cache.
 
         Files in ``done`` are skipped: an interruption can leave a file in two folders.
@@ -522,14 +524,14 @@ class Outbox:
                 cached = self._cache[path] = stamp, self._read(path, data)
             yield cached[1]
 
-    def _folder_of(self, stored: Stored) -> Path:
+    def _folder_of(self, stored: OutboxEntry) -> Path:
         """Return the folder for an entry's file: for certified entries, for accepted entries, or else the
         outbox itself."""
         if stored.state != "accepted":
             return self._folder
         return self._certified if stored.is_certified else self._accepted
 
-    def _read(self, path: Path, data: bytes) -> Stored:
+    def _read(self, path: Path, data: bytes) -> OutboxEntry:
         """Decrypt ``data``, the file at ``path``, into an entry; raise `Unproven` if it is damaged or has a
         wrong name."""
         try:
@@ -543,7 +545,7 @@ class Outbox:
         is_open = path.parent == self._accepted  # `follow` may have moved a certified entry back
         return replace(stored, cosigned=()) if is_open else stored
 
-    def _decrypt(self, data: bytes) -> Stored:
+    def _decrypt(self, data: bytes) -> OutboxEntry:
         """Decrypt and parse an entry's file; raise `Unproven` for an invalid file."""
         if not data.startswith(_MARK):
             raise Unproven(_MARK.decode())
@@ -555,7 +557,7 @@ class Outbox:
             raise Unproven(stored.entry_id.hex())
         return stored
 
-    def _encrypt(self, stored: Stored) -> bytes:
+    def _encrypt(self, stored: OutboxEntry) -> bytes:
         """Return the encrypted content for the entry's file."""
         state, records = codec.encode(_state_value(stored)), stored.entry_id + _record_parts(stored)
         locked = crypto.lock(self._key, state, self._random(crypto.NONCE_BYTES))
@@ -624,8 +626,8 @@ def _prefix_error(prefix: str, count: int) -> Usage:
 
 
 def accepted(
-    stored: Stored, receipt: bytes, *, cosigned: tuple[str, ...] = (), contradicts: bool = False
-) -> Stored:
+    stored: OutboxEntry, receipt: bytes, *, cosigned: tuple[str, ...] = (), contradicts: bool = False
+) -> OutboxEntry:
     """Return the entry as accepted, with its receipt; as certified if agencies have ``cosigned``.
 
     An earlier receipt is kept too if the receipts name different places, or if the new receipt
@@ -643,17 +645,17 @@ def is_same_place(one: bytes, other: bytes) -> bool:
     return (first.index, first.extra) == (second.index, second.extra)
 
 
-def refused(stored: Stored, reason: str) -> Stored:
+def refused(stored: OutboxEntry, reason: str) -> OutboxEntry:
     """Return the entry as refused, with the node's reason. An existing receipt is kept."""
     return replace(stored, state="refused", reason=reason, cosigned=())
 
 
-def format_stored(stored: Stored) -> bytes:
+def format_stored(stored: OutboxEntry) -> bytes:
     """Return an entry with all records as bytes for a colleague's file."""
     return codec.encode([codec.encode(_state_value(stored)), _record_parts(stored)])
 
 
-def parse_stored(data: bytes) -> Stored:
+def parse_stored(data: bytes) -> OutboxEntry:
     """Return the entry from a colleague's file; raise `Malformed` for invalid bytes.
 
     Signatures and receipt are not checked here.
@@ -670,20 +672,20 @@ def parse_stored(data: bytes) -> Stored:
     return stored
 
 
-def _check_types(stored: Stored) -> None:
+def _check_types(stored: OutboxEntry) -> None:
     """Raise `TypeError` if labels, agencies or hashes have a wrong type."""
     "".join((*stored.labels, *stored.cosigned))
     b"".join(stored.gone)
 
 
-def _record_parts(stored: Stored) -> bytes:
+def _record_parts(stored: OutboxEntry) -> bytes:
     """Encode the records of an entry as bytes for the entry's file."""
     return codec.encode(
         [part for record in stored.records for part in (record.owner_part, record.shown_part)]
     )
 
 
-def _state_value(stored: Stored) -> list[object]:
+def _state_value(stored: OutboxEntry) -> list[object]:
     """Return the list that an entry's file stores beside the private records: state, receipt, signature,
     labels and so on."""
     submission, private = stored.submission, stored.submission.private
@@ -706,7 +708,7 @@ def _state_value(stored: Stored) -> list[object]:
     ]
 
 
-def _parse(value: object, records: bytes) -> Stored:
+def _parse(value: object, records: bytes) -> OutboxEntry:
     """Return the entry from the state and the records in a file; raise `Malformed` for invalid content."""
     match value:
         case [
@@ -732,7 +734,7 @@ def _parse(value: object, records: bytes) -> Stored:
     check_signature_length(signature)
     entry = Entry(header=parse_header(header), signature=signature, bodies=tuple(bodies))
     bodies_in_hand = None if private is None else _parse_private(private, records)
-    return Stored(
+    return OutboxEntry(
         submission=Submission(entry=entry, private=bodies_in_hand, scopes=tuple(scopes)),
         created_ms=created_ms,
         labels=tuple(labels),

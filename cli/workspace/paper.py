@@ -48,7 +48,7 @@ class EnteredRequest:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Waiting:
+class UnconfirmedRequest:
     """A colleague's request that a second member of staff has to confirm."""
 
     id: bytes
@@ -68,12 +68,12 @@ def enter(session: Session, pupil: Pupil, name: str, **arguments: Any) -> Entere
     return _parse_answer(_ask(session, name, subject=pupil.pseudonym, **arguments))
 
 
-def countersign(session: Session, waiting: Waiting) -> EnteredRequest:
+def countersign(session: Session, waiting: UnconfirmedRequest) -> EnteredRequest:
     """Confirm a colleague's request as the second member of staff."""
     return _parse_answer(_ask(session, CONFIRM, request=waiting.id))
 
 
-def find_waiting(session: Session, number: str) -> Waiting:
+def find_waiting(session: Session, number: str) -> UnconfirmedRequest:
     """Fetch a request that a colleague entered and that waits for confirmation, by its number.
 
     The node could invent a request. Therefore the signature of the colleague is checked. Raises `Malformed`
@@ -87,13 +87,15 @@ def find_waiting(session: Session, number: str) -> Waiting:
             if request.id.hex().startswith(number):
                 subject, arguments = subject_of(request), request.arguments
                 form = {name: arguments[name] for name in ("signed_on", "scan") if name in arguments}
-                return Waiting(id=request.id, subject=subject, wish=describe_request(request), **form)
+                return UnconfirmedRequest(
+                    id=request.id, subject=subject, wish=describe_request(request), **form
+                )
         case {"misfiled": bytes(withdrawal), "subject": bytes(subject), "kind": str(kind), **rest} if (
             not rest and kind in session.record_schema.kinds and withdrawal.hex().startswith(number)
         ):
             title = Sentence(text("title", kind) or kind)
             wish = Sentence("Destroy a record that a colleague entered for the wrong child: {kind}", title)
-            return Waiting(id=withdrawal, subject=subject, wish=wish)
+            return UnconfirmedRequest(id=withdrawal, subject=subject, wish=wish)
     raise Malformed("the answer about what waits is {request, until} or {misfiled, subject, kind}")
 
 
@@ -102,7 +104,7 @@ def family_of(session: Session, pupil: Pupil) -> dict[str, Any]:
     return _ask(session, "family", subject=pupil.pseudonym)
 
 
-def pupil_of(session: Session, waiting: Waiting) -> Pupil:
+def pupil_of(session: Session, waiting: UnconfirmedRequest) -> Pupil:
     """Return the pupil whom a colleague's unconfirmed request is about; raise `Usage` if the class register
     lacks the pupil.
 

@@ -22,10 +22,10 @@ from typing import Any
 from cli.answer import Answer, Part, Table, cell_problem
 from cli.errors import CellProblem, ListRefused, Undone, advice_on
 from cli.i18n import headings, say, say_label, translated, translated_under
-from cli.imports.rows import LOCAL_ID, UNIT_FIELD, Draft, Making
+from cli.imports.rows import LOCAL_ID, UNIT_FIELD, Draft, LazyRecords
 from cli.workspace.corrections import read_signed
 from cli.workspace.receipts import LOOK_TIMEOUT_S
-from cli.workspace.register import NOBODY, Named, changes_of
+from cli.workspace.register import NOBODY, PupilNames, changes_of
 from cli.workspace.session import Session
 from cli.workspace.submit import KNOWN_SHOWN, delivery_answer, record_drafts, remark_others, row_problem
 from ledger.errors import LedgerError
@@ -326,7 +326,7 @@ def make_plan(
     already. With ``dry_run`` the node is asked without sending the waiting entries first. With ``again`` the
     list may restore withdrawn facts.
     """
-    records: Sequence[Record] = Making(drafts, os.urandom)
+    records: Sequence[Record] = LazyRecords(drafts, os.urandom)
     foreseen = None
     if drafts and not offline and (dry_run or send_first(session)):
         foreseen = fetch_verdicts(session, drafts, records, again=again)
@@ -335,7 +335,10 @@ def make_plan(
         new_drafts, new_records = foreseen.signable()
     elif not again:
         new_drafts, clashes = _not_waiting(session, drafts)
-        new_records, waiting = Making(new_drafts, os.urandom), len(drafts) - len(new_drafts) - len(clashes)
+        new_records, waiting = (
+            LazyRecords(new_drafts, os.urandom),
+            len(drafts) - len(new_drafts) - len(clashes),
+        )
         problems = [*problems, *clashes]
     withdrawn = [] if again else withdrawn_here(session, new_drafts)
     if withdrawn:
@@ -381,7 +384,7 @@ def _not_waiting(session: Session, drafts: Sequence[Draft]) -> tuple[list[Draft]
     return new_drafts, clashes
 
 
-def record_plan(session: Session, plan: ListPlan, *, named: Named = NOBODY, offline: bool) -> Answer:
+def record_plan(session: Session, plan: ListPlan, *, named: PupilNames = NOBODY, offline: bool) -> Answer:
     """Sign and send the new records of an imported list, and return the result for the user.
 
     Records in the ledger update the class register too, even if somebody else has signed them.
@@ -426,7 +429,9 @@ def withdrawn_before(session: Session, draft: Draft, *, offline: bool) -> list[C
     if (problems := withdrawn_here(session, [draft])) or offline:
         return problems
     with suppress(ListRefused):  # the key has no rights; the node will say so when the entry is sent
-        foreseen = fetch_verdicts(session, [draft], Making([draft], os.urandom), timeout_s=LOOK_TIMEOUT_S)
+        foreseen = fetch_verdicts(
+            session, [draft], LazyRecords([draft], os.urandom), timeout_s=LOOK_TIMEOUT_S
+        )
         if foreseen is not None and foreseen.counts["withdrawn"]:
             return foreseen.problems()
     return []

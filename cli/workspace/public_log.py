@@ -114,8 +114,8 @@ def current_card(state: ChainState) -> Card:
 
 
 def log_key(origin: Origin, card: Card) -> NoteVerifier:
-    """Return the public key from an agency's ``card`` that verifies signed checkpoints of the log ``origin``.
-    """
+    """Return the public key from an agency's ``card`` that verifies signed checkpoints of the log
+    ``origin``."""
     return verifier_of(str(origin), card.log_key)
 
 

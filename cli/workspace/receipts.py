@@ -31,7 +31,7 @@ from typing import Literal, TypeAlias
 
 from cli.i18n import say, translated
 from cli.workspace.delivery import Settle, no_register, reason_of
-from cli.workspace.outbox import Outbox, Stored, accepted, is_same_place, refused
+from cli.workspace.outbox import Outbox, OutboxEntry, accepted, is_same_place, refused
 from cli.workspace.settings import Target
 from ledger.errors import LedgerError, Malformed, Unproven
 from ledger.governance.events import Card
@@ -304,7 +304,7 @@ def _with_cosigners(place: ProvenPlace, names: tuple[str, ...], cards: Cards) ->
 class ReceiptFinding:
     """The result for one entry. ``detail`` is the node's message, or the reason why the receipt is false."""
 
-    stored: Stored
+    stored: OutboxEntry
     word: Word
     detail: str = ""
 
@@ -321,7 +321,7 @@ class Renewal:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class _Round:
+class _RenewalRun:
     """The outbox, node and keys for a single run of `renew`, and the findings about receipts so far."""
 
     outbox: Outbox
@@ -333,11 +333,11 @@ class _Round:
     """Pairs of checkpoints, and whether the second continues the first. Many entries have the same few
     checkpoints."""
 
-    def add_finding(self, stored: Stored, word: Word, detail: str = "") -> None:
+    def add_finding(self, stored: OutboxEntry, word: Word, detail: str = "") -> None:
         """Note the result of renewing an entry's receipt, for the report to the user."""
         self.findings.append(ReceiptFinding(stored=stored, word=word, detail=detail))
 
-    def store_and_report(self, stored: Stored, word: Word, detail: str = "") -> None:
+    def store_and_report(self, stored: OutboxEntry, word: Word, detail: str = "") -> None:
         """Store the entry's new state in the outbox, and note the result for the report to the user."""
         self.outbox.update(stored)
         self.add_finding(stored, word, detail)
@@ -361,7 +361,7 @@ def renew(
         era_keys := cards.eras.get(target.log.name)
     ) is None or era_keys.card.log_key != target.log.public_key:
         return Renewal()  # the node shows older keys than the workspace has
-    run = _Round(outbox=outbox, target=target, cards=cards, settle=settle)
+    run = _RenewalRun(outbox=outbox, target=target, cards=cards, settle=settle)
     try:
         if cards.lacks_bodies:
             for stored in outbox.accepted_among((yield from fetch_lacking())):
@@ -374,7 +374,7 @@ def renew(
     return Renewal(findings=tuple(run.findings))
 
 
-def _renew_entry(run: _Round, stored: Stored) -> Procedure[None]:
+def _renew_entry(run: _RenewalRun, stored: OutboxEntry) -> Procedure[None]:
     """Fetch and check an entry's newest receipt, and store it if it proves more. Resend what the node has
     lost."""
     try:
@@ -396,7 +396,7 @@ def _renew_entry(run: _Round, stored: Stored) -> Procedure[None]:
     yield from _store_if_better(run, stored, (yield from certify_by_repair(place, run.cards)))
 
 
-def _store_if_better(run: _Round, stored: Stored, place: ProvenPlace) -> Procedure[None]:
+def _store_if_better(run: _RenewalRun, stored: OutboxEntry, place: ProvenPlace) -> Procedure[None]:
     """Store the new receipt if it proves more than the old receipt, or if the two contradict each other."""
     assert stored.receipt is not None
     cosigned = place.cosigned if place.is_certified else ()
@@ -417,7 +417,7 @@ def _store_if_better(run: _Round, stored: Stored, place: ProvenPlace) -> Procedu
             run.store_and_report(kept, "certified" if is_continued else "contradicts")
 
 
-def _send_again(run: _Round, stored: Stored) -> Procedure[None]:
+def _send_again(run: _RenewalRun, stored: OutboxEntry) -> Procedure[None]:
     """Send an entry that the node does not know any more, and store the new receipt or the refusal."""
     body = format_submission(stored.submission, run.target.sealing_key)
     try:
@@ -440,7 +440,7 @@ def _send_again(run: _Round, stored: Stored) -> Procedure[None]:
     run.store_and_report(accepted(stored, receipt), "sent_again")
 
 
-def _send_bodies(run: _Round, stored: Stored) -> Procedure[bool]:
+def _send_bodies(run: _RenewalRun, stored: OutboxEntry) -> Procedure[bool]:
     """Send an entry again whose private records the node has lost; return whether the node accepted them."""
     body = format_submission(stored.submission, run.target.sealing_key)
     try:

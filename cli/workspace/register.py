@@ -121,7 +121,7 @@ def write_register(path: Path, register: Register, signer: SigningKey) -> Regist
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Merged:
+class MergedRegister:
     """The class register after `merge_pupils`, and the pupils who are new."""
 
     register: Register
@@ -129,7 +129,7 @@ class Merged:
     """Local ids of the new pupils."""
 
 
-def merge_pupils(register: Register, pupils: Iterable[Pupil], *, theirs: bool = False) -> Merged:
+def merge_pupils(register: Register, pupils: Iterable[Pupil], *, theirs: bool = False) -> MergedRegister:
     """Return a copy of the class register with the ``pupils`` of another register merged in, and the ids of
     new pupils.
 
@@ -157,7 +157,7 @@ def merge_pupils(register: Register, pupils: Iterable[Pupil], *, theirs: bool = 
         free = next(name for name in chain([pupil.local_id], numbers) if name not in merged)
         merged[free] = replace(pupil, local_id=free)
         added.append(free)
-    return Merged(register=replace(register, pupils=merged), added=tuple(added))
+    return MergedRegister(register=replace(register, pupils=merged), added=tuple(added))
 
 
 def with_own_ids(pupils: Sequence[Pupil], register: Register) -> list[Pupil]:
@@ -214,7 +214,7 @@ _KINDS = ("enrolment", "transfer", "alias", KEY_KIND)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Named:
+class PupilNames:
     """Names and classes of pupils for whom an entry is signed. Records do not contain them."""
 
     newcomers: tuple[Pupil, ...] = ()
@@ -223,10 +223,12 @@ class Named:
     """Pseudonym to the name of the pupil's new class. Without a name the class is named after the level."""
 
 
-NOBODY = Named()
+NOBODY = PupilNames()
 
 
-def changes_of(records: Sequence[Record], register: Register, named: Named = NOBODY) -> tuple[Change, ...]:
+def changes_of(
+    records: Sequence[Record], register: Register, named: PupilNames = NOBODY
+) -> tuple[Change, ...]:
     """Return the changes to the class register (enrolments, transfers and so on) that these records make once
     accepted."""
     if not any(record.kind in _KINDS for record in records):

@@ -28,12 +28,12 @@ from typing import Protocol, TypeVar
 from cli.errors import WITHDRAWN, OtherWorkspace, Usage
 from cli.i18n import say
 from cli.imports.cells import clean
-from cli.imports.rows import Draft, Writer, make_records
+from cli.imports.rows import Draft, WriterContext, make_records
 from cli.workspace.delivery import Delivery, EntrySigner, author_at, send_waiting, sign_records
-from cli.workspace.outbox import EntryCache, Outbox, Stored, refused
+from cli.workspace.outbox import EntryCache, Outbox, OutboxEntry, refused
 from cli.workspace.pupil import Change, Pupil
 from cli.workspace.receipts import LOOK_TIMEOUT_S, Cards, Renewal, read_cards, renew
-from cli.workspace.register import NOBODY, Named, Register, changes_of, read_register, write_register
+from cli.workspace.register import NOBODY, PupilNames, Register, changes_of, read_register, write_register
 from cli.workspace.settings import Target, Workspace, keep_rosters, keep_target
 from cli.workspace.wishes import Wishes, keep_wishes
 from ledger.crypto import SigningKey
@@ -208,11 +208,11 @@ class Session:
         self._unasked = {stored.entry_id for stored in self.outbox.waiting()}
         self._apply_waiting_changes()
 
-    def writer(self) -> Writer:
+    def writer(self) -> WriterContext:
         """Collect the data that turn imported rows into records: record schema, school, pupils' pseudonyms
         and today."""
         unit, pupils = self.workspace.settings.unit, self.register.pupils.values()
-        return Writer(
+        return WriterContext(
             record_schema=self.record_schema,
             unit=unit,
             is_office=self.workspace.settings.is_office,
@@ -237,7 +237,7 @@ class Session:
         author = BodyAuthor(ledger_id=target.ledger_id, agency=target.agency, signer=self.signer)
         return HttpClient(target.url, timeout_s, author=author, failed=failed, line=self.line)
 
-    def sign(self, drafts: Sequence[Draft], records: Sequence[Record] | None = None) -> list[Stored]:
+    def sign(self, drafts: Sequence[Draft], records: Sequence[Record] | None = None) -> list[OutboxEntry]:
         """Sign records and return the entries, which `keep` has to store.
 
         ``records`` are the records of ``drafts``, if the caller has made them already.
@@ -246,13 +246,13 @@ class Session:
         with self.screen.progress() as progress:
             return sign_records(records, [draft.label for draft in drafts], self.author(), progress)
 
-    def keep(self, entries: Sequence[Stored], named: Named = NOBODY) -> None:
+    def keep(self, entries: Sequence[OutboxEntry], named: PupilNames = NOBODY) -> None:
         """Store signed entries in the outbox, together with their changes to the class register.
 
         The entries are on disk when the method returns. ``named`` has the names and classes that records do
         not contain.
         """
-        complete = list[Stored]()
+        complete = list[OutboxEntry]()
         for entry in entries:
             changes = entry.changes or changes_of(entry.records, self.register, named)
             complete.append(replace(entry, changes=changes))
@@ -540,7 +540,7 @@ class Session:
         self.register = self.settled.after(change for stored in waiting for change in stored.changes)
 
 
-def _place_of(accepted: Stored) -> Place:
+def _place_of(accepted: OutboxEntry) -> Place:
     """Return the place of an accepted entry in the log.
 
     Timestamps give no order, because clocks can be set back.

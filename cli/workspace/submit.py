@@ -13,9 +13,9 @@ from cli.i18n import headings, say, say_label, translated_under
 from cli.imports.cells import shown_value
 from cli.imports.rows import LOCAL_ID, UNIT_FIELD, Draft, Row, draft_row
 from cli.workspace.delivery import Delivery, Outcome, is_repetition
-from cli.workspace.outbox import Stored
+from cli.workspace.outbox import OutboxEntry
 from cli.workspace.pupil import Change
-from cli.workspace.register import NOBODY, Named
+from cli.workspace.register import NOBODY, PupilNames
 from cli.workspace.session import Session
 from ledger.records.record import Record
 from node.protocol.messages import Obstacle
@@ -48,7 +48,7 @@ def record_drafts(
     drafts: Sequence[Draft],
     records: Sequence[Record] | None = None,
     *,
-    named: Named = NOBODY,
+    named: PupilNames = NOBODY,
     settled: Sequence[Change] = (),
     offline: bool,
 ) -> Answer:
@@ -88,7 +88,7 @@ def record_drafts(
 
 
 def deliver(
-    session: Session, entries: Sequence[Stored], drafts: Sequence[Draft] = (), *, offline: bool
+    session: Session, entries: Sequence[OutboxEntry], drafts: Sequence[Draft] = (), *, offline: bool
 ) -> Answer:
     """Send ``entries`` and all other waiting entries unless ``offline``; return the result for
     ``entries``."""
@@ -99,7 +99,7 @@ def deliver(
 
 
 def delivery_answer(
-    entries: Sequence[Stored], delivery: Delivery | None, drafts: Sequence[Draft] = ()
+    entries: Sequence[OutboxEntry], delivery: Delivery | None, drafts: Sequence[Draft] = ()
 ) -> Answer:
     """Build the answer that says which ``entries`` were recorded, were refused, or wait.
 
@@ -141,7 +141,7 @@ def count_by_kind(kinds: Iterable[str]) -> str:
     return ", ".join(parts) or say("no records")
 
 
-def remark_others(remark: Callable[[str], None], delivery: Delivery, entries: Sequence[Stored]) -> None:
+def remark_others(remark: Callable[[str], None], delivery: Delivery, entries: Sequence[OutboxEntry]) -> None:
     """Tell the user about entries from earlier commands that were sent now."""
     entry_ids = {entry.entry_id for entry in entries}
     for outcome in delivery.outcomes:
@@ -157,7 +157,9 @@ def remark_others(remark: Callable[[str], None], delivery: Delivery, entries: Se
             remark(say("entry {entry}, which had waited, was refused: {detail}", name, detail))
 
 
-def _result_lines(outcomes: Sequence[Outcome], left: Sequence[Stored], *, is_stopped: bool) -> Iterator[Part]:
+def _result_lines(
+    outcomes: Sequence[Outcome], left: Sequence[OutboxEntry], *, is_stopped: bool
+) -> Iterator[Part]:
     """Yield the result in words: recorded entries, known records, and entries that still wait."""
     for outcome in outcomes:
         if outcome.stored is not None and outcome.problem is None:
@@ -183,7 +185,7 @@ def _result_lines(outcomes: Sequence[Outcome], left: Sequence[Stored], *, is_sto
         yield _waiting_line(left, is_stopped=is_stopped)
 
 
-def _accepted_line(stored: Stored, index: int | None) -> str:
+def _accepted_line(stored: OutboxEntry, index: int | None) -> str:
     """Return the message for an entry that the node has accepted."""
     count, entry = len(stored.records), stored.entry_id.hex()[:16]
     if count == 1:
@@ -194,7 +196,7 @@ def _accepted_line(stored: Stored, index: int | None) -> str:
     return say("{count} recorded: entry {entry} at index {index}", count, entry, index)
 
 
-def _waiting_line(left: Sequence[Stored], *, is_stopped: bool) -> str:
+def _waiting_line(left: Sequence[OutboxEntry], *, is_stopped: bool) -> str:
     """Return the message for entries that are still in the outbox."""
     count = sum(len(stored.records) for stored in left)
     why = say("the node has not accepted them") if is_stopped else say("nothing was sent")
@@ -225,7 +227,7 @@ def _count_known(outcome: Outcome) -> int:
     return len(outcome.known) + repeated
 
 
-def _obstacle_problem(obstacle: Obstacle, stored: Stored, drafts: Mapping[str, Draft]) -> CellProblem:
+def _obstacle_problem(obstacle: Obstacle, stored: OutboxEntry, drafts: Mapping[str, Draft]) -> CellProblem:
     """Return a reason against an entry as a problem, with row and column if the draft is known."""
     text = f"{obstacle.code}: {translated_under(obstacle.code, obstacle.detail)}"
     if obstacle.existing is not None:
@@ -265,12 +267,12 @@ def _entry_value(outcome: Outcome) -> dict[str, Any]:
     return _value(outcome.stored, outcome.stored.state, outcome.index)
 
 
-def _waiting_value(stored: Stored) -> dict[str, Any]:
+def _waiting_value(stored: OutboxEntry) -> dict[str, Any]:
     """Return an entry that still waits in the outbox for ``--json``: entry id, state and record hashes."""
     return _value(stored, "waiting", None)
 
 
-def _value(stored: Stored, state: str, index: int | None, *, is_kept: bool = True) -> dict[str, Any]:
+def _value(stored: OutboxEntry, state: str, index: int | None, *, is_kept: bool = True) -> dict[str, Any]:
     """Return an entry's id, ``state``, log ``index`` and record hashes as JSON. Without ``is_kept``, list no
     records."""
     records = [record.hash.hex() for record in stored.records] if is_kept else []

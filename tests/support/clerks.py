@@ -22,7 +22,7 @@ from cli.imports.subjects import curricula
 from cli.main import pledger
 from cli.workspace.colleagues import file_for, names_for, take_file
 from cli.workspace.corrections import read_signed
-from cli.workspace.outbox import Outbox, Stored
+from cli.workspace.outbox import Outbox, OutboxEntry
 from cli.workspace.register import Register, read_register
 from cli.workspace.settings import Settings, Workspace, connect_workspace, make_workspace, open_workspace
 from ledger.crypto import SigningKey
@@ -144,7 +144,7 @@ class Computer:
         """Return the class register as it is on the disk."""
         return read_register(self.workspace.register_path, self.signer)
 
-    def entries(self) -> list[Stored]:
+    def entries(self) -> list[OutboxEntry]:
         return Outbox(self.workspace.outbox_path, self.signer, os.urandom).entries()
 
     def records(self) -> list[Record]:

@@ -15,7 +15,7 @@ from cli.imports.names import KnownPupil, PupilFinder
 from cli.imports.questions import Answers, SchoolData
 from cli.imports.reader import FileRows
 from cli.imports.reading import Reading, read_file
-from cli.imports.rows import Draft, Writer, draft_rows
+from cli.imports.rows import Draft, WriterContext, draft_rows
 from cli.imports.subjects import Subjects
 from ledger.records.record_types import default_schema_json, parse_record_schema, school_year
 from tests.support.memory_ledger import portfolio_of
@@ -28,7 +28,7 @@ NAMES = {
     "7a-03": "Выдумкина Варвара",
     "7a-04": "Придумов Елисей",
 }
-WRITER = Writer(
+WRITER = WriterContext(
     record_schema=RECORD_SCHEMA, unit="school-1", pseudonyms=PUPILS, today=datetime.date(2026, 9, 4)
 )
 
@@ -48,7 +48,7 @@ class JudgedList(NamedTuple):
 
 
 def judge(
-    sources: FileRows | Sequence[FileRows], answers: Answers | None = None, writer: Writer = WRITER
+    sources: FileRows | Sequence[FileRows], answers: Answers | None = None, writer: WriterContext = WRITER
 ) -> JudgedList:
     """Read a list as the office does, with these answers, and draft its records."""
     sources = [sources] if isinstance(sources, FileRows) else sources

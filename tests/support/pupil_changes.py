@@ -13,7 +13,7 @@ from cli.web.moves import check_enrolments_unchanged, move_pupils
 from cli.workspace.corrections import check_mends, prepare_corrections, record_mends
 from cli.workspace.enrolment import draft_leaving, draft_same_child
 from cli.workspace.precheck import make_plan, record_plan, refuse_plan, send_first
-from cli.workspace.register import Named
+from cli.workspace.register import PupilNames
 from cli.workspace.session import Session, hold_session
 from cli.workspace.settings import Workspace
 from cli.workspace.submit import record_drafts
@@ -85,7 +85,7 @@ def move_up(
         plan = make_plan(session, move.drafts, offline=offline, again=True)
         if plan.problems:
             return refuse_plan(plan)
-        return record_plan(session, plan, named=Named(classes=move.classes), offline=offline)
+        return record_plan(session, plan, named=PupilNames(classes=move.classes), offline=offline)
 
 
 def refile(clerk: WorkspaceOwner, name: str, local_id: str, *, offline: bool = False) -> list[dict[str, Any]]:

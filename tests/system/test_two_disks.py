@@ -22,7 +22,7 @@ from typing import Any
 import pytest
 
 from cli.imports.reader import parse_sheets
-from cli.imports.rows import Writer, make_records
+from cli.imports.rows import WriterContext, make_records
 from ledger.records.entry import RECORDS_MAX, PrivateBodies, sign_private
 from ledger.records.record import Record, make_record
 from ledger.records.record_types import default_schema_json, parse_record_schema
@@ -71,7 +71,7 @@ def marked(some: Sequence[bytes], salts: Random) -> list[Record]:
     rows = [f"7-{row};{YEAR};q1;{code};ru5;{3 + row % 3};term" for code in MARKED for row in range(len(some))]
     text = "\n".join(("local_id;school_year;term;subject_code;scale;value;result_type", *rows))
     pseudonyms = {f"7-{row}": pupil for row, pupil in enumerate(some)}
-    writer = Writer(
+    writer = WriterContext(
         record_schema=RECORD_SCHEMA, unit="school-1", pseudonyms=pseudonyms, today=date(2026, 9, 4)
     )
     found = judge(parse_sheets(text.encode(), "marks.csv")[0], writer=writer)

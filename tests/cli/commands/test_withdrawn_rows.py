@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from cli.workspace import outbox
-from cli.workspace.outbox import Outbox, Stored
+from cli.workspace.outbox import Outbox, OutboxEntry
 from tests.support.clerks import MARK_FIELDS, RESULTS, Clerk, colleague_of
 from tests.support.pupil_changes import move_up, refile
 
@@ -56,9 +56,9 @@ def test_an_import_opens_no_earlier_entry_to_find_withdrawn_rows(
 ) -> None:
     """An import must not get slower with each list."""
     clerk.type("withdraw", recorded(clerk)[0], "--reason", "court", "--yes")
-    opened, read = list[Stored](), Outbox._read
+    opened, read = list[OutboxEntry](), Outbox._read
 
-    def note_read(outbox: Outbox, path: Path, data: bytes) -> Stored:
+    def note_read(outbox: Outbox, path: Path, data: bytes) -> OutboxEntry:
         opened.append(read(outbox, path, data))
         return opened[-1]
 

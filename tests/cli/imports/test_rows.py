@@ -11,7 +11,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from cli.imports.reader import parse_sheets
-from cli.imports.rows import Draft, Row, Writer, draft_row, draft_rows, make_records
+from cli.imports.rows import Draft, Row, WriterContext, draft_row, draft_rows, make_records
 from ledger.records.portfolio import Portfolio, RecordAuthor, judge
 from ledger.rules import RULES
 from tests.support import list_files
@@ -38,7 +38,7 @@ COURSE = {
 SAMPLES = Path(__file__).parents[3] / "cli" / "samples"
 
 
-def draft(cells: Mapping[str, str], kind: str = "subject_result", writer: Writer = WRITER) -> Draft:
+def draft(cells: Mapping[str, str], kind: str = "subject_result", writer: WriterContext = WRITER) -> Draft:
     """Return the draft of a correct row."""
     made = draft_row(Row(number=2, cells=cells, file="list.csv"), RECORD_SCHEMA.kinds[kind], writer)
     assert isinstance(made, Draft), made

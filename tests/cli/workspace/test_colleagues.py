@@ -24,7 +24,7 @@ from cli.workspace.colleagues import (
 from cli.workspace.corrections import DEFAULT_REASON, prepare_corrections, record_mends
 from cli.workspace.gradebook import NoMark
 from cli.workspace.no_marks import note_no_marks, read_no_marks, say_no_marks, without_mark
-from cli.workspace.outbox import Stored
+from cli.workspace.outbox import OutboxEntry
 from cli.workspace.pupil import enrolled_by_two
 from ledger.errors import LedgerError, Unproven
 from ledger.records.record import Record
@@ -70,7 +70,7 @@ def marks(clerk: Clerk) -> list[Record]:
     return live_records(clerk, "subject_result")
 
 
-def everything_on(clerk: Clerk) -> list[Stored]:
+def everything_on(clerk: Clerk) -> list[OutboxEntry]:
     with at_work(clerk) as session:
         return [*session.outbox.entries(), *session.shared.entries()]
 
@@ -92,7 +92,7 @@ def test_names_marks_and_corrections_reach_both_clerks_through_the_folder(
     assert not list(folder.rglob("*.pledger")), "what is taken is deleted"
 
 
-def marks_in(entries: list[Stored]) -> list[Record]:
+def marks_in(entries: list[OutboxEntry]) -> list[Record]:
     return [record for entry in entries for record in entry.records if record.kind == "subject_result"]
 
 

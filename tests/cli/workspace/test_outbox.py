@@ -13,7 +13,7 @@ import pytest
 
 from cli.errors import Usage
 from cli.workspace.delivery import Delivery, send_waiting, sign_records
-from cli.workspace.outbox import EntryCache, Outbox, Stored, accepted, refused
+from cli.workspace.outbox import EntryCache, Outbox, OutboxEntry, accepted, refused
 from ledger.errors import Conflict, LedgerError, StoreError, Unproven
 from ledger.records.entry import RECORDS_MAX
 from ledger.records.record import Record
@@ -56,7 +56,7 @@ class Sender:
     def log(self) -> Log:
         return self.world.logs[AGENCY]
 
-    def sign(self, count: int, *, number: int = 0) -> list[Stored]:
+    def sign(self, count: int, *, number: int = 0) -> list[OutboxEntry]:
         records = [record(number=number + place, term=f"q{place % 4 + 1}") for place in range(count)]
         entries = sign_records(
             records, [f"list.csv row {number + 2}" for number in range(count)], self.author
@@ -161,7 +161,7 @@ def test_receipts_that_cannot_be_kept_at_once_are_kept_later(
     [first], [second] = sender.sign(1), sender.sign(1, number=5)
     update, tried = sender.outbox.update, list[int]()
 
-    def full_at_first(*entries: Stored) -> list[Stored]:
+    def full_at_first(*entries: OutboxEntry) -> list[OutboxEntry]:
         tried.append(len(entries))
         if len(tried) == 1:
             raise StoreError("the disk is full")

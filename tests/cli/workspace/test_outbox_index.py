@@ -10,7 +10,7 @@ import pytest
 
 from cli.workspace import outbox
 from cli.workspace.delivery import sign_records
-from cli.workspace.outbox import INDEX_FILE, TAKEN_BACK_FILE, Outbox, Stored, accepted, refused
+from cli.workspace.outbox import INDEX_FILE, TAKEN_BACK_FILE, Outbox, OutboxEntry, accepted, refused
 from ledger.records.record import Record
 from tests.support.list_files import RECORD_SCHEMA
 from tests.support.memory_ledger import World, key, record
@@ -27,7 +27,7 @@ class WatchedOutbox:
         self.author = author(staff_key(), World(), self.random)
         read = Outbox._read
 
-        def noting(outbox: Outbox, path: Path, data: bytes) -> Stored:
+        def noting(outbox: Outbox, path: Path, data: bytes) -> OutboxEntry:
             self.opened.append(path.name.partition(".")[0])
             return read(outbox, path, data)
 
@@ -38,7 +38,7 @@ class WatchedOutbox:
         self.opened.clear()
         return Outbox(self.folder, key(signer) if signer else staff_key(), self.random, RECORD_SCHEMA)
 
-    def accept(self, *records: Record, taken_back: Collection[bytes] = ()) -> Stored:
+    def accept(self, *records: Record, taken_back: Collection[bytes] = ()) -> OutboxEntry:
         """Save an accepted entry of these records."""
         [stored] = sign_records(records, [f"row {record.kind}" for record in records], self.author)
         stored = replace(stored, taken_back=frozenset(taken_back))
@@ -47,7 +47,7 @@ class WatchedOutbox:
         box.update(kept := accepted(stored, b"receipt"))
         return kept
 
-    def names(self, *entries: Stored) -> set[str]:
+    def names(self, *entries: OutboxEntry) -> set[str]:
         return {entry.entry_id.hex() for entry in entries}
 
 

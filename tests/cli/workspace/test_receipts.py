@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from cli.workspace.delivery import sign_records
-from cli.workspace.outbox import Outbox, Stored, accepted, refused
+from cli.workspace.outbox import Outbox, OutboxEntry, accepted, refused
 from cli.workspace.receipts import Renewal, read_cards, renew
 from cli.workspace.settings import Target
 from ledger import codec
@@ -123,7 +123,7 @@ class ReceiptHolder:
         """The outbox as the next command opens it."""
         return Outbox(self.folder, staff_key(), self.random)
 
-    def accept(self, *records: Record) -> Stored:
+    def accept(self, *records: Record) -> OutboxEntry:
         """Sign an entry and let the node take it, with a plain receipt."""
         [stored] = sign_records(records, ["typed"] * len(records), self.author)
         outbox = self.outbox
@@ -143,7 +143,7 @@ class ReceiptHolder:
     def found(self) -> list[str]:
         return [finding.word for finding in self.look().findings]
 
-    def only(self) -> Stored:
+    def only(self) -> OutboxEntry:
         [stored] = self.outbox.entries()
         return stored
 
