@@ -365,7 +365,7 @@ def test_an_honest_answer_with_another_record_is_not_believed(local: LocalAgency
         [1, parse_request(opened).id, {"parts": [ANNA[1].owner_part, ANNA[1].shown_part]}, b""]
     )
     body = crypto.seal(crypto.sealing_key_of(person.signer.public_key), plain)
-    with pytest.raises(Unproven, match="another record"):
+    with pytest.raises(Unproven, match="a different record"):
         procedure.send(Response(status=200, body=body))
 
 

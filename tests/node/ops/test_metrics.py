@@ -69,11 +69,11 @@ def test_refusals_are_told_once_their_hour_is_over() -> None:
     """Current counts would tell when a clerk is at work."""
     seen = Refusals()
     seen.add(["record.identity", "record.identity", "author.unknown"], 7)
-    assert seen.told(7) == {}
-    assert seen.told(8) == {"record.identity": 2, "author.unknown": 1}
+    assert seen.counts_before(7) == {}
+    assert seen.counts_before(8) == {"record.identity": 2, "author.unknown": 1}
     seen.add(["record.identity"], 8)
-    assert seen.told(8)["record.identity"] == 2
-    assert seen.told(9)["record.identity"] == 3
+    assert seen.counts_before(8)["record.identity"] == 2
+    assert seen.counts_before(9)["record.identity"] == 3
 
 
 def test_a_mended_fork_and_an_agency_that_left_call_for_nobody() -> None:
