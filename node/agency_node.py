@@ -39,23 +39,23 @@ from node.access import access_log, links
 from node.access.access_log import AccessJournal
 from node.access.hourly_entry import HourlyEntries, HourlyEntryResult
 from node.access.inventories import Inventories
-from node.access.read import Release
+from node.access.read import RecordAccess
 from node.access.retention import Retention
 from node.access.shares import Shares
 from node.api import awards, requests
 from node.api.awards import Awards
-from node.api.heads import Outlook
+from node.api.heads import HeadComparison
 from node.api.requests import RequestRouter
-from node.api.routes import Delay
+from node.api.routes import WitnessDelay
 from node.api.static_files import StaticTree
 from node.config import Config, is_url
 from node.files import make_folder
 from node.forks import evidence_store, repair
 from node.forks.detection import Forks
-from node.forks.repair import Debts
+from node.forks.repair import LateEntries
 from node.forks.witness_rule import Promises
 from node.keyfile import read_key_file
-from node.peers.mirror import Copies, Mirror, NewestCopies, Pulled
+from node.peers.mirror import Copies, Mirror, NewestCopies, PulledLeaves
 from node.protocol.environment import HOUR_MS
 from node.protocol.heads import HeadListHistory
 from node.protocol.submission import Submission
@@ -99,7 +99,7 @@ KEY_SCHEMAS = (datakeys.SCHEMA, lease.SCHEMA)
 """All tables in the database of the data keys."""
 
 
-class Node(Outlook, OwnLog):
+class Node(HeadComparison, OwnLog):
     """The node of an agency, without its network: stores, sequencer, copies of logs, and static files."""
 
     _own_copy: Mirror | None
@@ -169,14 +169,14 @@ class Node(Outlook, OwnLog):
         self.silences: Mapping[str, str] = {}
         """For each agency that did not say what it holds of this log: the error of the last attempt to
         ask."""
-        self.delays: Mapping[str, Delay] = {}
+        self.delays: Mapping[str, WitnessDelay] = {}
         """The witnesses that do not cosign now, by agency."""
         self.page = (b"", b"")
         """The page at the node's address, after the digest of the heads for which the page was made."""
         self.started_ms: int | None = None
         """Time of the start by this node's clock (milliseconds since 1970)."""
         self._answers: dict[str, HeldByPeer] = {}
-        self.faults, self._own_copy, self._debts = dict[str, str](), None, Debts()
+        self.faults, self._own_copy, self._debts = dict[str, str](), None, LateEntries()
         self._on_word = on_word and self.moved_from is None
         keyring = Keyring(secrets)
         state = self.stored.state(self.origin)
@@ -271,7 +271,11 @@ class Node(Outlook, OwnLog):
         """
         state = self.sequencer.state
         rows = lost_keys.lost_rows(self._database, self._keys_database)
-        lost = lost_keys.lost_entries(self._database, rows, self.stored, state) if rows else lost_keys.Lost()
+        lost = (
+            lost_keys.lost_entries(self._database, rows, self.stored, state)
+            if rows
+            else lost_keys.LostEntries()
+        )
         missing = set(lost.entries)
         if self.refusal is not None or self.origin.era > 1:  # otherwise this node wrote the whole log
             absent = lost_keys.absent_entries(self.store, self.stored, state)
@@ -302,7 +306,10 @@ class Node(Outlook, OwnLog):
 
     @property
     def token(self) -> int:
-        """Number of this process's lease. Each later lease has a higher number."""
+        """Number of this process's lease, the exclusive right to write the database.
+
+        Later leases have higher numbers.
+        """
         return self._leases[0].token
 
     @property
@@ -368,7 +375,7 @@ class Node(Outlook, OwnLog):
         return copy or self.copies.begin_within_bounds(origin, opening, self.rosters)
 
     def take(
-        self, origin: Origin, pulled: Pulled, check_signatures: VerifyMany, begun: Mirror | None = None
+        self, origin: Origin, pulled: PulledLeaves, check_signatures: VerifyMany, begun: Mirror | None = None
     ) -> int:
         """Store and publish the fetched leaves of a log; return the number of new leaves.
 
@@ -418,7 +425,7 @@ class Node(Outlook, OwnLog):
     def append_late_entries(self, hour: int) -> int:
         """Append entries of a fork that appeared after the repair, one commit's worth; return their number.
 
-        See `Debts`.
+        See `LateEntries`.
         """
         if self.origin.era == 1:
             return 0
@@ -522,7 +529,7 @@ class Node(Outlook, OwnLog):
 
     @property
     def promises(self) -> Promises:
-        """The cosignatures that this node has given and that still bind it."""
+        """The `Promises`, which check that a new cosignature does not contradict this node's earlier ones."""
         return Promises(
             database=self._database,
             store=self.store,
@@ -549,7 +556,7 @@ class Node(Outlook, OwnLog):
 
         Both use the same journal.
         """
-        release = Release(
+        release = RecordAccess(
             database=self._database,
             sequencer=self.sequencer,
             bodies=self.bodies,
@@ -661,7 +668,7 @@ class Node(Outlook, OwnLog):
         return [self.origin, *(mirror.origin for mirror in self.copies.all())]
 
     def states(self) -> dict[str, ChainState]:
-        """Return the state of each stored log by origin, the own log first."""
+        """Return each stored log's current state (size, root, who may write) by name, the own log first."""
         own = self._own_copy.state if self._own_copy else self.sequencer.state
         return {str(own.origin): own} | self.copies.states()
 

@@ -69,7 +69,7 @@ COST_MAX = Cost(operations=16, memory_bytes=1024 * 1024 * 1024)
 """Limits for reading. A file from elsewhere must not take all memory, or minutes, before it is refused."""
 
 
-class _Guess(MapForm, frozen=True):
+class _Argon2Parameters(MapForm, frozen=True):
     """The parameters of argon2id in the file."""
 
     memory_bytes: Annotated[int, between(COST_MIN.memory_bytes, COST_MAX.memory_bytes)]
@@ -83,7 +83,7 @@ class _Head(MapForm, frozen=True):
     version: Literal[1]
     name: str
     keys: dict[str, str]
-    argon2id: _Guess
+    argon2id: _Argon2Parameters
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -344,7 +344,7 @@ def _parse(data: bytes) -> _KeyFileContent:
 
 
 def _check_head(head: dict[str, Any]) -> None:
-    """Raise an error if the readable part of a file is invalid."""
+    """Raise an error if a key file's unencrypted part (name, public keys, argon2id cost) is invalid."""
     for public_key in typed(_Head, head, "its head").keys.values():
         bytes.fromhex(public_key)
 
@@ -367,7 +367,7 @@ def _check_secrets(name: str, secrets: Mapping[str, bytes]) -> None:
 
 
 def _parse_opened(path: Path, opened: bytes) -> tuple[bytes, dict[str, bytes]]:
-    """Return the hash and the secrets in the decrypted part."""
+    """Parse a key file's decrypted part into the hash of the unencrypted part, and the secrets by name."""
     match codec.decode(opened, bytes_max=FILE_BYTES_MAX):
         case [bytes(head_hash), dict(secrets)]:
             _check_secrets("key file", secrets)

@@ -54,7 +54,7 @@ class HeldByPeer:
 
 
 def is_copy(status: Mapping[str, object], agency: str, process: str = "") -> bool:
-    """Return whether ``status`` is of the same agency's node, but of another process than ``process``."""
+    """Return whether a node's status comes from a duplicate: the same agency, but not this ``process``."""
     return status.get("agency") == agency and status.get("process", process) != process
 
 
@@ -92,7 +92,8 @@ def reason_to_refuse(
 
 
 def reason_to_wait(answers: int, *, agencies: int, on_word: bool) -> str | None:
-    """Return why the node must still wait after this number of answers, or None.
+    """Return why a starting node may not write yet, if too few agencies (``answers``) have said how much of
+    its log they hold; else None.
 
     ``agencies`` is the number of agencies in the roster at the node's start. ``on_word`` is true if the
     operator vouches for the database.

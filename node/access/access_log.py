@@ -26,7 +26,7 @@ from ledger.errors import StoreError, Unproven
 from ledger.records.record import Record, parse_record
 from ledger.records.requests import Envelope, parse_envelope
 from node.store.database import Database, Schema, batches
-from node.store.datakeys import Gone, KeyStore
+from node.store.datakeys import KeyAbsence, KeyStore
 
 EPOCH = datetime.date(1970, 1, 1).toordinal()
 _ZERO_NONCE = bytes(NONCE_BYTES)
@@ -70,7 +70,7 @@ class JournalRow:
 
 
 class AccessJournal:
-    """The rows that wait for the next hourly entry, in the log's database."""
+    """Stores who read pupils' records, and what families asked for, until the hourly entry logs it."""
 
     def __init__(self, database: Database, data_keys: KeyStore) -> None:
         """Use the journal's tables in ``database``, which must have been opened with `SCHEMA`."""
@@ -97,7 +97,9 @@ class AccessJournal:
             self._pending.append(record)
 
     def count_unknown(self, hour: int) -> None:
-        """Count a refusal that concerns no known child, inside the caller's transaction."""
+        """Add 1 to this hour's number of refused requests that concern no known child, inside the caller's
+        transaction.
+        """
         self._database.write(
             "INSERT INTO unknown_refusals (hour, times) VALUES (?, 1) "
             "ON CONFLICT (hour) DO UPDATE SET times = unknown_refusals.times + 1",
@@ -105,7 +107,8 @@ class AccessJournal:
         )
 
     def waiting(self) -> list[JournalRow]:
-        """Return the rows that are not in the log yet, oldest first.
+        """Decrypt and return the access records and families' records that wait for the next hourly entry,
+        oldest first.
 
         Raise `StoreError` if a row cannot be decrypted.
         """
@@ -123,7 +126,9 @@ class AccessJournal:
         return self._pending
 
     def add_family_record(self, record: Record) -> None:
-        """Store the record that a family asks for, inside the caller's transaction.
+        """Queue a family's record, such as a consent or a request to erase, for the next hourly entry.
+
+        Call this inside a transaction.
 
         Note the deadline of an erasure.
         """
@@ -133,7 +138,9 @@ class AccessJournal:
             self._database.write("INSERT INTO erasure_asked (act, due) VALUES (?, ?)", (record.hash, due))
 
     def erasures_due(self, day: int) -> list[bytes]:
-        """Return the requests to erase whose deadline is on ``day`` (days since 1970) or earlier."""
+        """Return the hashes of families' requests to erase records whose deadline is ``day`` (days since
+        1970) or earlier.
+        """
         rows = self._database.rows("SELECT act FROM erasure_asked WHERE due <= ? ORDER BY act", (day,))
         return [row[0] for row in rows]
 
@@ -186,7 +193,7 @@ class AccessJournal:
         row = self._database.row(
             "SELECT data_key, sealed FROM visits WHERE slip = ?", (self._slip_tag(subject, slip),)
         )
-        if row is None or isinstance(self._keys.key(row[0]), Gone):
+        if row is None or isinstance(self._keys.key(row[0]), KeyAbsence):
             return []
         _, hours = self.open(*row) or (b"", b"")
         starts = range(0, len(hours), _HOUR_BYTES)
@@ -279,10 +286,10 @@ class AccessJournal:
         Raise `StoreError` if the row cannot be decrypted for another reason.
         """
         data_key = self._keys.key(number)
-        if data_key is Gone.MISSING:
+        if data_key is KeyAbsence.MISSING:
             return None
         try:
-            if data_key is Gone.ERASED:
+            if data_key is KeyAbsence.ERASED:
                 raise Unproven("its key is erased")
             filled = crypto.unlock(data_key, _ZERO_NONCE + sealed)
         except Unproven as error:

@@ -41,7 +41,7 @@ from ledger.records.wishes import answered_on, disputes, erased_on
 from ledger.rules import Violation
 from node.access.inventories import Inventories
 from node.access.links import TERMS, Links
-from node.access.read import ACCESS, Release
+from node.access.read import ACCESS, RecordAccess
 from node.access.shares import shares_of
 from node.protocol.environment import HOUR_MS
 from node.protocol.signed_request import SignedRequest
@@ -58,7 +58,7 @@ _HOURS_A_DAY = 24
 class Families:
     """Answers the requests of families, from the data of the node."""
 
-    release: Release
+    release: RecordAccess
     inventories: Inventories
 
     def child_of(self, key: bytes) -> bytes | None:
@@ -67,7 +67,9 @@ class Families:
         return record.subject if record is not None and record.kind == KEY_KIND else None
 
     def answer(self, asked: SignedRequest, subject: bytes, hour: int) -> dict[str, Any] | None:
-        """Return the answer to a request by a key of this pupil's family; None if that is not allowed."""
+        """Carry out a family's signed request: show the child's records or the access slip's state, make or
+        end a link, or write a record such as a consent. Return the answer, or None if that is not allowed.
+        """
         portfolio = self.release.portfolio(subject)
         held = portfolio_records(portfolio)
         if asked.name == "slip_state":
@@ -191,7 +193,9 @@ class Families:
         return {"opened": ""} if act.kind == KEY_KIND else {"record": record.hash}
 
     def _count_pending(self, subject: bytes, slip: str, held: PortfolioRecords) -> int:
-        """Return how many records that a family requested with this slip are not in the log yet."""
+        """Count the records that a family requested with the access slip numbered ``slip``, and that still
+        wait for the hourly entry.
+        """
         pending = self.release.journal.pending()
         acts = (record for record in pending if record.subject == subject and record.request is not None)
         return sum(held.number_of_slip(envelope_of(act).key) == slip for act in acts)
@@ -391,7 +395,8 @@ def _school_of(portfolio: Portfolio) -> str:
 
 
 def _ended_value(key: bytes, held: PortfolioRecords) -> dict[str, Any] | None:
-    """Return the answer for a key that has ended, or whose slip was printed with a stolen staff key.
+    """Return the answer "this access has ended" for a family key that was ended, or whose access slip was
+    printed with a stolen staff key.
 
     Return None for every other key.
     """
@@ -403,7 +408,9 @@ def _ended_value(key: bytes, held: PortfolioRecords) -> dict[str, Any] | None:
 
 
 def key_value(record: Record, held: PortfolioRecords) -> dict[str, Any]:
-    """Return a family's key in the form for people, with the number of its slip."""
+    """Describe a family's key for display: number of its printed access slip, holder, rights, whether the
+    slip is activated or ended, and the last day to activate the slip.
+    """
     fields = record.fields
     return {
         "number": held.number_of_key(record),

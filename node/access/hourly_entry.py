@@ -23,7 +23,7 @@ from ledger.records.record import Record
 from ledger.records.requests import KEY_KIND
 from ledger.records.rights import is_coming_of_age_slip
 from node.access.access_log import JournalRow
-from node.access.read import Release
+from node.access.read import RecordAccess
 from node.protocol.environment import HOUR_MS
 from node.protocol.submission import Submission
 from node.sequencer.keyring import Keyring
@@ -43,7 +43,7 @@ class HourlyEntries:
 
     ledger_id: bytes
     keyring: Keyring
-    release: Release
+    release: RecordAccess
 
     @property
     def signer(self) -> Signer:

@@ -25,14 +25,14 @@ from ledger.records.record import Record, parse_record
 from ledger.tlog.proof import parse_proof
 from ledger.verify.inventory import sign_inventory
 from ledger.verify.record_proof import make_record_proof
-from node.access.read import Release
+from node.access.read import RecordAccess
 from node.protocol.signed_request import SignedRequest
 
 
 class Inventories:
     """Signs inventories, and remembers the inventories that were signed since the node started."""
 
-    def __init__(self, release: Release, desk: Callable[[], Signer]) -> None:
+    def __init__(self, release: RecordAccess, desk: Callable[[], Signer]) -> None:
         """Note the log's state at the start. ``desk`` returns the key that signs the inventories."""
         self._release = release
         self._desk = desk

@@ -26,7 +26,7 @@ from ledger.records.access import is_showing_forbidden, shown_to_anybody
 from ledger.records.portfolio import Portfolio, portfolio_records
 from ledger.records.record import Record
 from ledger.records.requests import Envelope, PortfolioRecords
-from node.access.read import Release
+from node.access.read import RecordAccess
 from node.store.database import Schema
 
 TERMS = {"key", "sealed_name", "records", "until"}
@@ -57,7 +57,7 @@ SCHEMA = Schema(
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Link:
-    """The content of a link."""
+    """The decrypted content of a link: a secret address at which anybody sees chosen records of a pupil."""
 
     subject: bytes
     slip: str
@@ -71,16 +71,18 @@ class Link:
 
     @property
     def records(self) -> list[bytes]:
-        """The hashes of the records."""
+        """The hashes of the records that this link shows."""
         hashes = self.terms["records"]
         return [hashes[at : at + HASH_BYTES] for at in range(0, len(hashes), HASH_BYTES)]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Links:
-    """The links of a node."""
+    """Stores, lists, answers and ends links: secret addresses at which anybody sees chosen records of a
+    pupil.
+    """
 
-    release: Release
+    release: RecordAccess
 
     def add(self, asked: Envelope, subject: bytes, slip: str, day: int) -> list[Record] | None:
         """Store a secret link that shows some records to anybody; return the records, or None if refused.
@@ -119,7 +121,12 @@ class Links:
         return records
 
     def list_valid(self, subject: bytes, slip: str, day: int) -> list[dict[str, Any]]:
-        """List the valid links that a family made with a slip, or that the school made (``slip`` is "")."""
+        """List the secret links to a pupil's records that are still valid on ``day``, each with key, last
+        day, number of visits and record hashes.
+
+        Only links made with the family's access slip numbered ``slip`` are listed; "" selects the links on
+        the school's certificates.
+        """
         rows = self.release.database.rows(
             "SELECT key, until, openings, data_key, sealed FROM link WHERE owner = ? AND until >= ? "
             "ORDER BY until, key",
@@ -138,7 +145,10 @@ class Links:
         ]
 
     def end(self, key: bytes, subject: bytes, slip: str) -> bool:
-        """Revoke a link that this family's slip or the school made; return False if there is no such link."""
+        """Revoke the secret link ``key`` to a pupil's records.
+
+        Return False unless the school, or the family with the access slip numbered ``slip``, made the link.
+        """
         owners = self._owner_tag(subject, slip), self._owner_tag(subject, "")
         with self.release.database.transaction():
             ended = "UPDATE link SET until = -1 WHERE key = ? AND owner IN (?, ?)", (key, *owners)
@@ -155,7 +165,7 @@ class Links:
                 database.write_many(command, [(key,) for key, _ in rows])
 
     def is_known(self, key: bytes) -> bool:
-        """Return whether a key is the key of a link, even if the link has ended."""
+        """Return whether ``key`` belongs to a stored secret link to a pupil's records, even an ended link."""
         return self.release.database.row("SELECT 1 FROM link WHERE key = ?", (key,)) is not None
 
     def answer(self, key: bytes, day: int) -> dict[str, Any]:

@@ -23,7 +23,7 @@ from ledger.rules import Violation, violation
 from ledger.sentence import Sentence
 from node.access.families import all_family_keys, is_about_live, key_value, record_of, without_recipient
 from node.access.links import TERMS, Links
-from node.access.read import Release
+from node.access.read import RecordAccess
 from node.protocol.signed_request import SignedRequest
 from node.sequencer.admission import MISFILED_ALIAS, misfiled_chain
 
@@ -37,10 +37,12 @@ _HOURS_A_DAY = 24
 class PaperRequests:
     """Writes the records that staff sign for a family."""
 
-    release: Release
+    release: RecordAccess
 
     def answer(self, asked: SignedRequest, author: Author, hour: int) -> dict[str, Any]:
-        """Return the answer to a request of staff; raise `Refused` with the reason if it is refused."""
+        """Carry out a clerk's request for a family: show an overview, find or confirm a colleague's request,
+        make a certificate's link, or enter a paper form. Return the answer, or raise `Refused`.
+        """
         match asked.name, dict(asked.arguments):
             case "family", {"subject": bytes(subject), **rest} if not rest:
                 return self._family_overview(asked, author, subject, hour)
@@ -107,7 +109,9 @@ class PaperRequests:
         return {"record": record.hash}
 
     def _confirm(self, asked: SignedRequest, author: Author, request: bytes, hour: int) -> dict[str, Any]:
-        """Confirm a request of a colleague, or the withdrawal of a misfiled record."""
+        """Give the second signature: carry out a colleague's waiting request for a family, or destroy a
+        record that a colleague withdrew as being about the wrong pupil.
+        """
         waiting = self.release.journal.unconfirmed(hour // _HOURS_A_DAY)
         first = next((envelope for envelope, _ in waiting if envelope.id == request), None)
         if first is None:
@@ -216,7 +220,8 @@ class PaperRequests:
         return {}
 
     def _portfolio(self, subject: bytes, author: Author, *, is_clerk: bool = False) -> Portfolio:
-        """Return a portfolio of the author's school.
+        """Return the portfolio (all records at this school) of the pupil ``subject``, after checking that
+        ``author`` may act for the pupil's family.
 
         With ``is_clerk``, the author must have the right to write for families. Otherwise the right to
         confirm is enough. For a portfolio of another school raise `Refused` without reading anything. So the

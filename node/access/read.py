@@ -1,8 +1,8 @@
 """Shows records to staff, and writes down each access, so that the family learns of it.
 
-`Release.read` asks `ledger.records.access` whether the author may see a record. Then an `access` record is
-written into the journal. Only when this row is safe on disk, the record is returned. If the journal cannot be
-written, nothing is shown. If the log could not take the access record (for example without a notice to the
+`RecordAccess.read` asks `ledger.records.access` whether the author may see a record. Then an `access` record
+is written into the journal. Only when this row is safe on disk, the record is returned. If the journal cannot
+be written, nothing is shown. If the log could not take the access record (for example without a notice to the
 family), nothing is shown either, because the family would never learn of the access.
 
 A member of staff needs a valid grant for the kind of the record, and a role that the record schema allows to
@@ -59,7 +59,7 @@ class RefusedEntry:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Release:
+class RecordAccess:
     """Reads records for people who ask, and writes each access into the journal."""
 
     database: Database
@@ -168,7 +168,9 @@ class Release:
         return sorted(rows)
 
     def hidden(self, author: Author, today: datetime.date) -> list[bytes]:
-        """Return the hashes of records that a parent wants erased, of the author's school and kinds."""
+        """Return the hashes of records that are hidden because a parent asked to erase them, as far as
+        ``author`` may read them at the author's own school.
+        """
         scopes, hashes = self.admission().scopes_of(author), set[bytes]()
         waiting = {record.hash: record for record in self.journal.pending()}
         acts = [act for name in self.journal.erasures() if (act := waiting.get(name) or self.held(name))]
@@ -183,7 +185,7 @@ class Release:
         return sorted(hashes)
 
     def declined(self, author: Author, subjects: Iterable[bytes]) -> list[bytes]:
-        """Return the portfolios of the author's school whose families want nothing recorded.
+        """Return the pseudonyms of pupils at the author's school whose families want nothing recorded.
 
         Only portfolios in ``subjects`` are returned.
         """
@@ -223,7 +225,7 @@ class Release:
                 self.journal.add(access, repeated)
 
     def count_unknown(self, hour: int) -> None:
-        """Count a refusal that concerns no known child."""
+        """Add 1 to this hour's stored number of refused requests that concern no known child."""
         with self.database.transaction():
             self.journal.count_unknown(hour)
 

@@ -16,7 +16,7 @@ from hashlib import sha256
 
 from ledger.days import day_number, day_of
 from ledger.records.record_types import Kind, RecordSchema, applied_kind, kept_until
-from node.access.read import Release
+from node.access.read import RecordAccess
 
 AT_ONCE_MAX = 10_000
 """Most entries and records that are checked in an hour for each length of time. They take some seconds."""
@@ -26,7 +26,7 @@ AT_ONCE_MAX = 10_000
 class Retention:
     """Destroys the expired records of a node."""
 
-    release: Release
+    release: RecordAccess
 
     def destroy_due(self, day: int) -> int:
         """Destroy the records whose last day is before ``day`` (days since 1970); return their number."""

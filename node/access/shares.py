@@ -30,7 +30,7 @@ from ledger.records.rights import slip_ended_on
 from ledger.records.slip import share_mark
 from ledger.records.vocabulary import Scope
 from ledger.rules import Violation
-from node.access.read import ACCESS, Reader, Release
+from node.access.read import ACCESS, Reader, RecordAccess
 from node.protocol.signed_request import Query, SignedRequest
 from node.sequencer.admission import SHARE_ALIAS
 
@@ -39,7 +39,7 @@ from node.sequencer.admission import SHARE_ALIAS
 class Shares:
     """Answers queries about shared records, from the databases of this node."""
 
-    release: Release
+    release: RecordAccess
     state_of: Callable[[str], ChainState | None]
     """Returns the log of an agency as this node knows it; None for an unknown log."""
 
@@ -139,7 +139,10 @@ def _shared_records(
 
 
 def _askers(portfolio: Portfolio, consent: Record, outcome: str) -> dict[str, list[str]]:
-    """Return key, role and school of the staff whose access under a consent had this outcome."""
+    """Map the key of each member of staff who asked for records under a family's consent to role and school.
+
+    Only accesses with this ``outcome`` count.
+    """
     looks = [record.fields for record in portfolio.live.values() if record.kind == ACCESS]
     return {
         look["requester"]: [look["role"], look.get("unit", "")]

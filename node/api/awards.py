@@ -27,7 +27,7 @@ from ledger.records.credential import LIST_SIZE, Document
 from ledger.records.record import Record
 from ledger.records.record_types import applied_kind, kept_until
 from node.access.inventories import Inventories
-from node.access.read import Release
+from node.access.read import RecordAccess
 from node.store.database import Schema
 from node.web.page import text_of
 
@@ -51,9 +51,9 @@ SCHEMA = Schema(
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Awards:
-    """The awards of a node."""
+    """Signs pupils' records as Open Badges credentials, and publishes the lists of revoked credentials."""
 
-    release: Release
+    release: RecordAccess
     inventories: Inventories
     signer: Callable[[], Signer]
     url: str
@@ -63,7 +63,7 @@ class Awards:
 
     @property
     def issuer(self) -> str:
-        """Name of the agency as an issuer.
+        """The agency's ``did:web`` identifier as the issuer of Open Badges credentials.
 
         The name contains the node's address, where verifiers find the keys.
         """
@@ -171,7 +171,7 @@ class Awards:
         return int(row[0])
 
     def _list_url(self, number: int) -> str:
-        """Return the address of a status list."""
+        """Return the public URL of the list of revoked awards with this number."""
         return f"{self.url.rstrip('/')}{STATUS_PATH}{number + 1}"
 
 

@@ -17,7 +17,7 @@ from node.store.logs import LogStore
 from node.witness.witness import Witness
 
 
-class Outlook:
+class HeadComparison:
     """The part of `node.agency_node.Node` that compares heads with other nodes."""
 
     config: Config
@@ -79,7 +79,9 @@ class Outlook:
             )
 
     def news(self, rows: Sequence[HeadRow]) -> list[HeadRow]:
-        """Return the rows (size and root of a log) of another node that show something this node lacks."""
+        """Filter another node's list of log sizes and roots: keep the logs of which that node has leaves, a
+        history or cosignatures that this node lacks.
+        """
         return [row for row in rows if row.size and self._is_news(Origin(self.config.ledger, *row.log), row)]
 
     def is_ahead(self, row: HeadRow) -> bool:

@@ -33,7 +33,7 @@ from node.access.families import Families
 from node.access.inventories import Inventories
 from node.access.links import Links
 from node.access.paper import PaperRequests
-from node.access.read import RefusedEntry, Release
+from node.access.read import RecordAccess, RefusedEntry
 from node.access.shares import Shares
 from node.api.awards import Awards
 from node.protocol.environment import HOUR_MS
@@ -97,7 +97,7 @@ class RequestRouter:
     ledger_id: bytes
     origin: Origin
     sealing_seeds: Sequence[bytes]
-    release: Release
+    release: RecordAccess
     inventories: Inventories
     shares: Shares
     awards: Awards
@@ -160,7 +160,9 @@ class RequestRouter:
         return outcome
 
     def _route(self, asked: SignedRequest, hour: int) -> Callable[[], dict[str, Any] | None] | None:
-        """Return a function that computes the answer, or None if nobody knows the asker's key.
+        """Choose the handler for a signed request of a link's visitor, a family, another agency or own staff.
+
+        Return the handler ready to call, or None for an unknown key.
 
         Raise `Refused` if the request is only for staff, and the key has no valid grant.
         """
@@ -182,7 +184,10 @@ class RequestRouter:
         return partial(self._act, asked, self._staff(asked.key, hour // 24), hour)
 
     def _answer_award(self, asked: SignedRequest, hour: int) -> dict[str, Any] | None:
-        """Return the file of an award that a family asks for, or None."""
+        """Sign the record that a family's request names as an Open Badges credential.
+
+        Return the credential, or None if the request is malformed or not allowed.
+        """
         match asked.arguments:
             case {"record": bytes(name), "lang": "en" | "ru" as language, **rest} if not rest:
                 record = self.families.record_for_award(asked.key, name)
@@ -273,7 +278,8 @@ class RequestRouter:
         return rows
 
     def _entries_of_school(self, author: Author, entries: Sequence[bytes]) -> list[bytes]:
-        """Return the entries that the author has signed, or another key of a school of the author.
+        """Keep those ids in ``entries`` whose entry was signed by ``author`` or by a colleague at the same
+        school.
 
         Colleagues have copies of each other's entries. A key still counts after it was lost or revoked.
         """
@@ -328,7 +334,7 @@ class RequestRouter:
         ]
 
     def _leaves_of(self, hashes: set[bytes]) -> dict[bytes, Leaf | None]:
-        """Return the leaves of the records in ``hashes`` that are stored, by record hash.
+        """Map each stored record's hash in ``hashes`` to the log leaf of the entry that contains the record.
 
         Each leaf is read only once.
         """

@@ -101,7 +101,9 @@ def _template() -> Template:
 
 
 def _cosigners(node: Node, origin: Origin) -> Iterator[tuple[str, str]]:
-    """Yield each hour in which agencies cosigned last, with their names. The latest hour comes first."""
+    """Group the agencies by the hour of their last cosignature on a log, for the status page; yield each hour
+    and the agencies' names as texts, the latest hour first.
+    """
     agencies = {name for roster in node.rosters for name in roster.agencies}
     names = {witness_key_name(origin.ledger, name): name for name in agencies}
     hours: dict[int, list[str]] = {}
@@ -117,7 +119,7 @@ if TYPE_CHECKING:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Delay:
+class WitnessDelay:
     """Since when a witness has not cosigned (milliseconds since 1970), and the witness's last answer."""
 
     since_ms: int
@@ -125,7 +127,7 @@ class Delay:
 
 
 def status_of(node: Node, hour: int) -> dict[str, Any]:
-    """Return the status of a node, which everybody may read.
+    """Build the public JSON of ``/v1/status``: agency, version, size and root of each log, and problems.
 
     ``hour`` is the hour of this node's clock, since 1970. A `Node` has no clock. Values that only the running
     service knows are written into the node before this call (``Service._now_ms``).
@@ -258,7 +260,9 @@ _STATIC_PATH = re.compile(r"/((?:log|roster)/.+)")
 
 
 def answer(node: Node, request: Request, hour: int) -> Response:
-    """Return the answer to a request, except submissions, signed requests and requests for cosignatures."""
+    """Route an HTTP ``GET`` to log files, pages, receipts, keys or status, and return the response; answer
+    405 to other methods. The ``POST`` paths have functions of their own.
+    """
     if request.method != "GET" or request.path in POSTED:
         return format_problem(
             ProblemDocument(
@@ -302,7 +306,7 @@ def nothing_at(path: str) -> Response:
 
 
 def answer_from_tree(tree: StaticTree, request: Request) -> Response | None:
-    """Return the answer to a ``GET`` that needs only the static files; None for any other path."""
+    """Answer a ``GET`` for a published log or roster file, a web page or ``/healthz``; else return None."""
     if match := _STATIC_PATH.fullmatch(request.path):
         return _static_response(tree, match[1], request.offset)
     if request.path == "/healthz":

@@ -39,7 +39,7 @@ from node.api.routes import REQUEST_BYTES_MAX, error_response
 from node.protocol.messages import ProblemDocument, Request, Response, format_problem
 from node.protocol.signed_request import HEADER as NODE
 from node.protocol.upload import HEADER as AUTHOR
-from node.protocol.upload import STRANGER_BYTES_MAX, UNSIGNED_BYTES_MAX, Announced
+from node.protocol.upload import STRANGER_BYTES_MAX, UNSIGNED_BYTES_MAX, AnnouncedBody
 
 BODIES_BYTES_MAX = 128 * 1024 * 1024
 """Limit for all bodies together. Without it, a thousand of the largest bodies would take 12 GB."""
@@ -55,7 +55,7 @@ STRANGER_TIMEOUT_S = 20.0
 """Seconds for a body from a stranger. 128 KiB over a line of 64 kbit/s take 16 seconds."""
 
 
-class Unread(Exception):
+class UnreadBody(Exception):
     """A body that was not read to its end. ``problem`` is the answer for the sender."""
 
     def __init__(self, problem: ProblemDocument) -> None:
@@ -77,8 +77,8 @@ class BodySender:
         return REQUEST_BYTES_MAX if self.is_known else STRANGER_BYTES_MAX
 
 
-class Bodies:
-    """Reads bodies, and counts the bytes of all bodies in memory."""
+class BodyReader:
+    """Reads the bodies of HTTP requests, and limits the bytes that all bodies together take in memory."""
 
     def __init__(self) -> None:
         """Begin with no request bodies in memory."""
@@ -90,7 +90,7 @@ class Bodies:
         return self._held.total()
 
     async def read(self, parts: AsyncIterable[bytes], sender: BodySender) -> bytes:
-        """Return the whole body; raise `Unread` if it is too large or too slow, or if the memory is full.
+        """Return the whole body; raise `UnreadBody` if it is too large or too slow, or if the memory is full.
 
         The bytes of the body count until `release` is called.
         """
@@ -104,7 +104,7 @@ class Bodies:
             self.release(sender, len(body))
             if isinstance(error, TimeoutError):
                 text = Sentence("the body did not come within {seconds} seconds", f"{timeout_s:.0f}")
-                raise Unread(ProblemDocument(status=408, code="node.slow", detail=text)) from None
+                raise UnreadBody(ProblemDocument(status=408, code="node.slow", detail=text)) from None
             raise
         return bytes(body)
 
@@ -115,12 +115,12 @@ class Bodies:
             del self._held[sender]
 
     def _reserve(self, sender: BodySender, before: int, size: int) -> None:
-        """Count ``size`` more bytes of a body that has ``before`` bytes; raise `Unread` above a limit."""
+        """Count ``size`` more bytes of a body that has ``before`` bytes; raise `UnreadBody` above a limit."""
         if before + size > sender.bytes_max:
-            raise Unread(too_large(sender))
+            raise UnreadBody(too_large(sender))
         if not self._has_room(sender, before, size):
             text = Sentence("the node is busy with other uploads: send again in a moment")
-            raise Unread(ProblemDocument(status=503, code="node.store", detail=text))
+            raise UnreadBody(ProblemDocument(status=503, code="node.store", detail=text))
         self._held[sender] += size
 
     def _has_room(self, sender: BodySender, before: int, size: int) -> bool:
@@ -317,7 +317,7 @@ class Connection(asyncio.Protocol):
 
 
 def network_of(address: str) -> str:
-    """Return the network that counts as a single client.
+    """Reduce a client's IP address to the network that the rate limits count as a single client.
 
     For IPv4 this is the address. For IPv6 it is the first 64 bits, because an Internet line gets all
     addresses that begin with them.
@@ -330,7 +330,7 @@ def network_of(address: str) -> str:
 
 Answer = Callable[[Request], Awaitable[Response]]
 Network = IPv4Network | IPv6Network
-FindAuthor = Callable[[str], Announced]
+FindAuthor = Callable[[str], AnnouncedBody]
 """Reads the header of ``node.protocol.upload``; raises a `LedgerError` for a key that may not write here."""
 
 SHUTDOWN_TIMEOUT_S = 5
@@ -356,7 +356,7 @@ def make_application(
 
     ``proxies`` are the networks of the proxies that may name the address of a client.
     """
-    connections, bodies = Connections(), Bodies()
+    connections, bodies = Connections(), BodyReader()
 
     async def handle(request: web.Request) -> web.StreamResponse:
         """Answer a request, and note its begin and end for the limits."""
@@ -379,7 +379,7 @@ def make_application(
 
 
 def _client_address(request: web.Request, proxies: Sequence[Network]) -> str:
-    """Return the address of the client.
+    """Return the IP address of an HTTP request's client, also behind the trusted ``proxies``.
 
     A proxy adds the address to ``X-Forwarded-For``. Only the last address counts, because a client can send
     earlier ones.
@@ -393,7 +393,7 @@ def _client_address(request: web.Request, proxies: Sequence[Network]) -> str:
 
 
 async def _answer(
-    request: web.Request, network: str, answer: Answer, find_author: FindAuthor, bodies: Bodies
+    request: web.Request, network: str, answer: Answer, find_author: FindAuthor, bodies: BodyReader
 ) -> Response:
     """Read a request within the limits, and return the answer."""
     if any(name in request.headers for name in ENCODINGS):
@@ -413,7 +413,7 @@ async def _answer(
         body = await bodies.read(request.content.iter_any(), sender)
     except LedgerError as error:
         return _with_close_header(error_response(error))
-    except Unread as unread:
+    except UnreadBody as unread:
         return _refusal(unread.problem)
     try:
         if announced is not None:
@@ -443,7 +443,7 @@ def _with_close_header(response: Response) -> Response:
 
 
 def _request(request: web.Request, network: str, body: bytes, sender: BodySender) -> Request:
-    """Return aiohttp's request in the form that the routes use."""
+    """Convert aiohttp's request into the node's own `Request`, with body, client network and known sender."""
     query = f"?{request.query_string}" if request.query_string else ""
     return Request(
         method="GET" if request.method == "HEAD" else request.method,  # aiohttp leaves out the body

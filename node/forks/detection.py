@@ -39,7 +39,7 @@ from ledger.tlog.merkle import HashReader
 from ledger.tlog.note import keep_lines, parse_note, verifier_of
 from ledger.tlog.tiles import first_difference
 from node.forks.evidence_store import EvidenceStore
-from node.peers.mirror import Copies, Mirror, Pulled, name_of
+from node.peers.mirror import Copies, Mirror, PulledLeaves, name_of
 from node.store.database import Database
 from node.store.log_state import StoredBranch, StoredLogs
 from node.store.logs import MAIN, LogStore
@@ -59,7 +59,7 @@ does. foreign: none of the log's known keys signed the checkpoint."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Parting:
+class ForkPoint:
     """The place where a new branch leaves the most similar stored branch.
 
     ``evidence`` convicts the log key if the two branches contradict each other.
@@ -71,7 +71,7 @@ class Parting:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class _Theirs:
+class _FetchedHistory:
     """The history of a fetched checkpoint, as `ledger.forks.evidence.History`."""
 
     note: bytes
@@ -141,11 +141,14 @@ class Forks:
         return None
 
     def is_head(self, origin: Origin, size: int, root: bytes) -> bool:
-        """Return whether a branch beside the main branch ends in this state. The answer comes from memory."""
+        """Return whether a stored side branch of a forked log ends at this size and root, without a query."""
         return (size, root) in self._heads.get(origin, ())
 
     def load(self) -> None:
-        """Read into memory where branches end. Call this once after opening the store."""
+        """Cache the size and root at which each side branch of each forked log ends.
+
+        Call this once at the start.
+        """
         for name in self._store.origins():
             if len(self._store.branches(name)) > 1:
                 self._note_heads(parse_origin(name))
@@ -229,7 +232,7 @@ class Forks:
         self.on_change(fork.origin)
         return is_new
 
-    def find_parting(self, raw: bytes, theirs: HashReader) -> Parting | None:
+    def find_parting(self, raw: bytes, theirs: HashReader) -> ForkPoint | None:
         """Find where a checkpoint's history leaves or extends the nearest stored branch; store any evidence.
 
         Return None if a stored branch contains the whole history, or if no branch or key is known. ``theirs``
@@ -250,13 +253,13 @@ class Forks:
         start, nearest = best
         piece = None
         if start < nearest.head.size:
-            piece = prove_fork(nearest, _Theirs(note=raw, reader=theirs), key)
+            piece = prove_fork(nearest, _FetchedHistory(note=raw, reader=theirs), key)
             self._store_evidence(
                 [piece] if piece else []
             )  # keep it now, because the other node may not show the leaves
-        return Parting(parent=nearest.name, start=start, evidence=piece)
+        return ForkPoint(parent=nearest.name, start=start, evidence=piece)
 
-    def part_by_opening(self, raw: bytes, opening: bytes) -> Parting:
+    def part_by_opening(self, raw: bytes, opening: bytes) -> ForkPoint:
         """Store evidence that a log has two different first leaves; return a fork point at index 0.
 
         Raise `Unproven` if the agency's root key did not sign the opening, or if the opening's log key did
@@ -276,10 +279,10 @@ class Forks:
             if piece is not None:
                 check_evidence(piece, self.suspects(origin))
                 self._store_evidence([piece])
-                return Parting(parent=MAIN, start=0, evidence=piece)
+                return ForkPoint(parent=MAIN, start=0, evidence=piece)
         raise Unproven("{origin}: not signed by the log key of its opening", origin)
 
-    def start_of(self, origin: Origin, parting: Parting, opening: bytes | None) -> tuple[ChainState, int]:
+    def start_of(self, origin: Origin, parting: ForkPoint, opening: bytes | None) -> tuple[ChainState, int]:
         """Return the log's state at a fork point, and how many bytes of the bundle of leaves lie before it.
 
         ``opening`` is the branch's first leaf if the branch parts before the first leaf. Raise `Undecided` if
@@ -292,7 +295,7 @@ class Forks:
         return state, offset if parting.start else 0
 
     def store_branch(
-        self, origin: Origin, parting: Parting, pulled: Pulled, check_signatures: VerifyMany
+        self, origin: Origin, parting: ForkPoint, pulled: PulledLeaves, check_signatures: VerifyMany
     ) -> Mirror | None:
         """Store the first leaves of a new branch, together with the evidence; return the branch's copy.
 

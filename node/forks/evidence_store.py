@@ -68,7 +68,10 @@ class EvidenceStore:
         return self._database.row("SELECT 1 FROM evidence WHERE origin = ? LIMIT 1", (origin,)) is not None
 
     def put(self, fork: Fork) -> bool:
-        """Store a checked piece of evidence if the rules keep it; return whether the piece is new."""
+        """Store checked evidence of a fork, and delete stored pieces that `kept_evidence` no longer selects.
+
+        Return whether the new piece was added.
+        """
         origin, stored = str(fork.origin), self.pieces(str(fork.origin))
         if fork.evidence in stored:
             return False

@@ -17,7 +17,7 @@ from ledger.errors import Refused, Unproven
 from ledger.log.layout import PIECES_MAX, LogPath, PieceKind, format_tree_path, piece_file
 from ledger.log.state import ChainState
 from ledger.origin import Origin
-from node.forks.detection import Parting
+from node.forks.detection import ForkPoint
 from node.peers.mirror import Mirror, fetch_opening, pull
 from node.protocol.client import (
     FetchedTiles,
@@ -45,7 +45,7 @@ OnStore = Callable[..., Awaitable[Any]]
 
 
 class ForkPulls:
-    """Fetches forks for a node."""
+    """Downloads the evidence and branches of forked logs from other nodes, and stores them on this node."""
 
     def __init__(self, node: Node, on_store: OnStore) -> None:
         """Fetch for ``node``. ``on_store`` runs a function on the thread of the databases."""
@@ -53,7 +53,9 @@ class ForkPulls:
         self._on_store = on_store
 
     async def fetch_branch(self, ask: Ask, origin: Origin, branch: str = "") -> bool:
-        """Fetch the history that another node shows of a branch; return whether anything new was stored.
+        """Download another node's branch of a log, and store its leaves, cosignatures and any fork evidence.
+
+        Return whether a new history or checkpoint was stored.
 
         Raise an error if the history is false.
         """
@@ -81,9 +83,12 @@ class ForkPulls:
         return bool(is_new)
 
     async def exchange(self, ask: Ask, origin: Origin, names: Sequence[str] | None = None) -> bool:
-        """Fetch another node's evidence and branches of a forked log; return whether anything was new.
+        """Download and store another node's fork evidence, unexplained checkpoints and branches of the log
+        ``origin``; return whether any of these was new. Nothing is sent in return.
 
-        Give ``names``, the names of the branches, if they are known from files. Then no witness is asked.
+        Without ``names``, ask the node for its branch names, and also store the cosignatures of the
+        checkpoint that the node cosigned last. With ``names``, fetch only these branches and skip that
+        checkpoint.
         """
         count = 0
         for raw in await ask(lambda: fetch_pieces(origin, "evidence")):
@@ -101,7 +106,7 @@ class ForkPulls:
 
     async def _find_parting(
         self, ask: Ask, origin: Origin, note: bytes, size: int, branch: str
-    ) -> Parting | None:
+    ) -> ForkPoint | None:
         """Return where a fetched history parts from the stored branches. Fetch the tiles that this needs."""
         tiles = FetchedTiles(size)
         while True:
@@ -119,9 +124,12 @@ class ForkPulls:
         return opening
 
     async def _pull(
-        self, ask: Ask, origin: Origin, parting: Parting, branch: str, opening: bytes | None
+        self, ask: Ask, origin: Origin, parting: ForkPoint, branch: str, opening: bytes | None
     ) -> bool:
-        """Fetch the leaves of a branch from the place where it parts, or where the stored part ends."""
+        """Download and store a branch's leaves from the fork point on, or from the end of the stored part.
+
+        Return whether there were new leaves.
+        """
         forks, copies = self._node.forks, self._node.copies
         if parting.evidence is None:
             if parting.parent == MAIN:

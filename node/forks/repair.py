@@ -10,10 +10,10 @@ Each branch of an agency's log has a status: part of the log, ended, open, close
 `ledger.forks.repair` has the rules. This module collects the facts from the stores.
 
 A late entry is on a late branch, and the log lacks the entry. The owner's node appends late entries itself
-(`Debts`), because nobody else can send the entries that the node itself wrote. Late entries are appended like
-the entries that an opening moves: only the rules for leaves apply. If a rule refuses a late entry, the node
-notes the name of the rule, and tries again when the rights to write have changed. A later opening can reject
-the entry. The notes are only in memory.
+(`LateEntries`), because nobody else can send the entries that the node itself wrote. Late entries are
+appended like the entries that an opening moves: only the rules for leaves apply. If a rule refuses a late
+entry, the node notes the name of the rule, and tries again when the rights to write have changed. A later
+opening can reject the entry. The notes are only in memory.
 """
 
 from __future__ import annotations
@@ -165,7 +165,7 @@ def _all_lists(stored: StoredLogs, own: Origin) -> Iterator[RepairLists]:
                 yield lists
 
 
-class Debts:
+class LateEntries:
     """The late entries of a node's log, as the last search found them."""
 
     def __init__(self) -> None:
@@ -280,7 +280,7 @@ class PlannedEra:
 
 
 def head_value(head: Head) -> dict[str, Any]:
-    """Return a state of a log as a JSON object."""
+    """Return a log's era, size and root (hex) as a JSON object."""
     return {"era": head.era, "size": head.size, "root": head.root.hex()}
 
 

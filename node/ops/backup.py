@@ -163,7 +163,7 @@ def restore(file: Path, keys: Path, passphrase: str, directory: Path, *, aside: 
     written: list[Path] = []
     try:
         with disk_errors(file), file.open("rb") as stream:
-            made = _unpack(_Opened(stream, file, wrapping), directory, written, aside=aside)
+            made = _unpack(_DecryptingReader(stream, file, wrapping), directory, written, aside=aside)
         _copy_keys(keys, (directory / NODE_KEY_FILE).parent)
     except BaseException:
         remove_files(*written)
@@ -173,7 +173,7 @@ def restore(file: Path, keys: Path, passphrase: str, directory: Path, *, aside: 
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Checked:
+class BackupReport:
     """The content of a checked backup."""
 
     made: int
@@ -185,7 +185,7 @@ class Checked:
     """Number of records that are held, erased and missing."""
 
 
-def check_backup(file: Path, keys: Path, passphrase: str, progress: Progress) -> Checked:
+def check_backup(file: Path, keys: Path, passphrase: str, progress: Progress) -> BackupReport:
     """Restore a backup to a temporary folder, verify every log, and decrypt every record."""
     with TemporaryDirectory(prefix="pledger-") as folder:
         directory = Path(folder) / "node"
@@ -196,9 +196,11 @@ def check_backup(file: Path, keys: Path, passphrase: str, progress: Progress) ->
         secrets = read_key_file(directory / NODE_KEY_FILE, passphrase)
         node = Node(config, secrets, os.urandom, on_word=False, host=socket.gethostname())
         with contextlib.closing(node):
-            report = verify(_Tree(node), node.ledger_id, check_signatures=verify_many, progress=progress)
+            report = verify(
+                _NodeSource(node), node.ledger_id, check_signatures=verify_many, progress=progress
+            )
             size = node.sequencer.state.size
-            return Checked(
+            return BackupReport(
                 made=made,
                 origin=node.origin,
                 size=size,
@@ -207,7 +209,7 @@ def check_backup(file: Path, keys: Path, passphrase: str, progress: Progress) ->
             )
 
 
-class _Tree:
+class _NodeSource:
     """Lets the verifier read the logs of a node (`ledger.log.layout.Source`)."""
 
     def __init__(self, node: Node) -> None:
@@ -243,7 +245,7 @@ def _check_records(node: Node, progress: Progress) -> dict[str, int]:
 
 
 def _check_apart(target: Path, keys: Path) -> None:
-    """Raise `Malformed` if backup and keys would be in the same place.
+    """Raise `Malformed` if the backup's folder and the folder for the keys are the same or nested.
 
     Somebody who finds both can read everything, and no erasure ever reaches such a copy.
     """
@@ -301,8 +303,8 @@ def _pack(stream: BinaryIO, files: Mapping[str, Path], now_s: int) -> None:
                 tar.addfile(member, content)
 
 
-def _unpack(opened: _Opened, directory: Path, written: list[Path], *, aside: bool) -> int:
-    """Write the files of a backup, and return the time of the backup.
+def _unpack(opened: _DecryptingReader, directory: Path, written: list[Path], *, aside: bool) -> int:
+    """Extract a decrypted backup's files into ``directory``; return the backup's time in seconds since 1970.
 
     The name of each file is added to ``written`` before the file is created.
     """
@@ -328,7 +330,7 @@ def _unpack(opened: _Opened, directory: Path, written: list[Path], *, aside: boo
     return made
 
 
-class _Locked:
+class _EncryptingWriter:
     """Encrypts what tarfile writes.
 
     Each piece waits for the next piece, because the last piece must be marked.
@@ -361,12 +363,12 @@ def _encrypting(stream: BinaryIO, wrapping: WrappingKeys) -> Iterator[BinaryIO]:
     assert newest is not None, "the newest is never destroyed"
     stream.write(_MAGIC + wrapping.newest.to_bytes(_NUMBER_BYTES))
     stream.write(crypto.lock(newest, own, os.urandom(NONCE_BYTES)))
-    locked = _Locked(stream, own)
+    locked = _EncryptingWriter(stream, own)
     yield cast(BinaryIO, locked)
     locked.end()
 
 
-class _Opened:
+class _DecryptingReader:
     """Decrypts a backup for tarfile, a piece in each call."""
 
     def __init__(self, stream: BinaryIO, name: Path, wrapping: WrappingKeys) -> None:

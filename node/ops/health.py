@@ -54,7 +54,7 @@ from node.witness import witness
 
 
 @dataclass(frozen=True, kw_only=True)
-class Files:
+class AgencyFiles:
     """The logs in an agency directory, and the process that uses the database."""
 
     rosters: list[Roster]
@@ -81,7 +81,7 @@ class Files:
 
 
 @contextlib.contextmanager
-def open_files(config: Config) -> Iterator[Files]:
+def open_files(config: Config) -> Iterator[AgencyFiles]:
     """Yield the logs in an agency directory.
 
     Raise a `LedgerError` if they cannot be read, or if there is no database.
@@ -100,7 +100,7 @@ def open_files(config: Config) -> Iterator[Files]:
             agency=config.agency,
             rosters=lambda: rosters,
         )
-        yield Files(rosters=rosters, promises=promises)
+        yield AgencyFiles(rosters=rosters, promises=promises)
 
 
 def card_in_force(config: Config) -> PlacedCard:
@@ -162,7 +162,9 @@ def make_finding(state: str, detail: str) -> HealthFinding:
 
 
 def file_findings(config: Config, hour: int, passphrase: str | None) -> list[HealthFinding]:
-    """Return the problems in an agency directory. ``hour`` is the hour of this computer's clock, since 1970.
+    """Check disk, file owners, roster, key file, database and forks in an agency directory.
+
+    Return the problems. ``hour`` is the hour of this computer's clock, since 1970.
 
     Without a passphrase the secret keys are not decrypted.
     """
@@ -286,7 +288,9 @@ def _repair_findings(status: Mapping[str, Any]) -> Iterator[HealthFinding]:
 
 
 def _forked_finding(origin: str, index: int | None) -> HealthFinding:
-    """Return the finding for a forked log."""
+    """Build the health problem "forked" for the operator: the log ``origin`` has two signed histories, and
+    its entries from ``index`` on are contested (from 0 if ``index`` is None).
+    """
     return make_finding(
         "forked",
         f"two histories of {origin} are signed, and its entries from index {index or 0} on are contested",
@@ -315,7 +319,7 @@ def _condition_findings(condition: Mapping[str, Any]) -> Iterator[HealthFinding]
 
 
 def _dropped_finding(version: int) -> HealthFinding:
-    """Return the finding that a roster version no longer names this agency."""
+    """Build the health problem "dropped": this roster version no longer names the node's agency."""
     return make_finding("dropped", f"version {version} of the roster does not name this agency any more")
 
 
@@ -469,9 +473,11 @@ def _database_findings(config: Config, hour: int) -> Iterator[HealthFinding]:
 
 
 def _own_log_findings(
-    config: Config, files: Files, record: lease.InstanceRecord | None, hour: int
+    config: Config, files: AgencyFiles, record: lease.InstanceRecord | None, hour: int
 ) -> Iterator[HealthFinding]:
-    """Yield reasons why the own log cannot continue with this database."""
+    """Yield the health problems that stop the agency's own log: a restored or moved database, faulty data
+    keys, or a clock behind the log.
+    """
     size = files.state.size
     host, path = config.database_location(socket.gethostname())
     refusal = lease.check_instance(
@@ -494,7 +500,7 @@ def _own_log_findings(
         yield _clock_behind(files.state.hour - hour)
 
 
-def _data_key_findings(config: Config, files: Files) -> Iterator[HealthFinding]:
+def _data_key_findings(config: Config, files: AgencyFiles) -> Iterator[HealthFinding]:
     """Yield problems of the data keys: missing, of another log, too old, or impossible to decrypt."""
     path, opening = config.keys_database, config.directory / WRAPPING_KEYS_FILE
     if not is_begun(path):
@@ -514,7 +520,9 @@ def _data_key_findings(config: Config, files: Files) -> Iterator[HealthFinding]:
 
 
 def _lost_key_findings(count: int) -> Iterator[HealthFinding]:
-    """Yield a finding if entries cannot be decrypted."""
+    """Yield the health problem "keys_behind" if ``count``, the number of entries with lost data keys, is not
+    0.
+    """
     if count:
         yield make_finding("keys_behind", str(count))
 

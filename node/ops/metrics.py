@@ -48,12 +48,15 @@ class Refusals:
         self._now, self._told = Counter[str](), Counter[str]()
 
     def add(self, codes: Iterable[str], hour: int) -> None:
-        """Count the refusals of an hour (since 1970)."""
+        """Add 1 to the refusal counter of each rule or error code in ``codes``, in ``hour`` (since 1970)."""
         self.counts_before(hour)
         self._now.update(codes)
 
     def counts_before(self, hour: int) -> Mapping[str, int]:
-        """Return the refusals that were counted before this hour."""
+        """Return the total of refusals by code, without the current ``hour``.
+
+        A new hour adds the last hour's counts to the total.
+        """
         if hour != self._hour:
             self._told.update(self._now)
             self._now.clear()
@@ -62,7 +65,7 @@ class Refusals:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Observed:
+class ServiceNumbers:
     """Numbers that the running service knows, and its node does not."""
 
     waiting: int
@@ -76,7 +79,7 @@ class Observed:
     """For each log, the largest size that another node has shown."""
 
 
-def answer_metrics(node: Node, observed: Observed, now_ms: int) -> Response:
+def answer_metrics(node: Node, observed: ServiceNumbers, now_ms: int) -> Response:
     """Return all numbers of a node in the format of Prometheus."""
     registry = CollectorRegistry()
     registry.register(_Metrics(node, observed, now_ms))
@@ -92,7 +95,7 @@ def answer_standing_by(request: Request, states: Container[str]) -> Response:
     if request.path != METRICS_PATH:
         return nothing_at(request.path)
     registry = CollectorRegistry()
-    registry.register(_Attention(states))
+    registry.register(_HealthMetrics(states))
     ProcessCollector(registry=registry)
     return Response(status=200, body=generate_latest(registry), content_type=CONTENT_TYPE_PLAIN_0_0_4)
 
@@ -113,7 +116,7 @@ def present_logs(
     return {name: line for _, name, line in newest.values()}
 
 
-class _Attention(Collector):
+class _HealthMetrics(Collector):
     """Shows the findings of ``pledger node doctor``."""
 
     def __init__(self, found: Container[str]) -> None:
@@ -133,7 +136,7 @@ class _Attention(Collector):
 class _Metrics(Collector):
     """Computes the numbers of a node at a single moment."""
 
-    def __init__(self, node: Node, observed: Observed, now_ms: int) -> None:
+    def __init__(self, node: Node, observed: ServiceNumbers, now_ms: int) -> None:
         """Read the node's status at ``now_ms``, from which the metrics are computed."""
         self._node, self._observed, self._now_ms = node, observed, now_ms
         self._status = status_of(node, now_ms // HOUR_MS)
@@ -143,7 +146,7 @@ class _Metrics(Collector):
         yield from self._log_metrics()
         yield from self._witness_metrics()
         yield from self._service_metrics()
-        yield from _Attention({finding.state for finding in status_findings(self._status)}).collect()
+        yield from _HealthMetrics({finding.state for finding in status_findings(self._status)}).collect()
 
     def _log_metrics(self) -> Iterator[Metric]:
         """Yield for each log its size here and elsewhere, its certified size, and whether it has forked."""

@@ -80,7 +80,7 @@ class Clocks:
         )
 
     def confirm(self, now_ms: int) -> None:
-        """Note that another clock shows the same time as this node's clock."""
+        """Remember ``now_ms`` as the last trusted time, because a second clock shows the same time."""
         self._confirmed = now_ms / 1000 - self._counter()
 
     def confirmed_ms(self, now_ms: int, agencies: Collection[str], own_hour: int) -> int:

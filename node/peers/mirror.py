@@ -48,7 +48,7 @@ yet."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Pulled:
+class PulledLeaves:
     """A fetched checkpoint, and the fetched leaves from index ``start`` on.
 
     If there are fewer leaves than the checkpoint covers, ``consistency`` proves that they belong to the same
@@ -65,7 +65,7 @@ class Pulled:
 
 def pull(
     state: ChainState, held_bytes: int, bundles_max: int | None = None, branch: str = MAIN, start: int = 0
-) -> Procedure[Pulled | None]:
+) -> Procedure[PulledLeaves | None]:
     """Fetch the new leaves of a log; return None if there are none.
 
     ``state`` is the state of the stored copy. ``held_bytes`` is the length of the stored part of the newest
@@ -84,7 +84,7 @@ def pull(
     if key is not None:
         open_checkpoint(note, key)
     if claim.size <= stored_size:
-        return Pulled(note=note, start=stored_size, leaves=()) if key is not None else None
+        return PulledLeaves(note=note, start=stored_size, leaves=()) if key is not None else None
     leaves: list[bytes] = []
     size_bytes = 0
     judges: list[Judge] = []
@@ -102,7 +102,7 @@ def pull(
             break
     end = stored_size + len(leaves)
     proof = (yield from fetch_consistency(origin, end, claim.size, branch)) if end < claim.size else []
-    return Pulled(
+    return PulledLeaves(
         note=note, start=stored_size, leaves=tuple(leaves), consistency=tuple(proof), judges=tuple(judges)
     )
 
@@ -132,7 +132,7 @@ def pull_certified(origin: Origin, versions: Sequence[int]) -> Procedure[list[by
 
 
 def _key_of_opening(state: ChainState, opening: bytes) -> NoteVerifier:
-    """Return the log key that the first leaf names.
+    """Check a log's first leaf, and return the public key that the leaf names for the log's checkpoints.
 
     Raise `Refused` or `Unproven` if the leaf is not valid.
     """
@@ -144,7 +144,7 @@ def _key_of_opening(state: ChainState, opening: bytes) -> NoteVerifier:
 
 
 class Mirror:
-    """A stored copy of a branch."""
+    """A local copy of a branch of an agency's log. Fetched leaves are checked before they are added."""
 
     def __init__(
         self,
@@ -177,7 +177,7 @@ class Mirror:
         return self._store.bundle_offset(str(self.origin), size, self.branch) if size else 0
 
     def take(
-        self, pulled: Pulled, check_signatures: VerifyMany, settle: Callable[[], None] = lambda: None
+        self, pulled: PulledLeaves, check_signatures: VerifyMany, settle: Callable[[], None] = lambda: None
     ) -> int:
         """Judge and store fetched leaves, and return the number of new leaves.
 
@@ -198,7 +198,9 @@ class Mirror:
             self.state = state
         return len(leaves)
 
-    def _extend(self, pulled: Pulled, check_signatures: VerifyMany) -> tuple[ChainState, list[StoredLeaf]]:
+    def _extend(
+        self, pulled: PulledLeaves, check_signatures: VerifyMany
+    ) -> tuple[ChainState, list[StoredLeaf]]:
         """Judge the leaves bundle by bundle; return the new state and the leaves to store.
 
         If all leaves of a bundle are plain, the result of the fast path is used. Otherwise each leaf is

@@ -104,7 +104,7 @@ or -1 if the agency does not have the log."""
 
 
 @dataclass(frozen=True, slots=True)
-class _Running:
+class _RunningPull:
     """A pull that is running, and the time at which it started."""
 
     task: asyncio.Task[None]
@@ -128,7 +128,7 @@ class Pulls:
         self._pairs = pairs
         self._claims: dict[Origin, dict[str, HeadRow]] = {}
         self._errands: dict[Pair, None] = {}
-        self._running: dict[Pair, _Running] = {}
+        self._running: dict[Pair, _RunningPull] = {}
         self._stirred = asyncio.Event()
         self._defect: BaseException | None = None
 
@@ -196,7 +196,7 @@ class Pulls:
             self._errands.pop(pair, None)
             task = asyncio.create_task(self._pull(pair))
             task.add_done_callback(lambda task, pair=pair: self._end(pair, task))  # type: ignore[misc]
-            self._running[pair] = _Running(task, now)
+            self._running[pair] = _RunningPull(task, now)
             of_peer[pair[0]] += 1
         return max(0.01, min(later) - now) if later else None
 

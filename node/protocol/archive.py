@@ -58,7 +58,8 @@ def write(path: Path, members: Iterable[tuple[str, bytes]]) -> int:
 def members_of(
     source: Source, ledger_id: bytes, branches: Callable[[Origin], Sequence[str]] | None = None
 ) -> Iterator[tuple[str, bytes]]:
-    """Yield name and content of each file for a dossier of the whole ledger, in order of name.
+    """Yield path and content of every log and roster file for a dossier (the ZIP for auditors), sorted by
+    path.
 
     ``source`` has the files. ``branches`` returns the names of an era's branches; without ``branches`` they
     come from the list of files in ``source``. Raise `Undecided` if a file is missing that a published

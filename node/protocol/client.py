@@ -214,7 +214,9 @@ def fetch_cosigned(origin: Origin) -> Procedure[bytes | None]:
 def fetch_leaves(
     origin: Origin, tile: Tile, held: int, held_bytes: int, branch: str = ""
 ) -> Procedure[list[bytes]]:
-    """Return the leaves of an entry bundle after the first ``held`` leaves.
+    """Download the bundle of leaves ``tile`` from a node, without its first ``held`` leaves.
+
+    Return the new leaves.
 
     ``held_bytes`` is the length of the first ``held`` leaves in the bundle. Raise `Unproven` if the bundle
     has no more bytes than that: new leaves make a bundle longer, so the node shows another history.

@@ -92,7 +92,9 @@ class HeadList:
 
 
 def digest_of(roster: RosterName, rows: Sequence[HeadRow]) -> bytes:
-    """Return the digest of a roster version and all ``rows``, which must be in order."""
+    """Return the SHA-256 of a node's roster version and its list of logs, by which polling nodes notice a
+    change. ``rows`` has size and root of each log, sorted by agency and era.
+    """
     return hashlib.sha256(codec.encode([list(roster), [row.value for row in rows]])).digest()
 
 
@@ -211,7 +213,7 @@ class HeadListHistory:
 
     @property
     def rows(self) -> tuple[HeadRow, ...]:
-        """The rows that the node shows now, in order."""
+        """The size and root of each log that this node publishes now, sorted by agency and era."""
         return self._rows
 
     def row(self, log: tuple[str, int]) -> HeadRow | None:
@@ -219,7 +221,9 @@ class HeadListHistory:
         return self._by_log.get(log)
 
     def answer(self, since: bytes | None, now_s: int) -> bytes | None:
-        """Return the encoded answer for a client that knows the digest ``since``, or None if nothing changed.
+        """Encode this node's log sizes and roots for a polling client.
+
+        Return None if the client's digest ``since`` shows that the client is up to date.
 
         The answer has all rows if ``since`` is None or forgotten, or if a log has disappeared since then.
         Otherwise the answer has only the changed rows.

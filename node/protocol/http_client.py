@@ -52,7 +52,8 @@ class HttpClient:
         self._connection: HttpConnection | None = None
 
     def run(self, procedure: Procedure[Result]) -> Result:
-        """Run a procedure and return the result.
+        """Send the requests of ``procedure``, a generator such as `fetch_receipt`, to the node over HTTP;
+        return the generator's result.
 
         Raise `Unreachable` if the node does not answer, `ProblemAnswer` if the node refuses, and every error
         of the procedure itself.

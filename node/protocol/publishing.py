@@ -38,14 +38,16 @@ def publish(
     place: str,
     progress: Progress,
 ) -> int:
-    """Copy new files from ``source`` to the tree at ``place``; return the number of written files.
+    """Copy a ledger's new log and roster files from ``source`` to the folder or object store ``place``.
+
+    Return the number of written files.
 
     ``branches`` returns the names of an era's branches. ``progress`` is called after each tile. If more of a
     log is published than ``source`` has, the published log stays as it is. Raise `Undecided` if ``source``
     lacks a file that a checkpoint covers, or if ``place`` cannot be written.
     """
     published, write = _open(place)
-    tree = _Unpublished(source, published)
+    tree = _UnpublishedSource(source, published)
     notes, count = list[tuple[str, bytes]](), 0
     for name, data in archive.members_of(tree, ledger_id, branches):
         path = parse_tree_path(name)
@@ -63,7 +65,7 @@ def publish(
     return count + len(notes)
 
 
-class _Unpublished:
+class _UnpublishedSource:
     """A source that reads only tiles that are not published yet.
 
     For published tiles it returns `_PUBLISHED`.

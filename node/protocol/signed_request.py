@@ -212,7 +212,7 @@ class SignedRequest(Envelope):
 def sign_request(
     action: Action, *, ledger_id: bytes, agency: str, signer: Signer, nonce: bytes, created_ms: int
 ) -> SignedRequest:
-    """Return a signed request for ``action``.
+    """Build a request that asks an agency's node to do ``action``, and sign the request with ``signer``.
 
     ``nonce`` must be 16 new random bytes, ``created_ms`` is now.
     """
@@ -241,7 +241,8 @@ def parse_request(data: bytes) -> SignedRequest:
 
 
 def filled(values: Sequence[codec.Value], step: int) -> bytes:
-    """Return the encoding of ``values`` and zeros, so that the length is a multiple of ``step``.
+    """Encode ``values`` with a padding of zeros, so that the length is a multiple of ``step`` and hides the
+    true size.
 
     With ``step`` 0 there are no zeros.
     """
@@ -267,7 +268,7 @@ def is_fresh(request: SignedRequest, now_ms: int) -> bool:
 
 
 def _with_action(envelope: Envelope, action: Action) -> SignedRequest:
-    """Return the parsed request with this envelope and action."""
+    """Combine a request's signed fields (``envelope``) and its parsed ``action`` into a `SignedRequest`."""
     return SignedRequest(
         **{attribute.name: getattr(envelope, attribute.name) for attribute in fields(Envelope)}, action=action
     )
@@ -527,7 +528,9 @@ def ask_scopes(asker: Asker) -> Procedure[tuple[bytes, ...]]:
 
 
 def ask_query(query: Query, asker: Asker) -> Procedure[dict[str, Any]]:
-    """Return the records that a family shares, or that the share has ended.
+    """Ask another agency's node for the records that a family shares with the asker.
+
+    Return the records, or the notice that the share has ended.
 
     Raise `ProblemAnswer` if refused.
     """
@@ -587,7 +590,8 @@ class PortfolioNews(NamedTuple):
 
 
 def ask_news(entries: Sequence[bytes], subjects: Sequence[bytes], asker: Asker) -> Procedure[PortfolioNews]:
-    """Return which records of ``entries`` are destroyed, disputed or to be erased.
+    """Ask the node which records of the entries with the ids ``entries`` are destroyed, disputed or to be
+    erased.
 
     Also return which of the portfolios ``subjects`` belong to families who want nothing recorded. The node
     says nothing about entries and portfolios of other schools.
@@ -682,7 +686,10 @@ def _parse_verdict(value: Sequence[object]) -> CheckVerdict:
 
 
 def _parse_since(value: object) -> tuple[bytes | None, int | None]:
-    """Return the key that signed the existing record and the hour of receipt, or None for both."""
+    """Parse who signed an already recorded fact, and the hour of its receipt, from the node's verdict.
+
+    Return (None, None) if the verdict does not say.
+    """
     match value:
         case None:
             return None, None
@@ -761,7 +768,9 @@ class Authenticator:
 
 
 def _message(request: Request, ledger_id: bytes, sender: str, recipient: str, at_s: int) -> bytes:
-    """Return the bytes that the sending node signs."""
+    """Build the bytes that a node signs to authenticate a request: ledger, both agencies, time, method, path
+    and the body's hash.
+    """
     body = hashlib.sha256(request.body).hexdigest()
     lines = (
         "pledger/node/v1",

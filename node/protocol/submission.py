@@ -82,7 +82,7 @@ def format_submission(submission: Submission, sealing_key: bytes) -> bytes:
 
 
 def parse_entry(data: bytes) -> tuple[Entry, bytes]:
-    """Return the entry of a submission, and the sealed part.
+    """Split a submission's bytes into the signed entry and the still encrypted private part.
 
     Raise `Malformed` if ``data`` has another form.
     """
@@ -98,7 +98,7 @@ def format_entry_file(entry: Entry) -> bytes:
 
 
 def parse_entry_file(data: bytes, name: str) -> Entry:
-    """Return the entry in a file.
+    """Parse the bytes of a file with a signed public entry, as `format_entry_file` writes them.
 
     Raise `Malformed` with the file's ``name`` if the content has another form.
     """

@@ -41,7 +41,9 @@ class BodyAuthor:
     signer: Signer
 
     def sign(self, request: Request) -> Request:
-        """Return the request with the header added if the body has more than `UNSIGNED_BYTES_MAX` bytes."""
+        """Add a header with the author's signature on the body's hash, so that the node accepts a large
+        upload. A request with at most `UNSIGNED_BYTES_MAX` bytes is returned unchanged.
+        """
         if len(request.body) <= UNSIGNED_BYTES_MAX:
             return request
         digest = sha256(request.body).hexdigest()
@@ -51,7 +53,7 @@ class BodyAuthor:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Announced:
+class AnnouncedBody:
     """Content of the header: the hash of the body, and the key that signed for the body."""
 
     key: bytes
@@ -63,8 +65,8 @@ class Announced:
             raise Malformed("the body is not the one that {header} announces", HEADER)
 
 
-def parse_announced(value: str, *, ledger_id: bytes, agency: str) -> Announced:
-    """Check the header's value and return the hash and the key in the header.
+def parse_announced(value: str, *, ledger_id: bytes, agency: str) -> AnnouncedBody:
+    """Verify the signed header of a large upload; return the signer's key and the announced hash of the body.
 
     Raise `Malformed` if the value has another form, and `Unproven` if the signature is not valid for this
     ledger and agency.
@@ -78,9 +80,9 @@ def parse_announced(value: str, *, ledger_id: bytes, agency: str) -> Announced:
     except binascii.Error:
         raise Malformed("{header} ends with a signature in base64", HEADER) from None
     check_signature(key, _message(ledger_id, agency, digest), signature)
-    return Announced(key=key, digest=bytes.fromhex(digest))
+    return AnnouncedBody(key=key, digest=bytes.fromhex(digest))
 
 
 def _message(ledger_id: bytes, agency: str, digest: str) -> bytes:
-    """Return the bytes that the author signs."""
+    """Build the bytes that an author signs for a large upload: ledger, agency and the body's hash."""
     return f"pledger/body/v1\n{ledger_id.hex()}\n{agency}\n{digest}\n".encode()

@@ -320,7 +320,7 @@ class Admission:
         return [tags[tag] for tag in self._bodies.subjects_among(tags)]
 
     def portfolio(self, subject: bytes, record_schema: RecordSchema) -> Portfolio:
-        """Return the portfolio of a pupil, made from the stored bodies."""
+        """Decrypt a pupil's stored records, and build the pupil's portfolio from them."""
         return self._pupils_under(record_schema).portfolio(subject)
 
     def _pupils_under(self, record_schema: RecordSchema) -> Pupils:
@@ -338,7 +338,8 @@ class Admission:
         place: Place,
         judged: Mapping[bytes, StoredPupil] | None = None,
     ) -> StoredEntry:
-        """Return the private parts of an entry in the form for the store.
+        """Convert an entry's private records into a `StoredEntry`, with keyed hashes for lookups and the
+        pupils' changed summaries.
 
         If the records were judged, ``judged`` has the pupils with these records.
         """
@@ -452,7 +453,8 @@ def opened_scopes(bodies: BodyStore, author: Author) -> tuple[Scope, ...]:
 
 
 def misfiled_chain(withdrawal: Record, bodies: BodyStore) -> list[bytes]:
-    """Return the hashes of the records to destroy, after a record was withdrawn as ``misfiled``.
+    """Return the hashes of the record that ``withdrawal`` takes back as being about the wrong pupil, and of
+    its earlier versions. The caller destroys these records.
 
     If the withdrawn record was a correction, the corrected records are destroyed too. They state the same
     fact about the same wrong child, and would count as live again without the body of the correction.
@@ -466,7 +468,7 @@ def misfiled_chain(withdrawal: Record, bodies: BodyStore) -> list[bytes]:
 
 
 def check_root(private: PrivateBodies, submission: Submission) -> list[Violation]:
-    """Return a violation if the author has not signed exactly these records."""
+    """Return a violation unless the private records match the count and Merkle root in the signed entry."""
     header = submission.entry.header
     try:
         hashes = private.hashes
@@ -557,7 +559,7 @@ class Pupils:
         return tag in self._held
 
     def portfolio(self, subject: bytes) -> Portfolio:
-        """Return the portfolio of a pupil, made from the stored bodies."""
+        """Decrypt a pupil's stored records, and build the pupil's portfolio from them."""
         bodies = self._bodies.bodies_of(self._keys.subject_tag(subject))
         records = [parse_record(body.owner, body.shown) for body in bodies]
         records = [record for record in records if record.subject == subject]  # subjects may share a tag
@@ -635,7 +637,9 @@ class StoredPupil:
 
     @property
     def whole(self) -> Portfolio:
-        """The whole portfolio, with all accepted records."""
+        """The pupil's full portfolio: the stored records, decrypted on first use, and the records accepted
+        since.
+        """
         if self._portfolio is None:
             self._portfolio = self._pupils.portfolio(self._subject)
         for record in self._noted:

@@ -83,7 +83,9 @@ class Keyring:
 
 
 def needed_keys(card: Card) -> Iterable[tuple[str, bytes]]:
-    """Return use and public key of each secret that a node needs for a card."""
+    """List the public keys on an agency's card whose secrets the node must have, each with its use, such as
+    "log".
+    """
     return (
         ("log", card.log_key),
         ("witness", card.witness_key),

@@ -56,7 +56,7 @@ class Lease:
     """
 
     def __init__(self, database: Database, holder: str) -> None:
-        """Take the lease, with a higher token than all processes before.
+        """Take the exclusive right to write ``database``; later transactions of the earlier holder fail.
 
         ``holder`` is the host and the process id, for the error message of an overtaken process.
         """
@@ -283,7 +283,7 @@ def _format(record: InstanceRecord) -> bytes:
 
 
 def _parse(data: bytes) -> InstanceRecord | None:
-    """Return the record in ``data``, or None if the data has another form.
+    """Parse the JSON file that notes a log's last signed state; return None if the data has another form.
 
     The caller also compares the exact bytes, because JSON allows several forms of the same value.
     """

@@ -285,7 +285,9 @@ class Sequencer:
         return self._logs.find_entry(self._before, entry_id) is not None
 
     def find(self, entry_id: bytes) -> Place | None:
-        """Return the place of an entry in this log, or None."""
+        """Return era and index of the entry with this id, also from before a repair; None if the log lacks
+        it.
+        """
         index = self._store.find_entry(str(self.origin), entry_id)
         if index is not None:
             return Place(self.origin.era, index)
@@ -335,7 +337,8 @@ class Sequencer:
         ]
 
     def _batch(self, opened: Sequence[Submission | LedgerError]) -> _Batch:
-        """Return the state with which a commit begins.
+        """Create the `_Batch` that collects a commit's accepted entries, starting from the log's current
+        state.
 
         The signatures of all submissions are checked at once.
         """
@@ -353,7 +356,7 @@ class Sequencer:
         return batch
 
     def _prefetch(self, batch: _Batch, opened: Sequence[Submission | LedgerError], hour: int) -> None:
-        """Read the data that is needed to judge the whole batch.
+        """Load into ``batch`` which submitted entries the log has already, and the data of their pupils.
 
         A query for each entry would take most of the time of a commit.
         """
@@ -411,7 +414,9 @@ class Sequencer:
         self._bodies.put([entry.stored for entry in accepted if entry.stored is not None])
 
     def _restore(self, submission: Submission, place: Place) -> None:
-        """Restore the missing bodies of an entry that was sent again, if the author has signed them."""
+        """Store the lost private records or granted rights of a logged entry that was sent again, if they
+        match the signed entry.
+        """
         leaf = self._leaf_at(place)
         record_schema = _schema_of(self.state.authority)
         stored = Admission(self._bodies, self._keys, self.moved).stored_again(
@@ -434,9 +439,9 @@ class Sequencer:
         note = sign_checkpoint(checkpoint, self.signing.log)
         self._store.put_checkpoint(origin, note, checkpoint.size, checkpoint.root)
 
-    def _notes(self, *, is_certified: bool) -> _Notes:
+    def _notes(self, *, is_certified: bool) -> _ReceiptBuilder:
         """Return an object that builds receipts from the checkpoints that are stored now."""
-        return _Notes(self._store, self._part_of_era, is_certified=is_certified)
+        return _ReceiptBuilder(self._store, self._part_of_era, is_certified=is_certified)
 
     def _open_moved_records(self) -> MovedRecords | None:
         """Return the `MovedRecords` that orders records in a repaired log; None if it was never repaired."""
@@ -463,7 +468,7 @@ class Sequencer:
         return next((stretch for stretch in self._before if stretch.origin.era == era), None)
 
 
-class _Notes:
+class _ReceiptBuilder:
     """The checkpoints for receipts.
 
     The receipts of a commit share a checkpoint and most of their proof hashes.
@@ -506,7 +511,7 @@ class _Notes:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class _Taken:
+class _AcceptedSubmission:
     """An accepted submission that is not written yet."""
 
     leaf: Leaf
@@ -532,7 +537,7 @@ class _Batch:
         """Places of the entries that were in the log before, by entry id."""
         self.raws: dict[int, bytes] = {}
         """The leaves of the accepted entries, by index."""
-        self.taken: list[_Taken] = []
+        self.taken: list[_AcceptedSubmission] = []
         """The accepted submissions that are not written yet."""
         self.admission: Admission
         """Judges records by the state of this commit. The sequencer sets this attribute."""
@@ -557,7 +562,9 @@ class _Batch:
         self.state = state
         self.places[leaf.header.entry_id] = place
         self.raws[judged.index] = leaf.raw
-        self.taken.append(_Taken(leaf=leaf, judged=judged, stored=stored, private=submission.private))
+        self.taken.append(
+            _AcceptedSubmission(leaf=leaf, judged=judged, stored=stored, private=submission.private)
+        )
         return place
 
     def _admit(

@@ -28,7 +28,7 @@ from ledger.tlog.merkle import prove_consistency
 from ledger.tlog.note import NoteVerifier, SignatureLine, encode_base64, parse_line, parse_note
 from node import jsonlog
 from node.agency_node import Node
-from node.api.routes import ADD_CHECKPOINT_PATH, Delay
+from node.api.routes import ADD_CHECKPOINT_PATH, WitnessDelay
 from node.peers.pull_schedule import retry_after_s
 from node.protocol.environment import Surroundings
 from node.protocol.messages import TEXT, Procedure, Request, Response, Unreachable, parse_problem
@@ -61,7 +61,7 @@ _SECONDS = re.compile(r"[0-9]{1,9}")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class InFlight:
+class PendingCheckpoint:
     """The checkpoint for which cosignatures are gathered, since a time of the event loop."""
 
     note: bytes
@@ -77,7 +77,7 @@ class OtherSizeAnswer:
 
 
 @dataclass(frozen=True, slots=True)
-class Later:
+class RetryAnswer:
     """The answer of a witness that does not cosign now. ``after_s`` is the pause that it asks for."""
 
     after_s: float
@@ -85,7 +85,7 @@ class Later:
 
 
 @dataclass(slots=True)
-class _Peer:
+class _WitnessState:
     """The state of a witness, according to its answers."""
 
     old: int | None = None
@@ -98,7 +98,7 @@ class _Peer:
     is_silent: bool = False
     """Whether the last request got no answer at all."""
 
-    def is_due(self, flight: InFlight) -> bool:
+    def is_due(self, flight: PendingCheckpoint) -> bool:
         """Return whether the witness still has to be asked for this checkpoint, perhaps after a pause."""
         return not self.is_busy and self.done < flight.checkpoint.size
 
@@ -114,8 +114,10 @@ def format_add_checkpoint(old: int, proof: Sequence[bytes], note: bytes) -> byte
     return "\n".join(lines).encode() + note
 
 
-def read_answer(response: Response, old: int) -> list[SignatureLine] | OtherSizeAnswer | Later:
-    """Return the signature lines of a witness, the size that needs a proof, or a reason to wait."""
+def read_answer(response: Response, old: int) -> list[SignatureLine] | OtherSizeAnswer | RetryAnswer:
+    """Parse a witness's HTTP response into its cosignature lines, the different log size that the witness
+    cosigned last, or a reason to ask again later.
+    """
     if response.status == 200:
         return _signature_lines(response.body)
     if response.status == 409 and _SIZE.fullmatch(response.body) and int(response.body) != old:
@@ -123,8 +125,8 @@ def read_answer(response: Response, old: int) -> list[SignatureLine] | OtherSize
     asked = response.headers.get("Retry-After", "")
     after_s = min(int(asked), RETRY_AFTER_MAX_S) if _SECONDS.fullmatch(asked) else 0
     with contextlib.suppress(Malformed):
-        return Later(after_s, parse_problem(response).detail)
-    return Later(after_s, f"HTTP {response.status}: {response.body[:200].decode(errors='replace')}")
+        return RetryAnswer(after_s, parse_problem(response).detail)
+    return RetryAnswer(after_s, f"HTTP {response.status}: {response.body[:200].decode(errors='replace')}")
 
 
 def _signature_lines(body: bytes) -> list[SignatureLine]:
@@ -136,13 +138,13 @@ def _signature_lines(body: bytes) -> list[SignatureLine]:
     return lines
 
 
-class Collector:
-    """Reads and writes the databases for the gathering. All methods run in the thread of the databases."""
+class CosignatureCollector:
+    """Does the database work for gathering cosignatures on the own log, in the thread of the databases."""
 
     def __init__(self, node: Node) -> None:
         """Gather cosignatures for the own log of ``node``."""
         self._node = node
-        self._flight: InFlight | None = None
+        self._flight: PendingCheckpoint | None = None
         self._cosigned = -1
         self.certified_size = 0
         """The certified size of the own log when the last cosignature arrived."""
@@ -158,7 +160,7 @@ class Collector:
         """The name of the own log."""
         return str(self._node.origin)
 
-    def choose(self, at: float, now_s: int) -> InFlight | None:
+    def choose(self, at: float, now_s: int) -> PendingCheckpoint | None:
         """Select the own log's checkpoint that witnesses are asked to cosign; None if none can be asked now.
 
         This node cosigns the checkpoint first, if its witness may do that. ``at`` is the time of the event
@@ -176,7 +178,7 @@ class Collector:
         if self.unpinned:
             return None
         if self._flight is None or self._is_replaced(self._flight, published[1], at):
-            self._flight = InFlight(note=published[0], checkpoint=published[1], since=at)
+            self._flight = PendingCheckpoint(note=published[0], checkpoint=published[1], since=at)
         size = self._flight.checkpoint.size
         if self._cosigned != size:
             self.own_delay = None
@@ -188,8 +190,9 @@ class Collector:
                 self.own_delay = error
         return self._flight
 
-    def body(self, flight: InFlight, old: int) -> bytes:
-        """Return the request for a witness that cosigned the size ``old`` last.
+    def body(self, flight: PendingCheckpoint, old: int) -> bytes:
+        """Build the request that asks a witness to cosign ``flight``, with a consistency proof from the log
+        size ``old`` that the witness cosigned last.
 
         The request contains all cosignatures so far. A witness with a new key needs them, because it may
         cosign only after enough other witnesses.
@@ -197,7 +200,7 @@ class Collector:
         proof = prove_consistency(self._node.store.reader(self._origin), old, flight.checkpoint.size)
         return format_add_checkpoint(old, proof, self._node.certification.with_cosignatures(flight.note))
 
-    def last_size(self, agency: str, flight: InFlight) -> int:
+    def last_size(self, agency: str, flight: PendingCheckpoint) -> int:
         """Return the log size that a witness cosigned last, at most the size that it is asked for now."""
         sizes = [
             self._node.store.last_cosignature(self._origin, key.name, key.key_id)
@@ -205,7 +208,7 @@ class Collector:
         ]
         return min(max(sizes, default=0), flight.checkpoint.size)
 
-    def take(self, agency: str, flight: InFlight, lines: Sequence[SignatureLine]) -> int | None:
+    def take(self, agency: str, flight: PendingCheckpoint, lines: Sequence[SignatureLine]) -> int | None:
         """Store a witness's valid cosignature; return its time in seconds, None if there is none."""
         note = parse_note(flight.note)
         good = [
@@ -220,7 +223,7 @@ class Collector:
         self.certified_size = self._node.store.certified_size(self._origin)
         return cosignature_time(good[0])
 
-    def _is_replaced(self, flight: InFlight, published: Checkpoint, at: float) -> bool:
+    def _is_replaced(self, flight: PendingCheckpoint, published: Checkpoint, at: float) -> bool:
         """Return whether to stop gathering cosignatures for ``flight``, and take the newer checkpoint."""
         size = flight.checkpoint.size
         if published.size == size:
@@ -246,7 +249,7 @@ class Collector:
         named = {name for roster in self._node.rosters if roster.version >= since for name in roster.agencies}
         return tuple(name for name in self._node.mirrors if name in named)
 
-    def _witness_keys(self, agency: str, flight: InFlight) -> list[NoteVerifier]:
+    def _witness_keys(self, agency: str, flight: PendingCheckpoint) -> list[NoteVerifier]:
         """Return an agency's cosigning keys: the key that this log has recorded, and the agency's newest."""
         name = witness_key_name(self._node.origin.ledger, agency)
         verifiers = self._node.certification.verifiers(parse_note(flight.note).text)
@@ -257,18 +260,18 @@ class Cosigning:
     """Asks the witnesses in a loop. Each witness has its own pauses."""
 
     def __init__(self, node: Node, surroundings: Surroundings, gossip: Gossip) -> None:
-        """Prepare the loop. ``gossip`` sends the requests, and a `Collector` uses the databases."""
+        """Prepare the loop. ``gossip`` sends the requests; a `CosignatureCollector` uses the databases."""
         self._node = node
         self._gossip = gossip
         self._around = surroundings
-        self._collector = Collector(node)
-        self._peers: dict[str, _Peer] = {}
+        self._collector = CosignatureCollector(node)
+        self._peers: dict[str, _WitnessState] = {}
         self._woken = asyncio.Event()
         self._told = ""
 
     def restart(self) -> None:
         """Forget the state of all witnesses, because the own log is a new log for them after a repair."""
-        self._collector = Collector(self._node)
+        self._collector = CosignatureCollector(self._node)
         self._peers = {}
 
     def wake(self) -> None:
@@ -298,14 +301,16 @@ class Cosigning:
                     async with asyncio.timeout(self._pause_s(flight, loop.time())):
                         await self._woken.wait()
 
-    async def _choose(self, at: float) -> InFlight | None:
+    async def _choose(self, at: float) -> PendingCheckpoint | None:
         """Select the checkpoint to gather cosignatures for, or None; note why a cosignature is missing."""
         try:
             now_s = self._around.now_ms() // 1000
             flight = await self._around.on_store(self._collector.choose, at, now_s)
             self._log_once(self._collector.own_delay)
             for agency in self._collector.unpinned:
-                self._note_delay(agency, Later(0, "no answer has brought its card yet, so it is not pinned"))
+                self._note_delay(
+                    agency, RetryAnswer(0, "no answer has brought its card yet, so it is not pinned")
+                )
         except LedgerError as error:
             self._log_once(error)
             return None
@@ -317,12 +322,12 @@ class Cosigning:
             jsonlog.fault("cosigning.failed", error)
         self._told = "" if error is None else str(error)
 
-    def _due_witnesses(self, flight: InFlight, at: float) -> list[tuple[str, _Peer]]:
+    def _due_witnesses(self, flight: PendingCheckpoint, at: float) -> list[tuple[str, _WitnessState]]:
         """Return the witnesses to ask now, in the order of the roster."""
-        peers = [(name, self._peers.setdefault(name, _Peer())) for name in self._collector.witnesses]
+        peers = [(name, self._peers.setdefault(name, _WitnessState())) for name in self._collector.witnesses]
         return [(name, peer) for name, peer in peers if peer.is_due(flight) and peer.due <= at]
 
-    def _pause_s(self, flight: InFlight | None, at: float) -> float:
+    def _pause_s(self, flight: PendingCheckpoint | None, at: float) -> float:
         """Return the seconds until the next witness is due, or a newer checkpoint may follow."""
         if flight is None:
             return LOOK_S
@@ -331,13 +336,13 @@ class Cosigning:
         ends += [flight.since + IN_FLIGHT_MAX_S] if at < flight.since + IN_FLIGHT_MAX_S else []
         return max(PAUSE_MIN_S, min(ends) - at) if ends else RETRY_MAX_S
 
-    async def _ask(self, agency: str, peer: _Peer, flight: InFlight) -> None:
+    async def _ask(self, agency: str, peer: _WitnessState, flight: PendingCheckpoint) -> None:
         """Ask a witness to cosign the chosen checkpoint; after a failure, schedule the next attempt."""
         try:
             answer = await self._ask_once(agency, peer, flight)
             peer.is_silent = False
         except LedgerError as error:
-            answer = Later(min(retry_after_s(error), RETRY_AFTER_MAX_S), str(error))
+            answer = RetryAnswer(min(retry_after_s(error), RETRY_AFTER_MAX_S), str(error))
             peer.is_silent = isinstance(error, Unreachable)
         peer.is_busy = False
         self._note_delay(agency, answer)
@@ -353,18 +358,22 @@ class Cosigning:
                 jsonlog.event("cosigning.later", agency=agency, size=size, reason=answer.reason[:200])
         self.wake()
 
-    def _note_delay(self, agency: str, answer: Later | None) -> None:
+    def _note_delay(self, agency: str, answer: RetryAnswer | None) -> None:
         """Store since when a witness does not cosign, and its last answer; None ends the delay."""
         asked = self._collector.witnesses
         delays = {name: delay for name, delay in self._node.delays.items() if name in asked}
         before = delays.pop(agency, None)
         if answer is not None:
             since_ms = before.since_ms if before else self._around.now_ms()
-            delays[agency] = Delay(since_ms=since_ms, reason=answer.reason[:DELAY_CHARS_MAX])
+            delays[agency] = WitnessDelay(since_ms=since_ms, reason=answer.reason[:DELAY_CHARS_MAX])
         self._node.delays = delays  # another thread reads the mapping, so it is replaced, not changed
 
-    async def _ask_once(self, agency: str, peer: _Peer, flight: InFlight) -> Later | None:
-        """Ask a witness, with the right proof; return None if the witness need not be asked again."""
+    async def _ask_once(
+        self, agency: str, peer: _WitnessState, flight: PendingCheckpoint
+    ) -> RetryAnswer | None:
+        """Ask a witness to cosign ``flight`` and store the cosignature, retrying if the witness names another
+        old size; return why to ask again later, or None when done.
+        """
         size = flight.checkpoint.size
         if peer.old is None:
             peer.old = await self._around.on_store(self._collector.last_size, agency, flight)
@@ -376,23 +385,26 @@ class Cosigning:
             body = await self._around.on_store(self._collector.body, flight, peer.old)
             response = await self._gossip.drive(agency, lambda body=body: add_checkpoint(body))  # type: ignore[misc]
             answer = read_answer(response, peer.old)
-            if isinstance(answer, Later):
+            if isinstance(answer, RetryAnswer):
                 return answer
             if isinstance(answer, list):
                 return await self._take(agency, peer, flight, answer)
             peer.old = answer.size
-        return Later(0, "it names another size each time")
+        return RetryAnswer(0, "it names another size each time")
 
     async def _take(
-        self, agency: str, peer: _Peer, flight: InFlight, lines: list[SignatureLine]
-    ) -> Later | None:
-        """Store the cosignature in an answer; return a reason to ask again, or None."""
+        self, agency: str, peer: _WitnessState, flight: PendingCheckpoint, lines: list[SignatureLine]
+    ) -> RetryAnswer | None:
+        """Store a witness's cosignature from ``lines``, note its clock, and publish a new certified size.
+
+        Return a reason to ask again if no line is valid, else None.
+        """
         certified_size = self._collector.certified_size
         stamp_s = await self._around.on_store(self._collector.take, agency, flight, lines)
         if self._collector.certified_size != certified_size:
             await self._gossip.publish_heads()  # at once: other nodes wait, and the time reveals nothing
         if stamp_s is None:
-            return Later(0, "its answer has no good cosignature of its own")
+            return RetryAnswer(0, "its answer has no good cosignature of its own")
         self._gossip.clocks.hear_stamp(agency, stamp_s)
         peer.old = flight.checkpoint.size
         return None

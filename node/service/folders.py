@@ -130,7 +130,7 @@ def _checkpoint(source: Source, origin: Origin) -> bytes | None:
 
 
 async def _check_own_log(node: Node, source: Source, around: Surroundings) -> None:
-    """Check whether the folder has more of this node's own log than the node.
+    """Compare a folder's checkpoint of the own log with the database; stop writing if the folder has more.
 
     In that case the node was restored from a backup.
     """
@@ -238,7 +238,7 @@ def run_on_files(procedure: Procedure[Result], source: Source) -> Result:
 
 
 def _answer(source: Source, request: Request) -> Response:
-    """Return the answer to a request, from a file."""
+    """Answer a ``GET`` from the files in ``source`` as a node would; 404 if the file is missing."""
     path = request.path.removeprefix("/")
     data = source.read(path, request.offset, bytes_max=layout.bytes_max(layout.parse_tree_path(path)))
     if data is None:

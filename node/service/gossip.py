@@ -26,7 +26,7 @@ from node import jsonlog
 from node.agency_node import Node
 from node.forks.fetching import ForkPulls
 from node.peers.clock_check import Clocks
-from node.peers.mirror import Mirror, Pulled, fetch_opening, pull, pull_certified
+from node.peers.mirror import Mirror, PulledLeaves, fetch_opening, pull, pull_certified
 from node.peers.pull_schedule import PAUSE_MAX_S, Backoff, Pair, Pulls, jitter, retry_after_s
 from node.protocol.client import fetch_checkpoint, fetch_file, fetch_head_list
 from node.protocol.environment import Surroundings, drive
@@ -70,7 +70,7 @@ Choose = Callable[[str | None], str | None]
 
 
 class Gossip:
-    """Exchanges news with the other nodes."""
+    """Polls the other nodes for new leaves, cosignatures, forks and rosters, and answers their polls."""
 
     def __init__(self, node: Node, surroundings: Surroundings) -> None:
         """Prepare the exchange. Nothing runs before `loops`."""
@@ -212,7 +212,9 @@ class Gossip:
         return Response(status=200, body=body, content_type=MSGPACK, headers=headers)
 
     async def _wait_for(self, changed: asyncio.Event, asker: str, wait_s: int) -> None:
-        """Wait for news, ``wait_s`` seconds at most, and count the waiting polls of the asker."""
+        """Hold a long poll until ``changed`` is set or ``wait_s`` seconds pass; count it as open for
+        ``asker``.
+        """
         self._polling[asker] = self._polling.get(asker, 0) + 1
         try:
             with contextlib.suppress(TimeoutError):
@@ -371,7 +373,10 @@ class Gossip:
                 await asyncio.sleep(OWNERS_ROUND_S)
 
     async def _take(self, agency: str, origin: Origin, bundles_max: int) -> int:
-        """Pull a log from an agency; return the number of new leaves, -1 if the agency lacks the log."""
+        """Download and store a log's new leaves and forks from an agency, and publish the new sizes.
+
+        Return the number of new leaves, -1 if the agency lacks the log.
+        """
         start = _now()
         try:
             try:
@@ -424,7 +429,7 @@ class Gossip:
         return new
 
     async def _take_parts(
-        self, agency: str, state: ChainState, pulled: Pulled, bundles_max: int, begun: Mirror | None
+        self, agency: str, state: ChainState, pulled: PulledLeaves, bundles_max: int, begun: Mirror | None
     ) -> int:
         """Store a fetched part of a log, and the parts after it; return the number of new leaves.
 
@@ -433,7 +438,7 @@ class Gossip:
         """
         origin, end, new = state.origin, _now() + PARTS_S, 0
 
-        async def pull_after(part: Pulled) -> Pulled | None:
+        async def pull_after(part: PulledLeaves) -> PulledLeaves | None:
             """Fetch the leaves that follow ``part`` ahead of time; return None after an error."""
             start = part.start + len(part.leaves)  # a part ends with a whole bundle
             with contextlib.suppress(LedgerError):  # the next pull meets the error again, and handles it
@@ -485,7 +490,7 @@ class Gossip:
         return await self._check_fork(agency, origin)
 
     def _has_leaves(self, origin: Origin) -> bool:
-        """Return whether this node can check the forks of a log.
+        """Return whether a log is the own log or has stored leaves here, so that its forks can be checked.
 
         Without any leaves of the log it cannot, and attackers could show thousands of invented forks.
         """

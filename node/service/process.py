@@ -43,7 +43,7 @@ from node.protocol.environment import Surroundings
 from node.protocol.http_client import TIMEOUT_S
 from node.protocol.http_exchange import exchange, open_session
 from node.protocol.messages import Request, Response
-from node.protocol.upload import Announced
+from node.protocol.upload import AnnouncedBody
 from node.sequencer import lease
 from node.service.service import Service
 from node.store import logs
@@ -187,7 +187,9 @@ class Standby:
         return StaticTree(*stores, self.config.ledger, self._pairs, first=first)
 
     def _status(self) -> dict[str, object]:
-        """Return the status, as far as this process knows the values of `routes.status_of`."""
+        """Build the JSON of ``/v1/status`` for a standby process: the logs, and which process is the active
+        node.
+        """
         value = {
             **(self._logs[0] if self._logs else {"origin": self.config.agency, "size": 0}),
             "logs": self._logs,
@@ -208,7 +210,7 @@ async def stand_by(
         """Answer a request in the thread of the databases."""
         return await around.on_store(standby.answer, request)
 
-    def find_author(header: str) -> Announced:
+    def find_author(header: str) -> AnnouncedBody:
         """Refuse all writers, because only the node takes entries."""
         raise standby.standby_error()
 
@@ -316,7 +318,7 @@ def stop_on_signals(stop: asyncio.Event) -> None:
 async def _serving_metrics(listening: socket.socket | None, answer: server.Answer) -> AsyncIterator[None]:
     """Answer Prometheus while the block runs, if the configuration has an address for this."""
 
-    def find_author(header: str) -> Announced:
+    def find_author(header: str) -> AnnouncedBody:
         """Refuse large bodies, because this address takes none."""
         raise Malformed("this address accepts no entries")
 

@@ -55,7 +55,8 @@ PAUSE_S = 0.2
 
 
 def fetch_back(config: Config, passphrase: str) -> None:
-    """Run a node until it has everything that the other agencies show of its log.
+    """Restore the agency's own log: run the node until it has downloaded all that the other agencies hold of
+    it.
 
     If the ledger has a single agency, return at once. Raise `Undecided` if too few agencies answer, or if no
     more leaves arrive.

@@ -27,7 +27,7 @@ from ledger.rules import Violation
 from node import jsonlog
 from node.agency_node import Node
 from node.api import routes
-from node.ops.metrics import METRICS_PATH, Observed, Refusals, answer_metrics
+from node.ops.metrics import METRICS_PATH, Refusals, ServiceNumbers, answer_metrics
 from node.peers.clock_check import check_sender, is_near
 from node.peers.mirror import fetch_opening
 from node.peers.pull_schedule import jitter
@@ -38,7 +38,7 @@ from node.protocol.http_exchange import certificate_end_s
 from node.protocol.messages import MSGPACK, Request, Response, parse_problem
 from node.protocol.signed_request import REQUESTS_PATH, Authenticator
 from node.protocol.submission import BATCH_MAX, BATCH_PATH, ENTRIES_PATH, format_answers, parse_batch
-from node.protocol.upload import Announced, parse_announced
+from node.protocol.upload import AnnouncedBody, parse_announced
 from node.rate_limits import Limits
 from node.service import folders
 from node.service.cosigning import Cosigning
@@ -152,7 +152,9 @@ class Service:
             task.result()
 
     def _loops(self) -> list[Coroutine[None, None, None]]:
-        """Return the regular work of a node that is ready, without commits."""
+        """Return the node's background loops as coroutines: publishing, cosigning, polling peers, hourly
+        entries, repairs and maintenance. The commit loop is not among them.
+        """
         return [
             self._publish_forever(),
             self._enter_journal_forever(),
@@ -214,7 +216,7 @@ class Service:
         if (request.method, request.path) != ("GET", METRICS_PATH):
             return routes.nothing_at(request.path)
         pulls, pull_seconds = self.gossip.pulled
-        seen = Observed(
+        seen = ServiceNumbers(
             waiting=self._queue.qsize(),
             refusals=dict(self._refusals.counts_before(self._hour())),
             pulls=pulls,
@@ -224,7 +226,7 @@ class Service:
         )
         return await self._on_store(answer_metrics, self._node, seen, self._now_ms())
 
-    def find_author(self, header: str) -> Announced:
+    def find_author(self, header: str) -> AnnouncedBody:
         """Check the header that signs for a large body; return its key and hash, or raise a `LedgerError`."""
         announced = parse_announced(header, ledger_id=self._node.ledger_id, agency=self._node.config.agency)
         state = self._node.sequencer.state
@@ -235,7 +237,10 @@ class Service:
         return announced
 
     async def _enqueue(self, bodies: Sequence[bytes], sent_s: float | None) -> list[Response]:
-        """Put submissions into the queue, all or none, and return their answers."""
+        """Queue submissions for the next commits, wait, and return the response to each.
+
+        Raise `StoreError` if the queue has no room for all.
+        """
         if self._queue.qsize() + len(bodies) > QUEUE_MAX:
             raise StoreError("too many submissions are waiting: send again in a moment")
         loop = asyncio.get_running_loop()

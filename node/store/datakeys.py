@@ -78,7 +78,7 @@ SCHEMA = Schema(
 )
 
 
-class Gone(Enum):
+class KeyAbsence(Enum):
     """Reason why there is no data key for a number."""
 
     ERASED = "erased"
@@ -144,14 +144,14 @@ class KeyStore:
         keys, self._spare = self._spare[:count], self._spare[count:]
         return keys
 
-    def key(self, number: int) -> bytes | Gone:
+    def key(self, number: int) -> bytes | KeyAbsence:
         """Return the data key with this number, or the reason why there is none."""
         row, slot = number >> SLOT_BITS, number & ((1 << SLOT_BITS) - 1)
         opened = self._open_rows.get(row) or self._open_row(row)
         if opened is None or slot >= KEYS_PER_ROW:
-            return Gone.MISSING
+            return KeyAbsence.MISSING
         key = opened[8 + slot * KEY_BYTES : 8 + (slot + 1) * KEY_BYTES]
-        return Gone.ERASED if key == _BLANK else key
+        return KeyAbsence.ERASED if key == _BLANK else key
 
     def nonce(self) -> bytes:
         """Return a new nonce, for the few things that are encrypted again with the same key."""
@@ -230,7 +230,7 @@ class KeyStore:
         return secrets[:KEY_BYTES], secrets[KEY_BYTES:]
 
     def _store_fingerprint(self) -> None:
-        """Store the fingerprint unencrypted, for tools that do not have the master key.
+        """Store the key database's identifying fingerprint unencrypted, for tools that lack the master key.
 
         With the fingerprint such a tool can see which databases belong together. The checkpoint writes the
         fingerprint and the secrets into the main file: if ``keys.db-wal`` is lost, the node can restore
@@ -300,7 +300,7 @@ class KeyStore:
         return keys
 
     def _unused_row(self) -> int:
-        """Return a random row number that no row has."""
+        """Draw a random, unused row number for a new row of data keys."""
         for _ in range(_DRAWS_MAX):
             row = int.from_bytes(self._random(ROW_BITS // 8), "big")
             if self.database.row("SELECT 1 FROM data_keys WHERE row_number = ?", (row,)) is None:
@@ -311,7 +311,7 @@ class KeyStore:
         )
 
     def _draw_keys(self) -> list[bytes]:
-        """Return the random keys for a new row.
+        """Draw `KEYS_PER_ROW` random data keys for a new row of the key database.
 
         Raise `StoreError` if the random numbers are obviously bad.
         """
@@ -326,7 +326,10 @@ class KeyStore:
         return row_keys
 
     def _open_row(self, row: int) -> bytes | None:
-        """Return a decrypted row (the row's number, then the keys), or None if the row does not exist."""
+        """Decrypt and cache a stored row of data keys.
+
+        Return its number and keys as bytes, or None if missing.
+        """
         stored = self.database.row("SELECT sealed FROM data_keys WHERE row_number = ?", (row,))
         if stored is None:
             return None

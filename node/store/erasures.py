@@ -40,7 +40,7 @@ class JournalPosition(NamedTuple):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Erased:
+class ErasureList:
     """The records and keys that a part of the journal lists."""
 
     records: tuple[bytes, ...]
@@ -83,7 +83,7 @@ class ErasureJournal:
             os.fsync(file.fileno())
         sync_folders([self._path])
 
-    def since(self, mark: JournalPosition | None) -> Erased:
+    def since(self, mark: JournalPosition | None) -> ErasureList:
         """Return the erased records and keys that the journal lists after the position ``mark``.
 
         Return the whole journal if ``mark`` is None or belongs to another journal.
@@ -97,7 +97,7 @@ class ErasureJournal:
         erased: dict[bytes, list[bytes]] = {b"record": [], b"misfiled": [], b"key": []}
         for word, value in _LINE.findall(new):
             erased[word].append(bytes.fromhex(value.decode()))
-        return Erased(
+        return ErasureList(
             records=tuple(erased[b"record"]),
             misfiled=tuple(erased[b"misfiled"]),
             data_keys=tuple(int.from_bytes(number) for number in erased[b"key"]),

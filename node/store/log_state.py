@@ -125,7 +125,8 @@ class StoredLogs:
         return None
 
     def state(self, origin: Origin, branch: str = MAIN, size: int | None = None) -> ChainState:
-        """Return the state after the first ``size`` leaves of a branch.
+        """Rebuild a log's state (hash tree, who may write, last hour) after the first ``size`` leaves of a
+        branch.
 
         Without ``size``, return the state after all leaves.
         """
@@ -291,7 +292,7 @@ class StoredLogs:
 
 
 def stored_leaf(judged: JudgedLeaf, raw: bytes) -> StoredLeaf:
-    """Return a judged leaf in the form for the store.
+    """Convert a checked leaf and its bytes into a `StoredLeaf`, the row for the log's database.
 
     A leaf that breaks a rule does not change who may write.
     """

@@ -480,7 +480,10 @@ class LogStore:
         return row
 
     def _own_branch(self, origin: str, name: str) -> int:
-        """Return the number of a branch. A new main branch is created."""
+        """Return the database id of a log's branch.
+
+        Insert a missing main branch; raise `Undecided` for a missing side branch.
+        """
         row = self._find_branch(origin, name)
         if row is None and name == MAIN:
             self._database.write(

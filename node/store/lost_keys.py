@@ -27,7 +27,7 @@ from node.store.logs import LogStore
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Lost:
+class LostEntries:
     """The entries that cannot be decrypted.
 
     ``entries`` are the ids of entries that their authors can send again. ``own`` is the number of entries
@@ -56,7 +56,9 @@ def is_pair(database: Database, keys: Database) -> bool:
 
 
 def lost_rows(database: Database, keys: Database) -> list[int]:
-    """Return the rows of keys that the log's ``database`` needs and that ``keys`` lacks."""
+    """Return the numbers of the rows of data keys that the log's ``database`` needs and the key database
+    lacks.
+    """
     noted = {row[0] for row in database.rows("SELECT number FROM key_row")}
     return sorted(noted.difference(row[0] for row in keys.rows("SELECT row_number FROM data_keys")))
 
@@ -67,7 +69,7 @@ def forget_rows(database: Database, rows: Sequence[int]) -> None:
         database.write_many("DELETE FROM key_row WHERE number = ?", [(row,) for row in rows])
 
 
-def lost_entries(database: Database, rows: Sequence[int], logs: StoredLogs, state: ChainState) -> Lost:
+def lost_entries(database: Database, rows: Sequence[int], logs: StoredLogs, state: ChainState) -> LostEntries:
     """Return the entries of a log that cannot be decrypted, because these rows of data keys are lost.
 
     ``state`` is the end of the log.
@@ -83,7 +85,7 @@ def lost_entries(database: Database, rows: Sequence[int], logs: StoredLogs, stat
             own += 1
         else:
             entries.append(leaf.header.entry_id)
-    return Lost(entries=tuple(entries), own=own)
+    return LostEntries(entries=tuple(entries), own=own)
 
 
 def absent_entries(store: LogStore, logs: StoredLogs, state: ChainState) -> Iterator[bytes]:

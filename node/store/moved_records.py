@@ -52,7 +52,7 @@ class StoredRecord:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class _Turn:
+class _EntryPosition:
     """The place of an entry in the order of the log. For a moved entry also its first place."""
 
     order: tuple[int, int, int, int]
@@ -86,7 +86,7 @@ class MovedRecords:
         self._closes = lru_cache(ERAS_MAX)(self._find_closes)
 
     def portfolio(self, record_schema: RecordSchema, written: Sequence[StoredRecord]) -> Portfolio:
-        """Return the portfolio that follows from the stored records ``written`` of a pupil."""
+        """Build a pupil's portfolio from the stored records ``written``, in the order of the repaired log."""
         here = BranchPrefix(self._origin, MAIN, self._store.size(str(self._origin)))
         return _PortfolioHistory(self, record_schema, written).after([here, *self._before])
 
@@ -100,7 +100,7 @@ class MovedRecords:
         ]
         return sha256(codec.encode([self._origin.era, sizes])).digest()[:MARK_BYTES]
 
-    def position_of(self, stored: StoredRecord, history: Sequence[BranchPrefix]) -> _Turn:
+    def position_of(self, stored: StoredRecord, history: Sequence[BranchPrefix]) -> _EntryPosition:
         """Return where a record's entry sorts in a repaired log, and where it first stood if it was moved."""
         place = self._logs.find_entry(history, stored.entry_id)
         if place is None:
@@ -110,8 +110,8 @@ class MovedRecords:
         if 1 <= index <= self._count_moved(stretch):
             for number, first in enumerate(self._places_on_closed(stretch, stored.entry_id)):
                 if first is not None:
-                    return _Turn(order=(era, 0, number, first.size), at=at, first=first)
-        return _Turn(
+                    return _EntryPosition(order=(era, 0, number, first.size), at=at, first=first)
+        return _EntryPosition(
             order=(era, 1, index, 0), at=at, first=self._find_on_any_branch(stored.entry_id, before=era)
         )
 
@@ -130,7 +130,7 @@ class MovedRecords:
         """Return the parts of the log that precede a leaf on its branch, newest first."""
         return [at, *list(self._logs.history(at.origin, at.branch))[1:]]
 
-    def _position_if_absent(self, stored: StoredRecord, history: Sequence[BranchPrefix]) -> _Turn:
+    def _position_if_absent(self, stored: StoredRecord, history: Sequence[BranchPrefix]) -> _EntryPosition:
         """Return where an entry sorts that the repaired log lacks, and where it first stood.
 
         The entry comes with the first opening that closed its branch. If no opening closed the branch, the
@@ -139,10 +139,12 @@ class MovedRecords:
         for stretch in reversed(history):
             for number, first in enumerate(self._places_on_closed(stretch, stored.entry_id)):
                 if first is not None:
-                    return _Turn(order=(stretch.origin.era, 0, number, first.size), at=None, first=first)
+                    return _EntryPosition(
+                        order=(stretch.origin.era, 0, number, first.size), at=None, first=first
+                    )
         is_whole, last = history[0].origin == self._origin, self._origin.era + 1
         late = self._find_on_any_branch(stored.entry_id, before=self._origin.era) if is_whole else None
-        return _Turn(order=(last, 0, 0, 0), at=None, first=late)
+        return _EntryPosition(order=(last, 0, 0, 0), at=None, first=late)
 
     def _places_on_closed(self, at: BranchPrefix, entry_id: bytes) -> Iterator[BranchPrefix | None]:
         """Yield an entry's place, or None, on each branch that the repair at the start of ``at`` closed."""
@@ -213,7 +215,7 @@ class _PortfolioHistory:
             portfolio = self._add_entry(portfolio, records, pairs[0][0])
         return portfolio
 
-    def _add_entry(self, portfolio: Portfolio, records: Sequence[Record], turn: _Turn) -> Portfolio:
+    def _add_entry(self, portfolio: Portfolio, records: Sequence[Record], turn: _EntryPosition) -> Portfolio:
         """Add an entry's records to a portfolio, by the rules for ordinary, moved or rejected entries."""
         for record in records:
             if turn.at is None and turn.first is not None:

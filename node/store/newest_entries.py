@@ -30,7 +30,7 @@ class NewestEntries:
         self._database = database
 
     def note(self, leaves: Iterable[Leaf]) -> None:
-        """Note the authors of new leaves, given in the order of the log.
+        """Store id and hour of each author's last entry among ``leaves``, which are in the order of the log.
 
         Call this inside the leaves' transaction.
         """

@@ -38,7 +38,10 @@ _END = _MARK + b"\xfe"
 
 
 def shorten_each(records: Sequence[tuple[bytes, bytes]]) -> list[bytes]:
-    """Return each record in its short form. ``records`` are pairs of owner part and shown part."""
+    """Compress records for storage by replacing common byte strings with short codes.
+
+    ``records`` are pairs of owner part and shown part.
+    """
     long, short = _SHORT[0]
     owners = _replaced(_END.join([owner.replace(long, short) for owner, _ in records]), _OF_OWNER).split(_END)
     return [
@@ -51,7 +54,7 @@ def shorten_each(records: Sequence[tuple[bytes, bytes]]) -> list[bytes]:
 
 @lru_cache(maxsize=1024)
 def _shorten_head(head: bytes) -> bytes:
-    """Shorten a shown part without its salt.
+    """Compress a record's shown part, given without its salt, by replacing common byte strings.
 
     The results are cached, because the rows of a class list repeat.
     """

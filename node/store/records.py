@@ -42,7 +42,7 @@ from ledger.records.entry import RECORDS_MAX
 from ledger.records.record import BodyState
 from node.store import erasures, lost_keys
 from node.store.database import Database, Schema, batches, prefix_of
-from node.store.datakeys import SLOT_BITS, TAG_BYTES, DataKey, Gone, KeyStore
+from node.store.datakeys import SLOT_BITS, TAG_BYTES, DataKey, KeyAbsence, KeyStore
 from node.store.erasures import ErasureJournal
 from node.store.pupil_summaries import Summaries, unlock_each
 from node.store.record_compression import lengthen, shorten_each
@@ -94,7 +94,7 @@ class StoredEntry:
     judged."""
 
 
-class Rows:
+class NewRows:
     """Collects the rows that a batch of entries adds to the tables, before anything is written."""
 
     def __init__(
@@ -258,7 +258,7 @@ class BodyStore:
             if entry.entry_id in bases or not record.is_new
         ]
         old_places = {name: places for name in old if (places := self._places(name))}
-        rows = Rows(bases, old_places, self._erased(hashes), self.state)
+        rows = NewRows(bases, old_places, self._erased(hashes), self.state)
         for entry in entries:
             rows.add(entry)
         self._check_free(rows.entries)
@@ -279,7 +279,7 @@ class BodyStore:
         return tuple(record.record_hash for _, record in rows.bodies)
 
     def lacks(self, entry_id: bytes) -> bool:
-        """Return whether an entry was never stored, or lost the data keys of its bodies.
+        """Return whether an entry's private records were never stored here, or their data keys are lost.
 
         Erased data keys do not count as lost.
         """
@@ -291,14 +291,15 @@ class BodyStore:
             f"GROUP BY data_key >> {SLOT_BITS}",
             (base, base + RECORDS_MAX),
         )
-        return any(self._keys.key(row[0]) is Gone.MISSING for row in key_of_each_row)
+        return any(self._keys.key(row[0]) is KeyAbsence.MISSING for row in key_of_each_row)
 
     def held_entries(self, entry_ids: Iterable[bytes]) -> Set[bytes]:
         """Return the ids in ``entry_ids`` of entries that are stored, on any branch."""
         return self._find_entries(entry_ids).keys()
 
     def free_place(self, place: Place, entry_id: bytes) -> Place:
-        """Return the place under which to store an entry with its leaf at ``place``.
+        """Return the era and index under which to store an entry's private records: the leaf's ``place``, or
+        a spare place if that is taken.
 
         In a forked log, an entry of another branch may be stored under ``place`` already.
         """
@@ -324,7 +325,7 @@ class BodyStore:
         that the data key was erased.
         """
         bodies = [self._open_body(place) for place in self._places(record_hash)]
-        if self._erased([record_hash]) or Gone.ERASED in bodies:
+        if self._erased([record_hash]) or KeyAbsence.ERASED in bodies:
             return "erased"
         return "held" if any(isinstance(body, Body) for body in bodies) else "missing"
 
@@ -369,7 +370,7 @@ class BodyStore:
             "AND data_key IS NOT NULL",
             (subject_tag,),
         )
-        return all(self._keys.key(row[0]) is not Gone.MISSING for row in rows)
+        return all(self._keys.key(row[0]) is not KeyAbsence.MISSING for row in rows)
 
     def held(self, tags: Iterable[tuple[bytes, bytes]]) -> set[bytes]:
         """Return the facts that have a stored record, given pairs of keyed hashes of (pupil, fact)."""
@@ -502,7 +503,9 @@ class BodyStore:
             place = rows[-1][0] + 1
 
     def retention(self, name: str) -> tuple[int, int] | None:
-        """Return the place and day up to which a part of the retention schedule was carried out, or None."""
+        """Return how far the deletion of expired records has got for the group ``name``: position in the log
+        and day; None if it never ran.
+        """
         row = self._database.row("SELECT place, day FROM retention WHERE name = ?", (name,))
         return None if row is None else (row[0], row[1])
 
@@ -656,7 +659,7 @@ class BodyStore:
         }
 
     def _places(self, record_hash: bytes) -> list[int]:
-        """Return the places of a record hash, in ascending order."""
+        """Return the primary keys of all stored rows of the record with this hash, in ascending order."""
         rows = self._database.rows(
             "SELECT place FROM record_by_hash JOIN record USING (place) WHERE prefix = ? AND record_hash = ? "
             "ORDER BY place",
@@ -664,15 +667,15 @@ class BodyStore:
         )
         return [row[0] for row in rows]
 
-    def _open_body(self, place: int) -> Body | Gone:
+    def _open_body(self, place: int) -> Body | KeyAbsence:
         """Return the decrypted body at a place, or the reason why there is none."""
         row = self._database.row("SELECT data_key, sealed FROM record WHERE place = ?", (place,))
-        return Gone.MISSING if row is None or row[0] is None else self._open(row[0], row[1])
+        return KeyAbsence.MISSING if row is None or row[0] is None else self._open(row[0], row[1])
 
-    def _open(self, number: int, sealed: bytes) -> Body | Gone:
+    def _open(self, number: int, sealed: bytes) -> Body | KeyAbsence:
         """Decrypt a body with the data key ``number``, or return the reason why there is no key."""
         key = self._keys.key(number)
-        if isinstance(key, Gone):
+        if isinstance(key, KeyAbsence):
             return key
         return _split(unlock_each(self._database.path, [(key, _ZERO_NONCE + sealed)])[0])
 

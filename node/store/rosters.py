@@ -45,7 +45,7 @@ def load_rosters(config: Config) -> tuple[list[Roster], dict[int, Pair]]:
     first = directory / "1.json"
     if not first.is_file():
         raise Malformed("{first} is missing: finish the roster first (`pledger roster finish`)", first)
-    rosters, problems = read_rosters(_Pairs(config.directory), roster_hash(first.read_bytes()))
+    rosters, problems = read_rosters(_RosterSource(config.directory), roster_hash(first.read_bytes()))
     if problems:
         raise Malformed("{directory}: {found}", directory, problems[0])
     check_usable(rosters[-1])
@@ -71,7 +71,8 @@ def unknown_peers(config: Config, rosters: Sequence[Roster]) -> dict[str, str]:
 
 
 def check_following(rosters: Sequence[Roster], pair: Pair) -> Roster:
-    """Return the roster version in ``pair`` if it follows ``rosters``.
+    """Parse the roster in ``pair`` (bytes, signatures), and return it if it is the validly signed next
+    version after ``rosters``.
 
     Raise `Malformed` or `Unproven` if not.
     """
@@ -114,7 +115,7 @@ def with_rosters(state: ChainState, rosters: Sequence[Roster]) -> ChainState:
     return replace(state, authority=replace(state.authority, rosters=by_hash))
 
 
-class _Pairs(DirectorySource):
+class _RosterSource(DirectorySource):
     """An agency's directory as a source that hides signatures without a roster version."""
 
     def read(self, path: str, offset: int = 0, *, bytes_max: int) -> bytes | None:

@@ -98,7 +98,9 @@ class WrappingKeys:
             self._write((*self._keys[:-1], replace(newest, erased_on=day)))
 
     def is_due(self, day: int) -> bool:
-        """Return whether the newest key must be replaced on this day."""
+        """Return whether the key that encrypts all data keys must be replaced on ``day``:
+        `RENEWED_AFTER_DAYS` days after the first erasure under that key.
+        """
         erased_on = self._keys[-1].erased_on
         return bool(erased_on) and day >= erased_on + RENEWED_AFTER_DAYS
 

@@ -109,7 +109,8 @@ class Certification:
         return size_and_cards[1]
 
     def take(self, raw: bytes) -> bool:
-        """Store the new and valid cosignatures on a checkpoint; return whether there were any.
+        """Verify and store the new cosignatures on the signed checkpoint ``raw``, and certify the checkpoint
+        if they make a quorum; return whether any was new and valid.
 
         If some leaves of the checkpoint are not stored yet, store nothing. Raise `Unproven` if the log's key
         has not signed the checkpoint, or if no stored branch has the checkpoint's root.
@@ -229,7 +230,7 @@ class Certification:
         return self._logs.holding(parse_origin(checkpoint.origin), checkpoint.size, checkpoint.root)
 
     def _state(self, origin: str, branch: str) -> ChainState:
-        """Return the state of a branch."""
+        """Return the current state (size, root, who may write) of a stored log's main or side branch."""
         main = self.states()[origin]
         return main if branch == MAIN else self._logs.state(main.origin, branch)
 

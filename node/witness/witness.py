@@ -85,7 +85,7 @@ class OtherSize(Conflict):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Latest:
+class LastCosigned:
     """The last checkpoint of a log that a witness key has cosigned. At first this is the empty tree."""
 
     size: int = 0
@@ -105,7 +105,7 @@ class AddCheckpoint:
 
 
 def parse_add_checkpoint(body: bytes) -> AddCheckpoint:
-    """Return the request in ``body``.
+    """Parse a request for a cosignature into old log size, consistency proof and signed checkpoint.
 
     Raise `Malformed` if the body has another form, or if the old size is larger than the checkpoint.
     """
@@ -126,7 +126,7 @@ def parse_add_checkpoint(body: bytes) -> AddCheckpoint:
     return AddCheckpoint(old=old, proof=proof, note=note, checkpoint=checkpoint)
 
 
-def check_step(asked: AddCheckpoint, latest: Latest) -> None:
+def check_step(asked: AddCheckpoint, latest: LastCosigned) -> None:
     """Raise `OtherSize` or `Unproven` unless the request proves that its checkpoint continues ``latest``."""
     new = asked.checkpoint
     if asked.old != latest.size:
@@ -151,7 +151,8 @@ class Witness:
         self._logs = logs
 
     def add_checkpoint(self, body: bytes, now_s: int) -> bytes:
-        """Answer a request: return the line with the cosignature, which is safe on disk on return.
+        """Check another log's request for a cosignature, cosign its checkpoint, and return the signature
+        line. The cosignature is safe on disk on return.
 
         ``now_s`` is the time of this node's clock, in seconds since 1970. Raise `Malformed`, `UnknownLog`,
         `Untrusted`, `OtherSize` or `Unproven`. Raise `Undecided` or `StoreError` if the same request may
@@ -183,13 +184,17 @@ class Witness:
             self._cosign(checkpoint, note, latest, now_s)
         return True
 
-    def latest(self, origin: str) -> Latest:
+    def latest(self, origin: str) -> LastCosigned:
         """Return the last checkpoint of a log that this key has cosigned."""
         row = self._database.row(
             "SELECT size, root, note, line FROM cosigned WHERE origin = ? AND witness_key = ?",
             (origin, self._signer.public_key),
         )
-        return Latest() if row is None else Latest(size=row[0], root=row[1], note=row[2], line=row[3])
+        return (
+            LastCosigned()
+            if row is None
+            else LastCosigned(size=row[0], root=row[1], note=row[2], line=row[3])
+        )
 
     def begin(self, own: str) -> None:
         """Register a new witness key as having cosigned nothing yet. Call this when the own log names it.
@@ -227,7 +232,10 @@ class Witness:
         return None
 
     def _open(self, raw: bytes, origin: str) -> Note:
-        """Return the note with the signature of its log alone; raise `Untrusted` if there is none."""
+        """Verify the log's own signature on a checkpoint, and return the note with only that signature.
+
+        Raise `Untrusted` if the signature is missing or false.
+        """
         key = self._logs.log_key(origin)
         try:
             _, note = open_checkpoint(raw, key)
@@ -235,7 +243,7 @@ class Witness:
             raise Untrusted(str(error)) from None
         return note
 
-    def _cosign(self, checkpoint: Checkpoint, note: Note, latest: Latest, now_s: int) -> str:
+    def _cosign(self, checkpoint: Checkpoint, note: Note, latest: LastCosigned, now_s: int) -> str:
         """Check the conditions of this node, then make and store a cosignature; return its line.
 
         If this checkpoint was cosigned before, return the old line.
@@ -280,7 +288,7 @@ class HeldLogs:
         self._reason_to_wait = reason_to_wait
 
     def log_key(self, origin: str) -> NoteVerifier:
-        """Return the key of a log.
+        """Return the public key that verifies the checkpoints of the stored log ``origin``.
 
         Raise `UnknownLog` if the log is unknown, and `Undecided` if its opening must be fetched first.
         """
@@ -290,7 +298,8 @@ class HeldLogs:
         return key
 
     def check(self, checkpoint: Checkpoint, note: Note, *, is_first: bool, now_s: int) -> None:
-        """Raise an error unless this checkpoint may be cosigned.
+        """Raise an error unless this node may cosign a checkpoint: its leaves are stored, match its root, and
+        contradict no earlier cosignature.
 
         The error is `Undecided` if leaves are missing.
 
@@ -318,10 +327,12 @@ class HeldLogs:
             self._check_first(state, checkpoint, note)
 
     def keep(self, note: Note, line: str) -> None:
-        """Store the cosignature, inside the caller's transaction."""
+        """Store this node's cosignature ``line`` on a checkpoint, and certify the checkpoint if that makes a
+        quorum. Call this inside a transaction.
+        """
         self._certification.keep(note, [parse_line(line)])
 
-    def extends_cosigned(self, origin: str, latest: Latest) -> bool:
+    def extends_cosigned(self, origin: str, latest: LastCosigned) -> bool:
         """Return whether the stored leaves begin with the leaves that were cosigned last."""
         if latest.size > self._store.size(origin):
             return False

@@ -32,7 +32,7 @@ from ledger.tlog.note import verifier_of
 from ledger.tlog.proof import TlogProof, format_proof
 from node.access.access_log import AccessJournal
 from node.access.inventories import Inventories
-from node.access.read import Release
+from node.access.read import RecordAccess
 from node.access.shares import Shares
 from node.agency_node import KEY_SCHEMAS, SCHEMAS
 from node.api import routes
@@ -186,7 +186,7 @@ class RequestAnswerer:
         self._take(StoredEntry(entry_id=seed("a grant"), place=Place(log.origin.era, 1), scopes=scopes))
 
     def _router(self) -> RequestRouter:
-        release = Release(
+        release = RecordAccess(
             database=self._database,
             sequencer=self.sequencer,
             bodies=self._bodies,

@@ -18,7 +18,13 @@ from node.agency_node import Node
 from node.api import routes
 from node.peers.mirror import pull, pull_certified
 from node.protocol.messages import Request, Response
-from node.service.cosigning import Collector, InFlight, Later, OtherSizeAnswer, read_answer
+from node.service.cosigning import (
+    CosignatureCollector,
+    OtherSizeAnswer,
+    PendingCheckpoint,
+    RetryAnswer,
+    read_answer,
+)
 from tests.support.agencies import Agency, found_agencies
 from tests.support.memory_ledger import HOUR
 from tests.support.procedures import drive
@@ -34,7 +40,7 @@ class WitnessNodes:
 
     agencies: dict[str, Agency]
     nodes: dict[str, Node]
-    collectors: dict[str, Collector] = field(default_factory=dict)
+    collectors: dict[str, CosignatureCollector] = field(default_factory=dict)
     at: float = 0.0
 
     def answer(self, name: str, request: Request) -> Response:
@@ -94,10 +100,10 @@ class WitnessNodes:
         for node in self.nodes.values():
             node.take_roster((world.roster.raw, world.versions[-1][1]))
 
-    def collector(self, name: str) -> Collector:
-        return self.collectors.setdefault(name, Collector(self.nodes[name]))
+    def collector(self, name: str) -> CosignatureCollector:
+        return self.collectors.setdefault(name, CosignatureCollector(self.nodes[name]))
 
-    def flight(self, name: str) -> InFlight:
+    def flight(self, name: str) -> PendingCheckpoint:
         found = self.collector(name).choose(self.at, NOW_S)
         assert found is not None
         return found
@@ -115,7 +121,7 @@ class WitnessNodes:
             if isinstance(answer, OtherSizeAnswer) and answer.size <= flight.checkpoint.size:
                 old = answer.size
                 continue
-            if not isinstance(answer, OtherSizeAnswer | Later):
+            if not isinstance(answer, OtherSizeAnswer | RetryAnswer):
                 collector.take(witness, flight, answer)
             return response
 

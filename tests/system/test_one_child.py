@@ -284,7 +284,7 @@ def test_a_request_that_shows_a_class_is_caught(peer: Peer, monkeypatch: pytest.
 
 # Commands.
 
-OPENS = {"ask_read", "ask_query", "ask_staff", "open_node", "check_backup", "BodyStore", "Release"}
+OPENS = {"ask_read", "ask_query", "ask_staff", "open_node", "check_backup", "BodyStore", "RecordAccess"}
 """The names by which a command can get the body of a record that it did not sign itself."""
 JUDGED = {
     "correct": "a record that is named by its whole hash; its family sees who read it",

@@ -19,7 +19,7 @@ from ledger.tlog.note import format_line, format_note, parse_note
 from node.agency_node import Node
 from node.api.routes import answer
 from node.config import load_config
-from node.peers.mirror import Pulled
+from node.peers.mirror import PulledLeaves
 from node.protocol.client import fetch_cards, fetch_file, fetch_json
 from node.protocol.heads import decode_head_list
 from node.protocol.messages import Request
@@ -53,11 +53,11 @@ def _found(base: Path) -> Agency:
     return agency
 
 
-def _opened(log: Log) -> Pulled:
+def _opened(log: Log) -> PulledLeaves:
     """Return the answer of a log's owner after the log was opened."""
     raw = log.leaf(log.opening())
     checkpoint = Checkpoint(origin=str(log.origin), size=1, root=leaf_hash(raw))
-    return Pulled(note=sign_checkpoint(checkpoint, log.key("log")), start=0, leaves=(raw,))
+    return PulledLeaves(note=sign_checkpoint(checkpoint, log.key("log")), start=0, leaves=(raw,))
 
 
 @pytest.mark.slow

@@ -28,7 +28,7 @@ from node.protocol.client import BODIES, BODIES_MISSING
 from node.protocol.http_client import HttpClient
 from node.protocol.http_exchange import exchange, open_session
 from node.protocol.messages import Procedure, Request, Response
-from node.protocol.upload import STRANGER_BYTES_MAX, Announced, BodyAuthor, parse_announced
+from node.protocol.upload import STRANGER_BYTES_MAX, AnnouncedBody, BodyAuthor, parse_announced
 from tests.support.memory_ledger import seed
 from tests.support.procedures import send
 
@@ -45,7 +45,7 @@ async def _echo(request: Request) -> Response:
     return Response(status=200, body=answer + request.body)
 
 
-def _find_author(header: str) -> Announced:
+def _find_author(header: str) -> AnnouncedBody:
     announced = parse_announced(header, ledger_id=CLERK.ledger_id, agency=CLERK.agency)
     if announced.key != CLERK.signer.public_key:
         raise Unproven("this key writes nothing here")
@@ -326,7 +326,7 @@ def test_slow_bodies_of_strangers_keep_no_family_out() -> None:
         yield bytes(1024)
 
     async def read() -> bytes:
-        room = server.Bodies()
+        room = server.BodyReader()
         senders = [server.BodySender(name=f"2001:db8:0:{network}::") for network in range(8)]
         slow = [asyncio.create_task(room.read(held_back(), sender)) for sender in senders * 16]
         await asyncio.sleep(0)

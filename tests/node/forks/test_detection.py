@@ -15,7 +15,7 @@ from ledger.governance.events import format_governance
 from ledger.origin import Head, Origin
 from ledger.tlog.checkpoint import Checkpoint, sign_checkpoint
 from ledger.verify.ledger import quiet
-from node.peers.mirror import Pulled
+from node.peers.mirror import PulledLeaves
 from node.protocol.client import format_names
 from node.protocol.heads import decode_head_list, digest_of, encode_head_list
 from node.protocol.messages import Request, Response
@@ -408,7 +408,7 @@ def test_an_era_whose_opening_drops_an_entry_is_not_kept(net: Net) -> None:
     assert false is not None
     [shown] = false.shown
     mirror = node.begin_copy(SECOND, shown.leaves[0])
-    pulled = Pulled(note=shown.note, start=0, leaves=shown.leaves)
+    pulled = PulledLeaves(note=shown.note, start=0, leaves=shown.leaves)
     net.run(net.peers[OWNER].on_store(node.take, SECOND, pulled, verify_many, mirror))
     planned_era = plan(net)
     assert planned_era.origin.era == 3 and planned_era.plan.reconcile.kept == kept

@@ -18,8 +18,8 @@ from node.service.cosigning import (
     IN_FLIGHT_MAX_S,
     RETRY_MAX_S,
     Cosigning,
-    Later,
     OtherSizeAnswer,
+    RetryAnswer,
     read_answer,
 )
 from node.service.gossip import Gossip
@@ -297,11 +297,11 @@ def test_answers_are_read_as_they_are_meant() -> None:
     assert isinstance(read, SignatureLine) and read.name == "w"
     assert read_answer(Response(status=409, body=b"7\n"), 3) == OtherSizeAnswer(7)
     for body in (b"3\n", b"07\n", b"-1", b"9" * 30, b"7\n7\n", b""):
-        assert isinstance(read_answer(Response(status=409, body=body), 3), Later)
+        assert isinstance(read_answer(Response(status=409, body=body), 3), RetryAnswer)
     for status, body in ((403, b"unknown origin"), (409, b"busy"), (409, b"0\n"), (422, b""), (302, b"")):
-        assert isinstance(read_answer(Response(status=status, body=body), 0), Later)
+        assert isinstance(read_answer(Response(status=status, body=body), 0), RetryAnswer)
     problem = ProblemDocument(status=503, code="node.store", detail="this node does not cosign now")
-    assert read_answer(format_problem(problem), 0) == Later(0, "this node does not cosign now")
+    assert read_answer(format_problem(problem), 0) == RetryAnswer(0, "this node does not cosign now")
     assert routes.ADD_CHECKPOINT_PATH == "/witness/add-checkpoint"
 
 

@@ -12,7 +12,7 @@ import pytest
 
 from ledger.errors import Malformed, StoreError
 from node.store import datakeys
-from node.store.datakeys import KEYS_PER_ROW, DataKey, Gone, KeyStore
+from node.store.datakeys import KEYS_PER_ROW, DataKey, KeyAbsence, KeyStore
 from node.store.sqlite import SqliteDatabase
 from node.store.wrapping_keys import WrappingKeys
 
@@ -92,7 +92,7 @@ def test_an_erased_key_is_gone_and_its_neighbours_are_not(database: SqliteDataba
     store.erase(key.number for key in erased)
     for opened in (store, open_store(database)):
         for key in keys:
-            assert opened.key(key.number) == (Gone.ERASED if key in erased else key.key)
+            assert opened.key(key.number) == (KeyAbsence.ERASED if key in erased else key.key)
 
 
 def test_the_old_row_is_in_no_file_after_an_erasure(database: SqliteDatabase) -> None:
@@ -116,7 +116,7 @@ def test_an_erasure_that_a_reader_holds_up_is_an_error_and_can_be_repeated(datab
     reader.execute("SELECT count(*) FROM data_keys").fetchall()
     with pytest.raises(StoreError, match="reading it"):
         store.erase([key.number])
-    assert store.key(key.number) is Gone.ERASED
+    assert store.key(key.number) is KeyAbsence.ERASED
     reader.close()
     store.erase([key.number])
     assert old[:32] not in files(database)
@@ -134,7 +134,10 @@ def test_an_unknown_number_is_missing(database: SqliteDatabase) -> None:
     store = open_store(database)
     (key,) = store.new_keys(1)
     row = key.number >> 7 << 7
-    assert store.key(row + (1 << 20)) is Gone.MISSING and store.key(row + KEYS_PER_ROW) is Gone.MISSING
+    assert (
+        store.key(row + (1 << 20)) is KeyAbsence.MISSING
+        and store.key(row + KEYS_PER_ROW) is KeyAbsence.MISSING
+    )
     store.erase([row + (1 << 20), row + KEYS_PER_ROW])
     assert store.key(key.number) == key.key
 
@@ -150,7 +153,7 @@ def test_a_restored_copy_never_gives_out_a_lost_number(database: SqliteDatabase,
     with SqliteDatabase(copy, [datakeys.SCHEMA]) as old:
         restored = open_store(old, seed=9)
         assert not lost & {key.number for key in restored.new_keys(1000)}
-        assert restored.key(max(lost)) is Gone.MISSING
+        assert restored.key(max(lost)) is KeyAbsence.MISSING
 
 
 def test_another_master_key_opens_nothing_and_says_so(database: SqliteDatabase) -> None:
@@ -227,8 +230,16 @@ def test_an_erased_key_is_served_from_no_memory(database: SqliteDatabase) -> Non
     first, second, third = store.new_keys(3)
     assert [store.key(key.number) for key in (first, second, third)] == [first.key, second.key, third.key]
     store.erase([first.number])
-    assert [store.key(key.number) for key in (first, second)] == [Gone.ERASED, second.key]
+    assert [store.key(key.number) for key in (first, second)] == [KeyAbsence.ERASED, second.key]
     store.erase([second.number])
-    assert [store.key(key.number) for key in (first, second, third)] == [Gone.ERASED, Gone.ERASED, third.key]
+    assert [store.key(key.number) for key in (first, second, third)] == [
+        KeyAbsence.ERASED,
+        KeyAbsence.ERASED,
+        third.key,
+    ]
     again = open_store(database)
-    assert [again.key(key.number) for key in (first, second, third)] == [Gone.ERASED, Gone.ERASED, third.key]
+    assert [again.key(key.number) for key in (first, second, third)] == [
+        KeyAbsence.ERASED,
+        KeyAbsence.ERASED,
+        third.key,
+    ]

@@ -20,7 +20,7 @@ from ledger.tlog import merkle
 from node.store import datakeys, logs
 from node.store.connect import open_database
 from node.store.database import Database, Schema
-from node.store.datakeys import Gone, KeyStore
+from node.store.datakeys import KeyAbsence, KeyStore
 from node.store.erasures import ErasureJournal
 from node.store.logs import LogStore, StoredLeaf
 from node.store.records import (
@@ -302,7 +302,7 @@ def test_a_process_that_was_overtaken_erases_what_its_successor_stored(
     (record,) = entry.records
     number = successor.database.rows("SELECT data_key FROM record")[-1][0]
     node.bodies.erase([record.record_hash])
-    assert node.keys.key(number) is Gone.ERASED
+    assert node.keys.key(number) is KeyAbsence.ERASED
     assert node.bodies.bodies_of(record.subject_tag) == []
     successor.close()
 

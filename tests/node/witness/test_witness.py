@@ -102,7 +102,7 @@ class AnyLogs:
         if not self.held:
             raise Undecided("the leaves are not here yet")
 
-    def extends_cosigned(self, origin: str, latest: witness.Latest) -> bool:
+    def extends_cosigned(self, origin: str, latest: witness.LastCosigned) -> bool:
         return True
 
     def keep(self, note: Note, line: str) -> None:
