@@ -70,7 +70,10 @@ def without_mark(noted: Noted) -> frozenset[NoMark]:
 
 
 def _parse_row(row: object) -> tuple[NoMark, tuple[int, bool]]:
-    """Parse a row into a missing mark and its note (time, whether it never comes); else raise `Malformed`."""
+    """Parse a stored row that says "this pupil gets no mark"; raise `Malformed` for any other form.
+
+    Return the pupil, subject and term, then the time in ms and whether staff set or removed the statement.
+    """
     match row:
         case [bytes(portfolio), str(subject), str(year), str(term), int(time_ms), int(is_noted)]:
             return NoMark(portfolio, subject, year, term), (time_ms, bool(is_noted))

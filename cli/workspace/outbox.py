@@ -348,9 +348,9 @@ class Outbox:
     def about(self, names: Iterable[str] = (), facts: Iterable[bytes] = ()) -> list[OutboxEntry]:
         """Find the entries with the given records and with all their corrections, the oldest first.
 
-        ``names`` are the first digits of records or entries, ``facts`` are tags (`Tags.fact`). The result can
-        contain unrelated entries: a small outbox is returned as a whole, because opening everything takes no
-        time.
+        ``names`` are hex prefixes of record hashes or entry ids. ``facts`` are the index keys of facts, such
+        as a mark in a subject and term (`Tags.fact`). The result can contain unrelated entries: a small
+        outbox is returned as a whole.
         """
         if self._size() < WORTH_INDEXING_BYTES:
             return self.entries()

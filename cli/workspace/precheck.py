@@ -180,7 +180,7 @@ class CheckedDrafts:
         return parts
 
     def wrong_parts(self) -> list[Part]:
-        """Return a table of the problems, with the command to type for each."""
+        """Return a table of the first `ROWS_SHOWN` refused records, each with a command or advice."""
         wrong = [pair for pair in self.pairs() if self.is_wrong(pair[1])]
         rows = [
             [

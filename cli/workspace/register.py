@@ -270,7 +270,10 @@ def _movement_of(
     before: Movement | None,
     classes: Mapping[bytes, str],
 ) -> tuple[Pupil | None, Movement | None]:
-    """Return a record's pupil, and the class register's new facts; two None for a withdrawal."""
+    """Return the pupil of a record, and the change to the register: class, leaving, slip or alias.
+
+    Return two None if the pupil is unknown, or if the record only takes another record back.
+    """
     line, fields = lines.get(record.subject), record.fields
     if line is None or is_withdrawal(fields):
         return None, None

@@ -86,7 +86,7 @@ class Report:
 
     @property
     def verdict(self) -> VerdictWord:
-        """The verdict: failed, incomplete or verified."""
+        """Verified without problems, incomplete if data is only missing, failed if data is false."""
         return verdict_of(problem.violation.rule.name for problem in self.problems)
 
     @property

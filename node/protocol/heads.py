@@ -172,7 +172,7 @@ def merge(before: HeadList | None, answer: HeadList) -> HeadList:
 def rows_that_fit(rows: Sequence[HeadRow]) -> tuple[HeadRow, ...]:
     """Cut a list of logs to the size limit of an answer; keep each agency's newest logs first.
 
-    The result is in the order of ``rows``. An agency may open a thousand eras. Without this limit a few
+    A list that was cut is sorted by log. An agency may open a thousand eras. Without this limit a few
     agencies with very many eras would make the answer too large for every reader.
     """
     if len(rows) <= ROWS_MAX:

@@ -35,7 +35,7 @@ script."""
 
 @cache
 def page_at(path: str) -> bytes:
-    """Return the page at a path. A page has at most 120 kB, for phones with a slow connection."""
+    """Build the families' HTML page for a URL path, with its style, script and security policy inside."""
     page = text_of("family.html").replace("@policy@", _policy(path))
     return page.replace("@style@", short_style("family.css")).replace("@script@", _script(path)).encode()
 
