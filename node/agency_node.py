@@ -432,7 +432,7 @@ class Node(HeadComparison, OwnLog):
         self._debts.refresh(self.promises, self.sequencer)
         return self._debts.append_batch(self.sequencer, hour) if self._may_write else 0
 
-    def open_put(self) -> bool:
+    def open_waiting_era(self) -> bool:
         """Repair the log if the operator has put the signed first entry of a new era in the agency directory.
 
         Return whether an era was opened.

@@ -130,7 +130,7 @@ def status_of(node: Node, hour: int) -> dict[str, Any]:
     """Build the public JSON of ``/v1/status``: agency, version, size and root of each log, and problems.
 
     ``hour`` is the hour of this node's clock, since 1970. A `Node` has no clock. Values that only the running
-    service knows are written into the node before this call (``Service._now_ms``).
+    service knows are written into the node before this call (``Service._update_clock``).
     """
     logs = [_log_status(node, origin) for origin in node.logs()]
     value = {

@@ -2,9 +2,9 @@
 
 `plan` says which leaves a new era would keep, move and reject. The function reads the stores, and needs no
 secret key. The operator can look at the plan, carry the draft to the machine with the root key, sign it
-there, and carry it back to the agency's directory, where `Node.open_put` opens the era. The procedure is the
-same for a fork, a lost or stolen log key, a restored or rebuilt node, a wrong hour and an invalid leaf. Only
-the kept state differs.
+there, and carry it back to the agency's directory, where `Node.open_waiting_era` opens the era. The
+procedure is the same for a fork, a lost or stolen log key, a restored or rebuilt node, a wrong hour and an
+invalid leaf. Only the kept state differs.
 
 Each branch of an agency's log has a status: part of the log, ended, open, closed or late (`BranchReport`).
 `ledger.forks.repair` has the rules. This module collects the facts from the stores.

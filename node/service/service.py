@@ -198,7 +198,7 @@ class Service:
                 answers = await self._enqueue(batch, _sent_s(request))
                 return Response(status=200, body=format_answers(answers), content_type=MSGPACK)
             if (request.method, path) == ("POST", REQUESTS_PATH):
-                now_ms = self._now_ms()
+                now_ms = self._update_clock()
                 response = await self._on_store(routes.answer_request, self._node, request.body, now_ms)
                 if response.is_success and is_near(_sent_s(request), now_ms):
                     self.gossip.clocks.confirm(now_ms)
@@ -224,7 +224,7 @@ class Service:
             certificate_end_s=self._certificate_end_s,
             shown=self.gossip.largest_sizes(),
         )
-        return await self._on_store(answer_metrics, self._node, seen, self._now_ms())
+        return await self._on_store(answer_metrics, self._node, seen, self._update_clock())
 
     def find_author(self, header: str) -> AnnouncedBody:
         """Check the header that signs for a large body; return its key and hash, or raise a `LedgerError`."""
@@ -262,7 +262,7 @@ class Service:
 
     async def _answer_witness_now(self, body: bytes) -> Response:
         """Answer a request for a cosignature from the stored leaves, without fetching any."""
-        now_s = self._now_ms() // 1000
+        now_s = self._update_clock() // 1000
         return await self._on_store(routes.answer_add_checkpoint, self._node, body, now_s)
 
     async def _next_batch(self) -> list[QueuedSubmission]:
@@ -307,7 +307,7 @@ class Service:
         The sender's own clock is enough to confirm the hour. So if the clock of a sender is wrong, only this
         sender has to wait.
         """
-        now_ms = self._now_ms()
+        now_ms = self._update_clock()
         if self._node.is_clock_confirmed:
             return waiting
         dated = list[QueuedSubmission]()
@@ -368,7 +368,7 @@ class Service:
         while True:
             await asyncio.sleep(ERA_TICK_S)
             try:
-                if await self._on_store(self._node.open_put):
+                if await self._on_store(self._node.open_waiting_era):
                     jsonlog.event("era.opened", origin=str(self._node.origin))
                     self._cosigning.restart()
                     self._cosigning.wake()
@@ -396,7 +396,7 @@ class Service:
     async def _enter_journal(self) -> None:
         """Write the access journal into the log if an hour has passed. Rows that fail stay in the journal."""
         try:
-            entered = await self._on_store(self._node.enter_journal, self._confirmed_ms(self._now_ms()))
+            entered = await self._on_store(self._node.enter_journal, self._confirmed_ms(self._update_clock()))
         except LedgerError as error:
             jsonlog.fault("desk.failed", error)
             return
@@ -480,14 +480,11 @@ class Service:
                 jsonlog.fault("founding.failed", error)
 
     def _hour(self) -> int:
-        """Return the hours since 1970 by this node's clock; see `_now_ms`."""
-        return self._now_ms() // HOUR_MS
+        """Return the hours since 1970 by this node's clock; see `_update_clock`."""
+        return self._update_clock() // HOUR_MS
 
-    def _now_ms(self) -> int:
-        """Return the time of this node's clock.
-
-        Also note in the node whether other clocks confirm the time.
-        """
+    def _update_clock(self) -> int:
+        """Note in the node whether other clocks confirm this node's clock; return the time in ms."""
         now_ms = self._around.now_ms()
         self._node.clock_fault = self.gossip.clocks.reason_to_wait(
             now_ms, self._node.rosters[-1].agencies, self._node.sequencer.state.hour

@@ -248,7 +248,7 @@ def test_a_kill_while_an_era_opens_costs_nothing(
             else:
                 patch.setattr(node.sequencer, "report_commit", _die)
             with pytest.raises(SimulatedKill):
-                node.open_put()
+                node.open_waiting_era()
         net.abandon(OWNER)
         net.start(OWNER, 2, on_word=True)
         net.wait_for(lambda: net.peers[OWNER].node.origin == SECOND, 30)

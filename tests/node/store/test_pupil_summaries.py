@@ -89,7 +89,7 @@ class SummarySchool(LocalAgency):
         root = SigningKey(seed(f"{self.agency.name} root"))
         save_era_opening(self.agency.directory, repair.sign_draft(draft, root))
         self.restart()
-        assert self.node.open_put() and self.node.origin.era == self.era
+        assert self.node.open_waiting_era() and self.node.origin.era == self.era
 
     def entry(self, facts: Sequence[tuple[str, str, int]], by: str = "clerk") -> Submission:
         self.number += 1
