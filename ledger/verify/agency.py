@@ -560,23 +560,15 @@ class _BranchJudge:
                         )
                     )
             return
-        text = Sentence("{count} entries of branch {branch}", head.size, log.branch or "main")
         if self._agency.is_cut_off(log) or (status == "open" and self._is_gone):
             status = "ended"
         if status == "open":
+            text = Sentence("{count} entries of branch {branch}", head.size, log.branch or "main")
             log.add("log.forked", f"{text} contradict the log, and no later era is certified", None)
             return
         part = 0 if status == "ended" else self._shared_size(log)
         log.demote(part, status)
-        log.warn(
-            Sentence(
-                "{origin}: {text} from index {part} on are {word}, not part of the log",
-                log.origin,
-                text,
-                part,
-                status,
-            )
-        )
+        log.warn(_second_history_note(log, status, part))
         if status == "late":
             self._report_late_entries(log, part, head.size)
 
@@ -615,11 +607,15 @@ class _BranchJudge:
         """Warn of each witness that cosigned two contradicting checkpoints."""
         for name, pair in false_witnesses(branches, witnesses).items():
             first, second = (parse_checkpoint(signed.text) for signed in pair)
-            text = Sentence(
-                "of {size} and of {other_size} entries, which contradict each other", first.size, second.size
-            )
             self._log.warn(
-                Sentence("{origin}: {name} has cosigned the checkpoints {text}", first.origin, name, text)
+                Sentence(
+                    "{origin}: {name} has cosigned the checkpoints of two different histories of this log "
+                    "(entries: {size} in the first, {other_size} in the second)",
+                    first.origin,
+                    name,
+                    first.size,
+                    second.size,
+                )
             )
 
     def _judge_evidence(self, era: int) -> None:
@@ -687,6 +683,25 @@ def witnesses_of(cards: Iterable[SignedCard]) -> dict[KeyName, NoteVerifier]:
     """Return the witness keys in these cards, by (name, key id)."""
     origins = ((parse_origin(signed.card.origin), signed.card) for signed in cards)
     return named(witness_verifier(origin.ledger, origin.agency, card) for origin, card in origins)
+
+
+def _second_history_note(log: LogVerifier, status: str, shared_size: int) -> Sentence:
+    """Return the note about a branch outside the log. ``shared_size`` is 0 if no shared leaves are known."""
+    fate = {
+        "closed": Sentence("a repair closed it, and the log went on without it"),
+        "late": Sentence("it was found too late for the repair, and the log went on without it"),
+        "ended": Sentence("a roster version ended the log without it"),
+    }[status]
+    text = Sentence(
+        "{place}: a second history of this log exists, with {count} entry; {fate}",
+        f"{log.origin}/branch/{log.branch}" if log.branch else log.origin,
+        log.head.size,
+        fate,
+        plural="{place}: a second history of this log exists, with {count} entries; {fate}",
+    )
+    if not shared_size:
+        return text
+    return Sentence("{text}; its entries before index {index} are in the log", text, shared_size)
 
 
 def _signed_head(raw: bytes, origin: Origin, keys: Mapping[KeyName, NoteVerifier]) -> Head | None:
