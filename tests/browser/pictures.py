@@ -10,28 +10,74 @@ import sys
 import tempfile
 from collections.abc import Iterator
 from contextlib import contextmanager
+from dataclasses import dataclass
 from pathlib import Path
 
-from cli.commands.demo import SAMPLES
+from cli.commands.demo import ENGLAND, RUSSIA, Country
 from cli.i18n import LANGUAGES
+from ledger.records.record_types import default_schema_json
 from tests.browser.office_window import OfficeWindow, every_page, open_window
 from tests.support.agencies import REPOSITORY, Nodes, found_agencies
 from tests.support.clerks import clerk_of, grant
 
 PICTURES = REPOSITORY / "docs" / "pictures"
 HEIGHT_MAX = 1400
-MARKS = ("5", "4", "7", "5", "3", "4")
-"""One of them is none that a school gives."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class MarkList:
+    """A list of marks as a school's program writes it. The third mark is not in the scale."""
+
+    country: Country
+    scale: str
+    header: str
+    row: str
+    marks: tuple[int, ...]
+
+    @property
+    def roster(self) -> str:
+        """The country's sample class list."""
+        return (self.country.folder / "roster.csv").read_text()
+
+    @property
+    def names(self) -> list[str]:
+        """The names of the sample pupils."""
+        return [re.split("[;,]", line)[1] for line in self.roster.splitlines()[1:]]
+
+    @property
+    def text(self) -> str:
+        """The content of the file."""
+        rows = [self.row.format(name, mark) for name, mark in zip(self.names, self.marks, strict=False)]
+        return "\n".join([self.header, *rows, ""])
+
+
+LISTS = {
+    "ru": MarkList(
+        country=RUSSIA,
+        scale="ru5",
+        header="Ученик;Предмет;Период;Итоговая оценка;Учебный год",
+        row="{};Алгебра;1 четверть;{};2026/2027",
+        marks=(5, 4, 7, 5, 3, 4),
+    ),
+    "en": MarkList(
+        country=ENGLAND,
+        scale="gcse",
+        header="Pupil,Subject,Term,Grade,School year",
+        row="{},Chemistry,Autumn,{},2026/27",
+        marks=(7, 8, 11, 5, 9, 6),
+    ),
+}
 
 
 @contextmanager
 def office(folder: Path, language: str, width: int) -> Iterator[OfficeWindow]:
     """Yield a clerk's unlocked office with the sample class."""
-    nodes, agency = Nodes(), found_agencies(folder / "agencies")["district"]
+    record_schema = default_schema_json(LISTS[language].country.name)
+    nodes, agency = Nodes(), found_agencies(folder / "agencies", record_schema=record_schema)["district"]
     nodes.serve(agency)
     clerk = clerk_of(agency, folder / "clerk")
     grant(agency, "clerk")
-    clerk.enrol(roster=(SAMPLES / "roster.csv").read_text())
+    clerk.enrol(roster=LISTS[language].roster)
     try:
         with open_window(clerk, folder / "window", language) as window:
             window.browser.resize(width)
@@ -39,12 +85,6 @@ def office(folder: Path, language: str, width: int) -> Iterator[OfficeWindow]:
             yield window
     finally:
         nodes.end()
-
-
-def marks_of(names: list[str]) -> str:
-    """Return a list of marks as a school's program writes it."""
-    rows = [f"{name};Алгебра;1 четверть;{mark};2026/2027" for name, mark in zip(names, MARKS, strict=False)]
-    return "\n".join(["Ученик;Предмет;Период;Итоговая оценка;Учебный год", *rows, ""])
 
 
 def draw(window: OfficeWindow, path: Path, width: int) -> None:
@@ -61,14 +101,13 @@ def pictures(folder: Path, language: str, pixels: int, *, all_pages: bool) -> No
     """Draw the check of a list with one wrong mark, and a pupil; all pages, to look at them."""
     folder.mkdir(exist_ok=True)
     with tempfile.TemporaryDirectory() as scratch, office(Path(scratch), language, pixels) as window:
-        browser = window.browser
-        names = [line.split(";")[1] for line in (SAMPLES / "roster.csv").read_text().splitlines()[1:]]
-        window.choose_file("marks.csv", marks_of(names))
-        browser.one("option[value=ru5]").click()
+        browser, marks = window.browser, LISTS[language]
+        window.choose_file("marks.csv", marks.text)
+        browser.one(f"option[value={marks.scale}]").click()
         window.go(lambda: browser.one("button.main").click())
         draw(window, folder / f"import-{language}.png", pixels)
         window.go(lambda: browser.one("button.main").click())
-        browser.type("typed", names[0].split()[0])
+        browser.type("typed", marks.names[0].split()[0])
         window.go(lambda: browser.one(".find button").click())
         draw(window, folder / f"pupil-{language}.png", pixels)
         for path in every_page(window) if all_pages else ():
