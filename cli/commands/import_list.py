@@ -29,7 +29,7 @@ from cli.terminal.options import (
     "import",
     "pledger import export.xlsx",
     "pledger import export.xlsx --dry-run --save-reading export.json",
-    "pledger import export.xlsx --reading export.json --set term=q2 --yes",
+    "pledger import export.xlsx --reading export.json --set term=t1 --yes",
     "pledger import class.csv --notice-file notice.pdf --shown-on 2026-09-01",
 )
 @click.argument("file", type=FILE)

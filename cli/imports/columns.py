@@ -97,6 +97,8 @@ class _Candidate(NamedTuple):
     column: Column
     rest: str
     is_final: bool
+    fits_scale: bool = True
+    """False if only the header says that the column has marks: too many cells fit no grading scale."""
 
     @property
     def subject(self) -> str:
@@ -199,7 +201,7 @@ class ColumnReader:
             column.why = SINGLE_DAY
         else:
             column.field = self._field_of(texts, header)
-            if not column.field and _counts_rows(texts):
+            if not column.field and _counts_rows(texts) and not _names_marks(header):
                 column.why = COUNTER
             elif not column.field and not header and not any(look_of_mark(text) == "mark" for text in texts):
                 column.why = NO_HEADER
@@ -261,6 +263,7 @@ class ColumnReader:
     def find_marks(self) -> None:
         """Choose the columns with final marks, and read subject, term and year from their headers."""
         candidates = [candidate for column in self.columns if (candidate := self._as_candidate(column))]
+        candidates = _without_raw_scores(candidates)
         if any("task" in self.lines.above[number] for number in self.block.rows):
             _leave_out(candidates, SINGLE_TASK)
             return
@@ -315,7 +318,9 @@ class ColumnReader:
             subject, rest = named_by_hand, ""
         if is_said:
             return _Candidate(column, "", True)
-        if not marks or marks.total() < _MARKS * (marks.total() + other_texts):
+        is_named, is_mostly_text = _names_marks(rest), marks.total() < _MARKS * (marks.total() + other_texts)
+        fits_scale = not is_mostly_text and bool(self.scales.possible(marks))
+        if not marks or (is_mostly_text and not is_named):
             column.why = NO_MARKS
         elif subject == NOTHING:
             column.why = LEFT_OUT
@@ -323,10 +328,10 @@ class ColumnReader:
             column.why = NOT_FINAL
         elif len(marks) == 1 and marks.total() > WORDS_MAX / 3 and next(iter(marks)) in _OF_ALL:
             column.why = HIGHEST
-        elif not self.scales.possible(marks):
+        elif not (fits_scale or is_named):
             column.why = NO_MARKS
         else:
-            return _Candidate(column, words.unknown_in(rest), bool(words.FINAL.search(rest)))
+            return _Candidate(column, words.unknown_in(rest), bool(words.FINAL.search(rest)), fits_scale)
         return None
 
     def _find_final(self, found: Sequence[_Candidate]) -> None:
@@ -434,6 +439,28 @@ def _counts_rows(texts: Counter[str]) -> bool:
     """Return whether the cells are 1, 2, 3 and so on, each equally often. Marks do not look like this."""
     is_even = len(texts) > 1 and len(set(texts.values())) == 1
     return is_even and [*texts] == [str(number) for number in range(1, len(texts) + 1)]
+
+
+def _names_marks(header: str) -> bool:
+    """Return whether a `plain` header says that the column has marks, and has no unknown word."""
+    return bool(words.MARK.search(header)) and not words.unknown_in(header)
+
+
+def _without_raw_scores(found: Sequence[_Candidate]) -> list[_Candidate]:
+    """Leave out each column that fits no scale, if a column that fits a scale can have the same marks."""
+    scores = [
+        candidate
+        for candidate in found
+        if not candidate.fits_scale
+        and any(
+            rival.fits_scale
+            and rival.subject in ("", candidate.subject)
+            and rival.term in ("", candidate.term)
+            for rival in found
+        )
+    ]
+    _leave_out(scores, NO_MARKS)
+    return [candidate for candidate in found if candidate not in scores]
 
 
 def _is_short(text: str) -> bool:

@@ -162,7 +162,7 @@ class ReadingContext:
         """Find the value of a cell: from an answer or from the text itself. Ask a person if both are
         missing."""
         about = plain(text) or EMPTY
-        if value := self.answers.get((name, about)) or self._parse_cell(name, text, header):
+        if value := self.answers.get((name, about)) or self.parse_cell(name, text, header):
             return value
         look = look_of_mark(text)
         if name in RESULTS[self.kind] and words.GONE.search(plain(text)):
@@ -172,7 +172,7 @@ class ReadingContext:
         self.ask(name, about, text or header)
         return None
 
-    def _parse_cell(self, name: str, text: str, header: str) -> str:
+    def parse_cell(self, name: str, text: str, header: str) -> str:
         """Return the value for the field ``name`` that a cell's text states without doubt, or ""."""
         if name == "subject_code":
             subject, rest = self.school.subjects.find(text)

@@ -305,9 +305,12 @@ class RecordReader:
         if answer := self._context.answer_for_table("scale", self._table.number):
             return answer
         likely = self._context.school.scales.intersection(reader.scales.likely(texts))
+        half_fitting = reader.scales.possible(texts, share=0.5)
+        if len(half_fitting) == 1 and not reader.scales.possible(texts):  # the other cells are typing errors
+            likely = self._context.school.scales.intersection(half_fitting)
         if len(likely) == 1:
             return next(iter(likely))
-        self._context.ask("scale", "", "", reader.scales.possible(texts, share=0.5))
+        self._context.ask("scale", "", "", half_fitting)
         return ""
 
 

@@ -25,14 +25,16 @@ from cli.terminal.options import (
 )
 from cli.terminal.prompts import is_shown
 from cli.workspace.enrolment import Notice
-from cli.workspace.file_import import ImportedFile, Preview, look_at, sign
-from cli.workspace.import_memory import headers_of
-from cli.workspace.import_questions import answer_to, asked_of, title_of
+from cli.workspace.file_import import ImportedFile, Preview, look_at, school_of, sign
+from cli.workspace.import_memory import headers_of, read_import_memory
+from cli.workspace.import_questions import answer_in_advance, answer_to, asked_of, listed, title_of
 from cli.workspace.precheck import refuse_plan
 from cli.workspace.session import Session
 from node.files import create_file, hash_file, read_file
 
 MARKS_SHOWN = 5
+CHOICES_LISTED_MAX = 12
+"""Most answers that a question lists without a terminal: all terms and scales, but not all subjects."""
 READING_BYTES_MAX = 256 * 1024
 _PLACE = re.compile(r"(?:[A-Z]{1,2}|[0-9]{1,5})(?:=.*)?")
 """A column, a row, or a word in a column, as the keys of questions name them."""
@@ -75,7 +77,7 @@ def import_file(session: Session, options: ImportOptions) -> None:
         data=read_bytes(options.file),
         sheet=options.sheet,
         encoding=options.encoding or "",
-        answers={**saved.answers, **_parse_answers(options.assignments)},
+        answers={**saved.answers, **_parse_answers(session, options.assignments)},
         notice=_notice(options),
     )
     file, preview = _ask_until_answered(session, options, file)
@@ -161,6 +163,14 @@ def _sign_and_report(session: Session, options: ImportOptions, file: ImportedFil
         "left_out": [cell_problem(problem) for problem in problems],
         "node": plan.foreseen.value() if plan and plan.foreseen else None,
     }
+    if plan is None and not problems:
+        why = say("The program found nothing to record in this file.")
+        advice = say(
+            "It looks for pupils with final marks, awards, days missed or a class. If they are in the file, "
+            "import it in pledger office: there you see how each column is understood, and can change that."
+        )
+        output.show({**value, "exit_code": output.INCOMPLETE}, *parts, why, advice)
+        output.finish(output.INCOMPLETE)
     if options.dry_run:
         wrong = plan.foreseen.wrong_parts() if plan and plan.foreseen else []
         code = output.DONE if not problems else output.INCOMPLETE if options.skip_bad else output.REFUSED
@@ -168,14 +178,6 @@ def _sign_and_report(session: Session, options: ImportOptions, file: ImportedFil
         output.show({**value, **dry_run_value}, *parts, *wrong, say("Nothing was signed."))
         output.show_problems([*open_problems, *(plan.own if plan else ())])
         output.finish(code)
-    if plan is None and not problems:
-        why = say("The program found nothing to record in this file.")
-        advice = say(
-            "It looks for pupils with final marks, awards, days missed or a class. If they are in the file, "
-            "import it in pledger office: there you see how each column is understood, and can change that."
-        )
-        output.show({**value, "exit_code": output.DONE}, *parts, why, advice)
-        return
     is_partly = options.skip_bad and plan is not None and bool(plan.drafts or plan.known)
     if problems and not is_partly:
         answer = refuse_plan(plan) if plan and plan.problems else Answer(value={}, parts=(), errors=())
@@ -237,12 +239,12 @@ def _open_problems(preview: Preview, today: datetime.date) -> Iterator[CellProbl
     file = reading.tables[0].grid.file if reading.tables else ""
     for asked in asked_of(reading, preview.school, today):
         question = asked.question
-        name = f"{question.field}:{question.word or question.about}" if question.about else question.field
-        yield CellProblem(
-            file=file,
-            column=question.field,
-            text=say('{question} Add --set "{name}=..."', asked.text, name),
-        )
+        about = question.about if "!" in question.about else question.word or question.about
+        name = f"{question.field}:{about}" if question.about else question.field
+        text = say('{question} Add --set "{name}=..."', asked.text, name)
+        if 0 < len(asked.choices) <= CHOICES_LISTED_MAX:
+            text = f"{text} ({listed(asked.choices)})"
+        yield CellProblem(file=file, column=question.field, text=text)
     for rows in reading.unsure:
         options = ", ".join(pupil.local_id for pupil in rows.pupils) or "-"
         text = say(
@@ -263,11 +265,14 @@ def _pupil_question(unsure: UnsurePupil) -> str:
     return f"{say('row {row}', rows)}: {unsure.name}. {translated(unsure.why)}"
 
 
-def _parse_answers(assignments: Sequence[str]) -> Answers:
+def _parse_answers(session: Session, assignments: Sequence[str]) -> Answers:
     """Parse the ``--set FIELD=VALUE`` options into answers to the import's questions.
 
     Without the number of a table, a column, row or pupil belongs to the first table.
     """
+    if not assignments:
+        return {}
+    school = school_of(session, read_import_memory(session.workspace.answers_path, session.signer))
     answers = {}
     for name, value in take_assignments(assignments).items():
         field_name, _, about = name.partition(":")
@@ -275,7 +280,7 @@ def _parse_answers(assignments: Sequence[str]) -> Answers:
             is_place = bool(_PLACE.fullmatch(about))
             about = about if is_place else plain(about)
             about = f"1!{about}" if is_place or (about and field_name == "pupil") else about
-        answers[field_name, about] = value
+        answers[field_name, about] = answer_in_advance(field_name, value, school, session.now().date())
     return answers
 
 

@@ -10,10 +10,11 @@ from dataclasses import dataclass, field
 from datetime import date
 from typing import Literal, TypeAlias
 
+from cli.errors import Usage
 from cli.i18n import current, say, translated
 from cli.imports.columns import VALUE
 from cli.imports.marks import Scales
-from cli.imports.questions import CLASS_LIST, EMPTY, MARKS, RESULTS, YES, Question, SchoolData
+from cli.imports.questions import CLASS_LIST, EMPTY, MARKS, RESULTS, YES, Question, ReadingContext, SchoolData
 from cli.imports.reading import Reading
 from cli.imports.subjects import NOTHING, curricula
 from cli.imports.values import code_of, value_of
@@ -26,6 +27,8 @@ YEARS = 3
 """Number of school years to choose from."""
 OWN_WORD = "="
 """The answer "this word is a subject of its own"."""
+_YES_OR_NO = ("column", "rows", "final", "table")
+"""Questions with the answers yes and no."""
 _OF_FILE: Mapping[str, Sentence] = {
     "subject_code": Sentence("Which subject is it?"),
     "event_code": Sentence("Which contest is it?"),
@@ -84,6 +87,49 @@ def answer_to(asked: AskedQuestion, typed: str, kind: Kind) -> tuple[str, str]:
     return str(value), translated(problem) if name in kind.fields else ""
 
 
+def answer_in_advance(name: str, text: str, school: SchoolData, today: date) -> str:
+    """Return the value that ``--set name=text`` means. The text is read like a typed answer or a cell.
+
+    Raise `Usage` if the field has a fixed list of values, and the text means none of the values.
+    """
+    if name in _YES_OR_NO:
+        choices = _yes_no_choices(name)
+        return _chosen(text, choices) or _chosen(text, dict(zip(choices, (YES, "no"), strict=True))) or text
+    kinds = [kind for kind in RESULTS if kind in school.kinds and name in school.kinds[kind].fields]
+    values = [
+        ReadingContext(school=school, answers={}, kind=kind).parse_cell(name, text, "") for kind in kinds
+    ]
+    choices = fact_choices(name, MARKS, school, today) if name == "kind" else {}
+    for kind in kinds:
+        if "enum" in school.kinds[kind].schema["properties"][name]:
+            choices |= fact_choices(name, kind, school, today)
+    if text in ("", NOTHING) and name != "kind":
+        return text
+    if not choices:
+        return next(filter(None, values), text)
+    if value := _chosen(text, choices) or next((value for value in values if value in choices), ""):
+        return value
+    raise Usage("--set {name}={text}: choose one of {choices}", name, text, listed(choices))
+
+
+def listed(choices: Mapping[str, str]) -> str:
+    """Return the possible answers in a single line, each with its meaning."""
+    return "; ".join(value if value == title else f"{value}: {title}" for value, title in choices.items())
+
+
+def _chosen(text: str, choices: Mapping[str, str]) -> str:
+    """Return the choice that has ``text`` as value or as title, in any letter case; else ""."""
+    fitting = (
+        value for value, title in choices.items() if text.casefold() in (value.casefold(), title.casefold())
+    )
+    return next(fitting, "")
+
+
+def _yes_no_choices(name: str) -> dict[str, str]:
+    """Return the answers to a question of `_YES_OR_NO`."""
+    return {VALUE if name == "column" else YES: say("yes"), NOTHING: say("no")}
+
+
 def _word_question(
     question: Question, reading: Reading, school: SchoolData, kind: Kind, today: date
 ) -> AskedQuestion:
@@ -96,10 +142,8 @@ def _word_question(
         )
         marks = {choice: choice.replace("=", ": ") for choice in question.choices}
         return AskedQuestion(question=question, text=text, choices={**marks, NOTHING: say("no")})
-    if name in ("column", "rows", "final", "table"):
-        yes = VALUE if name == "column" else YES
-        choices = {yes: say("yes"), NOTHING: say("no")}
-        return AskedQuestion(question=question, text=_yes_no_text(question), choices=choices)
+    if name in _YES_OR_NO:
+        return AskedQuestion(question=question, text=_yes_no_text(question), choices=_yes_no_choices(name))
     choices = _choices(question, school, kind, today)
     if name == VALUE or (choices and (question.about or name == "subject_code")):
         choices = {**choices, NOTHING: say("do not import it")}

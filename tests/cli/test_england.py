@@ -50,6 +50,46 @@ def test_english_grades_are_recorded(clerk: Clerk) -> None:
     assert "9 to 1, or U" in refused.output
 
 
+def test_a_column_called_mark_stays_the_column_of_marks(clerk: Clerk) -> None:
+    """Half of the marks are wrong, and the wrong cell is named. Raw scores beside the marks are left out."""
+    text = "Name,Subject,Mark,Date\nOswin Moonbeam,Art,{},2026-12-10\nTilda Goosefeather,Art,{},2026-12-10\n"
+    words = ("--yes", "--set=term=t1", "--set=scale=gcse")
+    wrong = clerk.file("wrong.csv", text.format(7, 11))
+    assert [problem["cell"] for problem in clerk.ask("import", wrong, *words, code=4)["left_out"]] == ["C3"]
+    scores = clerk.file("scores.csv", text.replace("Mark", "Score,Mark").format("64,7", "71,8"))
+    assert clerk.ask("import", scores, *words)["recorded"] == 2
+    left_out = clerk.ask("import", wrong, *words[:2], "--dry-run", code=4)["left_out"]
+    assert "C3" in [problem["cell"] for problem in left_out]  # the school's scale is known by now
+    rising = clerk.file("rising.csv", text.replace("Art", "Music").format(1, 2))
+    assert clerk.ask("import", rising, *words)["recorded"] == 2
+
+
+def test_set_takes_the_words_of_cells_and_names_the_choices(clerk: Clerk) -> None:
+    file = clerk.file("art.csv", "Name,Mark\nOswin Moonbeam,7\nTilda Goosefeather,8\n")
+    words = (
+        "import",
+        file,
+        "--yes",
+        "--set=subject_code=art",
+        "--set=school_year=2026/27",
+        "--set=scale=GCSE",
+    )
+    [question] = clerk.ask(*words, code=4)["left_out"]
+    assert re.search(r'--set "term=\.\.\." \(t1.*t2.*t3.*year', question["text"])
+    assert re.search("q2.*t1.*t2.*t3.*year", clerk.ask(*words, "--set=term=q2", code=2)["text"])
+    assert clerk.ask(*words, "--set=term=Autumn")["recorded"] == 2
+    fields = clerk.entries()[-1].records[-1].fields
+    assert [fields[name] for name in ("subject_code", "school_year", "term")] == ["Art", "2026/2027", "t1"]
+
+
+def test_the_option_that_a_question_names_answers_the_question(clerk: Clerk) -> None:
+    file = clerk.file("art.csv", "Name,Subject,Studio mark\nOswin Moonbeam,Art,7\nTilda Goosefeather,Art,8\n")
+    words = ("import", file, "--yes", "--set=term=t1", "--set=school_year=2026/2027", "--set=scale=gcse")
+    [question] = clerk.ask(*words, code=4)["left_out"]
+    [name] = re.findall(r'--set "(.+)=\.\.\."', question["text"])
+    assert clerk.ask(*words, f"--set={name}=yes")["recorded"] == 2
+
+
 def test_the_program_expects_no_russian_kind_or_field(clerk: Clerk) -> None:
     """A list of a kind that England lacks records nothing, and a class moves up without a stage."""
     badges = clerk.file("badges.csv", "local_id,stage,badge,date,order_no\n10a-01,4,gold,2024-11-06,41\n")

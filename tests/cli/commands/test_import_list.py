@@ -60,7 +60,7 @@ def test_a_file_without_anything_for_the_ledger_says_so(computer: Computer) -> N
     for name in ("gibbon-markbook.xlsx", "google-classroom.csv", "vpr-protocol.xlsx"):
         assert (
             "The program found nothing to record in this file"
-            in computer.type("import", LISTS / name, "--yes", "--offline").output
+            in computer.type("import", LISTS / name, "--yes", "--offline", code=3).output
         )
     assert computer.marks() == []
 
@@ -72,7 +72,8 @@ def test_a_file_without_known_pupils_gives_nothing_even_if_its_kind_is_set(compu
     file = computer.file("marks.csv", "Ученик;Оценка\nНикто;9\nНекто;8\n")
     for words in ((), ("--set", "kind=subject_result")):
         assert (
-            "The program found nothing to record in this file" in computer.type("import", file, *words).output
+            "The program found nothing to record in this file"
+            in computer.type("import", file, *words, code=3).output
         )
 
 
