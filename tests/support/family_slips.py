@@ -9,7 +9,7 @@ from datetime import date
 from typing import Any
 
 from cli.terminal.options import now
-from cli.workspace.paper import agreed
+from cli.workspace.paper import consent_text
 from cli.workspace.sharing import SharingTerms
 from cli.workspace.slips import make_slips
 from ledger.crypto import SigningKey
@@ -68,7 +68,7 @@ class HeldSlip:
             status = client.run(fetch_json("/v1/status"))
         number = draw_digits(os.urandom)
         home = bytes.fromhex(status["ledger_id"]), status["agency"]
-        return self.ask("allow", terms.arguments(number, *home, agreed(terms)))["record"], number
+        return self.ask("allow", terms.arguments(number, *home, consent_text(terms)))["record"], number
 
 
 def slips_of(clerk: Clerk, *local_ids: str) -> list[HeldSlip]:
