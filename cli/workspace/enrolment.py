@@ -172,7 +172,7 @@ def read_enrolment(
 
 
 def forget_refused(session: Session, enrolment: Enrolment) -> None:
-    """Delete from the outbox each refused entry of enrolments whose pupils are all in the new
+    """Remove from the outbox each refused entry of enrolments whose pupils are all in the new
     ``enrolment``."""
     enrolled = {child.pupil.pseudonym for child in enrolment.chosen}
     for stored in enrolment.refused:

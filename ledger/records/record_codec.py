@@ -31,6 +31,9 @@ _Pair = Annotated[list[bytes], Meta(min_length=2, max_length=2)]
 _RECORDS = 4096
 """Most records in an entry. ``ledger.codec`` counts the records of longer lists while it parses them."""
 
+_UNREADABLE = (MsgspecError, UnicodeDecodeError)
+"""Errors of the decoders. Older versions of msgspec raise the second for text that is not UTF-8."""
+
 
 class Basis(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True, omit_defaults=True):
     """The legal act of the record schema, or the consent (by record hash), that allows a record."""
@@ -117,7 +120,7 @@ def owner_of(part: bytes) -> Owner | None:
     """
     try:
         owner = _read_owner(part)
-    except MsgspecError:
+    except _UNREADABLE:
         return None
     basis, source, office = owner.basis, owner.source, owner.office
     act = basis.act
@@ -135,7 +138,7 @@ def content_of(part: bytes) -> Content | None:
     """
     try:
         shown = _read_shown(part)
-    except MsgspecError:
+    except _UNREADABLE:
         return None
     if _write(shown) != part:
         return None
@@ -151,7 +154,7 @@ def bodies_of(sealed: bytes) -> tuple[bytes, list[list[bytes]]] | None:
     """
     try:
         bodies = _read_bodies(sealed)
-    except MsgspecError:
+    except _UNREADABLE:
         return None
     return (bodies.padding_seed, bodies.records) if _write(bodies) == sealed else None
 

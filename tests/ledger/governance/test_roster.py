@@ -261,7 +261,7 @@ def test_an_agency_id_is_never_given_out_again() -> None:
     first, second = drop(4)
     third = roster(names(4), follows=second)
     check_chain(first, second, members_of([first]))
-    with pytest.raises(Unproven, match="again"):
+    with pytest.raises(Unproven, match="reuses the id"):
         check_chain(second, third, members_of([first, second]))
 
 

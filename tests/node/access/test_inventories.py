@@ -144,7 +144,7 @@ def test_a_family_passes_off_no_part_as_the_whole(school: School, parent: Parent
 def test_no_honest_node_is_framed(school: School, parent: Parent) -> None:
     """Changed files, another child's file and foreign proofs are refused and convict nobody."""
     other = opened(school.print_slip("boris"))
-    with pytest.raises(Usage, match="one child"):
+    with pytest.raises(Usage, match="the same child"):
         judge(school, save(parent), save(other))
     held = json.loads(save(parent))
     for change in (
