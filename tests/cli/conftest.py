@@ -8,8 +8,11 @@ import pytest
 
 from tests.support.agencies import Agency, Nodes, found_agencies
 from tests.support.clerks import NOTICE_2026, RESULTS, Clerk, Computer, clerk_of, go_online
+from tests.support.memory_folder import tmp_path
 from tests.support.memory_ledger import World
 from tests.support.staff_workspace import AGENCY, connected
+
+__all__ = ["tmp_path"]
 
 ROSTER_2026 = """local_id;name;class;stage;class_level;entry_type;date
 7a-01;Сказкина Алёна Баюновна;7а;basic;7;next_year;2026-09-01
