@@ -54,7 +54,7 @@ def test_a_family_opens_its_slip_sees_disputes_and_undoes(browser: Browser, addr
     browser.press("Math", "Math")
     browser.wait(lambda: "This is wrong" in browser.buttons)
     browser.press("This is wrong", "What is wrong with this record?")
-    browser.choose("right is 4 (good)")
+    browser.choose("should be 4 (good)")
     browser.press("Say that it is wrong", "It is marked as disputed")
     browser.press("Back", HOME)
     assert marks(browser) == {"disputed"}

@@ -487,7 +487,14 @@ class FamiliesMachine(RuleBasedStateMachine):
         assert isinstance(late, Mapping) and late["opened"], "a printed slip is opened twice"
 
 
-@pytest.mark.parametrize("examples", [2, pytest.param(20, marks=pytest.mark.slow)])
+@pytest.mark.parametrize(
+    "examples",
+    [
+        2,
+        pytest.param(8, marks=pytest.mark.slow),
+        pytest.param(20, marks=[pytest.mark.slow, pytest.mark.long]),
+    ],
+)
 def test_what_families_were_promised_always_holds(examples: int) -> None:
     """The schedules are the same each time, so a failure here fails for everybody."""
     run_state_machine_as_test(

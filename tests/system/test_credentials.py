@@ -142,7 +142,7 @@ def test_others_accept_an_award_until_its_record_or_key_ends(
         school.node.enter_journal(checked.now_ms)
     assert [checked.refused_by(document) for document in (math, withdrawn, erased)] == [READ_LISTS] * 3
     school.node.close()
-    key = school.node._desk.signer.public_key.hex()
+    key = school.node._hourly_entries.signer.public_key.hex()
     settings = school.agency.directory / "node.toml"
     settings.write_text(f'stolen_keys = ["{key}"]\n{settings.read_text()}')
     school.node = school.agency.node()

@@ -149,7 +149,7 @@ def test_mistakes_are_mended_as_by_command(computer: Computer, office: OfficeCli
     assert "Recorded." in office.press("Sign")
     press_record(office, "VSOSH")
     office.press("Check it", wrong="pupil", other=chosen(office, "Выдумкина Варвара · 7a-03"))
-    assert "Recorded. The record now belongs to Выдумкина Варвара now." in office.press("Sign")
+    assert "Recorded. The record now belongs to Выдумкина Варвара." in office.press("Sign")
     open_pupil(office, "Выдумкина Варвара")
     say_what_is_wrong(office, "VSOSH", "record", reason="court")
     assert "Recorded." in office.press("Sign")

@@ -74,8 +74,8 @@ def test_nobody_finds_a_way_around_the_rules(cast: str) -> None:
     ("cast", "acts"),
     [
         ("a child is moved for safety", 8),
-        ("a family, its school and a thief", 7),
-        ("schools that follow each other", 7),
+        pytest.param("a family, its school and a thief", 7, marks=pytest.mark.long),
+        pytest.param("schools that follow each other", 7, marks=pytest.mark.long),
     ],
 )
 def test_nobody_finds_a_longer_way_either(cast: str, acts: int) -> None:
