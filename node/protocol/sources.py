@@ -8,8 +8,10 @@ from __future__ import annotations
 
 import os
 import weakref
+from errno import ELOOP, ENOENT, ENOTDIR
 from http import HTTPStatus
 from pathlib import Path
+from stat import S_ISREG
 from typing import TypeVar
 
 from ledger.errors import Malformed, Undecided
@@ -38,7 +40,7 @@ class DirectorySource:
         """
         file = self._path / path
         try:
-            if not file.is_file():
+            if not S_ISREG(file.stat().st_mode):  # since Python 3.14 `is_file` hides all errors
                 return None
             if not file.resolve().is_relative_to(self._path.resolve()):
                 raise Malformed("{path} is a link that leads outside the tree", path)
@@ -48,6 +50,8 @@ class DirectorySource:
                 stream.seek(offset)
                 return stream.read(bytes_max)
         except OSError as error:
+            if error.errno in (ENOENT, ENOTDIR, ELOOP):
+                return None
             raise Undecided("{path} cannot be read: {strerror}", path, error.strerror) from None
 
     def names(self) -> list[str] | None:

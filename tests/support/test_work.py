@@ -20,8 +20,9 @@ def test_a_square_is_named_and_linear_work_is_not() -> None:
         return lambda: (noted(items), is_distinct(items))
 
     assert steps_of(task(40)) < 2.6 * steps_of(task(20))
-    [(name, growth)] = steep(task, 20).items()
-    assert name == "tests/support/test_work.py:is_distinct.<locals>.<genexpr>" and growth > 3.5
+    found = steep(task, 20)  # newer Pythons also count the steps of `all` in the function itself
+    assert found["tests/support/test_work.py:is_distinct.<locals>.<genexpr>"] > 3.5
+    assert all("is_distinct" in name for name in found)
 
 
 def test_steps_are_the_same_every_time() -> None:

@@ -215,7 +215,7 @@ def test_no_end_is_drafted_for_an_unknown_agency_or_without_a_node(tmp_path: Pat
 def test_an_agency_s_file_nested_without_end_is_refused(tmp_path: Path) -> None:
     """The file comes from another agency, and must cause no traceback."""
     file = tmp_path / "agency.json"
-    file.write_bytes(b"[" * 9_000)
+    file.write_bytes(b"[" * 4_500 + b"]" * 4_500)
     said = say("roster", "draft", file, "-o", tmp_path / "roster.json", code=2)
     assert "more than 32 objects and lists" in said
 

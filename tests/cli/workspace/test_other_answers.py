@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from http import HTTPStatus
+
 import pytest
 
 from tests.support.agencies import Nodes
@@ -22,7 +24,7 @@ ANSWERS = [
     (429, {}, "text/html", "HTTP 429 Too Many Requests"),
     (502, {}, "text/html", "HTTP 502 Bad Gateway"),
     (403, {}, "application/problem+json", "HTTP 403 Forbidden"),
-    (413, {}, GATEWAY, "HTTP 413 Request Entity Too Large"),
+    (413, {}, GATEWAY, f"HTTP 413 {HTTPStatus(413).phrase}"),
 ]
 
 

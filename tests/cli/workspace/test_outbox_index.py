@@ -94,14 +94,14 @@ def test_a_moved_record_is_followed_to_the_right_pupil(watched: WatchedOutbox) -
 def test_an_index_that_does_not_fit_is_made_anew(watched: WatchedOutbox) -> None:
     """The index is missing, damaged, cut off or old, or names an entry that is gone."""
     path, wanted = watched.folder / INDEX_FILE, mark(3)
-    whole = path.read_bytes()
+    whole, earlier = path.read_bytes(), min((watched.folder / "accepted").glob("*.sealed"))
     watched.accept(mark(100))
     for data in (None, b"", b"no database", whole[: len(whole) // 2], whole):
         path.unlink(missing_ok=True)
         if data is not None:
             path.write_bytes(data)
         assert [len(entry.records) for entry in watched.outbox().about([wanted.hash.hex()])] == [2]
-    next(iter((watched.folder / "accepted").glob("*.sealed"))).unlink()
+    earlier.unlink()
     assert watched.outbox().about([mark(100).hash.hex()])
 
 
