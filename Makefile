@@ -15,7 +15,7 @@ demo: $(VENV)/runs
 
 # The type checker uses one core, so the tests start beside it.
 test: lint
-	$(MAKE) --jobs 2 --output-sync=target types unit
+	$(MAKE) --jobs 2 types unit
 
 # Also the slow tests: kills, whole networks, browsers, large logs, the commands in the documents. Three run at
 # once, because most of them wait for other processes.
