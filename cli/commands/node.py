@@ -261,7 +261,7 @@ def status(url: str | None, directory: Path) -> None:
     with HttpClient(url or load_config(directory).url) as client:
         value = client.run(fetch_json("/v1/status"))
     logs: list[dict[str, Any]] = value.get("logs", [])
-    state = "sequences" if value.get("is_sequencing") else f"does not sequence: {value.get('waiting')}"
+    state = "recording" if value.get("is_sequencing") else f"not recording: {value.get('waiting')}"
     output.show(
         value,
         f"{value.get('origin')}: {value.get('size')} entries; {state}",
