@@ -304,6 +304,7 @@ def _let_a_week_pass(agency: Agency) -> None:
     """Let a week pass, so that the family's wishes enter the log and the erased record is destroyed."""
     node = agency.node(found=False)
     now_ms = int(time.time() * 1000)
+    node.enter_journal(now_ms)  # starts the first hour, if the node was killed before it did
     entered = [node.enter_journal(now_ms + hour * HOUR_MS) for hour in (1, 2, 3)]
     assert sum(result.rows for result in entered if result) >= 8 and entered[-1] == HourlyEntryResult(
         rows=0, kept_back=0
