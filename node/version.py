@@ -2,7 +2,7 @@
 
 ``VERSION`` is the version of the installed program. ``BUILD`` is the version that a new build gets: the time
 of the newest commit, such as 2026.12.21.184502. If files were changed since, or this is no checkout,
-``BUILD`` is the time of the build. An sdist keeps the version that it was made with.
+``BUILD`` is the time of the last change to a file. An sdist keeps the version that it was made with.
 
 Only ``pyproject.toml`` reads ``BUILD``. Both are computed when they are read, because no program is installed
 during the first build.
@@ -37,8 +37,17 @@ def _build_version() -> str:
         return str(message_from_string(made.read_text("utf-8"))["Version"])
     is_clean = _git("rev-parse", "--show-toplevel") == str(_SOURCE) and not _git("status", "--porcelain")
     seconds = os.environ.get("SOURCE_DATE_EPOCH") or (_git("log", "-1", "--format=%ct") if is_clean else "")
-    at = time.gmtime(int(seconds or time.time()))
+    at = time.gmtime(int(seconds or _last_change_s()))
     return f"{at.tm_year}.{at.tm_mon}.{at.tm_mday}.{at.tm_hour * 10_000 + at.tm_min * 100 + at.tm_sec}"
+
+
+def _last_change_s() -> float:
+    """Return the time of the newest source file.
+
+    The clock would not do: pip asks twice for the version of a build, and refuses two different answers.
+    """
+    paths = (path for package in ("ledger", "node", "cli") for path in (_SOURCE / package).rglob("*.*"))
+    return max(path.stat().st_mtime for path in (_SOURCE / "pyproject.toml", *paths) if path.suffix != ".pyc")
 
 
 def _git(*words: str) -> str:
