@@ -62,7 +62,7 @@ LINES = (
         unit="entries/s",
         part="verifying",
         beginnings=("verify a dossier", "offline verify, one signature"),
-        sizes={"ENTRIES": 40_960, "LARGE": 40_960, "SIZES": (), "BATCHES": 1},
+        sizes={"ENTRIES": 40_960, "LARGE": 5_120, "SIZES": (), "BATCHES": 1},
     ),
 )
 
