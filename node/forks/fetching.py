@@ -82,9 +82,9 @@ class ForkPulls:
             await self._fetch_cosignatures(ask, origin, branch, note)
         return bool(is_new)
 
-    async def exchange(self, ask: Ask, origin: Origin, names: Sequence[str] | None = None) -> bool:
+    async def fetch_forks(self, ask: Ask, origin: Origin, names: Sequence[str] | None = None) -> bool:
         """Download and store another node's fork evidence, unexplained checkpoints and branches of the log
-        ``origin``; return whether any of these was new. Nothing is sent in return.
+        ``origin``; return whether any of these was new.
 
         Without ``names``, ask the node for its branch names, and also store the cosignatures of the
         checkpoint that the node cosigned last. With ``names``, fetch only these branches and skip that

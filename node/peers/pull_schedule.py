@@ -3,8 +3,8 @@
 A *pull* fetches new leaves of a log. There are two reasons for a pull. A *claim*: an agency's heads show a
 log that is longer than the stored copy, or has another history. An *errand*: ask this agency for this log in
 any case, because the agency owns the log and is asked from time to time, or because somebody has just named
-the agency. A single loop looks at claims and errands whenever something has changed, and starts all pulls
-that may start.
+the agency. A claim is tried until the copy has caught up. An errand is tried once, unless it is about a fork.
+A single loop looks at claims and errands whenever something has changed, and starts all pulls that may start.
 
 An agency that is slow, silent or dishonest takes at most `OF_PEER_MAX` of the `PULLS_MAX` places, and is
 asked less and less often. If a log does not arrive within `HEDGE_S`, another agency is asked too. The log's
@@ -127,7 +127,8 @@ class Pulls:
         self._peers = peers
         self._pairs = pairs
         self._claims: dict[Origin, dict[str, HeadRow]] = {}
-        self._errands: dict[Pair, None] = {}
+        self._errands: dict[Pair, bool] = {}
+        """The errands that have not started, and whether each is repeated if the agency does not answer."""
         self._running: dict[Pair, _RunningPull] = {}
         self._stirred = asyncio.Event()
         self._defect: BaseException | None = None
@@ -141,9 +142,12 @@ class Pulls:
         """Drop a scheduled fetch, because the agency no longer shows anything new of the log."""
         self._claims.get(origin, {}).pop(agency, None)
 
-    def send(self, agency: str, origin: Origin) -> None:
-        """Schedule a single fetch of a log from an agency, even if the agency shows nothing new."""
-        self._errands[agency, origin] = None
+    def send(self, agency: str, origin: Origin, *, until_answered: bool = False) -> None:
+        """Schedule a single fetch of a log from an agency, even if the agency shows nothing new.
+
+        With ``until_answered`` the fetch is repeated, with growing pauses, as long as an answer gets lost.
+        """
+        self._errands[agency, origin] = until_answered or self._errands.get((agency, origin), False)
         self._stirred.set()
 
     def is_sent(self, agency: str, origin: Origin) -> bool:
@@ -193,8 +197,7 @@ class Pulls:
             if at > now:
                 later.append(at)
                 continue
-            self._errands.pop(pair, None)
-            task = asyncio.create_task(self._pull(pair))
+            task = asyncio.create_task(self._pull(pair, until_answered=self._errands.pop(pair, False)))
             task.add_done_callback(lambda task, pair=pair: self._end(pair, task))  # type: ignore[misc]
             self._running[pair] = _RunningPull(task, now)
             of_peer[pair[0]] += 1
@@ -236,7 +239,7 @@ class Pulls:
             at = max(at, max(of_log) + HEDGE_S)
         return at
 
-    async def _pull(self, pair: Pair) -> None:
+    async def _pull(self, pair: Pair, *, until_answered: bool) -> None:
         """Fetch a log from an agency, and note success or failure."""
         agency, origin = pair
         claim = self._claims.get(origin, {}).get(agency)
@@ -245,17 +248,12 @@ class Pulls:
             async with asyncio.timeout(PULL_TIMEOUT_S):
                 new = await self._take(agency, origin, bundles)
         except TimeoutError:
-            self._fail(
-                pair,
-                Unreachable(
-                    "{agency} did not send {origin} within {seconds} s",
-                    agency,
-                    origin,
-                    f"{PULL_TIMEOUT_S:.0f}",
-                ),
+            too_slow = Unreachable(
+                "{agency} did not send {origin} within {seconds} s", agency, origin, f"{PULL_TIMEOUT_S:.0f}"
             )
+            self._fail(pair, too_slow, until_answered=until_answered)
         except LedgerError as error:
-            self._fail(pair, error)
+            self._fail(pair, error, until_answered=until_answered)
         else:
             if new > 0:  # old leaves prove nothing: with them a dishonest agency could end its pause
                 self._peers.clear(agency)
@@ -270,7 +268,7 @@ class Pulls:
         self._defect = self._defect or (None if task.cancelled() else task.exception())
         self._stirred.set()
 
-    def _fail(self, pair: Pair, error: LedgerError) -> None:
+    def _fail(self, pair: Pair, error: LedgerError, *, until_answered: bool) -> None:
         """Note a failed pull. Only the first failure in a row is written to the log file."""
         agency, origin = pair
         if self._pairs.failures(pair) == 0:
@@ -278,6 +276,8 @@ class Pulls:
         self._pairs.fail(pair, _now(), pause_min_s=retry_after_s(error))
         if isinstance(error, Unreachable):
             self._peers.fail(agency, _now())
+            if until_answered:
+                self.send(agency, origin, until_answered=True)
 
 
 def retry_after_s(error: LedgerError) -> float:

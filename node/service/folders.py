@@ -178,7 +178,7 @@ async def _take_forks(node: Node, source: Source, ask: Ask, around: Surroundings
                 begun = await around.on_store(node.begin_copy, origin, opening)
                 new += await _take_log(node, begun, ask, around)
             await pulls.fetch_branch(ask, origin)
-            await pulls.exchange(ask, origin, branches)
+            await pulls.fetch_forks(ask, origin, branches)
     return new
 
 

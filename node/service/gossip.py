@@ -311,13 +311,20 @@ class Gossip:
             if row in news and origin == self._node.origin and self._node.refusal is None:
                 await self._check_own_log(agency)
             if self._has_other_forks(agency, origin, row) and self._has_leaves(origin):
-                self.pulls.send(agency, origin)
+                self._ask_about_fork(agency, origin)
             if row not in news:
                 self.pulls.withdraw(agency, origin)
             elif self._node.is_ahead(row):
                 self.pulls.claim(agency, origin, row)
             else:  # a different history: its checkpoint can prove a fork
-                self.pulls.send(agency, origin)
+                self._ask_about_fork(agency, origin)
+
+    def _ask_about_fork(self, agency: str, origin: Origin) -> None:
+        """Schedule a fetch of a log's branches and evidence from an agency, until the agency answers.
+
+        A forked log stands still, so no later change of the agency's heads would cause another try.
+        """
+        self.pulls.send(agency, origin, until_answered=True)
 
     async def _check_own_log(self, agency: str) -> None:
         """Fetch and check a checkpoint of the own log from an agency that shows an unknown state of it.
@@ -397,7 +404,7 @@ class Gossip:
             jsonlog.event("mirror.took", origin=str(origin), leaves=new, size=size)
             for watched in self._watched:  # their evidence may need the new leaves
                 if (row := self._row_of(watched, origin)) and self._has_other_forks(watched, origin, row):
-                    self.pulls.send(watched, origin)
+                    self._ask_about_fork(watched, origin)
         await self.publish_heads()
         return new
 
@@ -508,9 +515,9 @@ class Gossip:
         if row is None or not self._has_other_forks(agency, origin, row) or not self._has_leaves(origin):
             return
         if pause_s := self._exchanges.spend((agency, origin), 1, _now()):
-            asyncio.get_running_loop().call_later(pause_s, self.pulls.send, agency, origin)
+            asyncio.get_running_loop().call_later(pause_s, self._ask_about_fork, agency, origin)
             return
-        if await self._fork_pulls.exchange(lambda work: self.drive(agency, work), origin):
+        if await self._fork_pulls.fetch_forks(lambda work: self.drive(agency, work), origin):
             jsonlog.event("fork.took", origin=str(origin), agency=agency)
         is_held = await self._around.on_store(self._node.stored.holding, origin, row.size, row.root)
         if copy is None or is_held is not None:

@@ -177,7 +177,7 @@ def test_evidence_of_eras_that_nobody_holds_is_not_kept(sport: tuple[Agency, Nod
         return run_on_files(work(), MemorySource(files))
 
     with suppress(LedgerError):
-        asyncio.run(ForkPulls(node, on_store).exchange(ask, OWNER, []))
+        asyncio.run(ForkPulls(node, on_store).fetch_forks(ask, OWNER, []))
     assert not node.forks.evidence.origins()
 
 
