@@ -86,7 +86,7 @@ COMMANDS = {
     ),
     "receipt": ("cli.commands.receipt", Sentence("Follow a receipt until it is certified.")),
     "restore": (
-        "cli.commands.restore",
+        "cli.commands.backup",
         "Restore a node from a backup, or without a backup from its root key.",
     ),
     "roster": ("cli.commands.roster", "Found a ledger, or change it: draft, sign and finish its roster."),
@@ -95,7 +95,7 @@ COMMANDS = {
         "cli.commands.staff",
         Sentence("Staff keys: make one, grant and revoke, list; what to do when one is lost."),
     ),
-    "store": ("cli.commands.store", "Move a node's databases to PostgreSQL, and back."),
+    "store": ("cli.commands.backup", "Move a node's databases to PostgreSQL, and back."),
     "verify": (
         "cli.commands.verify",
         "Verify a dossier, a directory, a node or a single proof against a ledger id.",

@@ -1,4 +1,4 @@
-"""``pledger staff``: makes a staff key and workspace, and lists grants and revocations.
+"""``pledger staff``: makes a staff key and workspace, and signs and lists grants and revocations.
 
 ``pledger staff lost``: says what to do after a forgotten passphrase or a stolen computer.
 
@@ -19,8 +19,8 @@ import csv
 import datetime
 import io
 import os
-from collections import Counter
-from collections.abc import Sequence
+from collections import Counter, defaultdict
+from collections.abc import Iterable, Sequence
 from contextlib import ExitStack, suppress
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -29,8 +29,13 @@ from typing import Any
 import click
 
 from cli.answer import Table
-from cli.commands.registrar_directory import open_agency
-from cli.commands.staff_grant import agency_options, grant_command, keys_by_unit, revoke_command
+from cli.commands.registrar_directory import (
+    AgencyDirectory,
+    open_agency,
+    scope_for,
+    sign_governance,
+    submit_governance,
+)
 from cli.errors import Usage
 from cli.i18n import headings, say, say_word, translated
 from cli.terminal import output
@@ -39,6 +44,8 @@ from cli.terminal.options import (
     FOLDER,
     HEX32,
     ISO_DATE,
+    LOG_PLACE,
+    Decorated,
     command,
     group,
     home_option,
@@ -48,7 +55,8 @@ from cli.terminal.options import (
     unit_options,
 )
 from cli.terminal.prompts import take_passphrase
-from cli.workspace.outbox import entry_files
+from cli.workspace.delivery import Delivery, author_at
+from cli.workspace.outbox import Outbox, entry_files
 from cli.workspace.public_log import authority_at, checked_node, read_log
 from cli.workspace.settings import (
     Settings,
@@ -59,92 +67,325 @@ from cli.workspace.settings import (
     open_workspace,
     put_aside,
 )
+from cli.workspace.submit import remark_others
 from ledger.days import day_number, day_of
 from ledger.errors import LedgerError, Malformed
 from ledger.governance.authorization import Authority
+from ledger.governance.events import (
+    Grant,
+    Revoke,
+    make_scope,
+    parse_governance,
+    parse_scope,
+    scope_commitment,
+)
 from ledger.log.leaf import parse_leaf
 from ledger.origin import Place
+from ledger.records.vocabulary import shape_of
 from ledger.sentence import Sentence
 from ledger.verify.rosters import read_checked_rosters
 from node.files import create_file
 from node.protocol.http_client import HttpClient
+from node.protocol.messages import ProblemAnswer
 from node.protocol.sources import HttpSource
-
-RECORDED_FROM = 0.75
-"""Share of the earlier number of records from which a school counts as done. It is below 1 because the
-numbers are rounded."""
-COLUMNS = ("school", "state", "records", "records_before")
 
 
 @command(
-    "recorded",
-    "pledger staff recorded --since 2026-12-14 --like 2026-10-19 -o schools.csv --agency-dir district",
+    "key",
+    "pledger staff key --node http://127.0.0.1:8101 --ledger LEDGER-ID --school school-12",
+    "pledger staff key --agency district --ledger LEDGER-ID --school school-12   (without a network)",
 )
-@click.option("--since", type=ISO_DATE, required=True, help="First day that counts; the last is today.")
+@click.option("--node", "url", metavar="URL", help="The agency's node; its roster and keys are checked.")
+@click.option("--agency", metavar="ID", help="Instead of --node, when there is no network: connect later.")
+@click.option("--ledger", "ledger_id", type=HEX32, required=True, help="The ledger id.")
+@unit_options
+@home_option
+@passphrase_option
+def key_command(
+    url: str | None,
+    agency: str | None,
+    ledger_id: bytes,
+    school: str | None,
+    office: str | None,
+    home: Path,
+    passphrase_file: Path | None,
+) -> None:
+    """Make a staff key and workspace.
+
+    The secret key stays in the workspace under your passphrase; give the public key that is printed to the
+    registrar, who grants it a role.
+    """
+    if (url is None) == (agency is None):
+        raise Usage("give either --node URL or, without a network, --agency ID")
+    check_no_workspace(home)
+    unit, is_office = unit_of(school, office)
+    if url is None:
+        settings = Settings(ledger_id=ledger_id.hex(), agency=str(agency), unit=unit, is_office=is_office)
+        workspace = _make_new_workspace(home, settings, passphrase_file)
+    else:
+        with ExitStack() as stack:
+            with output.progress() as progress:  # ends before the question, which the bar would hide
+                node = stack.enter_context(checked_node(url, ledger_id, progress))
+            name = node.target.agency
+            settings = Settings(ledger_id=ledger_id.hex(), agency=name, unit=unit, is_office=is_office)
+            workspace = _make_new_workspace(home, settings, passphrase_file)
+            workspace = connect_workspace(workspace, node.source, node.target, node.versions)
+    _show_workspace(workspace)
+
+
+@command("connect", "pledger staff connect --node http://127.0.0.1:8101")
+@click.option("--node", "url", metavar="URL", required=True, help="The agency's node.")
+@home_option
+def connect_command(url: str, home: Path) -> None:
+    """Connect the workspace to the agency's node, or fetch its new keys and roster."""
+    workspace = open_workspace(home)
+    with (
+        workspace.locked(),
+        output.progress() as progress,
+        checked_node(url, workspace.ledger_id, progress) as node,
+    ):
+        workspace = connect_workspace(workspace, node.source, node.target, node.versions)
+    _show_workspace(workspace)
+
+
+@command("list", "pledger staff list", "pledger staff list --agency-dir district")
+@click.option("--agency-dir", type=FOLDER, help="Ask this agency's node.")
+@click.option("--node", "url", metavar="URL", help="Another address of the node.")
+@home_option
+def list_command(agency_dir: Path | None, url: str | None, home: Path) -> None:
+    """Show who was granted and revoked, from the agency's public log (checked as it is read)."""
+    target = open_agency(agency_dir, url).target if agency_dir else open_workspace(home).target()
+    with output.progress() as progress:
+        authority = authority_at(url or target.url, target, progress)
+    rows = [row for key in authority.grants for row in _grant_rows(authority, key)]
+    rows += [_revoked_row(authority, key) for key in authority.revoked if key not in authority.grants]
+    columns = ["key", "from", "until", "granted_at", "revoked_at"]
+    table_rows = [["" if cell is None else cell for cell in row] for row in rows]
+    output.show(
+        {"agency": target.agency, "staff": [dict(zip(columns, row, strict=True)) for row in rows]},
+        Table(columns=headings(["key", "valid_from", *columns[2:]]), rows=table_rows)
+        if rows
+        else say("{agency} has not granted any keys yet: pledger staff grant --help", target.agency),
+    )
+
+
+def _make_new_workspace(home: Path, settings: Settings, passphrase_file: Path | None) -> Workspace:
+    """Make a workspace with a new key. A person chooses the passphrase."""
+    passphrase = take_passphrase(passphrase_file, say("the new staff key in {home}", home), is_new=True)
+    return make_workspace(home, settings, passphrase, os.urandom)
+
+
+def _show_workspace(workspace: Workspace) -> None:
+    """Print a workspace's public key, agency, school, node address and folder, and the user's next step."""
+    settings, key = workspace.settings, workspace.public_key().hex()
+    value: dict[str, Any] = {
+        "key": key,
+        "home": str(workspace.home),
+        "ledger_id": settings.ledger_id,
+        "agency": settings.agency,
+        "unit": settings.unit,
+        "node": settings.url or None,
+    }
+    output.show(
+        value,
+        say("key     {key}", key),
+        say("agency  {agency}, school or office {unit}", settings.agency, settings.unit),
+        say("node    {node}", settings.url or say("not connected")),
+        say("home    {home}", workspace.home),
+        say("Next: have the registrar grant this key (pledger staff grant), then enrol a class.")
+        if settings.url
+        else say("Next: with a network, pledger staff connect --node URL."),
+    )
+
+
+def _grant_rows(authority: Authority, key: bytes) -> list[list[object]]:
+    """Return a table row for each grant of a key."""
+    revoked = authority.revoked.get(key)
+    return [
+        [
+            key.hex(),
+            day_of(granted.grant.valid_from).isoformat(),
+            day_of(granted.grant.valid_until).isoformat(),
+            f"{granted.place.era}:{granted.place.index}",
+            None if revoked is None else f"{revoked.era}:{revoked.index}",
+        ]
+        for granted in authority.grants[key]
+    ]
+
+
+def _revoked_row(authority: Authority, key: bytes) -> list[object]:
+    """Return the table row for a staff key that was revoked but never granted: the key, and the revocation's
+    place in the log."""
+    place = authority.revoked[key]
+    return [key.hex(), None, None, None, f"{place.era}:{place.index}"]
+
+
+def agency_options(function: Decorated) -> Decorated:
+    """Add ``--agency-dir`` and ``--node``, the options of commands for registrars."""
+    directory = click.Path(path_type=Path, file_okay=False, exists=True)
+    for option in (
+        click.option("--node", "url", metavar="URL", help="The node, if not at the address in node.toml."),
+        click.option("--agency-dir", type=directory, required=True, help="The agency directory."),
+    ):
+        function = option(function)
+    return function
+
+
+@command(
+    "grant",
+    "pledger staff grant KEY --role clerk --school school-12 --kinds all --from 2026-09-01 "
+    "--until 2027-08-31 --agency-dir district",
+)
+@click.argument("key", type=HEX32)
+@click.option("--role", required=True, help="A role in the record schema, such as clerk.")
+@unit_options
 @click.option(
-    "--like",
-    type=ISO_DATE,
+    "--kinds",
     required=True,
-    help="First day of a period of the same length in an earlier term.",
+    help="Kinds, separated by commas; or all, for all that the role may write; or none, to confirm only.",
 )
-@click.option("-o", "target", type=FILE, required=True, help="CSV file to write.")
+@click.option("--from", "valid_from", type=ISO_DATE, required=True, help="First day.")
+@click.option("--until", "valid_until", type=ISO_DATE, required=True, help="Last day.")
 @agency_options
 @passphrase_option
-def recorded_command(
-    since: datetime.date,
-    like: datetime.date,
-    target: Path,
+def grant_command(
+    key: bytes,
+    role: str,
+    school: str | None,
+    office: str | None,
+    kinds: str,
+    valid_from: datetime.date,
+    valid_until: datetime.date,
     agency_dir: Path,
     url: str | None,
     passphrase_file: Path | None,
 ) -> None:
-    """Say which schools have recorded their marks, by the number of records that their keys have signed."""
-    today = now().date()
-    if not like < since <= today:
-        raise Usage(
-            "--like {earlier} must be before --since {first}, which must not be after today", like, since
-        )
+    """Let the staff KEY write some kinds in one role for a school or office, from one day to another.
+
+    The key of a school writes in that school's portfolios. The key of an office, such as an examination
+    office or a club, adds its results to those of all schools too. The log shows key and days; all else is in
+    it as a salted commitment only.
+    """
+    if valid_from > valid_until:
+        raise Usage("--from {first_day} is after --until {last_day}", valid_from, valid_until)
     agency = open_agency(agency_dir, url)
-    registrar = agency.unlock(
-        take_passphrase(passphrase_file, say("the registrar key in {path}", agency.path))
+    unit, is_office = unit_of(school, office)
+    scope = scope_for(agency.roster.record_schema, role, kinds, unit=unit, is_office=is_office)
+    opening = make_scope(scope, os.urandom(16))
+    grant = Grant(
+        key=key,
+        scope=scope_commitment(opening),
+        valid_from=day_number(valid_from),
+        valid_until=day_number(valid_until),
     )
-    granted = keys_by_unit(agency.outbox(registrar), with_revoked=True)
-    schools = {key: unit for unit, keys in granted.items() for key in keys}
-    days = (today - since).days + 1
-    counted = {first: Counter[str]() for first in (since, like)}
-    with HttpClient(agency.target.url) as client, output.progress() as progress:
-        source, ledger_id = HttpSource(client), agency.target.ledger_id
-        log = read_log(source, ledger_id, list(agency.rosters), agency.target.agency, progress)
-        for _, raw in log.leaves():
-            with suppress(Malformed):
-                leaf = parse_leaf(raw)
-                school = schools.get(leaf.header.author)
-                for first, count in counted.items():
-                    if school and 0 <= leaf.day - day_number(first) < days:
-                        count[school] += leaf.header.records_count
-    rows = [
-        [unit, _state(counted[since][unit], counted[like][unit]), counted[since][unit], counted[like][unit]]
-        for unit in sorted(granted)
-    ]
-    text = io.StringIO()
-    csv.writer(text).writerows([COLUMNS, *rows])
-    create_file(target, text.getvalue().encode())
+    value = {"key": key.hex(), "role": role, "unit": unit, "is_office": is_office, "kinds": list(scope.kinds)}
+    value |= {"from": valid_from.isoformat(), "until": valid_until.isoformat()}
+    line = say(
+        "granted: {role} of {unit}, {count} kind, {first_day} to {last_day}",
+        role,
+        unit,
+        len(scope.kinds),
+        valid_from,
+        valid_until,
+        plural="granted: {role} of {unit}, {count} kinds, {first_day} to {last_day}",
+    )
+    outbox = _sign_and_submit(agency, grant, (opening,), passphrase_file, value, line)
+    if len(keys_by_unit(outbox)[unit]) == 1:
+        output.remark(
+            say(
+                "{unit} has only one key so far. Some tasks need two people: entering a family's consent "
+                "from paper, making a further slip, and erasing records of the wrong child. Grant a second "
+                "key, for example to the head teacher (--kinds none)",
+                unit,
+            )
+        )
+
+
+@command("revoke", "pledger staff revoke KEY --suspect-from 1:250 --agency-dir district")
+@click.argument("key", type=HEX32)
+@click.option("--suspect-from", type=LOG_PLACE, help="Entries of the key from here on are marked suspect.")
+@agency_options
+@passphrase_option
+def revoke_command(
+    key: bytes, suspect_from: Place | None, agency_dir: Path, url: str | None, passphrase_file: Path | None
+) -> None:
+    """Revoke the staff KEY. Its earlier records stay valid; a revoked key is never granted again."""
+    agency = open_agency(agency_dir, url)
+    suspect = None if suspect_from is None else f"{suspect_from.era}:{suspect_from.index}"
+    value = {"key": key.hex(), "suspect_from": suspect}
+    line = (
+        say("revoked")
+        if suspect is None
+        else say("revoked; its entries from {suspect} on are marked suspect", suspect)
+    )
+    _sign_and_submit(agency, Revoke(key=key, suspect_from=suspect_from), (), passphrase_file, value, line)
+
+
+def _sign_and_submit(
+    agency: AgencyDirectory,
+    record: Grant | Revoke,
+    scopes: tuple[bytes, ...],
+    passphrase_file: Path | None,
+    value: dict[str, Any],
+    line: str,
+) -> Outbox:
+    """Sign a grant or revocation as registrar, send it and show the result. Return the registrar's outbox."""
+    what = say("the registrar key in {path}", agency.path)
+    registrar = agency.unlock(take_passphrase(passphrase_file, what))
+    for opening in scopes:
+        _check_code(parse_scope(opening).unit, keys_by_unit(agency.outbox(registrar)))
+    author = author_at(now(), registrar, agency.target.ledger_id, agency.target.agency)
+    stored = sign_governance([record], author, scopes)
+    delivery = submit_governance(agency, stored, author)
+    remark_others(output.remark, delivery, [stored])
+    index = _index_of(delivery, stored.entry_id)
     output.show(
-        {"file": str(target), "schools": [dict(zip(COLUMNS, row, strict=True)) for row in rows]},
-        Table(
-            columns=headings(COLUMNS),
-            rows=[[unit, translated(str(state)), *counts] for unit, state, *counts in rows],
-        ),
-        say("This is an estimate: the public log rounds the number of records in each entry up."),
+        {**value, "entry_id": stored.entry_id.hex(), "index": index},
+        say("{line}; entry at index {index}", line, index),
     )
+    return agency.outbox(registrar)
 
 
-def _state(count: int, before: int) -> Sentence:
-    """Rate a school's progress as "recorded", "in part" or "nothing yet", by comparing its ``count`` of
-    records in a period with its count ``before``, in an earlier period."""
-    if not count:
-        return Sentence("nothing yet")
-    return Sentence("recorded") if count >= RECORDED_FROM * before else Sentence("in part")
+def _check_code(unit: str, known: Iterable[str]) -> None:
+    """Raise `Usage` if a school's code looks like the code of another school.
+
+    With a mistyped code, the portfolios of the school would not be found.
+    """
+    for known_code in known:
+        if known_code != unit and shape_of(known_code) == shape_of(unit):
+            raise Usage(
+                "{unit} looks like {other}, for which you have granted keys, but has other letters (Russian "
+                "and Latin ones look alike). Copy the code from there, or give this school another code",
+                unit,
+                known_code,
+            )
+
+
+def keys_by_unit(outbox: Outbox, *, with_revoked: bool = False) -> dict[str, set[bytes]]:
+    """Return the keys that the registrar has granted, by school or office.
+
+    Revoked keys are included only if ``with_revoked`` is true.
+    """
+    granted, revoked = defaultdict[str, set[bytes]](set), set[bytes]()
+    for stored in outbox.entries():
+        scopes = {scope_commitment(opening): parse_scope(opening) for opening in stored.submission.scopes}
+        for record in map(parse_governance, stored.submission.entry.bodies):
+            if isinstance(record, Grant):
+                granted[scopes[record.scope].unit].add(record.key)
+            elif isinstance(record, Revoke):
+                revoked.add(record.key)
+    excluded = set() if with_revoked else revoked
+    return {unit: keys - excluded for unit, keys in granted.items() if keys - excluded}
+
+
+def _index_of(delivery: Delivery, entry_id: bytes) -> int | None:
+    """Return the log index at which a sent entry was accepted; else raise the error that stopped it."""
+    for outcome in delivery.of([entry_id]):
+        if outcome.problem is not None:
+            raise ProblemAnswer(outcome.problem)
+        return outcome.index
+    assert delivery.stopped is not None
+    raise delivery.stopped
 
 
 @dataclass(slots=True)
@@ -293,134 +534,81 @@ def _steps_after_loss(settings: Settings, key: str, suspect: str) -> Sequence[tu
     )
 
 
+RECORDED_FROM = 0.75
+"""Share of the earlier number of records from which a school counts as done. It is below 1 because the
+numbers are rounded."""
+COLUMNS = ("school", "state", "records", "records_before")
+
+
 @command(
-    "key",
-    "pledger staff key --node http://127.0.0.1:8101 --ledger LEDGER-ID --school school-12",
-    "pledger staff key --agency district --ledger LEDGER-ID --school school-12   (without a network)",
+    "recorded",
+    "pledger staff recorded --since 2026-12-14 --like 2026-10-19 -o schools.csv --agency-dir district",
 )
-@click.option("--node", "url", metavar="URL", help="The agency's node; its roster and keys are checked.")
-@click.option("--agency", metavar="ID", help="Instead of --node, when there is no network: connect later.")
-@click.option("--ledger", "ledger_id", type=HEX32, required=True, help="The ledger id.")
-@unit_options
-@home_option
+@click.option("--since", type=ISO_DATE, required=True, help="First day that counts; the last is today.")
+@click.option(
+    "--like",
+    type=ISO_DATE,
+    required=True,
+    help="First day of a period of the same length in an earlier term.",
+)
+@click.option("-o", "target", type=FILE, required=True, help="CSV file to write.")
+@agency_options
 @passphrase_option
-def key_command(
+def recorded_command(
+    since: datetime.date,
+    like: datetime.date,
+    target: Path,
+    agency_dir: Path,
     url: str | None,
-    agency: str | None,
-    ledger_id: bytes,
-    school: str | None,
-    office: str | None,
-    home: Path,
     passphrase_file: Path | None,
 ) -> None:
-    """Make a staff key and workspace.
-
-    The secret key stays in the workspace under your passphrase; give the public key that is printed to the
-    registrar, who grants it a role.
-    """
-    if (url is None) == (agency is None):
-        raise Usage("give either --node URL or, without a network, --agency ID")
-    check_no_workspace(home)
-    unit, is_office = unit_of(school, office)
-    if url is None:
-        settings = Settings(ledger_id=ledger_id.hex(), agency=str(agency), unit=unit, is_office=is_office)
-        workspace = _make_new_workspace(home, settings, passphrase_file)
-    else:
-        with ExitStack() as stack:
-            with output.progress() as progress:  # ends before the question, which the bar would hide
-                node = stack.enter_context(checked_node(url, ledger_id, progress))
-            name = node.target.agency
-            settings = Settings(ledger_id=ledger_id.hex(), agency=name, unit=unit, is_office=is_office)
-            workspace = _make_new_workspace(home, settings, passphrase_file)
-            workspace = connect_workspace(workspace, node.source, node.target, node.versions)
-    _show_workspace(workspace)
-
-
-@command("connect", "pledger staff connect --node http://127.0.0.1:8101")
-@click.option("--node", "url", metavar="URL", required=True, help="The agency's node.")
-@home_option
-def connect_command(url: str, home: Path) -> None:
-    """Connect the workspace to the agency's node, or fetch its new keys and roster."""
-    workspace = open_workspace(home)
-    with (
-        workspace.locked(),
-        output.progress() as progress,
-        checked_node(url, workspace.ledger_id, progress) as node,
-    ):
-        workspace = connect_workspace(workspace, node.source, node.target, node.versions)
-    _show_workspace(workspace)
-
-
-@command("list", "pledger staff list", "pledger staff list --agency-dir district")
-@click.option("--agency-dir", type=FOLDER, help="Ask this agency's node.")
-@click.option("--node", "url", metavar="URL", help="Another address of the node.")
-@home_option
-def list_command(agency_dir: Path | None, url: str | None, home: Path) -> None:
-    """Show who was granted and revoked, from the agency's public log (checked as it is read)."""
-    target = open_agency(agency_dir, url).target if agency_dir else open_workspace(home).target()
-    with output.progress() as progress:
-        authority = authority_at(url or target.url, target, progress)
-    rows = [row for key in authority.grants for row in _grant_rows(authority, key)]
-    rows += [_revoked_row(authority, key) for key in authority.revoked if key not in authority.grants]
-    columns = ["key", "from", "until", "granted_at", "revoked_at"]
-    table_rows = [["" if cell is None else cell for cell in row] for row in rows]
-    output.show(
-        {"agency": target.agency, "staff": [dict(zip(columns, row, strict=True)) for row in rows]},
-        Table(columns=headings(["key", "valid_from", *columns[2:]]), rows=table_rows)
-        if rows
-        else say("{agency} has not granted any keys yet: pledger staff grant --help", target.agency),
+    """Say which schools have recorded their marks, by the number of records that their keys have signed."""
+    today = now().date()
+    if not like < since <= today:
+        raise Usage(
+            "--like {earlier} must be before --since {first}, which must not be after today", like, since
+        )
+    agency = open_agency(agency_dir, url)
+    registrar = agency.unlock(
+        take_passphrase(passphrase_file, say("the registrar key in {path}", agency.path))
     )
-
-
-def _make_new_workspace(home: Path, settings: Settings, passphrase_file: Path | None) -> Workspace:
-    """Make a workspace with a new key. A person chooses the passphrase."""
-    passphrase = take_passphrase(passphrase_file, say("the new staff key in {home}", home), is_new=True)
-    return make_workspace(home, settings, passphrase, os.urandom)
-
-
-def _show_workspace(workspace: Workspace) -> None:
-    """Print a workspace's public key, agency, school, node address and folder, and the user's next step."""
-    settings, key = workspace.settings, workspace.public_key().hex()
-    value: dict[str, Any] = {
-        "key": key,
-        "home": str(workspace.home),
-        "ledger_id": settings.ledger_id,
-        "agency": settings.agency,
-        "unit": settings.unit,
-        "node": settings.url or None,
-    }
-    output.show(
-        value,
-        say("key     {key}", key),
-        say("agency  {agency}, school or office {unit}", settings.agency, settings.unit),
-        say("node    {node}", settings.url or say("not connected")),
-        say("home    {home}", workspace.home),
-        say("Next: have the registrar grant this key (pledger staff grant), then enrol a class.")
-        if settings.url
-        else say("Next: with a network, pledger staff connect --node URL."),
-    )
-
-
-def _grant_rows(authority: Authority, key: bytes) -> list[list[object]]:
-    """Return a table row for each grant of a key."""
-    revoked = authority.revoked.get(key)
-    return [
-        [
-            key.hex(),
-            day_of(granted.grant.valid_from).isoformat(),
-            day_of(granted.grant.valid_until).isoformat(),
-            f"{granted.place.era}:{granted.place.index}",
-            None if revoked is None else f"{revoked.era}:{revoked.index}",
-        ]
-        for granted in authority.grants[key]
+    granted = keys_by_unit(agency.outbox(registrar), with_revoked=True)
+    schools = {key: unit for unit, keys in granted.items() for key in keys}
+    days = (today - since).days + 1
+    counted = {first: Counter[str]() for first in (since, like)}
+    with HttpClient(agency.target.url) as client, output.progress() as progress:
+        source, ledger_id = HttpSource(client), agency.target.ledger_id
+        log = read_log(source, ledger_id, list(agency.rosters), agency.target.agency, progress)
+        for _, raw in log.leaves():
+            with suppress(Malformed):
+                leaf = parse_leaf(raw)
+                school = schools.get(leaf.header.author)
+                for first, count in counted.items():
+                    if school and 0 <= leaf.day - day_number(first) < days:
+                        count[school] += leaf.header.records_count
+    rows = [
+        [unit, _state(counted[since][unit], counted[like][unit]), counted[since][unit], counted[like][unit]]
+        for unit in sorted(granted)
     ]
+    text = io.StringIO()
+    csv.writer(text).writerows([COLUMNS, *rows])
+    create_file(target, text.getvalue().encode())
+    output.show(
+        {"file": str(target), "schools": [dict(zip(COLUMNS, row, strict=True)) for row in rows]},
+        Table(
+            columns=headings(COLUMNS),
+            rows=[[unit, translated(str(state)), *counts] for unit, state, *counts in rows],
+        ),
+        say("This is an estimate: the public log rounds the number of records in each entry up."),
+    )
 
 
-def _revoked_row(authority: Authority, key: bytes) -> list[object]:
-    """Return the table row for a staff key that was revoked but never granted: the key, and the revocation's
-    place in the log."""
-    place = authority.revoked[key]
-    return [key.hex(), None, None, None, f"{place.era}:{place.index}"]
+def _state(count: int, before: int) -> Sentence:
+    """Rate a school's progress as "recorded", "in part" or "nothing yet", by comparing its ``count`` of
+    records in a period with its count ``before``, in an earlier period."""
+    if not count:
+        return Sentence("nothing yet")
+    return Sentence("recorded") if count >= RECORDED_FROM * before else Sentence("in part")
 
 
 COMMANDS = [

@@ -36,8 +36,7 @@ TALLY = {
     "new cards": "card",
     "agencies that joined": "joined",
     "agencies dropped": "left",
-    "files moved": "moved",
-    "poisoned files": "poisoned",
+    "files carried": "carried",
 }
 """The words of the last line, each with the event that it counts."""
 
