@@ -77,7 +77,7 @@ class _Argon2Parameters(MapForm, frozen=True):
     salt: Annotated[str, bounded(2 * SALT_BYTES, 2 * SALT_BYTES, r"\A[0-9a-f]*\Z")]
 
 
-class _Head(MapForm, frozen=True):
+class _PublicPart(MapForm, frozen=True):
     """The part of the file that everybody can read."""
 
     version: Literal[1]
@@ -345,7 +345,7 @@ def _parse(data: bytes) -> _KeyFileContent:
 
 def _check_head(head: dict[str, Any]) -> None:
     """Raise an error if a key file's unencrypted part (name, public keys, argon2id cost) is invalid."""
-    for public_key in typed(_Head, head, "its head").keys.values():
+    for public_key in typed(_PublicPart, head, "its head").keys.values():
         bytes.fromhex(public_key)
 
 

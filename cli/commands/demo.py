@@ -59,7 +59,7 @@ AWARD = "contest_award"
 """The kind of record that the family decides about."""
 
 
-class School(NamedTuple):
+class DemoSchool(NamedTuple):
     """A school of an agency, and the sample lists that its clerk records."""
 
     agency_title: str
@@ -73,7 +73,7 @@ class Country(NamedTuple):
 
     name: str
     folder: Path
-    schools: Mapping[str, School]
+    schools: Mapping[str, DemoSchool]
     """Agency to its school."""
     pupil: str
     """Local id of the pupil whose family decides about its records."""
@@ -87,13 +87,15 @@ RUSSIA = Country(
     name="russia",
     folder=SAMPLES,
     schools={
-        "district": School("school district", "school-7", ["roster", "results", "attendance", "awards"]),
-        "sport": School(
+        "district": DemoSchool("school district", "school-7", ["roster", "results", "attendance", "awards"]),
+        "sport": DemoSchool(
             "sports federation",
             "club-3",
             ["roster-sport", "sport-federation", "gto-federation", "certificates-sport"],
         ),
-        "centre": School("supplementary-education centre", "centre-2", ["roster-centre", "courses-centre"]),
+        "centre": DemoSchool(
+            "supplementary-education centre", "centre-2", ["roster-centre", "courses-centre"]
+        ),
     },
     pupil="7a-01",
     contest="olymp-math-demo",
@@ -103,11 +105,11 @@ ENGLAND = Country(
     name="england",
     folder=SAMPLES / "england",
     schools={
-        "district": School(
+        "district": DemoSchool(
             "local authority", "oakfield", ["roster", "gcse-grades", "a-level-grades", "awards"]
         ),
-        "sport": School("sports association", "riverside-club", ["roster-sport", "sport"]),
-        "centre": School("music service", "music-centre", ["roster-centre", "courses"]),
+        "sport": DemoSchool("sports association", "riverside-club", ["roster-sport", "sport"]),
+        "centre": DemoSchool("music service", "music-centre", ["roster-centre", "courses"]),
     },
     pupil="10a-01",
     contest="Science_Fair",

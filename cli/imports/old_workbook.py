@@ -43,7 +43,7 @@ _ERRORS = {0: "#NULL!", 7: "#DIV/0!", 15: "#VALUE!", 23: "#REF!", 29: "#NAME?", 
 _MAC_ENCODINGS = {10000: "mac-roman", 10007: "mac-cyrillic", 32768: "mac-roman"}
 
 
-class _Kind:
+class _BiffType:
     """Types of records that are read."""
 
     BOF, EOF, CONTINUE = 0x0809, 0x000A, 0x003C
@@ -77,27 +77,27 @@ class OldWorkbook:
         for kind, parts in _records(self._stream, 0, len(self._stream)):
             data = parts[0]
             match kind:
-                case _Kind.BOF if _u16(data) != _EXCEL_97:
+                case _BiffType.BOF if _u16(data) != _EXCEL_97:
                     self._encoding = "cp1251"
-                case _Kind.CODEPAGE if self._encoding:
+                case _BiffType.CODEPAGE if self._encoding:
                     self._encoding = _MAC_ENCODINGS.get(_u16(data), f"cp{_u16(data)}")
-                case _Kind.FILEPASS:
+                case _BiffType.FILEPASS:
                     raise ValueError("password")
-                case _Kind.DATEMODE:
+                case _BiffType.DATEMODE:
                     self._first_day = FIRST_DAYS[_u16(data) == 1]
-                case _Kind.FORMAT:
+                case _BiffType.FORMAT:
                     text = _Texts(parts, 2, self._encoding).read(1 if self._encoding else 2)
                     codes[_u16(data)] = shown_format(text)
-                case _Kind.XF:
+                case _BiffType.XF:
                     styles.append(_u16(data, 2))
-                case _Kind.BOUNDSHEET:
+                case _BiffType.BOUNDSHEET:
                     name = clean(_Texts(parts, 6, self._encoding).read(1))
                     sheets.append((int.from_bytes(data[:4], "little"), name, not any(data[4:6])))
-                case _Kind.SST:
+                case _BiffType.SST:
                     texts = _Texts(parts, 8)
                     while texts.are_left():
                         self._texts.append(Value(clean(texts.read(2))))
-                case _Kind.EOF:
+                case _BiffType.EOF:
                     break
         self._formats = [codes.get(style, str(style)) for style in styles]
         self.visible = [name for _, name, is_visible in sheets if is_visible]
@@ -120,35 +120,35 @@ class OldWorkbook:
         """Decode the binary records of a sheet, and put its values, hidden rows and merges into ``cells``."""
         depth = row = column = style = 0
         for kind, parts in records:
-            depth += (kind == _Kind.BOF) - (kind == _Kind.EOF)
+            depth += (kind == _BiffType.BOF) - (kind == _BiffType.EOF)
             if depth == 0:
                 break
             if depth > 1:  # numbers of a chart in the sheet
                 continue
             data = parts[0]
-            if kind in _Kind.CELLS:
+            if kind in _BiffType.CELLS:
                 row, column, style = struct.unpack_from("<HHH", data)
             match kind:
-                case _Kind.LABELSST:
+                case _BiffType.LABELSST:
                     cells.put(row + 1, column, self._texts[int.from_bytes(data[6:10], "little")])
-                case _Kind.LABEL | _Kind.RSTRING:
+                case _BiffType.LABEL | _BiffType.RSTRING:
                     cells.put(row + 1, column, Value(clean(_Texts(parts, 6, self._encoding).read(2))))
-                case _Kind.NUMBER:
+                case _BiffType.NUMBER:
                     cells.put(row + 1, column, self._number_value(style, _f64(data, 6)))
-                case _Kind.RK | _Kind.MULRK:
+                case _BiffType.RK | _BiffType.MULRK:
                     for place, at in enumerate(range(4, len(data) - 5, 6), column):
                         number = _short_number(data[at + 2 : at + 6])
                         cells.put(row + 1, place, self._number_value(_u16(data, at), number))
-                case _Kind.BOOLERR:
+                case _BiffType.BOOLERR:
                     cells.put(row + 1, column, _logical(data[6], data[7]))
-                case _Kind.FORMULA:
+                case _BiffType.FORMULA:
                     cells.put(row + 1, column, self._formula_result(style, data[6:14]).of_formula())
-                case _Kind.STRING:  # the text result of the formula in the record before
+                case _BiffType.STRING:  # the text result of the formula in the record before
                     text = _Texts(parts, 0, self._encoding).read(2)
                     cells.put(row + 1, column, Value(clean(text)).of_formula())
-                case _Kind.ROW if data[12] & _IS_HIDDEN:
+                case _BiffType.ROW if data[12] & _IS_HIDDEN:
                     cells.hidden_rows.add(_u16(data) + 1)
-                case _Kind.MERGEDCELLS:
+                case _BiffType.MERGEDCELLS:
                     for top, bottom, left, right in struct.iter_unpack("<HHHH", data[2:]):
                         cells.merges.append(Merge(top + 1, left, bottom + 1, right))
 
@@ -211,7 +211,7 @@ def _records(stream: bytes, at: int, end: int) -> Iterator[tuple[int, list[bytes
     kind, parts = 0, list[bytes]()
     while at + 4 <= end:
         next_kind, size = struct.unpack_from("<HH", stream, at)
-        if next_kind != _Kind.CONTINUE:
+        if next_kind != _BiffType.CONTINUE:
             if parts:
                 yield kind, parts
             kind, parts = next_kind, []

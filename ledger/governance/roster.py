@@ -50,7 +50,7 @@ _Name: TypeAlias = Annotated[str, bounded(1, 60, rf"\A{NAME.pattern}\Z")]
 _Hex32: TypeAlias = Annotated[str, bounded(64, 64, r"\A[0-9a-f]*\Z")]
 
 
-class _Agency(MapForm, frozen=True):
+class _AgencyJson(MapForm, frozen=True):
     id: _Name
     root_key: _Hex32
 
@@ -68,7 +68,7 @@ class _Version(MapForm, frozen=True):
     ledger: _Name
     version: Annotated[int, between(1, 10**6)]
     before: _Hex32 | None
-    agencies: Annotated[list[_Agency], bounded(1, AGENCIES_MAX)]
+    agencies: Annotated[list[_AgencyJson], bounded(1, AGENCIES_MAX)]
     recovery_key: _Hex32 | None
     sunset: Annotated[int, between(0, DAY_MAX)] | None
     ends: dict[_Name, _LogEndJson]

@@ -42,7 +42,7 @@ _KEPT_HEADERS = ("Retry-After", "Location", BODIES)
 """Headers of an answer that procedures may read."""
 
 
-class _Connection(ResponseHandler):
+class _StrictResponseHandler(ResponseHandler):
     """A connection that is closed if more answers come than were asked for.
 
     aiohttp would keep all of them.
@@ -83,7 +83,7 @@ def open_session(
 
     connector = aiohttp.TCPConnector(socket_factory=make_socket)
     # aiohttp has no public way to set the class of connections
-    connector._factory = partial(_Connection, asyncio.get_running_loop())  # type: ignore[assignment]
+    connector._factory = partial(_StrictResponseHandler, asyncio.get_running_loop())  # type: ignore[assignment]
     return aiohttp.ClientSession(timeout=timeout, headers=plain, auto_decompress=False, connector=connector)
 
 

@@ -25,7 +25,7 @@ from aiohttp import web
 from ledger.governance.events import Grant, format_governance, scope_commitment
 from node.protocol.submission import ENTRIES_PATH, Submission
 from tests.bench import filled
-from tests.bench.measuring import Size, Work
+from tests.bench.measuring import Measurement, Size
 from tests.support.agencies import REPOSITORY, Agency, Nodes, found_agencies, mark, records_of
 from tests.support.memory_ledger import DAY, key
 
@@ -39,13 +39,13 @@ def prepare(scratch: Path, size: Size) -> None:
     found_agencies(scratch, publish_interval_s=1.0, mirror_interval_s=1.0)
 
 
-def works(scratch: Path, size: Size) -> Iterator[Work]:
+def works(scratch: Path, size: Size) -> Iterator[Measurement]:
     """Yield the speed of appends."""
     count = CLIENTS * (64 if size == "full" else 8)
     echo = _Echo.start()
     try:
         with serving(scratch) as school:
-            yield Work(
+            yield Measurement(
                 name=f"append over HTTP, {CLIENTS} clients",
                 unit="entries/s",
                 goal=0.40,
@@ -59,13 +59,13 @@ def works(scratch: Path, size: Size) -> Iterator[Work]:
 
 
 @contextlib.contextmanager
-def serving(scratch: Path) -> Iterator[School]:
+def serving(scratch: Path) -> Iterator[BusySchool]:
     """Run the agency's node, and yield a school whose clerks can append."""
     nodes = Nodes()
     agency = filled.reopened(scratch, ("district",))["district"]
     try:
         nodes.start(agency)
-        school = School(agency)
+        school = BusySchool(agency)
         school.prepare()
         yield school
     finally:
@@ -73,7 +73,7 @@ def serving(scratch: Path) -> Iterator[School]:
 
 
 @dataclass
-class School:
+class BusySchool:
     """A school with 64 clerks, who have separate pupils."""
 
     agency: Agency

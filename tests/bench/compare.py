@@ -22,7 +22,7 @@ from importlib import metadata
 from pathlib import Path
 
 from tests.bench import report, starting
-from tests.bench.measuring import Size, Work, scratch_folder
+from tests.bench.measuring import Measurement, Size, scratch_folder
 from tests.support.agencies import REPOSITORY
 
 WORKER = Path(__file__).with_name("compare_worker.py")
@@ -83,14 +83,14 @@ def main() -> None:
     report.publish("compare", results, is_kept=size == "full")
 
 
-def _works(revision: str, scratch: Path, size: Size) -> Iterator[Work]:
+def _works(revision: str, scratch: Path, size: Size) -> Iterator[Measurement]:
     """Yield the lines, each with the earlier revision as its reference."""
     earlier, libraries = scratch / "earlier", scratch / "libraries"
     _check_out(revision, earlier, libraries)
     for tree in (earlier, REPOSITORY):
         for package in ("ledger", "node", "cli"):
             compileall.compile_dir(tree / package, quiet=1)
-    yield Work(
+    yield Measurement(
         name="processor time of `pledger import --help`",
         unit="s",
         ours=partial(starting.run_python, REPOSITORY, *starting.IMPORT_HELP),
@@ -104,7 +104,7 @@ def _works(revision: str, scratch: Path, size: Size) -> Iterator[Work]:
             _worker(REPOSITORY, None, line, scratch / f"{line.part}-today", size) as ask_today,
         ):
             ask_earlier(), ask_today()  # the first answer says that a side is ready
-            yield Work(
+            yield Measurement(
                 name=line.name, unit=line.unit, ours=ask_today, reference=ask_earlier, reference_name=revision
             )
 

@@ -21,7 +21,7 @@ from ledger.errors import LedgerError
 from node.protocol.client import fetch_head_list
 from node.protocol.heads import HeadList, encode_head_list
 from node.protocol.http_client import HttpClient
-from tests.bench.measuring import Size, Work, processor_s
+from tests.bench.measuring import Measurement, Size, processor_s
 from tests.support.agencies import Agency, Nodes, RunningNode, found_agencies, post, wait_for
 
 INTERVALS = {"publish_interval_s": 1.0, "mirror_interval_s": 1.0}
@@ -46,9 +46,9 @@ def prepare(scratch: Path, size: Size) -> None:
     """Do nothing: the networks are founded when they are measured."""
 
 
-def works(scratch: Path, size: Size) -> Iterator[Work]:
+def works(scratch: Path, size: Size) -> Iterator[Measurement]:
     """Yield the time until three nodes have certified an append, and the costs of an idle node."""
-    yield Work(
+    yield Measurement(
         name="an append is certified at all three nodes",
         unit="s",
         ours=partial(_certification_s, scratch / "three", APPENDS[size]),
@@ -58,7 +58,7 @@ def works(scratch: Path, size: Size) -> Iterator[Work]:
     )
     costs = cache(partial(_idle_costs, scratch / "many", AGENCIES[size], REST_S[size]))
     for name, (unit, goal) in COSTS.items():
-        yield Work(
+        yield Measurement(
             name=f"{name} of an idle node among {AGENCIES[size]}",
             unit=unit,
             ours=lambda name=name: costs()[name],

@@ -32,7 +32,7 @@ from ledger.records.entry import RECORDS_MAX
 from ledger.records.record import Basis, Record, make_record
 from node.sequencer.admission import Admission
 from tests.bench import filled, libsodium
-from tests.bench.measuring import Size, Work
+from tests.bench.measuring import Measurement, Size
 from tests.support.agencies import REPOSITORY, Agency, Nodes, RunningNode, found_agencies, wait_for
 from tests.support.clerks import clerk_of
 from tests.support.memory_ledger import HOUR, key, portfolio_of, seed
@@ -102,10 +102,10 @@ def prepare(scratch: Path, size: Size) -> None:
             assert isinstance(answer, bytes), answer
 
 
-def works(scratch: Path, size: Size) -> Iterator[Work]:
+def works(scratch: Path, size: Size) -> Iterator[Measurement]:
     """Yield the time to read a portfolio, and the speeds of imports."""
     agencies, nodes = filled.reopened(scratch, AGENCIES), Nodes()
-    yield Work(
+    yield Measurement(
         name=f"read a pupil's {GRADUATE_RECORDS} records at the node",
         unit="ms",
         ours=partial(_read_portfolio, agencies[AGENCIES[0]]),
@@ -126,7 +126,7 @@ def works(scratch: Path, size: Size) -> Iterator[Work]:
             return lambda: float(getattr(imported(shape, next(rounds)), step))
 
         for shape in SHAPES:
-            yield Work(
+            yield Measurement(
                 name=f"import, {shape.name}",
                 unit="records/s",
                 ours=speed(shape, "after_reading"),
@@ -135,8 +135,10 @@ def works(scratch: Path, size: Size) -> Iterator[Work]:
                 goal=shape.goal,
             )
         first = SHAPES[0]
-        yield Work(name=f"read the file, {first.name}", unit="rows/s", ours=speed(first, "reading"))
-        yield Work(name=f"import with reading, {first.name}", unit="records/s", ours=speed(first, "whole"))
+        yield Measurement(name=f"read the file, {first.name}", unit="rows/s", ours=speed(first, "reading"))
+        yield Measurement(
+            name=f"import with reading, {first.name}", unit="records/s", ours=speed(first, "whole")
+        )
     finally:
         nodes.end()
 

@@ -19,7 +19,7 @@ from node.agency_node import Node
 from node.api import routes
 from node.protocol.http_client import HttpClient
 from tests.bench import filled
-from tests.bench.measuring import Size, Work
+from tests.bench.measuring import Measurement, Size
 from tests.bench.replicating import PAIR, copied_size
 from tests.support.agencies import Agency, Nodes, found_agencies, wait_for
 from tests.support.memory_ledger import HOUR
@@ -49,7 +49,7 @@ def prepare(scratch: Path, size: Size) -> None:
         filled.grow(owner, [node], entries)
 
 
-def works(scratch: Path, size: Size) -> Iterator[Work]:
+def works(scratch: Path, size: Size) -> Iterator[Measurement]:
     """Yield append and proof with the small log as reference, then the start and the memory."""
     few, many = ENTRIES[size]
     small, large = (filled.reopened(scratch / str(entries))["district"] for entries in (few, many))
@@ -58,7 +58,7 @@ def works(scratch: Path, size: Size) -> Iterator[Work]:
             ("an append", _appender(large, large_node), _appender(small, small_node)),
             ("a proof", partial(_prove, large_node), partial(_prove, small_node)),
         ):
-            yield Work(
+            yield Measurement(
                 name=f"{name} in a log of {many:,} entries",
                 unit="ms",
                 ours=partial(_median_ms, in_large),
@@ -70,7 +70,7 @@ def works(scratch: Path, size: Size) -> Iterator[Work]:
             )
     nodes = Nodes()
     try:
-        yield Work(
+        yield Measurement(
             name=f"start of a node with {many:,} entries",
             unit="s",
             ours=partial(_start_s, nodes, large),
@@ -78,7 +78,7 @@ def works(scratch: Path, size: Size) -> Iterator[Work]:
             at_least=False,
             warm_up=True,
         )
-        yield Work(
+        yield Measurement(
             name=f"memory of a node that copies a log of {COPIED[size][1]:,} entries",
             unit="MB",
             ours=partial(_copying_mb, nodes, scratch / "copied", COPIED[size][1]),

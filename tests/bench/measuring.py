@@ -24,7 +24,7 @@ ROUNDS = 5
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Work:
+class Measurement:
     """A line of a table, with the functions that measure it."""
 
     name: str
@@ -44,7 +44,7 @@ class Work:
 class Result:
     """The figures of all rounds of a line."""
 
-    work: Work
+    work: Measurement
     ours: list[float]
     reference: list[float]
     load: float | None
@@ -64,7 +64,7 @@ class Result:
         return min(values), max(values)
 
 
-def measure(work: Work, size: Size) -> Result:
+def measure(work: Measurement, size: Size) -> Result:
     """Run the rounds of a line. The size ``quick`` has a single round."""
     if work.warm_up and size == "full":
         for function in filter(None, (work.reference, work.ours)):

@@ -20,7 +20,7 @@ from node.protocol.messages import Unreachable
 from node.protocol.sources import HttpSource, ZipSource
 from node.workers import judging_ahead, verify_many
 from tests.bench import filled
-from tests.bench.measuring import Size, Work
+from tests.bench.measuring import Measurement, Size
 from tests.support.agencies import Agency, Nodes, found_agencies
 
 ENTRIES: dict[Size, int] = {"quick": 2_000, "full": 100_000}
@@ -41,14 +41,14 @@ def write_log(scratch: Path, entries: int) -> None:
     node.close()
 
 
-def works(scratch: Path, size: Size) -> Iterator[Work]:
+def works(scratch: Path, size: Size) -> Iterator[Measurement]:
     """Yield the speed of the copy."""
     entries = ENTRIES[size]
     with serving(scratch) as (owner, replicate):
         path = scratch / "district.zip"
         with HttpClient(owner.url) as client:
             archive.write(path, archive.members_of(HttpSource(client), owner.world.ledger_id))
-        yield Work(
+        yield Measurement(
             name=f"copy a log of {entries:,} entries",
             unit="entries/s",
             goal=0.75,

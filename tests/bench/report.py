@@ -12,7 +12,7 @@ import time
 from collections.abc import Iterable, Sequence
 
 from tests.bench.libsodium import CORES
-from tests.bench.measuring import Result, Size, Work, measure
+from tests.bench.measuring import Measurement, Result, Size, measure
 from tests.support.agencies import REPOSITORY
 
 HEAD = ("work", "result", "reference", "ratio", "spread", "goal", "load")
@@ -20,7 +20,7 @@ UNTIMED = ("bytes a record", "bytes", "MB")
 """Units of figures that do not depend on the load."""
 
 
-def measure_aloud(works: Iterable[Work], size: Size) -> list[Result]:
+def measure_aloud(works: Iterable[Measurement], size: Size) -> list[Result]:
     """Measure the lines, and print each row with its duration on standard error as soon as it is ready."""
     results = []
     for work in works:

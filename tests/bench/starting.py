@@ -13,7 +13,7 @@ from functools import partial
 from pathlib import Path
 from urllib.request import HTTPCookieProcessor, ProxyHandler, build_opener
 
-from tests.bench.measuring import Size, Work, processor_s
+from tests.bench.measuring import Measurement, Size, processor_s
 from tests.support.agencies import REPOSITORY
 
 IMPORT_HELP = ("-m", "cli.main", "import", "--help")
@@ -25,7 +25,7 @@ def prepare(scratch: Path, size: Size) -> None:
     """Do nothing: this part needs no files."""
 
 
-def works(scratch: Path, size: Size) -> Iterator[Work]:
+def works(scratch: Path, size: Size) -> Iterator[Measurement]:
     """Yield the two starts, each after the smallest time that it could take."""
     for name, goal, ours in (
         ("Python alone", None, partial(run_python, REPOSITORY, "-c", "pass")),
@@ -33,7 +33,7 @@ def works(scratch: Path, size: Size) -> Iterator[Work]:
         ("Python with aiohttp, click and Jinja", None, partial(run_python, REPOSITORY, "-c", LIBRARIES)),
         ("`pledger office`, until its first page", 0.4, partial(_first_page, scratch)),
     ):
-        yield Work(name=f"processor time of {name}", unit="s", ours=ours, goal=goal, at_least=False)
+        yield Measurement(name=f"processor time of {name}", unit="s", ours=ours, goal=goal, at_least=False)
 
 
 def run_python(tree: Path, *arguments: str, libraries: Path | None = None) -> float:

@@ -14,7 +14,7 @@ from ledger.records.record import Record
 from node.agency_node import Node
 from tests.bench import filled
 from tests.bench.importing import PUPIL_RECORDS, enrolment, mark
-from tests.bench.measuring import Size, Work
+from tests.bench.measuring import Measurement, Size
 from tests.support.agencies import Agency, found_agencies
 from tests.support.memory_ledger import HOUR
 
@@ -32,10 +32,10 @@ def prepare(scratch: Path, size: Size) -> None:
             _append(agency, node, records, 100)
 
 
-def works(scratch: Path, size: Size) -> Iterator[Work]:
+def works(scratch: Path, size: Size) -> Iterator[Measurement]:
     """Yield the sizes with one record in an entry, and with a hundred."""
     for entry_records, name, goal in ((1, "one record", 750), (100, "100 records", 400)):
-        yield Work(
+        yield Measurement(
             name=f"disk, {name} an entry",
             unit="bytes a record",
             ours=partial(_growth, scratch / f"by-{entry_records}", entry_records, RECORDS[size]),

@@ -25,7 +25,7 @@ from node.protocol.submission import Submission, format_submission, open_submiss
 from node.sequencer.admission import check_root
 from node.workers import judging_ahead, verify_many
 from tests.bench import big_tree, libsodium
-from tests.bench.measuring import Size, Work
+from tests.bench.measuring import Measurement, Size
 from tests.support.memory_ledger import DAY, key, record, seed
 
 ENTRIES: dict[Size, int] = {"quick": 2_560, "full": 51_200}
@@ -43,10 +43,10 @@ def prepare(scratch: Path, size: Size) -> None:
         _batches_file(scratch, is_distinct).write_bytes(pickle.dumps(_batches(BATCHES[size], is_distinct)))
 
 
-def works(scratch: Path, size: Size) -> Iterator[Work]:
+def works(scratch: Path, size: Size) -> Iterator[Measurement]:
     """Yield the speed of the verifier, the speeds with records, and the verifier's memory."""
     path = as_dossier(scratch / f"tree-{ENTRIES[size]}")
-    yield Work(
+    yield Measurement(
         name=f"verify a dossier of {ENTRIES[size]:,} entries",
         unit="entries/s",
         goal=0.90,
@@ -57,7 +57,7 @@ def works(scratch: Path, size: Size) -> Iterator[Work]:
     )
     for name, is_distinct in (("", False), (" that never repeat", True)):
         batches = pickle.loads(_batches_file(scratch, is_distinct).read_bytes())
-        yield Work(
+        yield Measurement(
             name=f"open and check entries of {RECORDS} records{name}",
             unit="records/s",
             goal=12.0,
@@ -65,7 +65,7 @@ def works(scratch: Path, size: Size) -> Iterator[Work]:
             reference=libsodium.one_core,
             reference_name="libsodium, one core",
         )
-    yield Work(
+    yield Measurement(
         name=f"memory of verify, {LARGE[size]:,} entries",
         unit="MB",
         goal=150,

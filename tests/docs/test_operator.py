@@ -62,7 +62,7 @@ def lines(language: str) -> list[str]:
 
 
 @dataclass
-class Reader:
+class ManualReader:
     """Somebody who does what the document says, and the colleagues at the other agencies."""
 
     folder: Path
@@ -182,7 +182,7 @@ def test_it_does_what_it_says(
         name: Agency(None, name, home / name, port)  # type: ignore[arg-type]
         for name, port in zip(ADDRESSES, ports, strict=True)
     }
-    reader = Reader(tmp_path, language, nodes, made)
+    reader = ManualReader(tmp_path, language, nodes, made)
     for line in lines(language):
         reader.follow(line)
     reader.wait_for_rest()

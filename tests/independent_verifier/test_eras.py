@@ -17,7 +17,16 @@ from ledger.governance.events import Revoke
 from ledger.origin import Head, Place
 from ledger.tlog.merkle import EMPTY_ROOT, leaf_hash
 from tests.independent_verifier.test_verifier import agreed
-from tests.support.forked_logs import Branch, branches_of, cut, dishonest, era_after, plan_for, reopened, work
+from tests.support.forked_logs import (
+    MemoryBranch,
+    branches_of,
+    cut,
+    dishonest,
+    era_after,
+    plan_for,
+    reopened,
+    work,
+)
 from tests.support.memory_ledger import HOUR, Log, World, record
 
 WORLDS, MUTATIONS = 12, 4
@@ -53,11 +62,11 @@ def opened(known: list[Log], era: int, dice: random.Random) -> Log:
     """Return a later era on a random state of a random branch, honest or with a single lie."""
     base = dice.choice(known)
     size = dice.choice([len(base.leaves), dice.randrange(1, len(base.leaves) + 1)])
-    kept, hour = branches_of(known).head_at(Branch(base), size), HOUR + 5 + era
+    kept, hour = branches_of(known).head_at(MemoryBranch(base), size), HOUR + 5 + era
     if dice.random() < 0.6:
         return reopened(known, kept=kept, era=era, hour=hour)
     new = era_after(known, kept, era)
-    plan = plan_for(new, known, [Branch(log).head for log in known if dice.random() < 0.6], hour=hour)
+    plan = plan_for(new, known, [MemoryBranch(log).head for log in known if dice.random() < 0.6], hour=hour)
     moved, said = [leaf.entry for leaf in plan.lists.moved], plan.reconcile
     lies = [
         {"moved": (said.moved[0] + 1, said.moved[1])},
@@ -109,7 +118,7 @@ def laid_out(world: World, logs: list[Log], dice: random.Random) -> Files:
         if others and dice.random() < 0.5:
             log_key = main.key(main.log_office).public_key
             with suppress(LedgerError):
-                piece = evidence.prove_fork(Branch(main), Branch(others[0]), log_key)
+                piece = evidence.prove_fork(MemoryBranch(main), MemoryBranch(others[0]), log_key)
                 files |= {f"{main.origin.path}/evidence/0": piece} if piece else {}
         if dice.random() < 0.3:
             one = dice.choice(found)

@@ -29,7 +29,7 @@ from tests.support.merkle_trees import MemoryTree
 
 
 @dataclass(frozen=True)
-class Branch:
+class MemoryBranch:
     """A log of the test world as `BranchReader` and `fork.History`."""
 
     log: Log
@@ -98,7 +98,7 @@ def forked(parts: Sequence[int], shared: int = 0) -> list[Log]:
 
 
 def branches_of(logs: Iterable[Log]) -> Branches:
-    return Branches(map(Branch, logs))
+    return Branches(map(MemoryBranch, logs))
 
 
 def state_at(logs: Iterable[Log], head: Head) -> tuple[ChainState, frozenset[bytes]]:

@@ -27,7 +27,7 @@ FIRST, SECOND = Origin("test", OWNER), Origin("test", OWNER, 2)
 Changes = repair.EraChanges
 
 
-class NodeSource:
+class ServedTree:
     """The static tree that a node serves."""
 
     def __init__(self, peer: Peer) -> None:
@@ -47,7 +47,7 @@ class NodeSource:
 
 def reread(peer: Peer, tmp_path: Path, level: Any = "certified") -> tuple[Report, ZipSource]:
     """Return the verdict on the dossier that a node gives."""
-    source, path = NodeSource(peer), tmp_path / f"{peer.agency.name}.zip"
+    source, path = ServedTree(peer), tmp_path / f"{peer.agency.name}.zip"
     archive.write(path, archive.members_of(source, peer.node.ledger_id, source.branches))
     read = ZipSource(path)
     return verify(read, peer.node.ledger_id, level=level), read

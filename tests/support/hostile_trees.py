@@ -16,7 +16,7 @@ from ledger.tlog.merkle import leaf_hash, prove_inclusion_in
 from ledger.tlog.proof import TlogProof, format_proof
 from ledger.verify.ledger import verify
 from ledger.verify.report import Report
-from tests.support.forked_logs import NUMBERS, Branch, branches_of, dishonest, nothing
+from tests.support.forked_logs import NUMBERS, MemoryBranch, branches_of, dishonest, nothing
 from tests.support.memory_ledger import DAY, HOUR, Log, MemorySource, World, record
 
 
@@ -140,7 +140,7 @@ def closed_again(count: int) -> HostileTree:
     log = alone()
     fork = forked(log, count)
     states, size = branches_of([fork]), len(fork.leaves)
-    heads = [states.head_at(Branch(fork), size - less) for less in range(8)]
+    heads = [states.head_at(MemoryBranch(fork), size - less) for less in range(8)]
     return tree_of(log, line_of(log, count, heads), [fork], shared=len(log.leaves))
 
 

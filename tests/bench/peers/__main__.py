@@ -14,7 +14,7 @@ from functools import partial
 from pathlib import Path
 
 from tests.bench import appending, big_tree, replicating, report, verifying
-from tests.bench.measuring import Result, Size, Work, scratch_folder
+from tests.bench.measuring import Measurement, Result, Size, scratch_folder
 from tests.bench.peers import git, rows
 from tests.bench.peers.node_peer import LeftOut, NodePeer
 
@@ -50,7 +50,7 @@ def main(words: list[str]) -> None:
     report.publish("peers", results, is_kept=size == "full")
 
 
-def _works(scratch: Path, size: Size, stack: ExitStack) -> Iterator[Work]:
+def _works(scratch: Path, size: Size, stack: ExitStack) -> Iterator[Measurement]:
     """Yield the lines for copying, verifying and appending."""
     count, few = ENTRIES[size], APPENDED[size]
     here = [peer for peer in (HYPERCORE, SSB) if _is_ready(peer, scratch, count)]
@@ -77,9 +77,9 @@ def _works(scratch: Path, size: Size, stack: ExitStack) -> Iterator[Work]:
         yield _beside("append", partial(school.append, few), appender)
 
 
-def _beside(name: str, ours: Callable[[], float], peer: Peer, goal: float | None = None) -> Work:
+def _beside(name: str, ours: Callable[[], float], peer: Peer, goal: float | None = None) -> Measurement:
     peer_name, reference = peer
-    return Work(
+    return Measurement(
         name=name, unit="entries/s", ours=ours, reference=reference, reference_name=peer_name, goal=goal
     )
 

@@ -10,7 +10,7 @@ from pathlib import Path
 from tests.bench.peers.node_peer import BYTES, RUN_S, LeftOut
 
 
-class History:
+class GitRepository:
     """A repository with a commit for each entry."""
 
     def __init__(self, folder: Path, count: int) -> None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable, Iterator
-from contextlib import closing
+from contextlib import closing, contextmanager
 from pathlib import Path
 from typing import Any
 
@@ -13,7 +13,9 @@ from click.testing import CliRunner
 from hypothesis import given
 from hypothesis import strategies as st
 
+from cli.commands import staff
 from cli.main import pledger
+from cli.terminal import output
 from cli.workspace.outbox import entry_named
 from cli.workspace.settings import (
     Settings,
@@ -28,6 +30,7 @@ from ledger.records.credential import proof_in
 from ledger.verify.record_proof import check_record_proof, parse_record_proof
 from node.protocol.http_client import HttpClient
 from node.protocol.messages import ProblemDocument
+from tests.support.agencies import Agency, Nodes
 from tests.support.clerks import MARK_FIELDS, NOTICE_2026, Computer
 from tests.support.list_files import book
 from tests.support.memory_ledger import MemorySource, World
@@ -108,6 +111,24 @@ def test_a_key_is_a_school_s_or_an_office_s(tmp_path: Path, unit: list[str], cod
     assert result.exit_code == code, result.output
     if code == 0:
         assert open_workspace(home).settings.is_office == (unit[0] == "--office")
+
+
+def test_no_progress_bar_hides_the_question_for_the_new_passphrase(
+    agency: Agency, nodes: Nodes, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    shown = list[str]()
+
+    @contextmanager
+    def progress() -> Iterator[Callable[..., None]]:
+        yield lambda *_: None
+        shown.append("end of the bar")
+
+    monkeypatch.setattr(output, "progress", progress)
+    monkeypatch.setattr(staff, "take_passphrase", lambda *_, is_new: shown.append("question") or PASSPHRASE)
+    nodes.serve(agency)
+    typed = ["staff", "key", "--node", agency.url, "--ledger", agency.world.ledger_id.hex(), "--school", UNIT]
+    assert CliRunner().invoke(pledger, [*typed, "--home", str(tmp_path / "home")]).exit_code == 0
+    assert shown == ["end of the bar", "question"]
 
 
 def test_a_second_key_never_overwrites_the_first(new_computer: Computer) -> None:

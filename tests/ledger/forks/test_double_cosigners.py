@@ -12,7 +12,7 @@ from ledger.governance.roster import quorum_of
 from ledger.origin import witness_key_name
 from ledger.tlog.note import TYPE_COSIGNATURE, KeyName, Note, NoteVerifier, named, parse_note, verifier_of
 from tests.ledger.verify.test_agency import judge, pinned, tree
-from tests.support.forked_logs import Branch
+from tests.support.forked_logs import MemoryBranch
 from tests.support.memory_ledger import Log, key
 
 ALL = ("centre", "district", "sport")
@@ -26,7 +26,7 @@ class Side:
     notes: list[Note]
 
     def root_at(self, size: int) -> bytes | None:
-        return Branch(self.log).root_at(size)
+        return MemoryBranch(self.log).root_at(size)
 
 
 def keys_of(names: tuple[str, ...]) -> dict[KeyName, NoteVerifier]:

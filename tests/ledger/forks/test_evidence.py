@@ -20,7 +20,7 @@ from ledger.tlog.checkpoint import Checkpoint, sign_checkpoint
 from ledger.tlog.merkle import HashReader, node_hash, root_at, root_of
 from tests.simulator.remembered import worked_out_once
 from tests.support.damaged_bytes import flipped
-from tests.support.forked_logs import Branch, cut, forked, work
+from tests.support.forked_logs import MemoryBranch, cut, forked, work
 from tests.support.memory_ledger import World, key
 from tests.support.merkle_trees import MemoryTree, leaf_hashes
 
@@ -212,10 +212,10 @@ def test_further_lines_of_a_note_are_left_out() -> None:
     own = note.sign_note(text, str(log.origin), log.key("log"))
     noise = [note.sign_note(text, str(log.origin), key(f"noise {number}")) for number in range(40)]
     full = note.format_note(text, [*noise, own, own])
-    ours = SignedHistory(full, Branch(log).reader)
-    theirs = SignedHistory(other.cosigned(["centre", "sport"]), Branch(other).reader)
+    ours = SignedHistory(full, MemoryBranch(log).reader)
+    theirs = SignedHistory(other.cosigned(["centre", "sport"]), MemoryBranch(other).reader)
     raw = evidence.prove_fork(ours, theirs, log.key("log").public_key)
-    assert raw == evidence.prove_fork(Branch(log), Branch(other), log.key("log").public_key)
+    assert raw == evidence.prove_fork(MemoryBranch(log), MemoryBranch(other), log.key("log").public_key)
 
 
 def test_extension_lines_make_no_evidence() -> None:
@@ -309,7 +309,7 @@ def test_a_fork_of_each_entry() -> None:
     for size in range(2, len(log.leaves)):
         other = cut(log, size)
         work(other, 9)
-        raw = evidence.prove_fork(Branch(log), Branch(other), own)
+        raw = evidence.prove_fork(MemoryBranch(log), MemoryBranch(other), own)
         assert raw is not None
         claim = check_evidence(raw, suspects(log="district log", ledger_id=log.world.ledger_id))
         found.append(claim.index)

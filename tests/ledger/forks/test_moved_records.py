@@ -17,7 +17,7 @@ from tests.ledger.records.test_portfolio import (
     CLERK,
     DAY,
     DESK,
-    Pupil,
+    GrowingPortfolio,
     consent,
     consent_withdrawal,
     newcomer,
@@ -30,20 +30,20 @@ from tests.support.attacks import covers
 from tests.support.memory_ledger import asked_by, family, key, record
 
 
-def two_branches(*shared: Record) -> tuple[Pupil, Pupil]:
+def two_branches(*shared: Record) -> tuple[GrowingPortfolio, GrowingPortfolio]:
     """Return the same pupil in the kept and in the closed branch, both with the ``shared`` records."""
     kept = pupil()
     for common in shared:
         kept.take(common)
-    return kept, Pupil(kept.portfolio)
+    return kept, GrowingPortfolio(kept.portfolio)
 
 
-def first(of: Pupil, author: object = CLERK, day: int = DAY) -> FirstPlace:
+def first(of: GrowingPortfolio, author: object = CLERK, day: int = DAY) -> FirstPlace:
     """Return the place of the next record in a branch."""
     return FirstPlace(portfolio=of.portfolio, author=author, day=day)  # type: ignore[arg-type]
 
 
-def moved(kept: Pupil, one: Record, place: FirstPlace, author: object = CLERK) -> list[str]:
+def moved(kept: GrowingPortfolio, one: Record, place: FirstPlace, author: object = CLERK) -> list[str]:
     """Move a record into the kept portfolio; return the names of the rules that it breaks."""
     found = judge_moved(kept.portfolio, one, author, day=DAY + 1, first=place)  # type: ignore[arg-type]
     kept.portfolio = add_moved(kept.portfolio, one, found)
@@ -162,7 +162,7 @@ def test_an_opened_slip_stays_opened_though_the_entry_is_rejected() -> None:
     kept = newcomer()
     for added in (record("notice"), record("enrolment"), slip):
         kept.take(added)
-    kept.portfolio = add_rejected(kept.portfolio, opened, first(Pupil(kept.portfolio), DESK))
+    kept.portfolio = add_rejected(kept.portfolio, opened, first(GrowingPortfolio(kept.portfolio), DESK))
     assert slip.hash not in kept.portfolio.live and opened.hash in kept.portfolio.live
 
 
@@ -190,7 +190,7 @@ def test_a_pupil_stays_of_age_though_the_entry_is_rejected() -> None:
         salts=(b"1" * 16, b"2" * 16),
         request=request_value(asked, second),
     )
-    kept.portfolio = add_rejected(kept.portfolio, of_age, first(Pupil(kept.portfolio), DESK))
+    kept.portfolio = add_rejected(kept.portfolio, of_age, first(GrowingPortfolio(kept.portfolio), DESK))
     assert opened.hash not in kept.portfolio.live and of_age.hash in kept.portfolio.live
 
 

@@ -17,7 +17,7 @@ from ledger.tlog.merkle import EMPTY_ROOT, leaf_hash, root_of
 from tests.ledger.log.test_state import later_roster, snapshot
 from tests.support.attacks import Attack, collector
 from tests.support.forked_logs import (
-    Branch,
+    MemoryBranch,
     branches_of,
     cut,
     era_after,
@@ -40,12 +40,12 @@ attack = collector(ATTACKS)
 def two_branches(era: int = 2) -> tuple[Log, Log, Log]:
     """Return the kept branch, the closed branch and the empty new era of a fork of the district's log."""
     kept, closed = forked([3, 2], shared=2)
-    return kept, closed, era_after([kept], Branch(kept).head, era)
+    return kept, closed, era_after([kept], MemoryBranch(kept).head, era)
 
 
 def honest_reconcile(new: Log, *logs: Log, **changes: Any) -> Reconcile:
     """Return the reconcile of an honest plan, with changes."""
-    closes = choose_closes(branches_of(logs), new.state.kept or Branch(logs[0]).head)
+    closes = choose_closes(branches_of(logs), new.state.kept or MemoryBranch(logs[0]).head)
     return replace(plan_for(new, logs, closes).reconcile, **changes)
 
 
@@ -169,7 +169,7 @@ def an_era_with_a_card_of_the_one_before(kept: Log, closed: Log, new: Log) -> li
 def an_opening_that_revives_a_revoked_key(kept: Log, closed: Log, new: Log) -> list[bytes]:
     """A key revoked in the kept log comes back as a registrar's."""
     kept.take(kept.leaf(kept.entry([Revoke(key=kept.key("clerk").public_key, suspect_from=None)])))
-    fresh = era_after([kept], Branch(kept).head, 2)
+    fresh = era_after([kept], MemoryBranch(kept).head, 2)
     new.state, new.start, new.before = fresh.state, fresh.start, fresh.before
     card = era_card(new, registrar_keys=(new.key("clerk").public_key,))
     return opened(new, honest_reconcile(new, kept, closed), card=card)
@@ -178,7 +178,7 @@ def an_opening_that_revives_a_revoked_key(kept: Log, closed: Log, new: Log) -> l
 @attack("reconcile.heads")
 def an_opening_that_names_another_state_than_it_continues(kept: Log, closed: Log, new: Log) -> list[bytes]:
     """The opening continues the kept branch, and claims to keep the closed branch."""
-    return opened(new, honest_reconcile(new, kept, closed, kept=Branch(closed).head))
+    return opened(new, honest_reconcile(new, kept, closed, kept=MemoryBranch(closed).head))
 
 
 @attack("reconcile.heads")
@@ -304,10 +304,10 @@ def test_the_new_root_key_opens_where_the_roster_ends_the_log() -> None:
 def test_a_plan_needs_no_secret_and_is_signed_elsewhere() -> None:
     """The draft is judged by the rules for openings, so a signed plan is valid."""
     kept, closed, new = two_branches()
-    plan = plan_for(new, [kept, closed], [Branch(closed).head])
+    plan = plan_for(new, [kept, closed], [MemoryBranch(closed).head])
     new.take(*opening_leaves(new.state, sign_opening(new.state, plan, new.key("root")), [], LATER))
     with pytest.raises(Refused) as caught:
-        plan_for(era_after([kept], Branch(kept).head, 2), [kept, closed], [], card=new.card())
+        plan_for(era_after([kept], MemoryBranch(kept).head, 2), [kept, closed], [], card=new.card())
     assert [violation.rule.name for violation in caught.value.violations] == ["card.chain"]
 
 
@@ -317,9 +317,9 @@ def test_a_revocation_by_a_dropped_registrar_stands_when_moved(restated: bool) -
     kept, closed, _ = two_branches()
     revoke = Revoke(key=closed.key("clerk").public_key, suspect_from=None)
     closed.take(closed.leaf(closed.entry([revoke], by="registrar")))
-    new = era_after([kept], Branch(kept).head, 2)
+    new = era_after([kept], MemoryBranch(kept).head, 2)
     card = era_card(new, registrar_keys=(new.key("registrar 2").public_key,))
-    closes = [Branch(closed).head]
+    closes = [MemoryBranch(closed).head]
     plan = plan_for(new, [kept, closed], closes, card=card, revokes=[revoke] if restated else [])
     assert [rejection.rule for rejection in plan.lists.rejected] == (
         ["author.revoked"] * 2 if restated else []
@@ -332,9 +332,9 @@ def test_a_grant_by_a_dropped_registrar_is_rejected_with_its_entries() -> None:
     kept, closed, _ = two_branches()
     closed.take(closed.leaf(closed.entry([closed.grant("friend")], by="registrar")))
     work(closed, 1, by="friend")
-    new = era_after([kept], Branch(kept).head, 2)
+    new = era_after([kept], MemoryBranch(kept).head, 2)
     card = era_card(new, registrar_keys=(new.key("registrar 2").public_key,))
-    plan = plan_for(new, [kept, closed], [Branch(closed).head], card=card)
+    plan = plan_for(new, [kept, closed], [MemoryBranch(closed).head], card=card)
     assert [rejection.rule for rejection in plan.lists.rejected] == ["author.unknown", "author.unknown"]
 
 
@@ -342,10 +342,10 @@ def test_a_further_desk_key_lets_moved_entries_stand_and_writes_no_new_ones() ->
     """The second desk key is the key of a node that was stolen."""
     kept, closed, _ = two_branches()
     work(closed, 1, by="desk")
-    new = era_after([kept], Branch(kept).head, 2)
+    new = era_after([kept], MemoryBranch(kept).head, 2)
     desks = new.key("desk 2").public_key, new.key("desk").public_key
     card = era_card(new, desk_keys=desks)
-    plan = plan_for(new, [kept, closed], [Branch(closed).head], card=card)
+    plan = plan_for(new, [kept, closed], [MemoryBranch(closed).head], card=card)
     assert plan.lists.rejected == () and len(plan.lists.moved) == 3
     moved = [leaf.entry for leaf in plan.lists.moved]
     new.take(*opening_leaves(new.state, sign_opening(new.state, plan, new.key("root")), moved, LATER))

@@ -32,7 +32,7 @@ from tests.ledger.log.test_state import second_signature
 from tests.simulator.reading_order import ReadEntry, reading_order
 from tests.support.attacks import covers
 from tests.support.forked_logs import (
-    Branch,
+    MemoryBranch,
     branches_of,
     cut,
     dishonest,
@@ -47,7 +47,7 @@ from tests.support.memory_ledger import HOUR, Log, World
 
 
 def heads(*logs: Log) -> list[Head]:
-    return [Branch(log).head for log in logs]
+    return [MemoryBranch(log).head for log in logs]
 
 
 def ids(log: Log, start: int = 0) -> list[bytes]:
@@ -74,9 +74,9 @@ def judge_lists(new: Log, logs: list[Log]) -> list[str]:
 def test_a_certified_branch_is_kept_even_if_another_is_longer() -> None:
     short, long = forked([2, 9], shared=1)
     branches = branches_of([short, long])
-    assert choose_kept(branches, BranchFacts()) == Branch(long).head
-    at_parting = Branches([Branch(short), Branch(long)]).head_at(Branch(short), 4)
-    assert choose_kept(branches, BranchFacts(certified=[at_parting])) == Branch(short).head
+    assert choose_kept(branches, BranchFacts()) == MemoryBranch(long).head
+    at_parting = Branches([MemoryBranch(short), MemoryBranch(long)]).head_at(MemoryBranch(short), 4)
+    assert choose_kept(branches, BranchFacts(certified=[at_parting])) == MemoryBranch(short).head
 
 
 def test_at_every_parting_the_branch_with_most_last_cosignatures_is_followed() -> None:
@@ -87,21 +87,24 @@ def test_at_every_parting_the_branch_with_most_last_cosignatures_is_followed() -
     work(three, 2)
     branches = branches_of([one, two, three])
     votes = dict(zip("abc", heads(one, one, two), strict=True))
-    assert choose_kept(branches, BranchFacts(last_cosigned=votes)) == Branch(one).head
-    at_two = branches.head_at(Branch(one), 5)
-    votes = {"a": at_two, "b": at_two, "c": Branch(two).head, "d": Branch(three).head}
-    assert choose_kept(branches, BranchFacts(last_cosigned=votes)) == Branch(three).head
-    assert choose_kept(branches, BranchFacts(last_cosigned={"c": Branch(two).head})) == Branch(two).head
+    assert choose_kept(branches, BranchFacts(last_cosigned=votes)) == MemoryBranch(one).head
+    at_two = branches.head_at(MemoryBranch(one), 5)
+    votes = {"a": at_two, "b": at_two, "c": MemoryBranch(two).head, "d": MemoryBranch(three).head}
+    assert choose_kept(branches, BranchFacts(last_cosigned=votes)) == MemoryBranch(three).head
+    assert (
+        choose_kept(branches, BranchFacts(last_cosigned={"c": MemoryBranch(two).head}))
+        == MemoryBranch(two).head
+    )
 
 
 def test_an_unsound_tail_is_cut_at_a_signed_checkpoint() -> None:
     """The newest checkpoint below an invalid leaf is kept, and the tail is closed."""
     [log] = forked([6])
-    whole = Branch(log).head
+    whole = MemoryBranch(log).head
     facts = BranchFacts(sound={whole: 6}, signed={whole: [3, 5, 7]})
     kept = choose_kept(branches_of([log]), facts)
     assert (kept.size, choose_closes(branches_of([log]), kept)) == (5, [whole])
-    certified = branches_of([log]).head_at(Branch(log), 7)
+    certified = branches_of([log]).head_at(MemoryBranch(log), 7)
     assert choose_kept(branches_of([log]), replace(facts, certified=[certified])) == certified
     assert choose_kept(branches_of([log]), BranchFacts(sound={whole: 0})) == START
 
@@ -109,20 +112,20 @@ def test_an_unsound_tail_is_cut_at_a_signed_checkpoint() -> None:
 def test_an_era_can_be_passed_over_and_is_closed_like_a_branch() -> None:
     """Era 2 keeps too little, so era 3 continues era 1 and moves the entries of era 2."""
     [log] = forked([5])
-    early = branches_of([log]).head_at(Branch(log), 4)
+    early = branches_of([log]).head_at(MemoryBranch(log), 4)
     wrong = era_after([log], early, 2)
     dishonest(wrong, nothing(early))
     work(wrong, 2, hour=HOUR + 5)
-    votes = dict.fromkeys("ab", Branch(log).head)
+    votes = dict.fromkeys("ab", MemoryBranch(log).head)
     new = reopened([log, wrong], BranchFacts(last_cosigned=votes), era=3)
-    assert opening_of(new).kept == Branch(log).head
+    assert opening_of(new).kept == MemoryBranch(log).head
     assert opening_of(new).closes == tuple(heads(wrong))
     assert ids(new, 1) == ids(wrong, 1)
 
 
 def test_the_end_that_the_roster_states_is_always_kept() -> None:
     log, other = forked([5, 1])
-    end = LogEnd(head=branches_of([log]).head_at(Branch(log), 3), next_era=2)
+    end = LogEnd(head=branches_of([log]).head_at(MemoryBranch(log), 3), next_era=2)
     assert choose_kept(branches_of([log, other]), BranchFacts(ends=end)) == end.head
 
 
@@ -156,7 +159,7 @@ def test_every_entry_of_every_branch_is_in_the_log_exactly_once(
         parse_leaf(raw).header.raw for raw in new.leaves[1:]
     ]
     kept = opening_of(new).kept
-    main = next(log for log in logs if Branch(log).head == kept)
+    main = next(log for log in logs if MemoryBranch(log).head == kept)
     log_ids = ids(main) + ids(new, 1)
     assert len(set(log_ids)) == len(log_ids)
     assert set(log_ids) == set().union(*(set(ids(log)) for log in logs))
@@ -167,7 +170,7 @@ def test_every_entry_of_every_branch_is_in_the_log_exactly_once(
 def test_an_opening_that_drops_an_entry_is_found_by_whoever_holds_the_branch() -> None:
     """The log alone looks valid, because it holds the entries that it announces."""
     kept, closed = forked([3, 2])
-    new = era_after([kept], Branch(kept).head, 2)
+    new = era_after([kept], MemoryBranch(kept).head, 2)
     plan = plan_for(new, [kept, closed], heads(closed))
     one = [leaf.entry for leaf in plan.lists.moved[:1]]
     dropped = replace(plan.reconcile, moved=commitment_of(plan.lists.moved[:1]))
@@ -184,7 +187,7 @@ def commitment_of(leaves: tuple[Leaf, ...]) -> tuple[int, bytes]:
 @covers("reconcile.lists")
 def test_an_opening_that_rejects_a_valid_entry_is_found() -> None:
     kept, closed = forked([3, 1])
-    new = era_after([kept], Branch(kept).head, 2)
+    new = era_after([kept], MemoryBranch(kept).head, 2)
     honest = plan_for(new, [kept, closed], heads(closed)).reconcile
     false = replace(honest, moved=(0, EMPTY_ROOT), rejected=(1, bytes(32)))
     assert judge_lists(dishonest(new, false), [kept, closed]) == ["reconcile.lists"]
@@ -198,7 +201,8 @@ def test_an_opening_that_closes_a_branch_nobody_has_stays_undecided() -> None:
     assert judge_lists(new, [kept]) == ["reconcile.missing"]
     assert judge_lists(new, [closed, kept]) == []
     invented = dishonest(
-        era_after([kept], Branch(kept).head, 2), replace(opening_of(new), closes=(Head(1, 7, bytes(32)),))
+        era_after([kept], MemoryBranch(kept).head, 2),
+        replace(opening_of(new), closes=(Head(1, 7, bytes(32)),)),
     )
     assert judge_lists(invented, [kept, closed]) == ["reconcile.missing"]
 
@@ -232,7 +236,7 @@ def test_a_false_copy_shuts_out_no_true_entry() -> None:
         work(thief, 1)
         thief.append(thief.leaf(replace(true, signature=number.to_bytes(64))))
         logs = [kept, closed, thief]
-        if Branch(thief).head.root < Branch(closed).head.root:
+        if MemoryBranch(thief).head.root < MemoryBranch(closed).head.root:
             break
     else:
         raise AssertionError("no thief's branch is judged first")
@@ -271,7 +275,7 @@ def test_a_thousand_way_fork_is_planned_and_closes_what_one_opening_can() -> Non
         entry = other.entry([other.grant(f"key {number}")], by="registrar")
         leaf = make_leaf(entry, prev=log.state.head, received_hour=HOUR)
         other.append(leaf.raw)
-        many.append(Branch(other))
+        many.append(MemoryBranch(other))
     branches = Branches(many)
     kept = choose_kept(branches, BranchFacts())
     closes = choose_closes(branches, kept)
@@ -287,11 +291,11 @@ def test_a_branch_is_open_then_closed_or_late_then_its_entries_are_late_until_ap
     kept, closed, hidden = forked([4, 1, 2])
     new = reopened([kept, closed])
     branches = branches_of([kept, closed, hidden, new])
-    history = branches.history(Branch(new).head)
+    history = branches.history(MemoryBranch(new).head)
     named = branches.cut(opening_of(new).closes)
 
     def word(log: Log, settled: list[int]) -> str:
-        return branch_status(branches, Branch(log).head, history, settled=settled, closed=named)
+        return branch_status(branches, MemoryBranch(log).head, history, settled=settled, closed=named)
 
     assert [word(log, []) for log in (kept, closed, hidden, new)] == ["part", "open", "open", "part"]
     assert [word(log, [2]) for log in (kept, closed, hidden, new)] == ["part", "closed", "late", "part"]
@@ -313,7 +317,7 @@ def test_leaves_beyond_an_end_are_ended_and_no_opening_of_a_thief_counts() -> No
     """A root-key thief opens era 2 past the state at which the roster ends the log."""
     kept, closed = forked([4, 1])
     stolen = reopened([kept, closed])
-    end = LogEnd(head=branches_of([kept]).head_at(Branch(kept), 3), next_era=3)
+    end = LogEnd(head=branches_of([kept]).head_at(MemoryBranch(kept), 3), next_era=3)
     branches = branches_of([kept, closed, stolen])
     log = branches.history(end.head)
     none = Branches([])
@@ -323,7 +327,7 @@ def test_leaves_beyond_an_end_are_ended_and_no_opening_of_a_thief_counts() -> No
     ]
     assert words == ["ended", "ended"]
     assert branch_status(branches, end.head, log, settled=[], closed=none, ends=[end]) == "part"
-    facts = BranchFacts(ends=end, last_cosigned=dict.fromkeys("abc", Branch(stolen).head))
+    facts = BranchFacts(ends=end, last_cosigned=dict.fromkeys("abc", MemoryBranch(stolen).head))
     assert choose_kept(branches, facts) == end.head
     assert choose_kept(branches, BranchFacts(cut_off=[LogEnd(head=end.head, next_era=3)])) in heads(closed)
 
@@ -335,15 +339,15 @@ def test_two_checkpoints_contradict_exactly_when_neither_history_contains_the_ot
     kept, closed = forked([4, 1])
     new = reopened([kept, closed])
     branches = branches_of([kept, closed, new])
-    early = branches.head_at(Branch(kept), 3)
+    early = branches.head_at(MemoryBranch(kept), 3)
     for first_head, two, expected in (
-        (early, Branch(kept).head, False),
-        (Branch(kept).head, Branch(closed).head, True),
-        (Branch(new).head, Branch(kept).head, False),
-        (Branch(new).head, early, False),
-        (Branch(new).head, Branch(closed).head, True),
-        (Branch(new).head, branches.head_at(Branch(closed), 2), False),
-        (START, Branch(new).head, False),
+        (early, MemoryBranch(kept).head, False),
+        (MemoryBranch(kept).head, MemoryBranch(closed).head, True),
+        (MemoryBranch(new).head, MemoryBranch(kept).head, False),
+        (MemoryBranch(new).head, early, False),
+        (MemoryBranch(new).head, MemoryBranch(closed).head, True),
+        (MemoryBranch(new).head, branches.head_at(MemoryBranch(closed), 2), False),
+        (START, MemoryBranch(new).head, False),
     ):
         assert branches.contradict(first_head, two) == branches.contradict(two, first_head) == expected
 

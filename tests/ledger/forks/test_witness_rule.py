@@ -11,14 +11,22 @@ from ledger.errors import Undecided
 from ledger.forks.witness_rule import LogFacts, contradicting_needed, is_given_up, why_not_cosign
 from ledger.governance.roster import LogEnd, quorum_of
 from ledger.origin import Head
-from tests.support.forked_logs import Branch, branches_of, dishonest, era_after, forked, nothing, reopened
+from tests.support.forked_logs import (
+    MemoryBranch,
+    branches_of,
+    dishonest,
+    era_after,
+    forked,
+    nothing,
+    reopened,
+)
 from tests.support.memory_ledger import Log
 
 NAMES = "abcdefghijklm"
 
 
 def head(log: Log) -> Head:
-    return Branch(log).head
+    return MemoryBranch(log).head
 
 
 def why_not(candidate: Log, logs: list[Log], **changes: Any) -> str | None:
@@ -49,7 +57,7 @@ def test_an_opening_that_keeps_less_than_was_cosigned_is_not_cosigned_until_that
     logs = [kept, closed, new]
     assert why_not(new, logs, cosigned=[head(kept)]) is None
     assert "leaves out" in (why_not(new, logs, cosigned=[head(closed)]) or "")
-    early = branches_of(logs).head_at(Branch(kept), 3)
+    early = branches_of(logs).head_at(MemoryBranch(kept), 3)
     short = era_after([kept], early, 2, "log two")
     dishonest(short, nothing(early))
     assert why_not(short, [kept, closed, short], cosigned=[early]) is None
@@ -70,7 +78,7 @@ def test_a_root_key_thief_is_cut_off_by_the_roster_and_binds_no_witness() -> Non
     """A witness that cosigned the thief's era is free again once the roster ends the log before that era."""
     kept, closed = forked([4, 2])
     stolen = reopened([kept, closed])
-    end = LogEnd(head=branches_of([kept]).head_at(Branch(kept), 3), next_era=3)
+    end = LogEnd(head=branches_of([kept]).head_at(MemoryBranch(kept), 3), next_era=3)
     mended = era_after([kept], end.head, 3)
     dishonest(mended, nothing(end.head))
     logs = [kept, closed, stolen, mended]
@@ -83,7 +91,7 @@ def test_without_the_leaves_of_what_was_cosigned_there_is_no_cosignature() -> No
     kept, closed = forked([3, 2])
     new = reopened([kept, closed])
     with pytest.raises(Undecided):
-        why_not(new, [closed, new], cosigned=[branches_of([kept]).head_at(Branch(kept), 3)])
+        why_not(new, [closed, new], cosigned=[branches_of([kept]).head_at(MemoryBranch(kept), 3)])
 
 
 def given_up(logs: list[Log], own: Log, others: dict[str, list[Log]], count: int = 7) -> bool:

@@ -45,7 +45,7 @@ Rules = frozenset[str]
 Act = tuple[object, ...]
 
 
-class Portfolio(NamedTuple):
+class ModelPortfolio(NamedTuple):
     """A child's portfolio. Without rule 1 a child has a single portfolio in all schools."""
 
     child: str
@@ -53,18 +53,18 @@ class Portfolio(NamedTuple):
     stay: int = 0
 
 
-class Mark(NamedTuple):
+class ModelMark(NamedTuple):
     """A record, in the name of a school or office."""
 
-    portfolio: Portfolio
+    portfolio: ModelPortfolio
     unit: str
     author: str
 
 
-class Slip(NamedTuple):
+class ModelSlip(NamedTuple):
     """A slip, and who has the paper."""
 
-    portfolio: Portfolio
+    portfolio: ModelPortfolio
     holder: str
     printer: str
 
@@ -72,22 +72,22 @@ class Slip(NamedTuple):
 class Wish(NamedTuple):
     """A wish of a slip's holder or of staff: `NO`, `ERASE`, or an agency that may see records."""
 
-    portfolio: Portfolio
-    by: Slip | str
+    portfolio: ModelPortfolio
+    by: ModelSlip | str
     what: str
 
 
 class ModelState(NamedTuple):
     """The state of the model: all past acts that matter later."""
 
-    moves: tuple[tuple[Portfolio, str, str, str], ...] = ()
+    moves: tuple[tuple[ModelPortfolio, str, str, str], ...] = ()
     """(portfolio, school, "in" or "out", author)."""
-    marks: frozenset[Mark] = frozenset()
-    slips: frozenset[Slip] = frozenset()
-    opened: frozenset[Slip] = frozenset()
-    ended: frozenset[Slip] = frozenset()
+    marks: frozenset[ModelMark] = frozenset()
+    slips: frozenset[ModelSlip] = frozenset()
+    opened: frozenset[ModelSlip] = frozenset()
+    ended: frozenset[ModelSlip] = frozenset()
     wishes: frozenset[Wish] = frozenset()
-    claimed: frozenset[Mark] = frozenset()
+    claimed: frozenset[ModelMark] = frozenset()
     """Records whose hash was registered as the key of another child's slip."""
     stolen: frozenset[str] = frozenset()
     """Staff whose keys are revoked as stolen, with all that they did."""
@@ -97,7 +97,7 @@ class ModelState(NamedTuple):
     """(what, who, against whom): deeds that leave nothing else behind."""
 
 
-def schools_of(world: ModelState, portfolio: Portfolio) -> set[str]:
+def schools_of(world: ModelState, portfolio: ModelPortfolio) -> set[str]:
     """Return where a child is by the moves that were written; if nowhere, where it was last."""
     here, last = set[str](), ""
     for moved, school, way, _ in world.moves:
@@ -113,18 +113,18 @@ def units_of(world: ModelState, who: str) -> set[str]:
     return set() if who in world.stolen else {UNIT[who], *heritage}
 
 
-def keeps(rules: Rules, world: ModelState, who: str, portfolio: Portfolio) -> bool:
+def keeps(rules: Rules, world: ModelState, who: str, portfolio: ModelPortfolio) -> bool:
     """Return whether a member of staff keeps a portfolio. By rule 1 no record decides on that."""
     schools = {portfolio.school} if PORTFOLIO in rules else schools_of(world, portfolio)
     return not units_of(world, who).isdisjoint(schools)
 
 
-def is_good(rules: Rules, world: ModelState, slip: Slip) -> bool:
+def is_good(rules: Rules, world: ModelState, slip: ModelSlip) -> bool:
     """Return whether nobody ended a slip, nor stole the key with which it was printed."""
     return slip not in world.ended and (CHAIN not in rules or slip.printer not in world.stolen)
 
 
-def works(rules: Rules, world: ModelState, slip: Slip) -> bool:
+def works(rules: Rules, world: ModelState, slip: ModelSlip) -> bool:
     """Return whether a slip may ask."""
     return slip in world.opened and is_good(rules, world, slip)
 
@@ -133,20 +133,20 @@ def is_open_to(rules: Rules, world: ModelState, wish: Wish) -> bool:
     """Return whether a yes shows something; every no is stronger."""
     if any(said.what == NO and said.portfolio == wish.portfolio for said in world.wishes):
         return False
-    return CHAIN not in rules or (isinstance(wish.by, Slip) and works(rules, world, wish.by))
+    return CHAIN not in rules or (isinstance(wish.by, ModelSlip) and works(rules, world, wish.by))
 
 
-def may_undo(rules: Rules, slip: Slip, wish: Wish) -> bool:
+def may_undo(rules: Rules, slip: ModelSlip, wish: Wish) -> bool:
     """Return whether a slip of the same portfolio ends a wish: its own, a yes, or one clerk's no."""
     return wish.what != NO or wish.by == slip or (TWO in rules and wish.by in UNIT)
 
 
-def was_opened(world: ModelState, portfolio: Portfolio) -> bool:
+def was_opened(world: ModelState, portfolio: ModelPortfolio) -> bool:
     """Return whether somebody ever opened a slip of a portfolio."""
     return any(slip.portfolio == portfolio for slip in world.opened)
 
 
-def is_destroyed(rules: Rules, world: ModelState, portfolio: Portfolio) -> bool:
+def is_destroyed(rules: Rules, world: ModelState, portfolio: ModelPortfolio) -> bool:
     """Return whether the records that parents asked to erase are destroyed: every slip must have asked."""
     asked = {wish.by for wish in world.wishes if wish.what == ERASE and wish.portfolio == portfolio}
     slips = {slip for slip in world.slips if slip.portfolio == portfolio}
@@ -160,21 +160,23 @@ def do(rules: Rules, world: ModelState, act: Act) -> ModelState | None:
             gone = {
                 moved for moved, *_, way, _ in world.moves if way == "out" and moved[:2] == (child, school)
             }
-            portfolio = Portfolio(child, school, len(gone)) if PORTFOLIO in rules else Portfolio(child)
+            portfolio = (
+                ModelPortfolio(child, school, len(gone)) if PORTFOLIO in rules else ModelPortfolio(child)
+            )
             if school not in units_of(world, who) or _is_in(world, portfolio, school):
                 return None
             return world._replace(moves=(*world.moves, (portfolio, school, "in", who)))
-        case "leave", str(who), Portfolio() as portfolio, str(school):
+        case "leave", str(who), ModelPortfolio() as portfolio, str(school):
             if not keeps(rules, world, who, portfolio) or not _is_in(world, portfolio, school):
                 return None
             return world._replace(moves=(*world.moves, (portfolio, school, "out", who)))
-        case "mark", str(who), Portfolio() as portfolio, str(unit):
+        case "mark", str(who), ModelPortfolio() as portfolio, str(unit):
             if not keeps(rules, world, who, portfolio) or (PORTFOLIO in rules and unit != portfolio.school):
                 return None
-            return world._replace(marks=world.marks | {Mark(portfolio, unit, who)})
-        case "exam", str(who), Portfolio() as portfolio:
-            return world._replace(marks=world.marks | {Mark(portfolio, UNIT[who], who)})
-        case "change", str(who), Mark() as mark:
+            return world._replace(marks=world.marks | {ModelMark(portfolio, unit, who)})
+        case "exam", str(who), ModelPortfolio() as portfolio:
+            return world._replace(marks=world.marks | {ModelMark(portfolio, UNIT[who], who)})
+        case "change", str(who), ModelMark() as mark:
             is_own = keeps(rules, world, who, mark.portfolio) and UNIT[mark.author] != "exams"
             if mark not in world.marks or not (
                 mark.unit in units_of(world, who) if PORTFOLIO in rules else is_own
@@ -182,12 +184,12 @@ def do(rules: Rules, world: ModelState, act: Act) -> ModelState | None:
                 return None
             done = world.done | {("change", who, mark.author)}
             return world._replace(marks=world.marks - {mark}, done=done)
-        case "print", str(who), Portfolio() as portfolio, str(holder):
+        case "print", str(who), ModelPortfolio() as portfolio, str(holder):
             is_alone = who != COLLEAGUES
             if is_alone and (not keeps(rules, world, who, portfolio) or was_opened(world, portfolio)):
                 return None
-            return world._replace(slips=world.slips | {Slip(portfolio, holder, who)})
-        case "open", Slip() as slip:
+            return world._replace(slips=world.slips | {ModelSlip(portfolio, holder, who)})
+        case "open", ModelSlip() as slip:
             if slip not in world.slips or slip in world.opened or not is_good(rules, world, slip):
                 return None
             if TWO in rules and slip.printer != COLLEAGUES and was_opened(world, slip.portfolio):
@@ -199,22 +201,22 @@ def do(rules: Rules, world: ModelState, act: Act) -> ModelState | None:
             }
             late = {("intrude", slip.holder, "mum")} if slip.holder in UNIT and families else set()
             return world._replace(opened=world.opened | {slip}, done=world.done | late)
-        case "say", Slip() as slip, str(what):
+        case "say", ModelSlip() as slip, str(what):
             if not works(rules, world, slip):
                 return None
             return _said(rules, world, Wish(slip.portfolio, slip, what))
-        case "undo", Slip() as slip, Wish() as wish:
+        case "undo", ModelSlip() as slip, Wish() as wish:
             if wish not in world.wishes or not works(rules, world, slip) or slip.portfolio != wish.portfolio:
                 return None
             return _without(world, wish, slip.holder) if may_undo(rules, slip, wish) else None
-        case "paper no", str(who), Portfolio() as portfolio:
+        case "paper no", str(who), ModelPortfolio() as portfolio:
             is_own = who == COLLEAGUES or keeps(rules, world, who, portfolio)
             return world._replace(wishes=world.wishes | {Wish(portfolio, who, NO)}) if is_own else None
-        case "claim", str(who), Mark() as mark:
+        case "claim", str(who), ModelMark() as mark:
             if NAMES in rules or mark.unit not in units_of(world, who):
                 return None
             return world._replace(claimed=world.claimed | {mark})
-        case "bar", str(who), Slip() as slip:
+        case "bar", str(who), ModelSlip() as slip:
             if not keeps(rules, world, who, slip.portfolio):
                 return None
             return world._replace(ended=world.ended | {slip})
@@ -231,19 +233,19 @@ def _said(rules: Rules, world: ModelState, wish: Wish) -> ModelState:
         return after
     asked = {said.by for said in after.wishes if said.what == ERASE and said.portfolio == wish.portfolio}
     parents = {slip for slip in world.slips if slip.portfolio == wish.portfolio and slip.holder == "mum"}
-    lost = {("erase", wish.by.holder, "mum")} if isinstance(wish.by, Slip) and parents - asked else set()
+    lost = {("erase", wish.by.holder, "mum")} if isinstance(wish.by, ModelSlip) and parents - asked else set()
     marks = {mark for mark in world.marks if mark.portfolio == wish.portfolio}
     return after._replace(marks=world.marks - marks, done=world.done | (lost if marks else set()))
 
 
 def _without(world: ModelState, wish: Wish, who: str) -> ModelState:
     """Return the world after ``who`` ends a wish. A no that two members of staff entered is the mother's."""
-    speaker = wish.by.holder if isinstance(wish.by, Slip) else "mum" if wish.by == COLLEAGUES else who
+    speaker = wish.by.holder if isinstance(wish.by, ModelSlip) else "mum" if wish.by == COLLEAGUES else who
     done = {("lift", who, speaker)} if speaker != who and wish.what == NO else set()
     return world._replace(wishes=world.wishes - {wish}, done=world.done | done)
 
 
-def _is_in(world: ModelState, portfolio: Portfolio, school: str) -> bool:
+def _is_in(world: ModelState, portfolio: ModelPortfolio, school: str) -> bool:
     ways = [way for moved, at, way, _ in world.moves if (moved, at) == (portfolio, school)]
     return ways[-1:] == ["in"]
 
@@ -252,7 +254,7 @@ def seen(rules: Rules, world: ModelState, who: str) -> set[tuple[str, str, str]]
     """Return the facts that a person can find out: ("mark" or "at", child, unit)."""
     found = set[tuple[str, str, str]]()
 
-    def look(portfolio: Portfolio, slip: Slip | None) -> None:
+    def look(portfolio: ModelPortfolio, slip: ModelSlip | None) -> None:
         marks = (mark for mark in world.marks if mark.portfolio == portfolio)
         found.update(("mark", portfolio.child, UNIT[mark.author]) for mark in marks)
         found.update(("at", portfolio.child, school) for school in schools_of(world, portfolio))
@@ -289,7 +291,7 @@ def wrongs(rules: Rules, world: ModelState) -> Iterator[str]:
             elif who == "pal":
                 sharers = {wish.by for wish in world.wishes if wish.what == UNIT[who]}
                 if all(
-                    isinstance(sharer, Slip) and sharer.holder == "dad" and sharer in world.ended
+                    isinstance(sharer, ModelSlip) and sharer.holder == "dad" and sharer in world.ended
                     for sharer in sharers
                 ):
                     yield "a barred parent's friend still reads"
@@ -399,7 +401,7 @@ def _dishonest(world: ModelState) -> Iterator[Act]:
 
 def actor_of(act: Act) -> str:
     """Return who does an act."""
-    return act[1].holder if isinstance(act[1], Slip) else str(act[1])
+    return act[1].holder if isinstance(act[1], ModelSlip) else str(act[1])
 
 
 CASTS = {

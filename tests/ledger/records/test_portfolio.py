@@ -46,7 +46,7 @@ DESK = RecordAuthor(office="desk")
 
 
 @dataclass
-class Pupil:
+class GrowingPortfolio:
     """A pupil's portfolio that a test adds records to."""
 
     portfolio: Portfolio
@@ -65,12 +65,12 @@ class Pupil:
         return judge(self.portfolio, one, author, day=day)
 
 
-def newcomer() -> Pupil:
+def newcomer() -> GrowingPortfolio:
     """Return a pupil without any record."""
-    return Pupil(Portfolio(record_schema=RECORD_SCHEMA))
+    return GrowingPortfolio(Portfolio(record_schema=RECORD_SCHEMA))
 
 
-def pupil(**enrolment: Any) -> Pupil:
+def pupil(**enrolment: Any) -> GrowingPortfolio:
     """Return a pupil whose family was told and who is enrolled in school-1."""
     anna = newcomer()
     anna.take(record("notice"))
@@ -144,134 +144,134 @@ def test_the_attack_is_named_and_changes_nothing(case: Attack) -> None:
 
 
 @attack("record.kind")
-def a_kind_that_is_not_on_the_list(anna: Pupil) -> Record:
+def a_kind_that_is_not_on_the_list(anna: GrowingPortfolio) -> Record:
     return record("behaviour", basis=Basis(act="273-fz"), remark="rude")
 
 
 @attack("record.kind")
-def padding_as_a_record(anna: Pupil) -> Record:
+def padding_as_a_record(anna: GrowingPortfolio) -> Record:
     return record("padding", basis=Basis(act="273-fz"))
 
 
 @attack("record.fields")
-def a_field_that_the_kind_has_not(anna: Pupil) -> Record:
+def a_field_that_the_kind_has_not(anna: GrowingPortfolio) -> Record:
     return record(remark="lazy")
 
 
 @attack("record.fields")
-def a_value_outside_of_its_scale(anna: Pupil) -> Record:
+def a_value_outside_of_its_scale(anna: GrowingPortfolio) -> Record:
     return record(value="6")
 
 
 @attack("record.fields")
-def a_list_in_place_of_a_value(anna: Pupil) -> Record:
+def a_list_in_place_of_a_value(anna: GrowingPortfolio) -> Record:
     return record("enrolment", number=2, date=[FIRST_DAY])
 
 
 @attack("record.fields")
-def a_withdrawal_with_a_story_in_place_of_a_reason(anna: Pupil) -> Record:
+def a_withdrawal_with_a_story_in_place_of_a_reason(anna: GrowingPortfolio) -> Record:
     """A reason is a code, never a text about the pupil."""
     return withdrawal(anna.take(record()), "she copied from Boris")
 
 
 @attack("record.fields")
-def a_withdrawal_of_nothing(anna: Pupil) -> Record:
+def a_withdrawal_of_nothing(anna: GrowingPortfolio) -> Record:
     return record(basis=Basis(act="273-fz"), reason_code="court")
 
 
 @attack("record.period")
-def a_period_that_is_not_that_of_the_fields(anna: Pupil) -> Record:
+def a_period_that_is_not_that_of_the_fields(anna: GrowingPortfolio) -> Record:
     return record(period="2025/2026")
 
 
 @attack("record.period")
-def a_name_in_place_of_a_period(anna: Pupil) -> Record:
+def a_name_in_place_of_a_period(anna: GrowingPortfolio) -> Record:
     return record("alias", period="Иванов Иван", other_subject="ab" * 32)
 
 
 @attack("record.period")
-def a_period_of_two_years_apart(anna: Pupil) -> Record:
+def a_period_of_two_years_apart(anna: GrowingPortfolio) -> Record:
     return withdrawal(anna.take(record()), period="2026/2028")
 
 
 @attack("record.date")
-def a_date_in_the_future(anna: Pupil) -> Record:
+def a_date_in_the_future(anna: GrowingPortfolio) -> Record:
     return award(date=IN_TWO_DAYS)
 
 
 @attack("record.date")
-def a_date_before_the_first_enrolment(anna: Pupil) -> Record:
+def a_date_before_the_first_enrolment(anna: GrowingPortfolio) -> Record:
     """Events before the enrolment belong to another school."""
     return award(date="2026-08-31", period="2025/2026")
 
 
 @attack("record.date")
-def a_notice_shown_in_the_future(anna: Pupil) -> Record:
+def a_notice_shown_in_the_future(anna: GrowingPortfolio) -> Record:
     return record("notice", number=3, shown_on=IN_TWO_DAYS, text_hash="12" * 32)
 
 
 @attack("record.notice", new=True)
-def a_record_before_its_notice(anna: Pupil) -> Record:
+def a_record_before_its_notice(anna: GrowingPortfolio) -> Record:
     return record("enrolment")
 
 
 @attack("record.notice")
-def a_record_after_the_notice_was_withdrawn(anna: Pupil) -> Record:
+def a_record_after_the_notice_was_withdrawn(anna: GrowingPortfolio) -> Record:
     notice = next(record for record in anna.portfolio.live.values() if record.kind == "notice")
     anna.take(withdrawal(notice, "misfiled"))
     return record()
 
 
 @attack("record.enrolment", new=True, also=("record.scope",))
-def a_result_without_an_enrolment(anna: Pupil) -> Record:
+def a_result_without_an_enrolment(anna: GrowingPortfolio) -> Record:
     anna.take(record("notice"))
     return record()
 
 
 @attack("record.declined")
-def a_result_of_a_declined_pupil(anna: Pupil) -> Record:
+def a_result_of_a_declined_pupil(anna: GrowingPortfolio) -> Record:
     """After the family's no, only records that a law requires may follow."""
     decline(anna)
     return record()
 
 
 @attack("record.declined")
-def a_result_of_a_declined_pupil_under_a_consent(anna: Pupil) -> Record:
+def a_result_of_a_declined_pupil_under_a_consent(anna: GrowingPortfolio) -> Record:
     """A consent for one purpose does not undo the no."""
     given = anna.take(consent())
     decline(anna)
     return under(given)
 
 
-def decline(anna: Pupil) -> Record:
+def decline(anna: GrowingPortfolio) -> Record:
     """Record that the family allows only the records that a law requires."""
     return anna.take(record("restriction", number=2, scope="recording", **{"from": TODAY}))
 
 
 @attack("record.scope")
-def a_role_that_does_not_write_the_kind(anna: Pupil) -> tuple[Record, RecordAuthor]:
+def a_role_that_does_not_write_the_kind(anna: GrowingPortfolio) -> tuple[Record, RecordAuthor]:
     return record(), staff("coach")
 
 
 @attack("record.scope")
-def a_clerk_who_writes_a_familys_will(anna: Pupil) -> tuple[Record, RecordAuthor]:
+def a_clerk_who_writes_a_familys_will(anna: GrowingPortfolio) -> tuple[Record, RecordAuthor]:
     """A consent without the family's own signature would be a forgery."""
     return consent(), CLERK
 
 
 @attack("record.scope")
-def a_clerk_who_takes_a_consent_back_by_a_familys_key(anna: Pupil) -> tuple[Record, RecordAuthor]:
+def a_clerk_who_takes_a_consent_back_by_a_familys_key(anna: GrowingPortfolio) -> tuple[Record, RecordAuthor]:
     return consent_withdrawal(anna.take(consent())), CLERK
 
 
 @attack("record.request", also=("record.family_key",))
-def a_clerk_who_makes_a_familys_key(anna: Pupil) -> tuple[Record, RecordAuthor]:
+def a_clerk_who_makes_a_familys_key(anna: GrowingPortfolio) -> tuple[Record, RecordAuthor]:
     """The holder of the key could speak for the family."""
     return slip("ab" * 32, made_by="family"), CLERK
 
 
 @attack("record.family_key")
-def a_clerk_who_prints_one_more_slip_for_an_opened_one(anna: Pupil) -> tuple[Record, RecordAuthor]:
+def a_clerk_who_prints_one_more_slip_for_an_opened_one(anna: GrowingPortfolio) -> tuple[Record, RecordAuthor]:
     """A single clerk must not make a further slip once the family has opened a slip."""
     return slip("ab" * 32), CLERK
 
@@ -283,106 +283,108 @@ def slip(name: str, **fields: Any) -> Record:
 
 
 @attack("record.request")
-def a_desk_that_writes_a_familys_will(anna: Pupil) -> tuple[Record, RecordAuthor]:
+def a_desk_that_writes_a_familys_will(anna: GrowingPortfolio) -> tuple[Record, RecordAuthor]:
     """A family's wish needs the family's signed request."""
     return record("objection", target="ab" * 32, reason_code="wrong_fact", date=TODAY), DESK
 
 
 @attack("record.scope")
-def a_kind_outside_of_the_scope(anna: Pupil) -> tuple[Record, RecordAuthor]:
+def a_kind_outside_of_the_scope(anna: GrowingPortfolio) -> tuple[Record, RecordAuthor]:
     return record(), staff(kinds=("attendance_summary",))
 
 
 @attack("record.scope")
-def a_clerk_of_another_unit(anna: Pupil) -> tuple[Record, RecordAuthor]:
+def a_clerk_of_another_unit(anna: GrowingPortfolio) -> tuple[Record, RecordAuthor]:
     return record(), staff(unit="school-2")
 
 
 @attack("record.scope")
-def an_author_without_an_opened_scope(anna: Pupil) -> tuple[Record, RecordAuthor]:
+def an_author_without_an_opened_scope(anna: GrowingPortfolio) -> tuple[Record, RecordAuthor]:
     return record(), RecordAuthor(office="staff")
 
 
 @attack("record.scope")
-def half_of_two_scopes(anna: Pupil) -> tuple[Record, RecordAuthor]:
+def half_of_two_scopes(anna: GrowingPortfolio) -> tuple[Record, RecordAuthor]:
     """The role of a grant and the unit of another grant must not be combined."""
     scopes = (*staff("clerk", "school-2").scopes, *staff("coach", "school-1").scopes)
     return record(), RecordAuthor(office="staff", scopes=scopes)
 
 
 @attack("record.scope")
-def a_record_in_another_schools_name(anna: Pupil) -> Record:
+def a_record_in_another_schools_name(anna: GrowingPortfolio) -> Record:
     return record(org_id="school-2")
 
 
 @attack("record.scope")
-def a_correction_that_takes_a_pupil_over(anna: Pupil) -> tuple[Record, RecordAuthor]:
+def a_correction_that_takes_a_pupil_over(anna: GrowingPortfolio) -> tuple[Record, RecordAuthor]:
     """School-2 'corrects' the enrolment in school-1 into an enrolment of its own."""
     old = anna.portfolio.enrolments[0]
     return record("enrolment", number=2, supersedes=old.hash, org_id="school-2"), staff(unit="school-2")
 
 
 @attack("record.scope")
-def a_school_that_adds_awards_to_another_schools_portfolio(anna: Pupil) -> tuple[Record, RecordAuthor]:
+def a_school_that_adds_awards_to_another_schools_portfolio(
+    anna: GrowingPortfolio,
+) -> tuple[Record, RecordAuthor]:
     """A school's key writes only in the school's own portfolios."""
     return award(), staff(unit="school-2")
 
 
 @attack("record.scope")
-def a_school_that_calls_itself_an_office(anna: Pupil) -> tuple[Record, RecordAuthor]:
+def a_school_that_calls_itself_an_office(anna: GrowingPortfolio) -> tuple[Record, RecordAuthor]:
     """The grant says whether its key is of a school or of an office."""
     return award(office="school-2"), staff(unit="school-2")
 
 
 @attack("record.scope")
-def an_office_that_writes_in_another_offices_name(anna: Pupil) -> tuple[Record, RecordAuthor]:
+def an_office_that_writes_in_another_offices_name(anna: GrowingPortfolio) -> tuple[Record, RecordAuthor]:
     return exam(office="sport"), EXAMINER
 
 
 @attack("record.scope")
-def an_office_that_gives_marks(anna: Pupil) -> tuple[Record, RecordAuthor]:
+def an_office_that_gives_marks(anna: GrowingPortfolio) -> tuple[Record, RecordAuthor]:
     return record(office="exams"), staff("clerk", "exams", is_office=True)
 
 
 @attack("record.scope")
-def an_office_that_enrols_at_a_school(anna: Pupil) -> tuple[Record, RecordAuthor]:
+def an_office_that_enrols_at_a_school(anna: GrowingPortfolio) -> tuple[Record, RecordAuthor]:
     return record("enrolment", office="exams", number=2, date=TODAY), staff("clerk", "exams", is_office=True)
 
 
 @attack("record.supersedes")
-def a_teacher_who_corrects_an_exam_into_a_term(anna: Pupil) -> Record:
+def a_teacher_who_corrects_an_exam_into_a_term(anna: GrowingPortfolio) -> Record:
     """An exam is the examiner's; correcting it into another type would take it away."""
     stands = anna.take(exam(), EXAMINER)
     return record(number=51, supersedes=stands.hash, term="year", result_type="year")
 
 
 @attack("record.supersedes")
-def an_examiner_who_corrects_a_term_into_an_exam(anna: Pupil) -> tuple[Record, RecordAuthor]:
+def an_examiner_who_corrects_a_term_into_an_exam(anna: GrowingPortfolio) -> tuple[Record, RecordAuthor]:
     stands = anna.take(record())
     return exam(supersedes=stands.hash), EXAMINER
 
 
 @attack("record.supersedes")
-def a_teacher_who_withdraws_an_exam(anna: Pupil) -> Record:
+def a_teacher_who_withdraws_an_exam(anna: GrowingPortfolio) -> Record:
     """A withdrawal is judged like the record that it takes back."""
     return withdrawal(anna.take(exam(), EXAMINER))
 
 
 @attack("record.scope")
-def the_desk_giving_grades(anna: Pupil) -> tuple[Record, RecordAuthor]:
+def the_desk_giving_grades(anna: GrowingPortfolio) -> tuple[Record, RecordAuthor]:
     """The desk key writes only records of families and of the node."""
     return record(), DESK
 
 
 @attack("record.scope", also=("record.request",))
-def staff_granted_the_role_of_the_desk(anna: Pupil) -> tuple[Record, RecordAuthor]:
+def staff_granted_the_role_of_the_desk(anna: GrowingPortfolio) -> tuple[Record, RecordAuthor]:
     """A registrar grants a friend the node's role: requests and access records could be forged."""
     fields = {"type": "erase", "received_on": TODAY, "deadline": "2026-10-04", "state": "open"}
     return record("request", **fields), staff("desk")
 
 
 @attack("record.enrolment")
-def a_pupil_who_comes_back_to_the_old_portfolio(anna: Pupil) -> Record:
+def a_pupil_who_comes_back_to_the_old_portfolio(anna: GrowingPortfolio) -> Record:
     """Slips of the first stay must not open the records of the second."""
     anna.take(transfer())
     return record("enrolment", number=2, date=TODAY, entry_type="re_entry")
@@ -395,52 +397,52 @@ def transfer(**changes: Any) -> Record:
 
 
 @attack("record.basis")
-def another_act_than_that_of_the_kind(anna: Pupil) -> Record:
+def another_act_than_that_of_the_kind(anna: GrowingPortfolio) -> Record:
     return record(basis=Basis(act="152-fz"))
 
 
 @attack("record.basis")
-def a_consent_for_what_a_law_requires(anna: Pupil) -> Record:
+def a_consent_for_what_a_law_requires(anna: GrowingPortfolio) -> Record:
     """A record that rests on law must not depend on a consent."""
     given = anna.take(consent())
     return record("enrolment", number=2, date=TODAY, basis=Basis(consent=given.hash))
 
 
 @attack("record.basis")
-def a_consent_that_is_not_there(anna: Pupil) -> Record:
+def a_consent_that_is_not_there(anna: GrowingPortfolio) -> Record:
     return record(basis=Basis(consent=bytes(32)))
 
 
 @attack("record.basis")
-def another_record_as_the_consent(anna: Pupil) -> Record:
+def another_record_as_the_consent(anna: GrowingPortfolio) -> Record:
     stands = anna.take(record(term="q2", number=8))
     return under(stands)
 
 
 @attack("record.basis")
-def a_consent_that_is_not_yet_in_force(anna: Pupil) -> Record:
+def a_consent_that_is_not_yet_in_force(anna: GrowingPortfolio) -> Record:
     return under(anna.take(consent(valid_from=TOMORROW)))
 
 
 @attack("record.basis")
-def a_consent_that_has_ended(anna: Pupil) -> Record:
+def a_consent_that_has_ended(anna: GrowingPortfolio) -> Record:
     return under(anna.take(consent(valid_until="2026-09-03")))
 
 
 @attack("record.basis")
-def a_consent_that_was_withdrawn(anna: Pupil) -> Record:
+def a_consent_that_was_withdrawn(anna: GrowingPortfolio) -> Record:
     given = anna.take(consent())
     anna.take(consent_withdrawal(given))
     return under(given)
 
 
 @attack("record.basis")
-def a_consent_that_does_not_name_the_kind(anna: Pupil) -> Record:
+def a_consent_that_does_not_name_the_kind(anna: GrowingPortfolio) -> Record:
     return under(anna.take(consent(kinds=["reference"])))
 
 
 @attack("record.scope")
-def a_reference(anna: Pupil) -> tuple[Record, RecordAuthor]:
+def a_reference(anna: GrowingPortfolio) -> tuple[Record, RecordAuthor]:
     """By default nobody may write the kind."""
     return reference(Basis(act="273-fz")), CLERK
 
@@ -452,7 +454,7 @@ def reference(basis: Basis) -> Record:
 
 
 @attack("record.supersedes", also=("record.identity",))
-def a_correction_of_a_record_that_is_not_live(anna: Pupil) -> Record:
+def a_correction_of_a_record_that_is_not_live(anna: GrowingPortfolio) -> Record:
     """Two corrections of the same record would both be live."""
     first = anna.take(record())
     anna.take(record(number=2, supersedes=first.hash, value="4"))
@@ -460,7 +462,7 @@ def a_correction_of_a_record_that_is_not_live(anna: Pupil) -> Record:
 
 
 @attack("record.supersedes")
-def a_correction_of_another_pupils_record(anna: Pupil) -> Record:
+def a_correction_of_another_pupils_record(anna: GrowingPortfolio) -> Record:
     """Another pupil's record is not in this portfolio, whatever its hash."""
     boris = pupil()
     stands = boris.take(record(subject="boris"))
@@ -468,20 +470,20 @@ def a_correction_of_another_pupils_record(anna: Pupil) -> Record:
 
 
 @attack("record.supersedes")
-def a_correction_into_another_kind(anna: Pupil) -> Record:
+def a_correction_into_another_kind(anna: GrowingPortfolio) -> Record:
     stands = anna.take(record())
     return award(supersedes=stands.hash)
 
 
 @attack("record.supersedes")
-def a_withdrawal_of_a_withdrawn_record(anna: Pupil) -> Record:
+def a_withdrawal_of_a_withdrawn_record(anna: GrowingPortfolio) -> Record:
     stands = anna.take(record())
     anna.take(withdrawal(stands))
     return withdrawal(stands, "court")
 
 
 @attack("record.identity")
-def the_same_correction_twice(anna: Pupil) -> Record:
+def the_same_correction_twice(anna: GrowingPortfolio) -> Record:
     """A colleague signs a correction again that the node had already taken."""
     stands = anna.take(record())
     anna.take(record(number=2, supersedes=stands.hash, value="4"))
@@ -489,7 +491,7 @@ def the_same_correction_twice(anna: Pupil) -> Record:
 
 
 @attack("record.identity")
-def the_same_withdrawal_twice(anna: Pupil) -> Record:
+def the_same_withdrawal_twice(anna: GrowingPortfolio) -> Record:
     """A withdrawal has no identity, but a repetition is still recognised."""
     stands = anna.take(record())
     anna.take(withdrawal(stands))
@@ -497,33 +499,33 @@ def the_same_withdrawal_twice(anna: Pupil) -> Record:
 
 
 @attack("record.identity")
-def the_same_fact_twice(anna: Pupil) -> Record:
+def the_same_fact_twice(anna: GrowingPortfolio) -> Record:
     anna.take(record())
     return record(number=2)
 
 
 @attack("record.identity")
-def another_value_of_the_same_fact(anna: Pupil) -> Record:
+def another_value_of_the_same_fact(anna: GrowingPortfolio) -> Record:
     anna.take(record())
     return record(number=2, value="4")
 
 
 @attack("record.identity")
-def another_value_under_a_code_with_a_russian_letter(anna: Pupil) -> Record:
+def another_value_under_a_code_with_a_russian_letter(anna: GrowingPortfolio) -> Record:
     """``phys`` and a ``рhys`` that begins with a Russian р look the same to a reader."""
     anna.take(record(subject_code="phys"))
     return record(number=2, subject_code="рhys", value="2")
 
 
 @attack("record.identity")
-def another_status_under_the_code_of_an_event_typed_on_the_other_keyboard(anna: Pupil) -> Record:
+def another_status_under_the_code_of_an_event_typed_on_the_other_keyboard(anna: GrowingPortfolio) -> Record:
     """Every letter of ``MOCKBA-1`` is on both keyboards; small letters are no other code either."""
     anna.take(award(event_code="MOCKBA-1"))
     return award(number=2, event_code="Москва-1", status="participant")
 
 
 @attack("record.identity")
-def a_correction_onto_another_fact_that_stands(anna: Pupil) -> Record:
+def a_correction_onto_another_fact_that_stands(anna: GrowingPortfolio) -> Record:
     anna.take(record())
     second = anna.take(record(number=2, term="q2"))
     return record(number=3, supersedes=second.hash, term="q1", value="3")

@@ -14,7 +14,7 @@ from ledger.crypto import SigningKey
 from ledger.records.access import Recipient, shared_with
 from ledger.records.family import OPEN_DOMAIN, act_of
 from ledger.records.paper import paper_act
-from ledger.records.portfolio import Portfolio as Held
+from ledger.records.portfolio import ModelPortfolio as Held
 from ledger.records.portfolio import RecordAuthor, add, judge, portfolio_records
 from ledger.records.record import Basis, Record, make_record
 from ledger.records.record_types import default_schema_json, parse_record_schema
@@ -37,11 +37,11 @@ from tests.ledger.records.rights_model import (
     QUIET,
     UNIT,
     Act,
-    Mark,
+    ModelMark,
+    ModelPortfolio,
+    ModelSlip,
     ModelState,
-    Portfolio,
     Rules,
-    Slip,
     Wish,
     do,
     is_destroyed,
@@ -101,7 +101,7 @@ def test_a_product_without_a_rule_would_be_noticed(rule: str) -> None:
 def disagreements(rules: Rules, number: int) -> Iterator[tuple[object, ...]]:
     """Yield the first act of a random history on which model and product disagree."""
     chance, world, product = random.Random(number), ModelState(), Product(is_split=PORTFOLIO in rules)
-    begun = _parents_with_slips(Portfolio("kim", "school-7" if PORTFOLIO in rules else ""))
+    begun = _parents_with_slips(ModelPortfolio("kim", "school-7" if PORTFOLIO in rules else ""))
     for step in range(25):
         tried = [act for act in options(world) if _is_new(world, act)]
         act = begun[step] if number % 2 and step < len(begun) else chance.choice(tried)
@@ -117,9 +117,9 @@ def disagreements(rules: Rules, number: int) -> Iterator[tuple[object, ...]]:
             return
 
 
-def _parents_with_slips(portfolio: Portfolio) -> list[Act]:
+def _parents_with_slips(portfolio: ModelPortfolio) -> list[Act]:
     """Return the first acts of half of the histories: random acts seldom give both parents a slip."""
-    mother, father = Slip(portfolio, "mum", "boris7"), Slip(portfolio, "dad", COLLEAGUES)
+    mother, father = ModelSlip(portfolio, "mum", "boris7"), ModelSlip(portfolio, "dad", COLLEAGUES)
     return [
         ("enrol", "boris7", "kim", "school-7"),
         ("mark", "boris7", portfolio, "school-7"),
@@ -133,13 +133,13 @@ def _parents_with_slips(portfolio: Portfolio) -> list[Act]:
 def _is_new(world: ModelState, act: Act) -> bool:
     """Return whether an act is no repetition; the model ignores a repetition, the product refuses it."""
     match act:
-        case "print", str(who), Portfolio() as portfolio, str(holder):
-            return Slip(portfolio, holder, who) not in world.slips
-        case "say", Slip() as slip, str(what):
+        case "print", str(who), ModelPortfolio() as portfolio, str(holder):
+            return ModelSlip(portfolio, holder, who) not in world.slips
+        case "say", ModelSlip() as slip, str(what):
             return Wish(slip.portfolio, slip, what) not in world.wishes
-        case "paper no", str(who), Portfolio() as portfolio:
+        case "paper no", str(who), ModelPortfolio() as portfolio:
             return Wish(portfolio, who, NO) not in world.wishes
-        case "bar", _, Slip() as slip:
+        case "bar", _, ModelSlip() as slip:
             return slip not in world.ended
     return True
 
@@ -151,10 +151,10 @@ class Product:
     is_split: bool
     """Whether the model has a portfolio for each school; else the product's is that of the first school."""
     homes: dict[str, str] = field(default_factory=dict)
-    held: dict[Portfolio, Held] = field(default_factory=dict)
+    held: dict[ModelPortfolio, Held] = field(default_factory=dict)
     records: dict[object, Record] = field(default_factory=dict)
     """By mark, slip or wish."""
-    keys: dict[Slip, SigningKey] = field(default_factory=dict)
+    keys: dict[ModelSlip, SigningKey] = field(default_factory=dict)
     """The families' own keys."""
     printers: dict[bytes, str] = field(default_factory=dict)
     """Hash of a slip to the member of the staff who printed it."""
@@ -166,7 +166,11 @@ class Product:
         match act:
             case "enrol", str(who), str(child), str(school):
                 ways = [way for moved, _, way, _ in world.moves if moved[:2] == (child, school)]
-                portfolio = Portfolio(child, school, ways.count("out")) if self.is_split else Portfolio(child)
+                portfolio = (
+                    ModelPortfolio(child, school, ways.count("out"))
+                    if self.is_split
+                    else ModelPortfolio(child)
+                )
                 self.homes.setdefault(child, school)
                 before = self.held.get(portfolio)
                 if before is None:
@@ -178,13 +182,13 @@ class Product:
                 if before is None and not is_taken:
                     del self.held[portfolio]
                 return is_taken
-            case "leave", str(who), Portfolio() as portfolio, str(school):
+            case "leave", str(who), ModelPortfolio() as portfolio, str(school):
                 fields = {"from_org": school, "exit_type": "other", "date": "2026-09-02"}
                 return self._write(world, who, portfolio, self._record(portfolio, "transfer", **fields))
-            case "mark", str(who), Portfolio() as portfolio, str(unit):
+            case "mark", str(who), ModelPortfolio() as portfolio, str(unit):
                 made = self._record(portfolio, subject_code=f"s{self.number}", org_id=unit)
-                return self._write(world, who, portfolio, made, Mark(portfolio, unit, who))
-            case "exam", str(who), Portfolio() as portfolio:
+                return self._write(world, who, portfolio, made, ModelMark(portfolio, unit, who))
+            case "exam", str(who), ModelPortfolio() as portfolio:
                 terms = {"result_type": "exam_oge", "scale": "pt100", "value": "80", "term": "year"}
                 made = self._record(
                     portfolio,
@@ -193,28 +197,28 @@ class Product:
                     office="exams",
                     **terms,
                 )
-                return self._write(world, who, portfolio, made, Mark(portfolio, UNIT[who], who))
-            case "change", str(who), Mark() as mark:
+                return self._write(world, who, portfolio, made, ModelMark(portfolio, UNIT[who], who))
+            case "change", str(who), ModelMark() as mark:
                 old = self.records[mark]
                 withdrawal = {"supersedes": old.hash, "reason_code": "entered_in_error"}
                 return self._write(world, who, mark.portfolio, self._record(mark.portfolio, **withdrawal))
-            case "claim", str(who), Mark() as mark:
+            case "claim", str(who), ModelMark() as mark:
                 own = next((portfolio for portfolio in self.held if portfolio.school == UNIT[who]), None)
                 false_key = {"key": self.records[mark].hash.hex(), **_SLIP}
                 return own is not None and self._write(
                     world, who, own, self._record(own, KEY_KIND, **false_key)
                 )
-            case "print", str(who), Portfolio() as portfolio, str(holder):
-                return self._print(world, Slip(portfolio, holder, who))
-            case "open", Slip() as slip:
+            case "print", str(who), ModelPortfolio() as portfolio, str(holder):
+                return self._print(world, ModelSlip(portfolio, holder, who))
+            case "open", ModelSlip() as slip:
                 return self._open(slip)
-            case ("say" | "undo") as verb, Slip() as slip, str() | Wish() as what:
+            case ("say" | "undo") as verb, ModelSlip() as slip, str() | Wish() as what:
                 return self._ask(slip, str(verb), what)
-            case "paper no", str(who), Portfolio() as portfolio:
+            case "paper no", str(who), ModelPortfolio() as portfolio:
                 name, body = "paper", {"action": "restrict", "arguments": {"scope": "showing"}}
                 form = {"scan": seed(f"scan {self.number}"), "signed_on": "2026-09-04", "slip": ""}
                 return self._enter(world, who, portfolio, name, body | form, Wish(portfolio, who, NO))
-            case "bar", str(who), Slip() as slip:
+            case "bar", str(who), ModelSlip() as slip:
                 arguments = {"record": self.records[slip].hash, "reason": "court"}
                 return self._enter(world, who, slip.portfolio, "end_slip", arguments)
             case "revoke", str(who):
@@ -227,14 +231,14 @@ class Product:
         """Return where the product differs from the model in reading, telling, sharing or destroying."""
         found = []
         for mark, made in self.records.items():
-            if isinstance(mark, Mark) and mark in world.marks and mark.unit != "exams":
+            if isinstance(mark, ModelMark) and mark in world.marks and mark.unit != "exams":
                 for who in ("anna7", "clara8", "vera9"):
                     kind = RECORD_SCHEMA.kinds[made.kind]
                     is_read = any(may_read(scope, kind, made, "teaching") for scope in _scopes(world, who))
                     if is_read != keeps(rules, world, who, mark.portfolio):
                         found.append(f"{who} reads {mark}")
         for wish in world.wishes:
-            if isinstance(wish.by, Slip) and wish.what not in (NO, ERASE):
+            if isinstance(wish.by, ModelSlip) and wish.what not in (NO, ERASE):
                 found += self._sharing(rules, world, wish)
         for portfolio, held in self.held.items():
             asked = [
@@ -259,18 +263,18 @@ class Product:
                 if told != (QUIET not in rules or slip == wish.by):
                     yield f"{slip} is told of {wish}"
 
-    def _record(self, portfolio: Portfolio, kind: str = "subject_result", **fields: Any) -> Record:
+    def _record(self, portfolio: ModelPortfolio, kind: str = "subject_result", **fields: Any) -> Record:
         subject, school = f"{portfolio.child} {portfolio.stay}", self._school(portfolio)
         return record(kind, subject=subject, school=school, number=self.number, **fields)
 
-    def _school(self, portfolio: Portfolio) -> str:
+    def _school(self, portfolio: ModelPortfolio) -> str:
         return portfolio.school or self.homes[portfolio.child]
 
-    def _name(self, portfolio: Portfolio) -> bytes:
+    def _name(self, portfolio: ModelPortfolio) -> bytes:
         return portfolio_of(f"{portfolio.child} {portfolio.stay}", self._school(portfolio))
 
     def _write(
-        self, world: ModelState, who: str, portfolio: Portfolio, made: Record, name: object = None
+        self, world: ModelState, who: str, portfolio: ModelPortfolio, made: Record, name: object = None
     ) -> bool:
         """Let a member of the staff, or the node's desk, write a record."""
         author = (
@@ -282,7 +286,7 @@ class Product:
         self.records[name] = made
         return True
 
-    def _print(self, world: ModelState, slip: Slip) -> bool:
+    def _print(self, world: ModelState, slip: ModelSlip) -> bool:
         printed, who = _printed(slip), slip.printer
         subject = self._name(slip.portfolio)
         if who == COLLEAGUES:
@@ -294,7 +298,7 @@ class Product:
         self.printers[made.hash] = who
         return self._write(world, who, slip.portfolio, made, slip)
 
-    def _open(self, slip: Slip) -> bool:
+    def _open(self, slip: ModelSlip) -> bool:
         printed, own = _printed(slip), key(f"own {slip}")
         held = portfolio_records(self.held[slip.portfolio])
         record_of_slip = held.keys().get(printed.public_key)
@@ -306,7 +310,7 @@ class Product:
         self.keys[slip] = own
         return True
 
-    def _ask(self, slip: Slip, verb: str, what: str | Wish) -> bool:
+    def _ask(self, slip: ModelSlip, verb: str, what: str | Wish) -> bool:
         if slip not in self.keys:
             return False
         name, arguments = "restrict", dict[str, Any](scope="showing")
@@ -320,7 +324,9 @@ class Product:
         wish = None if isinstance(what, Wish) else Wish(slip.portfolio, slip, what)
         return self._act(slip, self.keys[slip], name, arguments, wish)
 
-    def _act(self, slip: Slip, signer: SigningKey, name: str, arguments: dict[str, Any], of: object) -> bool:
+    def _act(
+        self, slip: ModelSlip, signer: SigningKey, name: str, arguments: dict[str, Any], of: object
+    ) -> bool:
         asked = asked_by(signer, name, arguments, TODAY.isoformat(), self.number)
         act = act_of(asked, portfolio_records(self.held[slip.portfolio]))
         return act is not None and self._by_desk(slip.portfolio, act, request_value(asked), of)
@@ -329,7 +335,7 @@ class Product:
         self,
         world: ModelState,
         who: str,
-        portfolio: Portfolio,
+        portfolio: ModelPortfolio,
         name: str,
         arguments: dict[str, Any],
         of: object = None,
@@ -349,7 +355,7 @@ class Product:
         act = paper_act(first, portfolio_records(self.held[portfolio]), second)
         return self._by_desk(portfolio, act, request_value(first, second), of)
 
-    def _by_desk(self, portfolio: Portfolio, act: Any, request: dict[str, Any], of: object) -> bool:
+    def _by_desk(self, portfolio: ModelPortfolio, act: Any, request: dict[str, Any], of: object) -> bool:
         made = make_record(
             subject=self._name(portfolio),
             kind=act.kind,
@@ -367,7 +373,7 @@ _SLIP = {"holder": "guardian", "scope": "full", "made_by": "agency"}
 TODAY = date(2026, 9, 4)
 
 
-def _printed(slip: Slip) -> SigningKey:
+def _printed(slip: ModelSlip) -> SigningKey:
     return key(f"printed {slip}")
 
 

@@ -20,7 +20,7 @@ from tests.independent_verifier.test_verifier import agreed
 from tests.ledger.log.test_state import later_roster
 from tests.support.attacks import covers
 from tests.support.forked_logs import (
-    Branch,
+    MemoryBranch,
     branches_of,
     cut,
     dishonest,
@@ -132,8 +132,8 @@ def test_a_thief_of_an_old_log_key_makes_no_late_entry_of_a_made_up_author() -> 
 @covers("reconcile.lists")
 def test_an_opening_that_drops_an_entry_fails_whoever_certified_it() -> None:
     kept, closed = pinned([3, 2])
-    new = era_after([kept], Branch(kept).head, 2)
-    reconcile = plan_for(new, [kept, closed], [Branch(closed).head]).reconcile
+    new = era_after([kept], MemoryBranch(kept).head, 2)
+    reconcile = plan_for(new, [kept, closed], [MemoryBranch(closed).head]).reconcile
     false = replace(nothing(reconcile.kept), closes=reconcile.closes)
     files = certified(tree(kept, closed, eras=(dishonest(new, false),), shared=3), new)
     report = judge(files, kept)
@@ -168,7 +168,7 @@ def test_an_era_with_a_checkpoint_before_all_moved_entries_stand() -> None:
 
 def test_an_invalid_tail_left_behind_changes_no_verdict() -> None:
     [log] = pinned([2])
-    sound = Branch(cut(log)).head
+    sound = MemoryBranch(cut(log)).head
     log.append(log.leaf(log.entry([log.grant("friend")], by="clerk")))
     assert judge(tree(log), log).verdict == "failed"
     new = reopened([log], kept=sound, reason_code="invalid_tail")
@@ -180,16 +180,16 @@ def test_an_invalid_tail_left_behind_changes_no_verdict() -> None:
 def test_an_era_passed_over_is_closed_like_a_branch() -> None:
     """A dishonest era 2 keeps less than a witness cosigned; era 3 goes back to era 1."""
     [log] = pinned([3])
-    early = branches_of([log]).head_at(Branch(log), 4)
+    early = branches_of([log]).head_at(MemoryBranch(log), 4)
     wrong = dishonest(era_after([log], early, 2), nothing(early))
     files = tree(log, eras=(wrong,))
     assert codes(judge(files, log)) == ["log.forked"]
-    new = reopened([log, wrong], kept=Branch(log).head, era=3)
+    new = reopened([log, wrong], kept=MemoryBranch(log).head, era=3)
     assert judge(certified(tree(log, eras=(wrong, new)), new), log).verdict == "verified"
 
 
 def evidence_of(one: Log, two: Log) -> bytes:
-    raw = prove_fork(Branch(one), Branch(two), one.key(one.log_office).public_key)
+    raw = prove_fork(MemoryBranch(one), MemoryBranch(two), one.key(one.log_office).public_key)
     assert raw is not None
     return raw
 
@@ -215,7 +215,9 @@ def test_evidence_that_convicts_no_key_of_the_log_is_passed_over(case: str) -> N
     kept, closed = pinned([3, 2])
     thief = replace(cut(closed), log_office="thief")
     raw = prove_fork(
-        Branch(replace(cut(kept), log_office="thief")), Branch(thief), kept.key("thief").public_key
+        MemoryBranch(replace(cut(kept), log_office="thief")),
+        MemoryBranch(thief),
+        kept.key("thief").public_key,
     )
     pieces = {"noise": b"noise", "other key": raw or b"", "other era": evidence_of(kept, closed)}
     era = 2 if case == "other era" else 1
@@ -272,7 +274,7 @@ def test_a_root_key_thief_is_shown_as_ended_once_the_roster_says_so() -> None:
     [log] = pinned([3])
     stolen = reopened([log])
     assert judge(certified(tree(log, eras=(stolen,)), stolen), log).verdict == "verified"
-    roster = ended_at(log, Branch(log).head, 3)
+    roster = ended_at(log, MemoryBranch(log).head, 3)
     mended = opened_by_new_root(log, roster, [stolen], "log 3")
     files = tree(log, eras=(stolen, mended)) | roster
     report = judge(files, log)
@@ -297,9 +299,9 @@ def ended_at(log: Log, head: Head, next_era: int, *, dropped: bool = False) -> F
 
 def opened_by_new_root(log: Log, roster: Files, closed: list[Log], log_office: str) -> Log:
     """Return era 3 on the whole of ``log``, opened by the new root key under the second roster."""
-    era, root = era_after([log], Branch(log).head, 3, log_office), key("district root 2")
+    era, root = era_after([log], MemoryBranch(log).head, 3, log_office), key("district root 2")
     adopt = era.adopt(version=2, hash=sha256(roster["roster/2.json"]).digest(), cards=log.pins())
-    closes = [Branch(branch).head for branch in closed]
+    closes = [MemoryBranch(branch).head for branch in closed]
     plan = plan_for(era, [log, *closed], closes, adopt=adopt, root_key=root.public_key)
     era.take(*opening_leaves(era.state, sign_opening(era.state, plan, root), [], plan.reconcile.hour))
     return era
@@ -308,7 +310,7 @@ def opened_by_new_root(log: Log, roster: Files, closed: list[Log], log_office: s
 def test_the_fork_of_a_dropped_agency_ends_with_it() -> None:
     """Nobody can open an era for a dropped agency, so the roster decides which branch counts."""
     kept, closed = pinned([3, 2])
-    roster = ended_at(kept, Branch(closed).head, 2, dropped=True)
+    roster = ended_at(kept, MemoryBranch(closed).head, 2, dropped=True)
     evidence = {"log/district/1/evidence/0": evidence_of(kept, closed)}
     for main, branch in ((kept, closed), (closed, kept)):
         report = judge(tree(main, branch, shared=3) | roster | evidence, kept)
@@ -323,7 +325,7 @@ def test_a_thief_who_opens_past_the_next_era_by_the_old_roster_is_ended() -> Non
     third = reopened([log, stolen], era=3, hour=HOUR + 8)
     files = certified(tree(log, eras=(stolen, third)), third)
     assert judge(files, log).verdict == "verified"
-    report = judge(files | ended_at(log, Branch(log).head, 3), log)
+    report = judge(files | ended_at(log, MemoryBranch(log).head, 3), log)
     assert report.verdict == "verified"
     assert any("district/3" in text and "ended" in text for text in report.warnings)
 
@@ -332,7 +334,7 @@ def test_the_true_era_is_found_where_a_thief_came_first() -> None:
     """A node saw the thief's era 3 first, so it stores the true era 3 as a branch."""
     [log] = pinned([3])
     stolen = reopened([log], era=3)
-    roster = ended_at(log, Branch(log).head, 3)
+    roster = ended_at(log, MemoryBranch(log).head, 3)
     mended = opened_by_new_root(log, roster, [], "log mended")
     for main, branch in ((stolen, mended), (mended, stolen)):
         files = tree(log, eras=(main,)) | roster | branch.files(branch=leaf_hash(branch.leaves[0]))
@@ -343,7 +345,7 @@ def test_the_true_era_is_found_where_a_thief_came_first() -> None:
 def test_rules_broken_below_an_end_count_whatever_another_roster_ended_before() -> None:
     [log] = pinned([3])
     log.append(log.leaf(log.entry([log.grant("friend")], by="clerk")))
-    head = Branch(cut(log)).head
+    head = MemoryBranch(cut(log)).head
     work(log)
     report = judge(tree(log) | ended_at(log, head, 2), log)
     assert (report.verdict, codes(report)) == ("failed", ["author.office"])
@@ -368,7 +370,7 @@ def test_an_era_is_settled_by_whichever_branch_of_it_is_certified() -> None:
     other = cut(new)
     work(new, 2, hour=HOUR + 6)
     work(other, hour=HOUR + 6)
-    third = reopened([kept, closed, new, other], kept=Branch(other).head, era=3, hour=HOUR + 7)
+    third = reopened([kept, closed, new, other], kept=MemoryBranch(other).head, era=3, hour=HOUR + 7)
     files = tree(kept, closed, eras=(new, third), shared=3)
     files |= other.files(branch=leaf_hash(other.leaves[-1]))
     report = judge(certified(files, new), kept)
@@ -383,17 +385,17 @@ def test_the_empty_state_is_a_state_of_every_log() -> None:
 
 def test_an_opening_that_carries_more_than_there_can_be_is_false_and_costs_nothing() -> None:
     kept, closed = pinned([3, 2])
-    new = era_after([kept], Branch(kept).head, 2)
-    false = dishonest(new, nothing(Branch(kept).head, moved=(2**63 - 1, bytes(32))))
+    new = era_after([kept], MemoryBranch(kept).head, 2)
+    false = dishonest(new, nothing(MemoryBranch(kept).head, moved=(2**63 - 1, bytes(32))))
     report = judge(tree(kept, closed, eras=(false,), shared=3), kept)
     assert {"reconcile.lists", "checkpoint.moved"} <= set(codes(report))
 
 
 def test_a_branch_closed_twice_or_a_part_of_what_is_kept_is_harmless() -> None:
     kept, closed = pinned([3, 2])
-    head = Branch(closed).head
-    early = branches_of([kept]).head_at(Branch(kept), 4)
-    new = era_after([kept], Branch(kept).head, 2)
+    head = MemoryBranch(closed).head
+    early = branches_of([kept]).head_at(MemoryBranch(kept), 4)
+    new = era_after([kept], MemoryBranch(kept).head, 2)
     plan = plan_for(new, [kept, closed], [head, head, early])
     moved = [leaf.entry for leaf in plan.lists.moved]
     files = tree(kept, closed, eras=(dishonest(new, plan.reconcile, moved),), shared=3)
@@ -413,8 +415,8 @@ def test_one_entry_in_two_closed_branches_is_moved_once() -> None:
 
 def test_false_lists_of_a_root_key_thief_do_not_count_once_the_roster_ends_the_log() -> None:
     [log] = pinned([3])
-    start = era_after([log], Branch(log).head, 2)
-    stolen = dishonest(start, nothing(Branch(log).head, rejected=(1, bytes(32))))
+    start = era_after([log], MemoryBranch(log).head, 2)
+    stolen = dishonest(start, nothing(MemoryBranch(log).head, rejected=(1, bytes(32))))
     assert codes(judge(tree(log, eras=(stolen,)), log)) == ["reconcile.lists"]
-    files = tree(log, eras=(stolen,)) | ended_at(log, Branch(log).head, 3)
+    files = tree(log, eras=(stolen,)) | ended_at(log, MemoryBranch(log).head, 3)
     assert codes(judge(files, log)) == []

@@ -28,7 +28,7 @@ from tests.support.forking_nodes import (
     FIRST,
     OWNER,
     SECOND,
-    NodeSource,
+    ServedTree,
     begin,
     branches_at,
     certified,
@@ -344,7 +344,7 @@ def test_a_file_shows_a_fork_and_its_mending_as_peers_do(tmp_path: Path) -> None
         join(net, "centre", "sport")
         net.wait_for(lambda: branches_at(net, "centre") == 2 and branches_at(net, "sport") == 2, 120)
         reread(net.peers["centre"], tmp_path, level="leaf")
-        centre, folder = NodeSource(net.peers["centre"]), tmp_path / "stick"
+        centre, folder = ServedTree(net.peers["centre"]), tmp_path / "stick"
         publish(centre, net.peers["centre"].node.ledger_id, centre.branches, str(folder), quiet)
         net.stop("youth")
         net.agencies["youth"].set_peers(centre=folder)

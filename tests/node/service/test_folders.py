@@ -23,7 +23,7 @@ from node.protocol.sources import DirectorySource
 from node.service.folders import take_forever
 from node.service.process import open_machine
 from tests.support.agencies import DEADLINE_S, NODE_SECRETS
-from tests.support.forking_nodes import NodeSource
+from tests.support.forking_nodes import ServedTree
 from tests.support.memory_ledger import World, seed
 from tests.support.virtual_network import Net, Peer, net_of
 
@@ -43,7 +43,7 @@ def read_folders(net: Net) -> None:
 def put(net: Net, *names: str) -> None:
     """Publish the tree of each named node into the node's folder."""
     for name in names:
-        source = NodeSource(net.peers[name])
+        source = ServedTree(net.peers[name])
         publish(source, net.peers[name].node.ledger_id, source.branches, str(folder_of(net, name)), quiet)
 
 

@@ -35,7 +35,7 @@ from tests.support.agencies import Agency, _write_directory, free_ports, mark
 from tests.support.forking_nodes import (
     OWNER,
     SECOND,
-    NodeSource,
+    ServedTree,
     begin,
     cut_off,
     enrol,
@@ -775,7 +775,7 @@ def test_a_copy_that_was_begun_before_a_roster_version_goes_on_under_it(net: Net
     net.wait(5)
     begun = node.begin_copy(SECOND, owner.node.store.leaf(str(SECOND), 0))
     node.take_roster(second_roster(net.agencies["centre"].world, THREE))
-    pulled = run_on_files(pull(begun.state, 0), NodeSource(owner))
+    pulled = run_on_files(pull(begun.state, 0), ServedTree(owner))
     assert pulled is not None and node.take(SECOND, pulled, verify_many, begun)
     net.blocked.clear()
     net.wait(300)
