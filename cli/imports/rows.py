@@ -165,7 +165,7 @@ class Draft(NamedTuple):
 
     @property
     def where(self) -> tuple[str, str]:
-        """File and cell, as in `CellProblem.where`."""
+        """Name of the file, and the cell or else the number of the row, for messages."""
         return self.file, self.cell or str(self.row or "")
 
 

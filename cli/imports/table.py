@@ -98,7 +98,7 @@ class TableReading:
         return f"{self.number}!{self.grid.column_name(column.place)}"
 
     def is_long(self, numbers: Collection[int]) -> bool:
-        """Return whether the rows ``numbers`` repeat pupils, as with a row for each pupil and subject."""
+        """Return whether the rows ``numbers`` have far fewer pupils than rows, as with a row a mark."""
         pupil_keys = set[str]()
         for number in numbers:
             pupils = self.lines.pupils.get(number, ())

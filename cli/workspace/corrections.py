@@ -526,6 +526,6 @@ def _preview_rows(session: Session, mend: MendedRecord) -> list[list[str]]:
 
 
 def _local_id_of(session: Session, record: Record) -> str:
-    """Return the local id of a record's pupil."""
+    """Return the local id of a record's pupil, or a text that says that the pupil is unknown here."""
     pupil = session.register.with_pupil(record.subject)
     return pupil.local_id if pupil else say("not in the register")

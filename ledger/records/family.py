@@ -156,7 +156,10 @@ def _dispute(asked: Envelope, held: PortfolioRecords, _: Record | None) -> Reque
 
 
 def _restrict(asked: Envelope, _: PortfolioRecords, __: Record | None) -> RequestedRecord | None:
-    """Build the record by which a family forbids showing records, or recording what no law requires."""
+    """Build the record by which a family forbids showing records, or recording what no law requires.
+
+    Return None if the request has other arguments than a valid scope.
+    """
     match asked.arguments:
         case {"scope": "showing" | "recording" as scope, **rest} if not rest:
             return RequestedRecord("restriction", {"scope": scope, "from": asked.day.isoformat()})

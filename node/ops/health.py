@@ -82,7 +82,7 @@ class AgencyFiles:
 
 @contextlib.contextmanager
 def open_files(config: Config) -> Iterator[AgencyFiles]:
-    """Yield the logs in an agency directory.
+    """Open a node's log database read-only, and yield the rosters, logs and cosignatures in the database.
 
     Raise a `LedgerError` if they cannot be read, or if there is no database.
     """

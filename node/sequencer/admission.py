@@ -551,7 +551,7 @@ class Pupils:
         self._known.update(changed)
 
     def tag(self, record: Record) -> bytes:
-        """Return the keyed hash of the fact that a record states: pupil, kind and identifying fields."""
+        """Look up the keyed hash of a known record's fact: pupil, kind and identifying fields."""
         return self._tags[record.hash]
 
     def is_held(self, tag: bytes) -> bool:
