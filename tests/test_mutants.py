@@ -3,12 +3,16 @@
 from __future__ import annotations
 
 import ast
+import builtins
+import re
 from collections import Counter
 from collections.abc import Iterator
 from dataclasses import replace
 from functools import cache
+from importlib import import_module
 from itertools import accumulate
 from pathlib import Path
+from symtable import SymbolTable, symtable
 from types import CodeType
 
 import pytest
@@ -65,12 +69,23 @@ def faults_of(mutant: Mutant) -> Iterator[str]:
     changed = part.replace(mutant.fragment, mutant.replacement)
     if part.split() == changed.split() or compiled(part) == compiled(changed):
         yield "nothing is switched off"
+    new_names = set(re.findall(r"\w+", mutant.replacement)) - global_names(symtable(part, "", "exec"))
+    for name in new_names & global_names(symtable(changed, "", "exec")):
+        module = import_module(mutant.module.removesuffix(".py").replace("/", "."))
+        if not hasattr(module, name) and not hasattr(builtins, name):
+            yield f"the replacement uses {name}, which is not defined there"
     for test in mutant.tests:
         file, _, name = test.partition("::")
         if name.partition("[")[0] not in mutants.tests_of(ROOT / file):
             yield f"{test} is not there"
     if not mutant.tests:
         yield "it names no test"
+
+
+def global_names(table: SymbolTable) -> set[str]:
+    """Return the names that a scope and its inner scopes look up in their module."""
+    own = {symbol.get_name() for symbol in table.get_symbols() if symbol.is_global()}
+    return own.union(*map(global_names, table.get_children()))
 
 
 @cache

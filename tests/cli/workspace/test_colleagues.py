@@ -144,22 +144,11 @@ def test_a_forged_foreign_or_repeated_file_changes_nothing(
     stranger, reader = key("stranger"), bytes.fromhex(colleague.key)
     with at_work(clerk) as session:
         entry = next(entry for entry in session.outbox.entries() if marks_in([entry]))
-    mark = entry.records[0]
-    other = mark._replace(hash=b"x" * 32, fields={**mark.fields, "value": "2"})
-    assert entry.submission.private is not None
-    bodies = replace(entry.submission.private, records=(other, *entry.records[1:]))
-    forged = replace(entry, submission=replace(entry.submission, private=bodies))
     largest = max(good.values(), key=len)
     files = {
         "repeated": good.values(),
         "by a stranger": [
             sealed(ColleagueFile(writer=stranger.public_key, entries=(entry,)), "stranger", reader)
-        ],
-        "other marks": [sealed(ColleagueFile(writer=b"", entries=(forged,)), "district clerk", reader)],
-        "not in the log": [
-            sealed(
-                ColleagueFile(writer=b"", entries=(replace(entry, receipt=None),)), "district clerk", reader
-            )
         ],
         "damaged": [*damaged(largest), b"", b"text"],
     }
@@ -174,6 +163,30 @@ def damaged(data: bytes) -> list[bytes]:
     """Return the bytes cut off, and with single bits changed."""
     places = range(0, len(data), len(data) // 40)
     return [data[:-1], *(data[:at] + bytes([data[at] ^ 1]) + data[at + 1 :] for at in places)]
+
+
+def test_an_entry_that_the_log_does_not_have_is_not_taken_from_a_colleague(
+    clerk: Clerk, colleague: Clerk, folder: Path
+) -> None:
+    """The colleague's key signs each file, and the entry is new on the other computer."""
+    class_list, entry = sorted(everything_on(clerk), key=lambda entry: bool(marks_in([entry])))
+    assert entry.submission.private is not None
+    bodies = replace(entry.submission.private, records=class_list.records[: len(entry.records)])
+    other_records = replace(entry, submission=replace(entry.submission, private=bodies))
+
+    def take(entry: OutboxEntry) -> int:
+        file = ColleagueFile(writer=bytes.fromhex(clerk.key), entries=(entry,))
+        with at_work(colleague) as session:
+            return take_file(session, sealed(file, "district clerk", bytes.fromhex(colleague.key))).entries
+
+    for forged, reason in (
+        (other_records, "other records"),
+        (replace(entry, receipt=class_list.receipt), "receipt"),
+        (replace(entry, receipt=None), "receipt"),
+    ):
+        with pytest.raises(LedgerError, match=reason):
+            take(forged)
+    assert take(entry) == 1
 
 
 def sealed(file: ColleagueFile, writer: str, reader: bytes) -> bytes:

@@ -254,8 +254,8 @@ def test_the_same_request_twice_is_answered_once(local: LocalAgency) -> None:
 
 def test_a_nonce_stays_spent_for_as_long_as_its_request_is_fresh(local: LocalAgency) -> None:
     """A replay is refused minutes later too, and after the clock was set back."""
-    request = local.person().sign(Read(record=ANNA[2].hash))
-    for minutes in (0, 5, -5):
+    request = local.person().sign(Check(records=(mark("anna", "music"),)), created_ms=NOW_MS)
+    for minutes in (0, 5, 10, 5, -5):
         person = Person(local.agency, local.node, "clerk", NOW_MS + minutes * 60_000)
         assert (person.post(request).status == 200) == (minutes == 0)
         other = person.sign(Check(records=(mark("anna", "physics"),)), created_ms=person.now_ms)

@@ -20,15 +20,14 @@ HOUR = NOW // 3600
 
 def test_a_clock_hours_off_is_told_by_enough_others() -> None:
     """It takes n - q + 1 other clocks, and a majority of the clocks that were heard."""
-    names = [str(number) for number in range(4)]
+    names = [str(number) for number in range(7)]
     clocks = Clocks(lambda: 50.0)
-    clocks.hear("1", NOW + 3 * ASTRAY_S)
-    assert clocks.reason_to_wait(NOW * 1000, names, HOUR) is None
-    clocks.hear("2", NOW + 3 * ASTRAY_S)
+    for name in "123":
+        assert clocks.reason_to_wait(NOW * 1000, names, HOUR) is None
+        clocks.hear(name, NOW + 3 * ASTRAY_S)
     reason = clocks.reason_to_wait(NOW * 1000, names, HOUR)
     assert reason is not None and "1 by 6 hours (they are ahead), 2 by" in reason
     assert clocks.reason_to_wait((NOW + 3 * ASTRAY_S) * 1000, names, HOUR) is None
-    clocks.hear("stranger", NOW)
 
 
 def test_one_wrong_clock_of_three_stops_only_itself() -> None:

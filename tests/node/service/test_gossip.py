@@ -26,7 +26,7 @@ from node.protocol.heads import HeadList, HeadRow, decode_head_list, digest_of, 
 from node.protocol.messages import Request, Response
 from node.service.cosigning import format_add_checkpoint
 from node.service.folders import run_on_files
-from node.service.gossip import FETCH_S, OWNERS_ROUND_S, WAKES
+from node.service.gossip import FETCH_S, OWNERS_ROUND_S, WAKES, Gossip
 from node.service.process import Machine
 from node.service.service import RESUME_MAX_S
 from node.workers import verify_many
@@ -435,6 +435,15 @@ def test_a_clock_hours_off_stops_its_node_until_it_is_right(three: Net) -> None:
     assert sport.submit(sport.agency.grant()) == 200
     district.clock_off_s = 0
     assert district.submit(district.agency.grant()) == 200
+
+
+def test_a_starting_node_asks_every_agency_for_the_time(three: Net, monkeypatch: pytest.MonkeyPatch) -> None:
+    """In a large ledger a node watches too few agencies to learn from them that its clock is wrong."""
+    three.stop("district")
+    monkeypatch.setattr(Gossip, "loops", lambda _: [])
+    district = three.start("district", 1)
+    district.clock_off_s = YEARS_S
+    three.wait_for(lambda: "differs from those of centre" in str(district.node.waiting), 10)
 
 
 @pytest.mark.slow
