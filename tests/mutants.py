@@ -130,7 +130,7 @@ def run_tests(tree: Path, tests: Sequence[str], *options: str) -> tuple[str, str
     failed = _FAILED.search(done.stdout)
     if done.returncode == 0:
         return "", ""
-    if done.returncode != 1 or failed is None or _NO_MUTANT.search(done.stdout):
+    if failed is None or _NO_MUTANT.search(done.stdout):
         said = (done.stdout + done.stderr).strip().splitlines()
         return "", f"does not run: {said[-1] if said else done.returncode}"
     return failed[1], ""

@@ -13,7 +13,7 @@ from cli.workspace.paper import family_of
 from cli.workspace.slips import OPENED_FILE
 from ledger.records.requests import number_of
 from ledger.records.slip import slip_key
-from tests.support.clerks import RESULTS, Clerk, colleague_of
+from tests.support.clerks import RESULTS, Clerk, clerk_of, colleague_of, give_names, grant
 from tests.support.family_slips import HeldSlip, slips_of
 from tests.support.office_client import OfficeClient, unlocked_office
 from tests.support.office_pages import chosen, open_pupil, press_record
@@ -47,8 +47,10 @@ def test_an_opened_slip_is_not_made_again(clerk: Clerk) -> None:
 
 
 def test_a_family_that_wants_nothing_recorded_is_left_out(clerk: Clerk) -> None:
-    """A clerk enters the form, and a colleague's computer learns of it."""
-    colleague = colleague_of(clerk)
+    """A clerk enters the form, and a colleague's computer with names and no records learns of it."""
+    grant(clerk.agency, "colleague")
+    colleague = clerk_of(clerk.agency, clerk.home.with_name("colleague"), "colleague")
+    give_names(clerk, colleague)
     with unlocked_office(clerk.home) as office:
         open_alena(office, "A form the family signed", "Show or record less")
         text = office.press("Check it", FORM, scope="recording", signed_on=TODAY)

@@ -15,6 +15,7 @@ from ledger.records.paper import TAKES_TWO, paper_act, request_fault
 from ledger.records.portfolio import RecordAuthor, judge, portfolio_records
 from ledger.records.record import Basis, Record
 from ledger.records.requests import KEY_KIND, number_of, request_value
+from ledger.records.rights import is_of_age
 from ledger.records.slip import slip_key
 from node.access import paper
 from node.access.families import record_of
@@ -450,17 +451,22 @@ def test_an_auditor_is_none_of_the_staff(office: OfficeStaff, school: School) ->
     assert school.node.bodies.state(ANNA[2].hash) == "held"
 
 
-def test_nobody_gives_parents_a_slip_of_a_pupil_of_age(office: OfficeStaff, school: School) -> None:
+@pytest.mark.parametrize("is_opened", [True, False])
+def test_nobody_gives_parents_a_slip_of_a_pupil_of_age(
+    office: OfficeStaff, school: School, is_opened: bool
+) -> None:
     """If the age was wrong, the staff must end the pupil's slip first."""
     anna = come_of_age(office)
     office.later(hours=1)
     with pytest.raises(Exception, match="the pupil is of age"):
         school.print_slip("anna", "mother")
-    assert anna.open() == {"opened": ""}
+    if is_opened:
+        assert anna.open() == {"opened": ""}
     for scope in ("full", "see_only"):
         asked = office.clerk.ask("slip", **slip_of(seed(scope)[:16]), holder="guardian", scope=scope)
         assert "the pupil is of age" in str(asked)
-    end_slip(school, key_record(school, anna))
+    portfolio = school.node.requests.release.portfolio(portfolio_of("anna"))
+    end_slip(school, next(filter(is_of_age, portfolio.live.values())))
     with pytest.raises(Exception, match="second member of staff"):
         school.print_slip("anna", "father")
     asked = office.clerk.ask("slip", **slip_of(seed("again")[:16]), holder="guardian", scope="full")

@@ -12,7 +12,7 @@ import pytest
 from ledger.tlog.cosignature import cosign
 from ledger.tlog.note import SignatureLine, parse_note
 from node.api import routes
-from node.protocol.messages import ProblemDocument, Request, Response, Unreachable, format_problem
+from node.protocol.messages import TEXT, ProblemDocument, Request, Response, Unreachable, format_problem
 from node.protocol.signed_request import Authenticator
 from node.service.cosigning import (
     IN_FLIGHT_MAX_S,
@@ -95,9 +95,9 @@ def asked(around: FakeSurroundings, made: WitnessNodes, name: str) -> list[float
     return [at for at, url, _ in around.asked if url == made.agencies[name].url]
 
 
-def refuse(status: int, body: bytes = b"", **headers: str) -> Answer:
-    named = {name.replace("_", "-"): value for name, value in headers.items()}
-    return lambda request: Response(status=status, body=body, headers=named)
+def refuse(status: int, body: bytes = b"") -> Answer:
+    """Return an answer in the media type of cosignatures, so that the node reads the body."""
+    return lambda request: Response(status=status, body=body, content_type=TEXT)
 
 
 def busy(status: int, **headers: str) -> Answer:
