@@ -27,7 +27,7 @@ from node.agency_node import Node
 from node.forks import repair
 from node.protocol.client import format_names
 from node.protocol.heads import HEADS_PATH, HeadRow, decode_head_list, digest_of, encode_head_list
-from node.protocol.messages import MSGPACK, Request, Response, Unreachable
+from node.protocol.messages import MSGPACK, ProblemDocument, Request, Response, Unreachable, format_problem
 from node.service.cosigning import format_add_checkpoint
 from tests.simulator.clock import MS_IN_HOUR
 from tests.simulator.host import Host
@@ -37,6 +37,8 @@ from tests.support.memory_ledger import Log, World, key
 
 KINDS = ("drops", "keeps less", "log key", "two")
 THIEF = "thief"
+NOT_HERE = format_problem(ProblemDocument(status=404, code="node.path", detail="not here"))
+"""A node's own denial. A bare 404 would count as a proxy's answer, and nobody would believe it."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -141,7 +143,7 @@ class FalseEra:
         if path.startswith(f"/{self.origin.path}/"):
             body = shown.files.get(path[1:])
             if body is None:
-                return Response(status=404)
+                return NOT_HERE
             return Response(status=206 if request.offset else 200, body=body[request.offset :])
         return response
 

@@ -20,7 +20,7 @@ from random import Random
 from node.protocol.heads import HEADS_PATH
 from node.protocol.messages import Request, Response
 from node.sequencer import lease
-from tests.simulator.dishonest import with_rows
+from tests.simulator.dishonest import NOT_HERE, with_rows
 from tests.simulator.host import Host
 from tests.simulator.invariants import Watch
 from tests.simulator.ledger import Participants
@@ -130,7 +130,7 @@ class AgencyFaults:
                 lambda rows: [head_row for head_row in rows if head_row.agency != self.forker],
             )
         is_hidden = path.startswith((f"/log/{self.forker}/", f"/v1/branches/{self.forker}/"))
-        return Response(status=404) if is_hidden else response
+        return NOT_HERE if is_hidden else response
 
     def unhide(self) -> None:
         """Let the relay answer truthfully again."""
