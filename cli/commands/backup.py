@@ -13,6 +13,7 @@ from __future__ import annotations
 
 import datetime
 from collections.abc import Callable
+from contextlib import suppress
 from pathlib import Path
 
 import click
@@ -150,7 +151,7 @@ def restore_node(
     _check_stopped(directory)
     root = None if root_key is None else read_root_key(root_key, root_passphrase_file)
     if file is not None and keys is not None:
-        made, said = _unpack(file, keys, directory, passphrase_file, yes=yes)
+        made, said = _unpack(file, keys, directory, root, passphrase_file, yes=yes)
         is_whole = False
         if root is None:
             output.show(
@@ -163,12 +164,15 @@ def restore_node(
     elif root is None or root_key is None:
         raise Usage("give a backup, or the root key with --root-key")
     else:
-        if not (directory / FILE_NAME).exists():
+        is_lost = not (directory / FILE_NAME).exists()
+        if is_lost:
             if url is None or ledger_id is None:
                 raise Usage("{directory} has no {file}: add --from and --ledger", directory, FILE_NAME)
             _make_directory(url, ledger_id, root.public_key, directory, listen)
         check_root_key(load_config(directory), root)
         is_whole, said = _renew_keys(directory, root_key, passphrase_file, yes=yes)
+        if is_lost:
+            said.append(f"  {FILE_NAME} is new: write your own settings into it again, such as proxies")
         wish = EraDecision(reason_code="key_lost", rotate=ROTATED, revoke=())
     origin = _open_era(directory, wish, root, passphrase_file, is_whole=is_whole)
     output.show(
@@ -199,25 +203,51 @@ def _lost_suffix() -> str:
 
 
 def _unpack(
-    file: Path, keys: Path, directory: Path, passphrase_file: Path | None, *, yes: bool
+    file: Path,
+    keys: Path,
+    directory: Path,
+    root: SigningKey | None,
+    passphrase_file: Path | None,
+    *,
+    yes: bool,
 ) -> tuple[int, list[str]]:
     """Unpack a backup into a directory; return its time (seconds since 1970) and the lines to show.
 
-    If an agency is in the directory, the directory is renamed first. It gets its name back after an error.
+    If an agency is in the directory, the directory is renamed first. It gets its name back after an error,
+    for example if the directory, the backup and ``root`` do not belong to the same agency.
     """
     passphrase, directory = take_passphrase(passphrase_file, NODE_KEYS), directory.resolve()
+    resident = None
+    with suppress(Malformed):  # the directory is lost or broken
+        resident = load_config(directory).agency
+
+    def check_agency() -> None:
+        """Raise `Usage` if the unpacked backup is of another agency than the directory or the root key."""
+        config = load_config(directory)
+        if resident not in (None, config.agency):
+            raise Usage(
+                "{directory} is the folder of {resident}, and the backup is of {agency}: give the right "
+                "folder with --dir",
+                directory,
+                resident,
+                config.agency,
+            )
+        if root is not None:
+            check_root_key(config, root)
+
     if not (directory / FILE_NAME).exists():
-        made, renamed = restore(file, keys, passphrase, directory), []
+        made, renamed = restore(file, keys, passphrase, directory, check=check_agency), []
     else:
         old = directory.with_name(directory.name + _lost_suffix())
         check_wanted(f"Rename {directory} to {old.name}, and restore the backup in its place?", yes=yes)
         with disk_errors(directory):
             system.move(directory, old)
         try:
-            made, renamed = restore(file, keys, passphrase, directory), [f"  the old folder is now {old}"]
+            made = restore(file, keys, passphrase, directory, check=check_agency)
         except BaseException:
             system.move(old, directory)
             raise
+        renamed = [f"  the old folder is now {old}"]
     return made, [f"restored {directory} as it was on {_time_text(made)} UTC", *renamed]
 
 

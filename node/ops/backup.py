@@ -27,7 +27,7 @@ import re
 import shutil
 import socket
 import tarfile
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -149,12 +149,20 @@ def last_backup_s(config: Config) -> int:
         return int(path.stat().st_mtime) if path.exists() else 0
 
 
-def restore(file: Path, keys: Path, passphrase: str, directory: Path, *, aside: bool = False) -> int:
+def restore(
+    file: Path,
+    keys: Path,
+    passphrase: str,
+    directory: Path,
+    *,
+    aside: bool = False,
+    check: Callable[[], None] = lambda: None,
+) -> int:
     """Unpack a backup into an empty folder, with a copy of its keys; return the time of the backup.
 
     The time is in seconds since 1970. The databases go to the places in ``node.toml``; with ``aside`` they
-    always go to ``data``. No file is overwritten. If the backup cannot be decrypted to its end, all new files
-    are deleted.
+    always go to ``data``. No file is overwritten. ``check`` is called when the files are in place. If it
+    raises, or if the backup cannot be decrypted to its end, all new files are deleted.
     """
     with disk_errors(directory):
         if directory.exists() and any(directory.iterdir()):
@@ -165,6 +173,7 @@ def restore(file: Path, keys: Path, passphrase: str, directory: Path, *, aside: 
         with disk_errors(file), file.open("rb") as stream:
             made = _unpack(_DecryptingReader(stream, file, wrapping), directory, written, aside=aside)
         _copy_keys(keys, (directory / NODE_KEY_FILE).parent)
+        check()
     except BaseException:
         remove_files(*written)
         shutil.rmtree(directory, ignore_errors=True)  # it was empty

@@ -111,6 +111,25 @@ def test_a_running_node_and_a_foreign_root_key_change_nothing(tmp_path: Path, no
     assert not list(district.directory.rglob("*.lost-*"))
 
 
+def test_a_backup_is_not_restored_with_another_agency_s_key_or_folder(tmp_path: Path, nodes: Nodes) -> None:
+    made = founded(tmp_path, THREE)
+    district, sport = made["district"].directory, made["sport"].directory
+    nodes.serve(made["district"], on_word=True).stop()
+    (tmp_path / "disk").mkdir()
+    keys = ("--keys", tmp_path / "apart")
+    backup = ask("backup", "--dir", district, "--to", tmp_path / "disk", *keys)["backup"]
+
+    def files() -> dict[Path, bytes]:
+        return {path: path.read_bytes() for path in tmp_path.rglob("*") if path.is_file()}
+
+    before, words = files(), ("restore", backup, *keys, "--yes", "--dir")
+    foreign_key = ("--root-key", sport / "keys" / "root.key")
+    for folder in (district, tmp_path / "new"):
+        assert "not the root key of district" in say(*words, folder, *foreign_key, code=2)
+    assert "is the folder of sport" in say(*words, sport, code=2)
+    assert files() == before
+
+
 def test_a_backup_takes_the_place_of_a_broken_folder(tmp_path: Path, nodes: Nodes) -> None:
     """At each step the doctor names the next; a backup that does not open leaves the folder as it was."""
     district = founded(tmp_path)["district"]
