@@ -27,7 +27,7 @@ from typing import TYPE_CHECKING
 
 from ledger.crypto import Signer
 from ledger.errors import Conflict, LedgerError, Malformed, StoreError, Undecided, Unproven
-from ledger.governance.authorization import AdoptedRosters, Authority
+from ledger.governance.authorization import AdoptedRosters, Authority, PlacedCard
 from ledger.governance.quorum import counting_cards, witness_verifier
 from ledger.log.leaf import parse_leaf
 from ledger.log.state import ChainState
@@ -409,10 +409,11 @@ class HeldLogs:
         return is_known
 
     def _missing_before(self, state: ChainState, adopted: AdoptedRosters, note: Note) -> int:
-        """Return how many cosignatures of other agencies are missing before a new key may cosign."""
+        """Return how many cosignatures of other agencies are missing before a new key may cosign.
+
+        If fewer than n - q + 1 agencies can go first, the cosignatures of all these agencies are enough.
+        """
         roster, owner = adopted.adopts[-1].roster, state.origin.agency
-        if len(roster.agencies) == 2:
-            return 0
         whole = self._certification.add_cosignatures(note)
         others = set(roster.agencies) - {owner, parse_origin(self._own).agency}
         cosigned = [
@@ -420,4 +421,36 @@ class HeldLogs:
             for name, card in counting_cards(whole, state.authority, self._certification.cards()).items()
             if name in others and is_cosigned(whole, witness_verifier(roster.ledger, name, card))
         ]
-        return len(roster.agencies) - roster.quorum + 1 - len(cosigned)
+        able = others - self._restored_later()
+        return min(len(roster.agencies) - roster.quorum + 1 - len(cosigned), len(able.difference(cosigned)))
+
+    def _restored_later(self) -> set[str]:
+        """Return the agencies that lost their cosignatures after this node did, and so wait for this node.
+
+        "After" means that the own log had not pinned the agency's new key when this node got its new key.
+        """
+        states = self._certification.states()
+        own = states[self._own].authority
+        own_card = _card_after_loss(own)
+        if own_card is None:
+            return set()
+        earlier_pins = [placed.adopt.cards for placed in own.adopts if placed.place <= own_card.place]
+        return {
+            state.origin.agency
+            for state in states.values()
+            if (placed := _card_after_loss(state.authority))
+            and not any(
+                (pin := pins.get(state.origin.agency)) and pin[0] >= placed.card.number
+                for pins in earlier_pins
+            )
+        }
+
+
+def _card_after_loss(authority: Authority) -> PlacedCard | None:
+    """Return the last card that opened an era with a new witness key, as a restored node does; else None."""
+    cards = [
+        after
+        for before, after in pairwise(authority.cards)
+        if after.place.index == 0 and after.card.witness_key != before.card.witness_key
+    ]
+    return cards[-1] if cards else None

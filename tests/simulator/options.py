@@ -34,7 +34,7 @@ FAULTS = {
 Add a new class at the end, so that the seeds keep their other classes.
 """
 
-CASES = ("restored",)
+CASES = ("restored", "together")
 """Cases that no seed draws, and that `--with` adds."""
 _NODES = (3,) * 8 + (4,) * 7 + (5,) * 5 + (6, 6, 7, 9)
 NAMES = ("district", "sport", "centre", "navigator", "lyceum", "board", "arts", "chess", "swimming")

@@ -1,7 +1,7 @@
-"""Restores two agencies in sequence, and checks that a newcomer's log is still certified.
+"""Restores two agencies, in sequence or together, and checks that all logs are still certified.
 
-Each restored agency opens an era with a new witness key, which first waits for other cosignatures. For a log
-that is younger than both keys, the two must not wait for each other for ever.
+Each restored agency opens an era with a new witness key, which first waits for other cosignatures. The two
+keys must not wait for each other for ever, neither on an older log nor on the log of a newcomer.
 """
 
 from __future__ import annotations
@@ -54,9 +54,13 @@ class RestorationStory:
 
     async def play(self) -> None:
         """See `ledger.Story`."""
-        for operator in self._restored:
-            await operator.has_clerk()
-            await self._restore(operator)
+        if self._options.has("together"):
+            await asyncio.gather(*(operator.has_clerk() for operator in self._restored))
+            await asyncio.gather(*map(self._restore, self._restored))
+        else:
+            for operator in self._restored:
+                await operator.has_clerk()
+                await self._restore(operator)
         node = await self._finisher.up()
         pair = rosters.draft(node, self._ledger.world, self._options, joins=NEWCOMER)
         self._admit(NEWCOMER)
@@ -98,10 +102,7 @@ class RestorationStory:
 
 
 def _is_back(node: Node) -> bool:
-    """Return whether a node's new era is certified, and its new witness key has cosigned all other logs.
-
-    The next restoration waits for that: a ledger of three cannot bear two witnesses that forget at once.
-    """
+    """Return whether a node's new era is certified, and its new witness key has cosigned all other logs."""
     others = {str(mirror.origin) for mirror in node.mirrors.values()}
     return bool(_certified(node, node.origin)) and others <= node.witness.sizes().keys()
 

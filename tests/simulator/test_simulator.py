@@ -62,6 +62,13 @@ def test_after_two_were_restored_the_log_of_whoever_joins_is_certified() -> None
     assert outcome.counts["restored"] == 2 and outcome.counts["joined"] == 1
 
 
+@pytest.mark.parametrize("nodes", [3, pytest.param(4, marks=pytest.mark.slow)])
+def test_two_agencies_that_are_restored_together_cosign_again(nodes: int) -> None:
+    outcome = play(RunOptions(seed=1, nodes=nodes, seconds=12, faults=("restored", "together")))
+    assert outcome.failure is None, outcome.failure
+    assert outcome.counts["restored"] == 2
+
+
 def test_no_class_of_fault_is_left_out() -> None:
     seeds = (*QUICK, *SLOW, *FOUND)
     drawn = Counter(fault for seed in seeds for fault in draw(seed).faults)
