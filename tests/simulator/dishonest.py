@@ -82,6 +82,14 @@ class FalseEra:
         found = (peer for peer in others if peer.node is None or not self._is_held(peer.node, peer.name))
         return [f"{peer.name} has not met the {self.kind} opening of {self.origin}" for peer in found]
 
+    def without_evidence(self, others: list[Host]) -> list[str]:
+        """Return the nodes that have no evidence yet that the thief has signed two openings."""
+        return [
+            f"{peer.name} has no evidence against the two openings of {self.origin}"
+            for peer in others
+            if self.kind == "two" and not (peer.node and peer.node.forks.is_forked(self.origin))
+        ]
+
     def _is_held(self, node: Node, name: str) -> bool:
         row = self.to[name].row
         return node.stored.holding(self.origin, row.size, row.root) is not None
@@ -121,8 +129,6 @@ class FalseEra:
             raise Broken(f"{host.name} holds {held} entries behind an opening signed by a log key")
         if self.kind == "drops" and "reconcile.lists" not in names:
             raise Broken(f"{host.name}: its auditor does not see that {self.origin} drops an entry: {names}")
-        if self.kind == "two" and not node.forks.is_forked(self.origin):
-            raise Broken(f"{host.name} has no evidence against the two openings of {self.origin}")
 
     def _lie(self, request: Request, response: Response) -> Response:
         shown = self.to.get(request.address)

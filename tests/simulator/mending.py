@@ -157,7 +157,9 @@ class LogRepair:
         try:
             await self._until(lambda: false.not_seen(others), KNOWN_S)
             await false.ask_witnesses(self._mischief.network, others)
-            await self._until(lambda: unknown(self._ledger, host.name), KNOWN_S)
+            await self._until(
+                lambda: unknown(self._ledger, host.name) + false.without_evidence(others), KNOWN_S
+            )
             for witness in others:
                 false.check(witness, check_offline(witness, self._ledger, host.name))
         finally:
