@@ -28,6 +28,7 @@ from typing import TYPE_CHECKING
 from ledger.crypto import Signer
 from ledger.errors import Conflict, LedgerError, Malformed, StoreError, Undecided, Unproven
 from ledger.governance.authorization import AdoptedRosters, Authority, PlacedCard
+from ledger.governance.events import Reconcile, parse_governance
 from ledger.governance.quorum import counting_cards, witness_verifier
 from ledger.log.leaf import parse_leaf
 from ledger.log.state import ChainState
@@ -49,6 +50,8 @@ HOURS_AHEAD_MAX = 1
 """Largest number of hours by which a log may be ahead of this node's clock. If it is more, a clock is
 wrong."""
 SECONDS_IN_HOUR = 3600
+RESTORE_REASONS = ("restored", "key_lost")
+"""Reasons for an era that ``pledger restore`` opens, with or without a backup. The cosignatures are lost."""
 
 SCHEMA = Schema(
     part="witness",
@@ -385,7 +388,9 @@ class HeldLogs:
             raise Undecided(
                 "{origin} does not pin this witness's new key at that size yet", checkpoint.origin
             )
-        is_free = is_bound or checkpoint.origin == self._own
+        cosigned_logs = map(parse_origin, self._promises.given_by(self._witness_key))
+        has_begun = any(log.agency == state.origin.agency for log in cosigned_logs)  # in an earlier era
+        is_free = is_bound or has_begun or checkpoint.origin == self._own
         missing = 0 if is_free else self._missing_before(state, adopted, note)
         if missing > 0:
             raise Undecided("{missing} more agencies must cosign before this witness's new key does", missing)
@@ -414,6 +419,8 @@ class HeldLogs:
         If fewer than n - q + 1 agencies can go first, the cosignatures of all these agencies are enough.
         """
         roster, owner = adopted.adopts[-1].roster, state.origin.agency
+        if len(roster.agencies) == 2:
+            return 0
         whole = self._certification.add_cosignatures(note)
         others = set(roster.agencies) - {owner, parse_origin(self._own).agency}
         cosigned = [
@@ -425,32 +432,42 @@ class HeldLogs:
         return min(len(roster.agencies) - roster.quorum + 1 - len(cosigned), len(able.difference(cosigned)))
 
     def _restored_later(self) -> set[str]:
-        """Return the agencies that lost their cosignatures after this node did, and so wait for this node.
+        """Return the agencies that were restored after this node, and whose new keys wait for this node.
 
-        "After" means that the own log had not pinned the agency's new key when this node got its new key.
+        Two things show the order: the own log had not pinned the agency's new key when this node got its new
+        key, and the agency's era did not begin earlier, apart from the error of a clock. The pins alone would
+        not do, because an attacker on the network can hide a new key from this node for a long time.
         """
         states = self._certification.states()
         own = states[self._own].authority
-        own_card = _card_after_loss(own)
+        own_card = _card_of_last_era(own)
         if own_card is None:
             return set()
+        own_hour = self._reconcile_of(own_card).hour
         earlier_pins = [placed.adopt.cards for placed in own.adopts if placed.place <= own_card.place]
-        return {
-            state.origin.agency
-            for state in states.values()
-            if (placed := _card_after_loss(state.authority))
-            and not any(
-                (pin := pins.get(state.origin.agency)) and pin[0] >= placed.card.number
-                for pins in earlier_pins
-            )
-        }
+
+        def is_later(agency: str, placed: PlacedCard) -> bool:
+            """Return whether this card opened an era after a restore, later than this node's era."""
+            pinned = max((pin[0] for pins in earlier_pins if (pin := pins.get(agency))), default=0)
+            if pinned >= placed.card.number:
+                return False
+            reconcile = self._reconcile_of(placed)
+            return reconcile.reason_code in RESTORE_REASONS and reconcile.hour >= own_hour - HOURS_AHEAD_MAX
+
+        cards = ((state.origin.agency, _card_of_last_era(state.authority)) for state in states.values())
+        return {agency for agency, placed in cards if placed and is_later(agency, placed)}
+
+    def _reconcile_of(self, placed: PlacedCard) -> Reconcile:
+        """Return the record with the hour and the reason of the era that a card opens."""
+        bodies = parse_leaf(self._store.leaf(placed.card.origin, 0)).entry.bodies
+        return next(record for record in map(parse_governance, bodies) if isinstance(record, Reconcile))
 
 
-def _card_after_loss(authority: Authority) -> PlacedCard | None:
-    """Return the last card that opened an era with a new witness key, as a restored node does; else None."""
+def _card_of_last_era(authority: Authority) -> PlacedCard | None:
+    """Return the last card that opened an era with a new witness key, or None."""
     cards = [
         after
         for before, after in pairwise(authority.cards)
-        if after.place.index == 0 and after.card.witness_key != before.card.witness_key
+        if after.place.era > before.place.era and after.card.witness_key != before.card.witness_key
     ]
     return cards[-1] if cards else None
