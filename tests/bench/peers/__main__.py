@@ -66,7 +66,7 @@ def _works(scratch: Path, size: Size, stack: ExitStack) -> Iterator[Measurement]
             peer.replicate(),
             REPLICATE_GOAL,
         )
-    with_git = git.History(scratch / "git", count)
+    with_git = git.GitRepository(scratch / "git", count)
     big_tree.write(scratch / "tree", count)
     path = verifying.as_dossier(scratch / "tree")
     checkers = [*(peer.verify() for peer in here), with_git.verify(), rows.verify(scratch / "rows.db", count)]

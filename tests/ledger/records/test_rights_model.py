@@ -14,7 +14,7 @@ from ledger.crypto import SigningKey
 from ledger.records.access import Recipient, shared_with
 from ledger.records.family import OPEN_DOMAIN, act_of
 from ledger.records.paper import paper_act
-from ledger.records.portfolio import ModelPortfolio as Held
+from ledger.records.portfolio import Portfolio as Held
 from ledger.records.portfolio import RecordAuthor, add, judge, portfolio_records
 from ledger.records.record import Basis, Record, make_record
 from ledger.records.record_types import default_schema_json, parse_record_schema

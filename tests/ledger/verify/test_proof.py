@@ -183,7 +183,7 @@ def test_an_entry_that_was_left_behind_is_not_proven() -> None:
     ):
         [log] = forked_logs.forked([0])
         log.take(log.leaf(log.entry([log.adopt(cards=log.pins())])))
-        sound = forked_logs.Branch(forked_logs.cut(log)).head
+        sound = forked_logs.MemoryBranch(forked_logs.cut(log)).head
         log.append(log.leaf(log.private([record("notice"), record("enrolment"), record()], by=by)))
         revokes = [Revoke(key=log.key("clerk").public_key, suspect_from=None)] if is_revoked else []
         new = forked_logs.reopened([log], kept=sound, reason_code="invalid_tail", revokes=revokes)
