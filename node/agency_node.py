@@ -158,7 +158,7 @@ class Node(HeadComparison, OwnLog):
         self.moved_from, self.copy_at = self._instance.place_before(), None
         self.process = random(8).hex()
         """Random id of this process. Another process that answers for the same agency has another id."""
-        self._agencies_at_start = len(self.rosters[-1].agencies)
+        self._agencies_at_start = tuple(self.rosters[-1].agencies)
         self.clock_fault: str | None = None
         self.is_clock_confirmed = True
         """Whether other clocks confirm the time of this node's clock. Until then the node writes no entries

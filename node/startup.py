@@ -131,7 +131,7 @@ class OwnLog:
     """Address where another process answers as this node, after the database was moved."""
     _journal: AccessJournal
     _answers: dict[str, HeldByPeer]
-    _agencies_at_start: int
+    _agencies_at_start: tuple[str, ...]
     _on_word: bool
     _own_copy: Mirror | None
     _log_verifier: NoteVerifier
@@ -192,7 +192,7 @@ class OwnLog:
         """Why a moved database does not continue, even if other agencies have confirmed the log; or None."""
         if self.copy_at is not None:
             return Sentence("another copy of this node answers at {url}: stop one of the two", self.copy_at)
-        if self.moved_from is None or answers_needed(self._agencies_at_start):
+        if self.moved_from is None or answers_needed(len(self._agencies_at_start)):
             return None
         return Sentence(
             "this database last ran as {place}, and no other agency can say whether it is the newest",
@@ -219,19 +219,25 @@ class OwnLog:
     def _reason_by_answers(self) -> str | None:
         """Return the reason not to write if the database was moved or too few peers answered, else None."""
         return self.move_fault or reason_to_wait(
-            len(self._answers), agencies=self._agencies_at_start, on_word=self._on_word
+            len(self._answers), agencies=len(self._agencies_at_start), on_word=self._on_word
         )
 
     @property
     def is_waiting_for_answers(self) -> bool:
         """Whether too few agencies have said since the start what they hold of this log."""
-        needed = answers_needed(self._agencies_at_start)
+        needed = answers_needed(len(self._agencies_at_start))
         return not self._on_word and len(self._answers) < needed
 
     @property
     def unheard(self) -> list[str]:
-        """The agencies that have not answered since the start."""
-        return [name for name in self.others if name not in self._answers]
+        """The agencies that have not answered since the start.
+
+        While answers are missing, this includes agencies that a roster version has dropped since the start:
+        the number of answers needed was counted with them.
+        """
+        counted = self._agencies_at_start if self.is_waiting_for_answers else ()
+        names = dict.fromkeys((*self.others, *counted))
+        return [name for name in names if name not in self._answers and name != self.config.agency]
 
     def _reason_to_refuse(self) -> str | None:
         """Return why local data shows this database to be restored or forked, or None if it may write."""
