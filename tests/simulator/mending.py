@@ -20,6 +20,7 @@ from ledger.origin import Head, Origin
 from node.agency_node import Node
 from node.forks import repair
 from node.sequencer.opening_file import save_era_opening
+from node.startup import answers_needed
 from node.store.logs import MAIN
 from tests.simulator import dishonest
 from tests.simulator.clock import MS_IN_HOUR
@@ -55,12 +56,16 @@ class LogRepair:
         self._mischief.shut_out()
         wounded = [name for name in self._options.agencies if self._is_wounded(name)]
         for name in wounded:
-            await self._until(lambda name=name: unknown(self._ledger, name), KNOWN_S)
+            await self._until(lambda name=name: unknown(self._ledger, name) + self._down(), KNOWN_S)
             self._look_before(name)
         for name in wounded:
             if not self._begins_later(name):
                 await self._mend(name)
         await self._surface()
+
+    def _down(self) -> list[str]:
+        """Return the honest machines whose node does not run. `unknown` leaves out a relay that hides."""
+        return [f"{host.name} is down" for host in self._ledger.honest_hosts() if host.node is None]
 
     def _is_wounded(self, name: str) -> bool:
         return name in self._ledger.contested | self._ledger.restored
@@ -133,6 +138,9 @@ class LogRepair:
         """Restart the node with the new key; in runs with crashes the node may crash once meanwhile."""
         await host.stop()
         host.secrets.append(secret)
+        silent = (self._ledger.liars | self._mischief.network.islands) - {host.name}
+        if self._options.nodes - 1 - len(silent) < answers_needed(self._options.nodes):
+            host.on_word = True  # too few agencies can be asked
         host.start()
         if self._options.has("crashes") and self._chance.random() < 0.5:
             host.steps_left = self._chance.randrange(CRASH_STEPS_MAX)
