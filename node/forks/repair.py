@@ -35,7 +35,7 @@ from ledger.forks.repair import (
     opening_leaves,
     plan_opening,
 )
-from ledger.governance.authorization import Authority
+from ledger.governance.authorization import Authority, PlacedAdopt
 from ledger.governance.events import Adopt, Card, Reconcile, Revoke, parse_governance
 from ledger.governance.roster import Roster
 from ledger.log.leaf import make_leaf, parse_leaf
@@ -318,7 +318,7 @@ def plan(promises: Promises, own: Origin, hour: int, changes: EraChanges) -> Pla
     )
     origin = replace(own, era=era)
     start = stored.open_era(origin, kept)
-    terms = _terms(start, rosters, hour, changes)
+    terms = _terms(start, stored, rosters, hour, changes)
     seen = stored.seen(stored.below(origin, kept))
     opening = plan_opening(start, branches, closes, terms, seen, verify_many)
     certified = max(facts.certified, key=lambda head: (head.era, head.size), default=None)
@@ -507,7 +507,9 @@ def _has_false_lists(stored: StoredLogs, branch: StoredBranch, branches: Branche
     return lists is not None and bool(problems)
 
 
-def _terms(start: ChainState, rosters: Sequence[Roster], hour: int, changes: EraChanges) -> OpeningTerms:
+def _terms(
+    start: ChainState, stored: StoredLogs, rosters: Sequence[Roster], hour: int, changes: EraChanges
+) -> OpeningTerms:
     """Build the content of a repair's first entry: new keys, roster version, revocations, hour, reason."""
     placed, last = start.authority.card, start.authority.adopt
     if placed is None or last is None:
@@ -525,7 +527,7 @@ def _terms(start: ChainState, rosters: Sequence[Roster], hour: int, changes: Era
     )
     newest = [roster for roster in rosters if start.origin.agency in roster.agencies][-1]
     adopt = last.adopt
-    if newest.version > adopt.version:
+    if newest.version > adopt.version and not _must_pin_first(start, stored, last, rosters):
         names = set(newest.agencies) - {start.origin.agency}
         adopt = Adopt(
             version=newest.version,
@@ -540,6 +542,29 @@ def _terms(start: ChainState, rosters: Sequence[Roster], hour: int, changes: Era
         hour=max(hour, start.hour),
         reason_code=changes.reason_code,
     )
+
+
+def _must_pin_first(
+    start: ChainState, stored: StoredLogs, last: PlacedAdopt, rosters: Sequence[Roster]
+) -> bool:
+    """Return whether an opening keeps the roster version ``last``, to pin a dropped agency's new card first.
+
+    The change of the roster may need that agency's cosignature, and later versions cannot pin the card. The
+    node pins the card and adopts the later versions by itself, unless only the root key can adopt them.
+    """
+    agency, later = (
+        start.origin.agency,
+        [roster for roster in rosters if roster.version > last.roster.version],
+    )
+    root_key = last.roster.agencies.get(agency)
+    if any(agency in roster.ends or roster.agencies.get(agency) != root_key for roster in later):
+        return False
+    for name in last.roster.agencies.keys() - later[-1].agencies.keys():
+        eras, pin = stored.eras(name), last.adopt.cards.get(name)
+        placed = stored.state(eras[-1]).authority.card if eras else None
+        if placed and (pin is None or pin[0] < placed.card.number):
+            return True
+    return False
 
 
 def reconcile_in(entry: Entry) -> Reconcile:
