@@ -232,7 +232,7 @@ class FamiliesMachine(RuleBasedStateMachine):
     @rule(data=st.data())
     def query(self, data: st.DataObject) -> None:
         """Let the other agency's clerk read a family's shared records, until the family ends the share."""
-        number = data.draw(st.sampled_from(list(self.known.shared)), "number")
+        number = data.draw(st.sampled_from(list(self.known.shared)), label="number")
         consent = self.known.shared[number]
         child = self.known.acts[consent]
         answer = self.visitor().ask(number)
@@ -252,7 +252,7 @@ class FamiliesMachine(RuleBasedStateMachine):
     @rule(name=guardians, data=st.data())
     def withdraw(self, name: str, data: st.DataObject) -> None:
         """Withdraw an act, perhaps of another family."""
-        target = data.draw(st.sampled_from(list(self.known.acts)), "act")
+        target = data.draw(st.sampled_from(list(self.known.acts)), label="act")
         done = self.act(name, "withdraw", record=target)
         assert not done or self.known.acts[target] == GUARDIANS[name]
 
