@@ -552,10 +552,8 @@ def _must_pin_first(
     The change of the roster may need that agency's cosignature, and later versions cannot pin the card. The
     node pins the card and adopts the later versions by itself, unless only the root key can adopt them.
     """
-    agency, later = (
-        start.origin.agency,
-        [roster for roster in rosters if roster.version > last.roster.version],
-    )
+    agency = start.origin.agency
+    later = [roster for roster in rosters if roster.version > last.roster.version]
     root_key = last.roster.agencies.get(agency)
     if any(agency in roster.ends or roster.agencies.get(agency) != root_key for roster in later):
         return False

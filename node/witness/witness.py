@@ -28,7 +28,7 @@ from typing import TYPE_CHECKING
 from ledger.crypto import Signer
 from ledger.errors import Conflict, LedgerError, Malformed, StoreError, Undecided, Unproven
 from ledger.governance.authorization import AdoptedRosters, Authority, PlacedCard
-from ledger.governance.events import Reconcile, parse_governance
+from ledger.governance.events import Reconcile
 from ledger.governance.quorum import counting_cards, witness_verifier
 from ledger.log.leaf import parse_leaf
 from ledger.log.state import ChainState
@@ -459,8 +459,9 @@ class HeldLogs:
 
     def _reconcile_of(self, placed: PlacedCard) -> Reconcile:
         """Return the record with the hour and the reason of the era that a card opens."""
-        bodies = parse_leaf(self._store.leaf(placed.card.origin, 0)).entry.bodies
-        return next(record for record in map(parse_governance, bodies) if isinstance(record, Reconcile))
+        reconcile = self._promises.logs.kept(parse_origin(placed.card.origin))
+        assert reconcile is not None, "the card was read from this opening"
+        return reconcile
 
 
 def _card_of_last_era(authority: Authority) -> PlacedCard | None:
