@@ -34,7 +34,7 @@ def begin(
         return AgencyOperator(ledger.hosts[name], ledger.staff[name], trace)
 
     def admitted(name: str) -> AgencyOperator:
-        admit(name)
+        admit(name).on_word = _is_unheard(options, options.nodes + 1, len(network.islands))
         return operator_of(name)
 
     operators = {name: operator_of(name) for name in sound}
@@ -44,7 +44,7 @@ def begin(
     if options.has("files") and operators and quorum > (3 if options.has("forced") else 2):
         island = operators.pop(options.chance("island").choice(sound))
         stories.append(Courier(options, trace, ledger, network, island.host))
-    if _is_unheard(options, islands=len(network.islands)):
+    if _is_unheard(options, options.nodes, len(network.islands)):
         for operator in operators.values():
             operator.host.on_word = True
     if options.has("thefts") and operators:
@@ -57,10 +57,10 @@ def begin(
     return stories
 
 
-def _is_unheard(options: RunOptions, islands: int) -> bool:
-    """Return whether a restarted node may hear too few other nodes, and needs its operator's word.
+def _is_unheard(options: RunOptions, agencies: int, islands: int) -> bool:
+    """Return whether a starting node may hear too few of the ``agencies``, and needs its operator's word.
 
     An island, a machine that is forced to fork, and a liar count as silent.
     """
     silent = islands + (options.has("liars") or options.has("stolen")) + options.has("forced")
-    return options.nodes - 1 - silent < answers_needed(options.nodes)
+    return agencies - 1 - silent < answers_needed(agencies)

@@ -39,7 +39,7 @@ QUICK, SLOW, LONG = range(2), (2, 3, 4, 25, 26), (*range(5, 25), *range(27, 40))
 """25 and 26 have stolen keys, which few seeds have."""
 FOUND = (
     *(106, 158, 278, 326, 368, 381, 399, 427, 436, 723, 790, 812, 868, 897, 947, 963),
-    *(50348, 50128, 90494, 90851, 90727, 91132),
+    *(50348, 50128, 90494, 90851, 90727, 91132, 91128),
 )
 """Further seeds that once showed a defect; every second seed runs with the long tests."""
 
