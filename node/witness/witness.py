@@ -384,7 +384,8 @@ class HeldLogs:
             naming = (term.adopt.cards for term in adopted.terms() if agency in term.adopt.cards)
             pin = next(naming, {}).get(agency)
             card = cards.get(pin[1]) if pin else None
-        if card is None or card.witness_key != self._witness_key:
+        # a witness cosigns the empty tree whatever the era keeps, so such cosignatures must not end the wait
+        if checkpoint.size == 0 or card is None or card.witness_key != self._witness_key:
             raise Undecided(
                 "{origin} does not pin this witness's new key at that size yet", checkpoint.origin
             )
@@ -436,7 +437,8 @@ class HeldLogs:
 
         Two things show the order: the own log had not pinned the agency's new key when this node got its new
         key, and the agency's era did not begin earlier, apart from the error of a clock. The pins alone would
-        not do, because an attacker on the network can hide a new key from this node for a long time.
+        not do, because an attacker on the network can hide a new key from this node for a long time. An era
+        that a roster version cuts off does not count, because a thief of the root key may have opened it.
         """
         states = self._certification.states()
         own = states[self._own].authority
@@ -454,8 +456,10 @@ class HeldLogs:
             reconcile = self._reconcile_of(placed)
             return reconcile.reason_code in RESTORE_REASONS and reconcile.hour >= own_hour - HOURS_AHEAD_MAX
 
-        cards = ((state.origin.agency, _card_of_last_era(state.authority)) for state in states.values())
-        return {agency for agency, placed in cards if placed and is_later(agency, placed)}
+        cards = ((state.origin, _card_of_last_era(state.authority)) for state in states.values())
+        later = [origin for origin, placed in cards if placed and is_later(origin.agency, placed)]
+        rosters = self._promises.rosters()
+        return {origin.agency for origin in later if not self._promises.logs.is_cut_off(origin, rosters)}
 
     def _reconcile_of(self, placed: PlacedCard) -> Reconcile:
         """Return the record with the hour and the reason of the era that a card opens."""

@@ -2,16 +2,34 @@
 
 from __future__ import annotations
 
+import shutil
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
-from ledger.origin import Origin
+from ledger.governance.roster import LogEnd
+from ledger.origin import Head, Origin
+from ledger.tlog.checkpoint import Checkpoint, sign_checkpoint
+from ledger.tlog.merkle import EMPTY_ROOT
+from node.api.routes import ADD_CHECKPOINT_PATH
 from node.forks import repair
+from node.protocol.messages import Request
 from node.sequencer.opening_file import save_era_opening
-from tests.support.forking_nodes import FIRST, OWNER, SECOND, certified, cut_off, start_certified
-from tests.support.memory_ledger import key
+from node.service.cosigning import format_add_checkpoint
+from tests.support.forking_nodes import (
+    FIRST,
+    OWNER,
+    SECOND,
+    certified,
+    certified_size,
+    cut_off,
+    join,
+    open_second_era,
+    start_certified,
+    take,
+)
+from tests.support.memory_ledger import HOUR, key
 from tests.support.virtual_network import Net, net_of
 
 pytestmark = pytest.mark.slow
@@ -50,6 +68,43 @@ def wait_for_all(net: Net) -> None:
     net.blocked.clear()
     net.wait_for(lambda: has_cosigned(net, "centre") and has_cosigned(net, "sport"), 300)
     net.wait_for(lambda: certified(net, FIRST), 120)
+
+
+def fork_behind_a_restore(net: Net) -> None:
+    """Let centre and sport certify a grant, restore centre, and show centre and youth another history."""
+    folders = {name: net.agencies[name].directory / "data" for name in (OWNER, "centre")}
+    cut_off(net, "youth")
+    for name, folder in folders.items():
+        net.stop(name)
+        shutil.copytree(folder, net.base / f"{name} backup")
+        net.start(name, 1)
+    before = certified_size(net, "sport")
+    take(net, [net.agencies[OWNER].grant()])
+    net.wait_for(lambda: certified_size(net, "sport") > before, 120)
+    net.blocked.clear()
+    cut_off(net, "sport")
+    for name in folders:
+        net.stop(name)
+    for name, folder in folders.items():
+        shutil.rmtree(folder)
+        shutil.copytree(net.base / f"{name} backup", folder)
+        net.start(name, 3)
+    open_era(net, "centre")
+    assert net.peers["youth"].node.witness.sizes()[str(FIRST)] > before and not has_cosigned(net, "centre")
+
+
+def give_roster(net: Net, roots: dict[str, str], ends: dict[str, LogEnd]) -> None:
+    """Give every node but sport's the next roster version. ``roots`` names the agencies' root keys."""
+    world = net.agencies[OWNER].world
+    world.next_roster(roots, ends=ends)
+    for name in net.peers.keys() - {"sport"}:
+        net.peers[name].node.take_roster((world.roster.raw, world.versions[-1][1]))
+
+
+def end_of(net: Net, name: str, next_era: int) -> LogEnd:
+    """Return the present end of the first era of an agency's log."""
+    state = net.peers[name].node.sequencer.state
+    return LogEnd(head=Head(1, state.size, state.tree.root()), next_era=next_era)
 
 
 def test_two_restored_witnesses_wait_for_the_third_and_not_for_each_other(four: Net) -> None:
@@ -99,3 +154,63 @@ def test_a_key_that_has_cosigned_a_log_does_not_wait_again_in_the_next_era(four:
     cut_off(four, "youth")
     open_era(four, OWNER)
     assert has_cosigned(four, "centre", SECOND)
+
+
+def test_cosignatures_on_an_empty_era_do_not_free_a_new_key(four: Net) -> None:
+    """The empty tree contradicts nothing, so sport cosigns it although the era drops a certified grant.
+
+    The opening is dated ahead, so that no witness cosigns a larger size first.
+    """
+    fork_behind_a_restore(four)
+    owner = four.peers[OWNER].node
+    changes = repair.EraChanges(log_key=key(f"{OWNER} log.2").public_key, reason_code="key_stolen")
+    open_second_era(four, repair.plan(owner.promises, FIRST, HOUR + 2, changes))
+    join(four, "sport", "youth")
+    four.wait_for(lambda: all(peer.node.store.size(str(SECOND)) for peer in four.peers.values()), 300)
+    note = sign_checkpoint(Checkpoint(origin=str(SECOND), size=0, root=EMPTY_ROOT), key(f"{OWNER} log.2"))
+    statuses = []
+    for name in ("sport", "youth", "centre"):
+        request = Request(method="POST", path=ADD_CHECKPOINT_PATH, body=format_add_checkpoint(0, [], note))
+        response = four.run(four.peers[name].service.answer(request))
+        statuses.append(response.status)
+        note += response.body
+    for peer in four.peers.values():
+        peer.clock_off_s = 2 * 3600
+    four.wait(120)
+    assert has_cosigned(four, "youth", SECOND)
+    assert not four.peers["youth"].node.store.certified_size(str(SECOND))
+    assert statuses == [200, 200, 503]
+
+
+def test_a_restore_that_a_shut_out_thief_claims_does_not_count(four: Net) -> None:
+    """The node of sport plays the thief of sport's root key. The true node would have lost nothing."""
+    end = end_of(four, "sport", next_era=3)
+    cut_off(four, "sport")
+    open_era(four, "centre")
+    open_era(four, "sport")
+    give_roster(four, {name: f"{name} root" for name in four.agencies} | {"sport": "root 2"}, {"sport": end})
+    join(four, "centre", "sport")
+    four.wait_for(lambda: four.peers["centre"].node.store.size("test/sport/2"), 300)
+    four.wait(120)
+    assert not has_cosigned(four, "centre")
+
+
+def test_a_roster_without_the_last_witness_of_a_history_ends_the_wait(four: Net) -> None:
+    """This is the way out if sport never cosigns again. The price is a second certified history."""
+    fork_behind_a_restore(four)
+    staying = {name: f"{name} root" for name in (OWNER, "centre", "youth")}
+    give_roster(four, staying, {"sport": end_of(four, "sport", next_era=2)})
+    four.wait_for(lambda: certified_size(four, "youth") >= certified_size(four, "sport"), 700)
+
+
+def test_the_owner_can_wait_a_month_for_a_second_restore(four: Net) -> None:
+    """The price of skipping: sport still refuses the second history, but centre no longer waits for sport."""
+    fork_behind_a_restore(four)
+    open_era(four, OWNER, "key_stolen")
+    four.blocked.clear()
+    for peer in four.peers.values():
+        peer.clock_off_s = 30 * 24 * 3600
+    four.wait(120)
+    assert not has_cosigned(four, "centre", SECOND)
+    open_era(four, "sport")
+    four.wait_for(lambda: four.peers["youth"].node.store.certified_size(str(SECOND)), 300)
