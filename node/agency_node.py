@@ -458,8 +458,8 @@ class Node(HeadComparison, OwnLog):
         missing or the plan is out of date.
         """
         card = card_of(entry)
-        start, leaves = repair.leaves_of(self.stored, parse_origin(card.origin), entry)
-        repair.check_planned_last(self.promises, self.origin, repair.reconcile_in(entry))
+        reconcile, start, leaves = repair.leaves_of(self.stored, parse_origin(card.origin), entry)
+        repair.check_planned_last(self.promises, self.origin, reconcile)
         self.begin_era(start, leaves, signing_keys(self.keyring, card, crypto.SigningKey(bytes(32))))
 
     def begin_era(self, start: ChainState, leaves: Sequence[bytes], signing: SequencerKeys) -> None:

@@ -386,7 +386,7 @@ def _reconcile_of(branches: Branches, head: Head) -> Reconcile | None:
     if head.era == 1 or branch is None:
         return None
     [opening] = branch.leaves(0, 1)
-    return reconcile_of(parse_leaf(opening))
+    return reconcile_of(parse_leaf(opening).entry)
 
 
 def _closed_branches(branches: Branches, closes: Iterable[Head]) -> list[tuple[BranchReader, int]]:

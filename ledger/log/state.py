@@ -43,6 +43,7 @@ from ledger.governance.events import (
 from ledger.governance.roster import LogEnd, Roster
 from ledger.log.leaf import Leaf, own_violations, parse_leaf
 from ledger.origin import Head, Origin, Place
+from ledger.records.entry import Entry
 from ledger.rules import Violation, in_order, violation
 from ledger.sentence import Sentence
 from ledger.tlog.merkle import EMPTY_ROOT, CompactRange, leaf_hash
@@ -147,9 +148,9 @@ def head_of(state: ChainState) -> Head:
     return Head(state.origin.era, state.size, state.tree.root())
 
 
-def reconcile_of(leaf: Leaf) -> Reconcile | None:
-    """Return the repair record (``log.reconcile``) in a leaf, still unchecked, or None."""
-    for body in leaf.entry.bodies:
+def reconcile_of(entry: Entry) -> Reconcile | None:
+    """Return the repair record (``log.reconcile``) in an entry, still unchecked, or None."""
+    for body in entry.bodies:
         with suppress(Malformed):
             record = parse_governance(body)
             if isinstance(record, Reconcile):

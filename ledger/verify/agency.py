@@ -381,7 +381,7 @@ class AgencyVerifier:
         tile = next(bundles_of(0, size))
         with suppress(LedgerError):
             leaves = decode_bundle(self.read(era, branch, tile) or b"", tile.width)
-            return reconcile_of(parse_leaf(leaves[0]))
+            return reconcile_of(parse_leaf(leaves[0]).entry)
         return None
 
     def _unproven_sizes(self, eras: Iterable[int]) -> Iterator[tuple[int, int]]:
@@ -511,7 +511,7 @@ class _BranchJudge:
         """Report a problem unless a fork's repair moved and rejected exactly the right entries."""
         opened = log.opened
         [raw] = log.leaves(0, 1)
-        reconcile = reconcile_of(parse_leaf(raw))
+        reconcile = reconcile_of(parse_leaf(raw).entry)
         if opened is None or opened.moving is None or reconcile is None:
             return
         if log.origin.era in self._settled:

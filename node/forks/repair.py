@@ -39,7 +39,7 @@ from ledger.governance.authorization import Authority, PlacedAdopt
 from ledger.governance.events import Adopt, Card, Reconcile, Revoke, parse_governance
 from ledger.governance.roster import Roster
 from ledger.log.leaf import make_leaf, parse_leaf
-from ledger.log.state import ChainState, extend
+from ledger.log.state import ChainState, extend, reconcile_of
 from ledger.origin import Head, Origin, Place, parse_origin
 from ledger.records.entry import Entry, sign_public
 from ledger.tlog.checkpoint import parse_checkpoint
@@ -392,13 +392,15 @@ def check_planned_last(promises: Promises, own: Origin, reconcile: Reconcile) ->
         )
 
 
-def leaves_of(stored: StoredLogs, origin: Origin, entry: Entry) -> tuple[ChainState, list[bytes]]:
-    """Check a signed repair; return the state that it keeps and the first leaves of the new era.
+def leaves_of(stored: StoredLogs, origin: Origin, entry: Entry) -> tuple[Reconcile, ChainState, list[bytes]]:
+    """Check a signed repair; return its record, the state that it keeps, and the new era's first leaves.
 
     Raise `Refused` if the opening breaks a rule or the lists do not fit the closed branches, and `Undecided`
     if a branch is missing.
     """
-    reconcile = reconcile_in(entry)
+    reconcile = reconcile_of(entry)
+    if reconcile is None:
+        raise Malformed("an opening of a later era must say what it keeps")
     start = stored.open_era(origin, reconcile.kept)
     seen = stored.seen(stored.below(origin, reconcile.kept))
     first = make_leaf(entry, prev=start.head, received_hour=reconcile.hour)
@@ -411,7 +413,7 @@ def leaves_of(stored: StoredLogs, origin: Origin, entry: Entry) -> tuple[ChainSt
     if problems:
         raise Refused(tuple(problems))
     moved = [leaf.entry for leaf in lists.moved]
-    return start, opening_leaves(start, entry, moved, reconcile.hour)
+    return reconcile, start, opening_leaves(start, entry, moved, reconcile.hour)
 
 
 def card_number(plan: OpeningPlan) -> int:
@@ -563,18 +565,6 @@ def _must_pin_first(
         if placed and (pin is None or pin[0] < placed.card.number):
             return True
     return False
-
-
-def reconcile_in(entry: Entry) -> Reconcile:
-    """Return the record in a repair's first entry that names the kept state and the closed branches.
-
-    Raise `Malformed` if the entry is no opening of a later era.
-    """
-    for body in entry.bodies:
-        record = parse_governance(body)
-        if isinstance(record, Reconcile):
-            return record
-    raise Malformed("an opening of a later era must say what it keeps")
 
 
 def _head(origin: Origin, raw: bytes) -> Head:

@@ -405,7 +405,7 @@ class Copies:
         """
         if origin.era == 1:
             return Mirror(self._database, self._store, self._logs.empty(origin))
-        reconcile = reconcile_of(parse_leaf(opening))
+        reconcile = reconcile_of(parse_leaf(opening).entry)
         if reconcile is None:
             raise Malformed("the first entry of {origin} does not say what it keeps", origin)
         state = self._logs.open_era(origin, reconcile.kept)

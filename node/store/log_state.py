@@ -114,7 +114,7 @@ class StoredLogs:
         """Return the record in a repaired log's first leaf that names the kept state; None in era 1."""
         if origin.era == 1:
             return None
-        return reconcile_of(parse_leaf(self._store.leaf(str(origin), 0, branch)))
+        return reconcile_of(parse_leaf(self._store.leaf(str(origin), 0, branch)).entry)
 
     def holding(self, origin: Origin, size: int, root: bytes) -> str | None:
         """Return the name of the branch whose first ``size`` leaves have this root, or None."""

@@ -40,7 +40,7 @@ class MemoryBranch:
 
     @cached_property
     def kept(self) -> Head | None:
-        reconcile = reconcile_of(parse_leaf(self.log.leaves[0]))
+        reconcile = reconcile_of(parse_leaf(self.log.leaves[0]).entry)
         return reconcile and reconcile.kept
 
     @cached_property

@@ -56,7 +56,7 @@ def ids(log: Log, start: int = 0) -> list[bytes]:
 
 
 def opening_of(log: Log) -> Reconcile:
-    reconcile = reconcile_of(parse_leaf(log.leaves[0]))
+    reconcile = reconcile_of(parse_leaf(log.leaves[0]).entry)
     assert reconcile is not None
     return reconcile
 
