@@ -63,6 +63,17 @@ class PlacedAdopt:
     earlier: PlacedAdopt | None = field(compare=False, repr=False)
     """The last adopt of the roster version before."""
 
+    def pins_under(self, roster: Roster) -> dict[str, tuple[int, bytes] | None]:
+        """Return the pins of this adopt that stay valid under ``roster``, by agency.
+
+        A pin ends when its agency gets another root key. A thief of the old key may have signed cards with
+        high numbers, and the agency's next card must not have to outdo them.
+        """
+        roots = self.roster.agencies
+        return {
+            name: pin for name, pin in self.adopt.cards.items() if roster.agencies.get(name) == roots[name]
+        }
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class AdoptedRosters:
@@ -336,7 +347,7 @@ def _judge_adopt(authority: Authority, adopt: Adopt, place: Place) -> list[Viola
         findings.append(("adopt.key", "the new root key was granted, revoked or on a card of this agency"))
     if set(adopt.cards) != set(roster.agencies) - {authority.origin.agency}:
         findings.append(("adopt.cards", "pins must name every other agency of the roster version"))
-    pinned = authority.adopt.adopt.cards if authority.adopt else {}
+    pinned = authority.adopt.pins_under(roster) if authority.adopt else {}
     for name, pin in adopt.cards.items():
         if _card_number(pin) < _card_number(pinned.get(name)):
             findings.append(

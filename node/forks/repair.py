@@ -531,11 +531,9 @@ def _terms(
     adopt = last.adopt
     if newest.version > adopt.version and not _must_pin_first(start, stored, last, rosters):
         names = set(newest.agencies) - {start.origin.agency}
-        adopt = Adopt(
-            version=newest.version,
-            hash=newest.hash,
-            cards={name: adopt.cards.get(name) for name in sorted(names)},
-        )
+        pins = last.pins_under(newest)
+        cards = {name: pins.get(name) for name in sorted(names)}
+        adopt = Adopt(version=newest.version, hash=newest.hash, cards=cards)
     return OpeningTerms(
         root_key=newest.agencies[start.origin.agency],
         card=card,

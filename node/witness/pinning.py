@@ -2,7 +2,7 @@
 
 The pinned cards decide which cosignatures count. The node pins the newest card of each agency from the copy
 of the agency's log, under the newest roster version that the node has, and never a lower card number than
-before.
+before, unless the agency has a new root key.
 
 If all cards are known, the node writes at once. If some are missing, the node waits, because nodes that are
 founded together start one after another. With fewer cards than a quorum an adopt would certify nothing, so
@@ -70,8 +70,9 @@ def wanted_adopt(
 
 def _build_adopt(before: PlacedAdopt, agency: str, others: Mapping[str, ChainState], roster: Roster) -> Adopt:
     """Build the record by which a log accepts ``roster`` and each other agency's newest card (keys)."""
+    pins = before.pins_under(roster)
     cards = {
-        name: _newest_card(before.adopt.cards.get(name), others.get(name), roster)
+        name: _newest_card(pins.get(name), others.get(name), roster)
         for name in roster.agencies
         if name != agency
     }
@@ -83,12 +84,13 @@ def _newest_card(
 ) -> tuple[int, bytes] | None:
     """Return number and hash of the newest card that an agency's present root key has signed.
 
-    Return ``before``, the pinned card, if there is no newer card.
+    Return ``before``, the pinned card, if there is no such card or its number is lower. A repaired log may
+    have another card with the same number, if the pinned card was on a closed branch.
     """
     cards: Sequence[PlacedCard] = other.authority.cards if other else ()
     root_key = roster.agencies.get(other.origin.agency) if other else None
     signed = [placed for placed in cards if placed.author == root_key]
-    if not signed or (before is not None and signed[-1].card.number <= before[0]):
+    if not signed or (before is not None and signed[-1].card.number < before[0]):
         return before
     return signed[-1].card.number, signed[-1].hash
 
@@ -148,10 +150,12 @@ class Pinning:
         """Return whether to record the agencies' keys now, instead of waiting for more of them."""
         if self._awaits_leaver_card(wanted) and at - self._first_at < GATHER_MAX_S:
             return False
-        unknown = list(wanted.cards.values()).count(None)
+        before = self._sequencer.state.authority.adopt
+        pinned = before.adopt.cards if before else {}
+        # the pin of a replaced root key ends without waiting, because a thief may have signed that card
+        unknown = sum(pin is None and pinned.get(name) is None for name, pin in wanted.cards.items())
         if not unknown:
             return True
-        before = self._sequencer.state.authority.adopt
         is_new_version = before is None or before.adopt.version != wanted.version
         pause_s = LATE_S if before is not None and can_certify(before.adopt) else GATHER_S
         pause_s = max(pause_s * unknown, EACH_S * len(wanted.cards))

@@ -397,7 +397,9 @@ class Writers:
                 found.add("adopt.version")
             pins = self.adopt["cards"] if self.adopt else {}
             if set(v["cards"]) != set(roster["roots"]) - {agency} or any(
-                name in pins and (pin or [0])[0] < (pins[name] or [0])[0] for name, pin in v["cards"].items()
+                (pin or [0])[0] < (pins[name] or [0])[0]
+                for name, pin in v["cards"].items()
+                if name in pins and roster["roots"].get(name) == self.roster["roots"].get(name)
             ):
                 found.add("adopt.cards")
             used = {*self.grants, *self.revoked, *(key for old, _ in self.cards for key, _ in uses(old))}

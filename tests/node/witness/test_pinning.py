@@ -118,6 +118,17 @@ def test_a_card_that_goes_back_is_not_pinned(founded: WitnessNodes) -> None:
     assert wanted_adopt(own, {"centre": others["centre"]}, rosters) is None
 
 
+def test_a_repaired_logs_card_replaces_a_card_with_the_same_number(founded: WitnessNodes) -> None:
+    """The pinned card was on a closed branch, and its witness key may be lost."""
+    founded.pin_all()
+    node = founded.nodes["district"]
+    sport = node.mirrors["sport"].state
+    [card] = sport.authority.cards
+    repaired = replace(sport, authority=replace(sport.authority, cards=(replace(card, hash=bytes(32)),)))
+    wanted = wanted_adopt(node.sequencer.state, {"sport": repaired}, node.rosters)
+    assert wanted is not None and wanted.cards["sport"] == (1, bytes(32))
+
+
 def test_a_card_not_by_the_root_key_of_the_roster_is_not_pinned(founded: WitnessNodes) -> None:
     founded.mirror_all()
     own = founded.nodes["district"].sequencer.state
