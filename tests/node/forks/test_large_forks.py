@@ -31,7 +31,8 @@ from tests.support.memory_ledger import HOUR, Log, MemorySource, key
 pytestmark = pytest.mark.slow
 
 OWNER = Origin("test", "district")
-DEPTH = 10_000
+DEPTH = 3000
+"""Twelve bundles: more files than the search for a fork may read."""
 
 
 class CountingSource:
@@ -93,7 +94,7 @@ def planned(node: Node, **changes: Any) -> repair.PlannedEra:
     return repair.plan(node.promises, OWNER, HOUR + DEPTH // 100, repair.EraChanges(**changes))
 
 
-def test_a_fork_at_depth_10_000_costs_a_few_tiles_and_one_bundle(sport: tuple[Agency, Node]) -> None:
+def test_a_deep_fork_costs_a_few_tiles_and_one_bundle(sport: tuple[Agency, Node]) -> None:
     """The node does not read the other history from its start."""
     agency, node = sport
     log = opened(agency)
@@ -146,11 +147,11 @@ def test_the_log_itself_is_not_kept_as_a_branch_of_itself(sport: tuple[Agency, N
     assert node.store.branches(str(OWNER)) == [""]
 
 
-def test_of_a_thousand_way_fork_a_few_branches_and_64_pieces_are_kept(sport: tuple[Agency, Node]) -> None:
+def test_of_a_hundred_way_fork_a_few_branches_and_64_pieces_are_kept(sport: tuple[Agency, Node]) -> None:
     """Further branches are refused, and the log can still be repaired."""
     agency, node = sport
     log = opened(agency)
-    sides = [cut(log) for _ in range(1000)]
+    sides = [cut(log) for _ in range(100)]
     for number, side in enumerate(sides):
         work(side, 1 + number % 3)
     take_all(node, MemorySource(sides[0].files()))

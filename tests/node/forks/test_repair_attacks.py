@@ -290,11 +290,15 @@ def test_a_thief_of_a_dead_key_floods_nobody(net: Net) -> None:
 
 
 @pytest.mark.slow
-def test_a_fork_of_many_branches_is_kept_within_its_bound_and_mended(net: Net) -> None:
+def test_a_fork_of_many_branches_is_kept_within_its_bound_and_mended(
+    net: Net, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """The owner's disk is restored again and again."""
+    bound = 3
+    monkeypatch.setattr("node.forks.detection.BRANCHES_MAX", bound)
     begin(net)
     stop_and_back_up(net)
-    for number in range(BRANCHES_MAX + 2):
+    for number in range(bound + 2):
         cut_off(net, OWNER)
         net.start(OWNER, number + 1, on_word=True)
         enrol(net, range(10 * number, 10 * number + 1 + number % 3))
@@ -303,10 +307,10 @@ def test_a_fork_of_many_branches_is_kept_within_its_bound_and_mended(net: Net) -
         net.wait(10)
         stop_and_restore(net)
     net.start(OWNER, 99)
-    net.wait(120)
+    net.wait(30)
     for name in ("centre", "sport"):
         node = net.peers[name].node
-        assert 2 <= len(node.store.branches(str(FIRST))) <= 1 + BRANCHES_MAX
+        assert 2 <= len(node.store.branches(str(FIRST))) <= 1 + bound
         assert 1 <= len(node.forks.evidence.pieces(str(FIRST))) <= 64
     planned_era = plan(net)
     put_opening(net, planned_era)

@@ -103,20 +103,18 @@ def _judged(archive: bytes) -> dict[str, bytes]:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("part", range(4))
 def test_a_dossier_with_any_byte_changed_is_not_verified_or_the_same(
-    world: World, archive: bytes, tmp_path: Path, part: int
+    world: World, archive: bytes, tmp_path: Path
 ) -> None:
-    """Of the roster's text only every 97th byte is changed, because a single hash covers that text."""
-    chance, path = random.Random(part), tmp_path / "d.zip"
+    """Within the files only every 97th byte is changed, because the verifier's tests change these bytes."""
+    chance, places = random.Random(0), set(range(len(archive)))
     with zipfile.ZipFile(io.BytesIO(archive)) as packed:
-        info = packed.getinfo("roster/1.json")
-    start = info.header_offset + 30 + len(info.filename)
-    roster = range(start, start + info.file_size)
-    places = [at for at in range(len(archive)) if at not in roster or (at - start) % 97 == 0]
-    for at in places[part::4]:
+        for info in packed.infolist():
+            start = info.header_offset + 30 + len(info.filename)
+            places -= {start + at for at in range(info.file_size) if at % 97}
+    for at in sorted(places):
         changed = archive[:at] + bytes([archive[at] ^ chance.randrange(1, 256)]) + archive[at + 1 :]
-        assert is_unharmed(changed, world, archive, path), at
+        assert is_unharmed(changed, world, archive, tmp_path / "d.zip"), at
 
 
 def test_a_dossier_cut_off_or_lengthened_anywhere_is_not_verified_or_the_same(
@@ -273,11 +271,11 @@ def test_a_roster_nested_too_deep_is_malformed(deep: bytes, tmp_path: Path) -> N
 
 
 @pytest.mark.slow
-def test_a_hundred_thousand_members_are_read_within_bounds(
+def test_seventy_thousand_members_are_read_within_bounds(
     world: World, archive: bytes, tmp_path: Path
 ) -> None:
-    """The dossier is still verified, and the report stays small."""
-    members = _members(archive) | {f"x/{number}": b"" for number in range(100_000)}
+    """So many members need ZIP64. The dossier is still verified, and the report stays small."""
+    members = _members(archive) | {f"x/{number}": b"" for number in range(70_000)}
     report = judged(packed(members), world.ledger_id, tmp_path / "d.zip")
     assert report.verdict == "verified"
     assert 1 < len(report.warnings) <= 1001

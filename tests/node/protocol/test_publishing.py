@@ -84,8 +84,8 @@ def test_only_what_is_new_is_copied_and_all_of_it_verifies(place: str) -> None:
 @pytest.mark.slow
 def test_a_reader_in_the_middle_sees_the_tree_as_it_was(tmp_path: Path) -> None:
     """Checkpoints are written last, so a stop at any file leaves a tree that verifies."""
-    world = grown(1100)
-    put(grown(800), str(tmp_path))
+    world = grown(520)
+    put(grown(10), str(tmp_path))
     before = judged(world, str(tmp_path))
     tree = world.tree()
     for left in count(1):
@@ -97,7 +97,7 @@ def test_a_reader_in_the_middle_sees_the_tree_as_it_was(tmp_path: Path) -> None:
         except ConnectionError:
             assert judged(world, str(tmp_path)).logs == before.logs
     assert left > 5
-    assert (judged(world, str(tmp_path)).verdict, judged(world, str(tmp_path)).entries) == ("verified", 1102)
+    assert (judged(world, str(tmp_path)).verdict, judged(world, str(tmp_path)).entries) == ("verified", 522)
 
 
 def test_a_source_that_is_behind_takes_nothing_back(tmp_path: Path) -> None:

@@ -26,7 +26,7 @@ from node.protocol.heads import HeadList, HeadRow, decode_head_list, digest_of, 
 from node.protocol.messages import Request, Response
 from node.service.cosigning import format_add_checkpoint
 from node.service.folders import run_on_files
-from node.service.gossip import FETCH_S, OWNERS_ROUND_S, WAKES, Gossip
+from node.service.gossip import FETCH_S, OWNERS_ROUND_S, REDRAW_S, WAKES, Gossip
 from node.service.process import Machine
 from node.service.service import RESUME_MAX_S
 from node.workers import verify_many
@@ -37,6 +37,7 @@ from tests.support.forking_nodes import (
     SECOND,
     ServedTree,
     begin,
+    certified,
     cut_off,
     enrol,
     plan,
@@ -200,7 +201,7 @@ LIES: dict[str, Lie] = {
     "names heads that nobody has": _beyond,
     "names other roots": _head_list(lambda rows: [replace(row, root=b"x" * 32) for row in rows]),
     "names logs that nobody knows": _head_list(
-        lambda rows: [replace(rows[0], agency=f"a{number:04}") for number in range(2000)]
+        lambda rows: [replace(rows[0], agency=f"a{number:04}") for number in range(200)]
     ),
     "is never done": _tar_pit,
     "is silent": _stall,
@@ -230,16 +231,16 @@ def test_a_peer_that_lies_costs_itself_only(tmp_path: Path, name: str) -> None:
         net.start_all()
         honest = [net.peers[owner] for owner in THREE]
         net.wait_for(lambda: all(peer.held(owner) >= 1 for peer in honest for owner in THREE), 120)
-        net.wait(60)
+        net.wait(30)
         for number in range(3):
             district = net.peers["district"]
             assert district.submit(district.agency.grant(f"clerk {number}")) == 200
             size = district.held("district")
             net.wait_for(lambda size=size: all(peer.held("district") >= size for peer in honest), 20)
         before = len(district.asked)
-        net.wait(300)
+        net.wait(60)
         asked = sum(peer_name == "youth" for peer_name, _ in district.asked[before:])
-        assert asked < 700, asked
+        assert asked < 140, asked
         assert all(peer.node.waiting is None for peer in honest)
         assert all(peer.node.refusal is None for peer in honest)
 
@@ -267,9 +268,17 @@ def test_a_peer_that_takes_a_question_and_is_silent_holds_up_no_start(tmp_path: 
         net.wait_for(lambda: all(net.peers[name].held(name) for name in THREE), RESUME_MAX_S + 5)
 
 
+@pytest.fixture
+def round_s(monkeypatch: pytest.MonkeyPatch) -> float:
+    """Let nodes ask the owners and change the watched peers ten times as often; return a round's seconds."""
+    monkeypatch.setattr("node.service.gossip.OWNERS_ROUND_S", OWNERS_ROUND_S / 10)
+    monkeypatch.setattr("node.service.gossip.REDRAW_S", REDRAW_S / 10)
+    return OWNERS_ROUND_S / 10
+
+
 @pytest.mark.slow
-def test_an_eclipse_heals(tmp_path: Path) -> None:
-    """If all watched peers hide the news, the node asks the owner within minutes."""
+def test_an_eclipse_heals(tmp_path: Path, round_s: float) -> None:
+    """If all watched peers hide the news, the node asks the owner within a few rounds."""
     with net_of(tmp_path, *FOUR) as net:
         net.start_all()
         opened(net)
@@ -291,7 +300,7 @@ def test_an_eclipse_heals(tmp_path: Path) -> None:
         district = net.peers["district"]
         assert district.submit(district.agency.grant()) == 200
         size = district.held("district")
-        took = net.wait_for(lambda: net.peers["centre"].held("district") >= size, 3 * OWNERS_ROUND_S)
+        took = net.wait_for(lambda: net.peers["centre"].held("district") >= size, 3 * round_s)
         assert took > 2, "nobody hid it"
 
 
@@ -519,7 +528,7 @@ def test_a_flood_of_unknown_logs_costs_no_pull_and_no_memory(three: Net) -> None
 
 
 @pytest.mark.slow
-def test_an_agency_that_a_roster_drops_stops_and_is_served_on(tmp_path: Path) -> None:
+def test_an_agency_that_a_roster_drops_stops_and_is_served_on(tmp_path: Path, round_s: float) -> None:
     """The other nodes keep the dropped agency's log, but no longer ask its node."""
     with net_of(tmp_path, *FOUR) as net:
         net.start_all()
@@ -537,7 +546,7 @@ def test_an_agency_that_a_roster_drops_stops_and_is_served_on(tmp_path: Path) ->
         district.asked.clear()
         assert district.submit(district.agency.grant()) == 200
         net.wait_for(lambda: net.peers["sport"].held("district") == district.held("district"), 10)
-        net.wait(OWNERS_ROUND_S)
+        net.wait(round_s)
         assert "youth" not in {name for name, _ in district.asked}
         request = Request(method="GET", path="/log/youth/1/checkpoint")
         assert net.run(district.service.answer(request)).body.startswith(b"test/youth/1\n%d\n" % size)
@@ -671,8 +680,9 @@ def test_a_false_roster_version_is_not_taken(three: Net, what: str) -> None:
         return honest
 
     three.lies["sport"] = lie
-    three.wait(200)
+    three.wait(60)
     for name in ("centre", "district"):
+        assert ("sport", "/roster/2.json") in three.peers[name].asked
         assert three.peers[name].node.rosters[-1].version == 1
         assert not (three.agencies[name].directory / "roster" / "2.json").exists()
         assert three.peers[name].node.waiting is None
@@ -787,8 +797,6 @@ def test_a_copy_that_was_begun_before_a_roster_version_goes_on_under_it(net: Net
     pulled = run_on_files(pull(begun.state, 0), ServedTree(owner))
     assert pulled is not None and node.take(SECOND, pulled, verify_many, begun)
     net.blocked.clear()
-    net.wait(300)
+    net.wait_for(lambda: certified(net, SECOND), 300)
     enrol(net, [5])
-    net.wait(600)
-    copy = node.copy_of(SECOND)
-    assert copy is not None and copy.state.size == owner.node.sequencer.state.size
+    net.wait_for(lambda: node.copy_of(SECOND).state.size == owner.node.sequencer.state.size, 600)

@@ -110,8 +110,8 @@ def test_a_full_disk_is_said_and_nothing_is_acknowledged_until_it_is_freed(
     filler = small_disk / "filler"
     _check_trouble_and_recovery(node, lambda: _fill(small_disk), filler.unlink, "free some space")
     node.kill()
-    node = nodes.start(agency)
-    wait_for(lambda: node.status()["size"] == 5, "publication")
+    served = nodes.serve(agency)
+    wait_for(lambda: served.status()["size"] == 5, "publication")
 
 
 def test_a_file_size_limit_is_said_and_nothing_is_acknowledged_until_it_is_lifted(
@@ -162,7 +162,7 @@ def test_a_node_does_not_start_on_a_full_disk_and_does_when_it_is_freed(
     said = refused.log.read_text()
     assert "free some space" in said and "Traceback" not in said, said[-1000:]
     filler.unlink()
-    assert nodes.start(agency).status()["size"] == 1
+    assert nodes.serve(agency).status()["size"] == 1
 
 
 def _history(agency: Agency) -> None:
@@ -329,11 +329,9 @@ def test_a_log_key_that_signed_more_elsewhere_signs_no_more_here(tmp_path: Path,
     agencies = found_agencies(tmp_path, ("district", "sport", "centre"))
     district, sport = agencies["district"], agencies["sport"]
     _history(district)
-    peer = nodes.start(sport, wait=False)
-    node = nodes.start(district)
-    nodes.wait_ready(peer)
+    peer, served = nodes.serve(sport, on_word=True), nodes.serve(district)
     wait_for(lambda: peer.status()["logs"][1]["size"] == 4, "the mirror")
-    assert node.stop() == 0
+    served.stop()
     shutil.rmtree(district.directory / "data")
     (district.directory / "older").rename(district.directory / "data")
     for words in ((), ("--alone",)):
@@ -357,7 +355,7 @@ def test_of_two_processes_on_one_database_the_older_commits_nothing(tmp_path: Pa
         assert _refused(client, agency, "boris").code == "node.conflict"
     assert older.stop() == 0
     assert newer.stop() == 0
-    assert nodes.start(agency).status()["size"] == 3
+    assert nodes.serve(agency).status()["size"] == 3
 
 
 def _second_process(agency: Agency, nodes: Nodes) -> RunningNode:
@@ -376,7 +374,7 @@ def test_a_node_started_twice_by_mistake_does_not_stop_the_one_that_runs(
 ) -> None:
     """The second process finds the port taken, and ends before it takes the lease."""
     agency = found_agencies(tmp_path)["district"]
-    nodes.start(agency)
+    nodes.serve(agency)
     second = nodes.start(agency, wait=False)
     assert second.process.wait(30) == 5
     assert "cannot listen" in second.log.read_text()

@@ -177,7 +177,8 @@ def test_roots_are_those_of_the_whole_list_however_it_was_appended(store: OpenSt
 @pytest.mark.parametrize("place", ["sqlite", pytest.param("postgres", marks=pytest.mark.long)], indirect=True)
 def test_the_second_level_of_tiles_is_kept(store: OpenStore) -> None:
     """Above 65,536 leaves whole level-1 tiles are one stored hash."""
-    leaves = make_leaves(0, 66_000)
+    texts = [b"%d" % index for index in range(66_000)]
+    leaves = [StoredLeaf(index, text, merkle.leaf_hash(text), None) for index, text in enumerate(texts)]
     append(store, leaves[:65_500])
     append(store, leaves[65_500:])
     reader = store.log.reader(LOG)
