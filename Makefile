@@ -8,7 +8,7 @@ FIRST ?= 0
 # Without bytecode, each of the tests' processes would compile all libraries again.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: demo test test-all test-lowest test-long lint types types-windows unit kills simulate texts pictures mutants soak bench bench-peers dist docker-smoke clean
+.PHONY: demo test test-all test-lowest test-long lint types types-windows unit slow kills simulate texts pictures mutants soak bench bench-peers dist docker-smoke clean
 
 demo: $(VENV)/runs
 	$(BIN)/pledger demo
@@ -17,10 +17,9 @@ demo: $(VENV)/runs
 test: lint
 	$(MAKE) --jobs 2 types unit
 
-# Also the slow tests: kills, whole networks, browsers, large logs, the commands in the documents. Three run at
-# once, because most of them wait for other processes.
-test-all: test types-windows
-	$(BIN)/pytest -n 3 --dist worksteal -m "slow and not long"
+# Also the slow tests: kills, whole networks, browsers, large logs, the commands in the documents.
+test-all: test
+	$(MAKE) --jobs 2 types-windows slow
 
 # The fast tests with the lowest version of each library that pyproject.toml allows.
 test-lowest:
@@ -45,6 +44,11 @@ types-windows: $(VENV)/installed
 # The fast tests. With worksteal the tests of a module stay in one process, and share their set-up.
 unit: $(VENV)/installed
 	$(BIN)/pytest -n 2 --dist worksteal -m "not slow" --hypothesis-profile quick
+
+# Three slow tests run at once, because many wait for other processes. A module is never split, because its
+# set-up can take most of its time.
+slow: $(VENV)/installed
+	$(BIN)/pytest -n 3 --dist loadfile -m "slow and not long"
 
 # Kills a node or its PostgreSQL server a hundred times in the middle of appends; a quarter of an hour.
 kills: $(VENV)/installed

@@ -8,6 +8,7 @@ import sys
 import sysconfig
 import tarfile
 import time
+import venv
 import zipfile
 from pathlib import Path
 
@@ -37,12 +38,18 @@ def run(*command: object, cwd: Path) -> str:
     return done.stdout
 
 
-@pytest.fixture
-def built(tmp_path: Path) -> Path:
+def install(environment: Path, *words: object) -> None:
+    """Install into a virtual environment that has no pip of its own."""
+    pip = (sys.executable, "-m", "pip", "--python", environment / "bin" / "python")
+    run(*pip, "install", "--quiet", "--no-compile", *words, cwd=environment)
+
+
+@pytest.fixture(scope="module")
+def built(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """A folder with a wheel and an sdist of this checkout, built in a copy of what git would hand out."""
     if not (ROOT / ".git").exists():
         pytest.skip("this is no checkout: what is here was handed out already")
-    folder = tmp_path / "dist"
+    folder = tmp_path_factory.mktemp("dist")
     source = folder / "source"
     for name in run("git", "ls-files", "--cached", "--others", "--exclude-standard", cwd=ROOT).splitlines():
         if (ROOT / name).is_file():
@@ -63,9 +70,9 @@ def test_the_installed_wheel_works_without_a_checkout(built: Path, tmp_path: Pat
     with tarfile.open(sdist) as archive:
         # without .dockerignore an image built from the sdist would take in the keys of docker/agencies
         assert {name.partition("/")[2] for name in archive.getnames()} >= NOT_PYTHON | {".dockerignore"}
-    run(sys.executable, "-m", "venv", tmp_path / "venv", cwd=tmp_path)
+    venv.create(tmp_path / "venv", symlinks=True)
     python, pledger = tmp_path / "venv" / "bin" / "python", tmp_path / "venv" / "bin" / "pledger"
-    run(python, "-m", "pip", "install", "--quiet", "--no-compile", wheel, cwd=tmp_path)
+    install(tmp_path / "venv", wheel)
     where = run(python, "-c", "import ledger; print(ledger.__path__[0])", cwd=tmp_path)
     assert where.startswith(str(tmp_path))
     (tmp_path / "passphrase").write_text("correct horse battery")
@@ -83,13 +90,12 @@ def test_a_newer_build_takes_the_place_of_an_older_one_and_the_other_way_round(
     monkeypatch.setenv("SOURCE_DATE_EPOCH", str(int(time.time()) + 86_400))
     run(sys.executable, "-m", "build", "--wheel", "--outdir", tmp_path, cwd=built / "source")
     [older], [newer] = built.glob("*.whl"), tmp_path.glob("*.whl")
-    run(sys.executable, "-m", "venv", tmp_path / "venv", cwd=tmp_path)
+    venv.create(tmp_path / "venv", symlinks=True)
     [packages] = (tmp_path / "venv").glob("lib/*/site-packages")
     (packages / "needed.pth").write_text(sysconfig.get_path("purelib"))  # what pledger rests on
     agency, versions = founded(tmp_path)["district"], []
     for wheel in (older, newer, older):
-        words = ("--quiet", "--upgrade", "--no-deps", "--no-index", wheel)
-        run(tmp_path / "venv/bin/python", "-m", "pip", "install", *words, cwd=tmp_path)
+        install(tmp_path / "venv", "--upgrade", "--no-deps", "--no-index", wheel)
         versions.append(version_of(tmp_path / "venv/bin/pledger", agency))
     assert versions == [wheel.name.split("-")[1] for wheel in (older, newer, older)]
     assert len(set(versions)) == 2

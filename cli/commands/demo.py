@@ -42,7 +42,7 @@ from cli.workspace.sharing import SharingTerms
 from cli.workspace.slips import make_slips
 from ledger.errors import StoreError
 from ledger.records.requests import PAPER
-from node import system
+from node import keyfile, system
 from node.files import create_file, open_to_append
 from node.protocol.client import fetch_json
 from node.protocol.http_client import HttpClient
@@ -242,6 +242,8 @@ def demo(directory: Path | None, keep_running: bool, country_name: str | None) -
     create_file(target / "root-passphrase", f"demo-root-{secrets.token_hex(4)}\n".encode())
     os.environ[PASSPHRASE_FILE_VARIABLE] = str(target / "passphrase")
     os.environ[f"{ROOT_PASSPHRASE_VARIABLE}_FILE"] = str(target / "root-passphrase")
+    # The passphrase lies beside the root keys, so slow hashing would protect nothing.
+    keyfile.OFFLINE = keyfile.COST_MIN
     sys.stdin = io.StringIO()  # no command waits for an answer
     signal.signal(signal.SIGTERM, signal.default_int_handler)  # like Ctrl-C, so that the nodes end too
     country = COUNTRIES[country_name] if country_name else {"ru": RUSSIA, "en": ENGLAND}[current()]

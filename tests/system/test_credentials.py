@@ -70,7 +70,17 @@ def verifiers(tmp_path_factory: pytest.TempPathFactory) -> Verifiers:
     shutil.copytree(FILES, folder, dirs_exist_ok=True)
     if shutil.which("npm") is None:
         pytest.skip("no npm on PATH (Debian: apt install nodejs npm)")
-    pip = [sys.executable, "-m", "pip", "install", "--quiet", "--target", "python", PYTHON_VERIFIER]
+    pip = [
+        sys.executable,
+        "-m",
+        "pip",
+        "install",
+        "-q",
+        "--no-compile",
+        "--target",
+        "python",
+        PYTHON_VERIFIER,
+    ]
     for command in (["npm", "install", "--ignore-scripts", "--no-audit", "--no-fund"], pip):
         done = subprocess.run(command, cwd=folder, capture_output=True, text=True, check=False)
         if done.returncode:

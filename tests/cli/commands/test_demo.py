@@ -5,9 +5,9 @@ from __future__ import annotations
 import json
 import os
 import signal
+import socket
 import subprocess
 import sys
-import time
 import zipfile
 from contextlib import closing
 from pathlib import Path
@@ -17,8 +17,10 @@ import pytest
 
 from tests.browser.chromium import Browser
 from tests.browser.test_family_with_node import open_first
+from tests.support.agencies import Nodes, found_agencies
 from tests.support.canaries import found_in
 from tests.support.office_client import OfficeClient
+from tests.support.operator_commands import ask
 
 pytestmark = pytest.mark.slow
 
@@ -28,14 +30,6 @@ SAMPLES = Path(__file__).parents[3] / "cli" / "samples"
 
 def pledger(*words: str) -> list[str]:
     return [sys.executable, "-m", "cli.main", *words]
-
-
-def run(*words: str, code: int = 0) -> dict[str, Any]:
-    """One command with ``--json``; its answer."""
-    done = subprocess.run(pledger(*words, "--json"), capture_output=True, text=True, timeout=DEADLINE_S)
-    assert done.returncode == code, done.stderr
-    answer: dict[str, Any] = json.loads(done.stdout)
-    return answer
 
 
 def nodes_below(directory: Path) -> list[int]:
@@ -71,7 +65,7 @@ def record_by_command(home: Path) -> int:
         "local_id;school_year;term;subject_code;scale;value;result_type\nx-1;2026/2027;q1;Алгебра;ru5;5;term\n"
     )
     notice = ("--notice-hash", "ab" * 32, "--shown-on", "2026-09-01")
-    made = run("import", str(roster), *notice, *words), run("import", str(results), *words)
+    made = ask("import", str(roster), *notice, *words), ask("import", str(results), *words)
     return sum(answer["recorded"] for answer in made)
 
 
@@ -106,8 +100,8 @@ def demo(tmp_path_factory: pytest.TempPathFactory) -> dict[str, Any]:
             assert process.stdout is not None
             answer: dict[str, Any] = json.loads(process.stdout.readline())
             urls = [one["url"] for one in answer["agencies"]]
-            sizes = [run("node", "status", "--url", url)["size"] for url in urls]
-            report = run("verify", urls[0], "--ledger", answer["ledger_id"])
+            sizes = [ask("node", "status", "--url", url)["size"] for url in urls]
+            report = ask("verify", urls[0], "--ledger", answer["ledger_id"])
             family = look_as_family(answer["family"])
             with closing(OfficeClient(address=answer["office"])) as office:
                 today = office.press("Open", passphrase=(directory / "passphrase").read_text().strip())
@@ -153,7 +147,7 @@ def test_its_office_and_workspaces_record_lists_afterwards(demo: dict[str, Any])
 
 def test_the_dossier_verifies_and_names_each_log(demo: dict[str, Any]) -> None:
     """An auditor with one file and one fingerprint gets the sizes that the agencies have, all certified."""
-    report = run("verify", demo["dossier"], "--ledger", demo["ledger_id"], "--level", demo["level"])
+    report = ask("verify", demo["dossier"], "--ledger", demo["ledger_id"], "--level", demo["level"])
     assert report["verdict"] == "verified" and report["problems"] == [] and demo["level"] == "certified"
     shown = {one["origin"]: one["size"] for one in demo["agencies"]}
     assert shown.items() <= {log["origin"]: log["size"] for log in report["logs"]}.items()
@@ -171,15 +165,15 @@ def test_a_restored_node_forks_is_caught_and_mends_its_log(demo: dict[str, Any],
     evidence = Path(demo["dir"]) / "district.fork"
     assert evidence.stat().st_size == fork["evidence_bytes"]
     words = ("forks", "check", str(evidence), "--keys", demo["dossier"], "--ledger", demo["ledger_id"])
-    checked = run(*words)
+    checked = ask(*words)
     assert (checked["verdict"], checked["origin"], checked["accused"]) == (
         *("proven", "demo/district/1", "log key"),
     )
     other = Path(demo["dir"]) / "sport"
-    run(*words[:3], "--keys", str(other), "--ledger", demo["ledger_id"])
-    run(*words[:3], "--keys", str(other), "--ledger", "00" * 32, code=1)
+    ask(*words[:3], "--keys", str(other), "--ledger", demo["ledger_id"])
+    ask(*words[:3], "--keys", str(other), "--ledger", "00" * 32, code=1)
     (tmp_path / "x.fork").write_bytes(evidence.read_bytes()[:-1])
-    run("forks", "check", str(tmp_path / "x.fork"), *words[3:], code=2)
+    ask("forks", "check", str(tmp_path / "x.fork"), *words[3:], code=2)
 
 
 def test_a_family_sees_what_was_decided(demo: dict[str, Any]) -> None:
@@ -209,7 +203,7 @@ def test_no_name_or_number_stands_in_any_file(demo: dict[str, Any]) -> None:
 
 def test_another_ledger_id_is_refused(demo: dict[str, Any]) -> None:
     """The fingerprint decides, not the file."""
-    report = run("verify", demo["dossier"], "--ledger", "00" * 32, code=1)
+    report = ask("verify", demo["dossier"], "--ledger", "00" * 32, code=1)
     assert [one["code"] for one in report["problems"]] == ["roster.ledger_id"]
 
 
@@ -225,7 +219,7 @@ def test_a_flipped_byte_is_named_at_its_index(demo: dict[str, Any], tmp_path: Pa
         spoiled = bytearray(whole)
         spoiled[start + place + 2 + length // 2] ^= 1
         (tmp_path / "x.zip").write_bytes(spoiled)
-        report = run("verify", str(tmp_path / "x.zip"), "--ledger", demo["ledger_id"], code=1)
+        report = ask("verify", str(tmp_path / "x.zip"), "--ledger", demo["ledger_id"], code=1)
         first = report["problems"][0]
         assert (first["log"], first["index"]) == ("demo/district/1", index), first
         place, index = place + 2 + length, index + 1
@@ -237,7 +231,7 @@ def test_a_dossier_that_is_none_gets_a_verdict(demo: dict[str, Any], tmp_path: P
     for number, data in enumerate([b"", b"noise" * 100, whole[: len(whole) // 2]]):
         path = tmp_path / f"{number}.zip"
         path.write_bytes(data)
-        assert run("verify", str(path), "--ledger", demo["ledger_id"], code=1)["verdict"] == "failed"
+        assert ask("verify", str(path), "--ledger", demo["ledger_id"], code=1)["verdict"] == "failed"
 
 
 def test_a_directory_in_use_is_left_alone(demo: dict[str, Any]) -> None:
@@ -251,7 +245,8 @@ def test_a_directory_in_use_is_left_alone(demo: dict[str, Any]) -> None:
 @pytest.mark.parametrize(("language", "unit"), [("en", "oakfield"), ("ru", "school-7")])
 def test_the_language_chooses_the_country(language: str, unit: str, tmp_path: Path) -> None:
     """The whole demonstration also runs with the English kinds and lists."""
-    answer = run("demo", "--lang", language, "--dir", str(tmp_path / "d"))
+    words = pledger("demo", "--lang", language, "--dir", str(tmp_path / "d"), "--json")
+    answer = json.loads(subprocess.run(words, capture_output=True, check=True, timeout=DEADLINE_S).stdout)
     assert f"--school {unit} " in (tmp_path / "d" / "commands.txt").read_text()
     assert "".join(answer["private"]["canaries"]).isascii() == (language == "en")
 
@@ -293,35 +288,10 @@ def test_a_dead_node_ends_it_with_a_clear_message(tmp_path: Path) -> None:
     assert nodes_below(directory) == []
 
 
-def test_a_taken_port_is_said_clearly(tmp_path: Path) -> None:
-    """A node whose port is in use says which, and what to do."""
-    import socket
-
-    with socket.socket() as taken:
-        taken.bind(("127.0.0.1", 0))
-        taken.listen()
-        port = taken.getsockname()[1]
-        environment = os.environ | {"PLEDGER_PASSPHRASE": "only for this test"}
-        recovery = "ab" * 32
-        url = f"http://127.0.0.1:{port}"
-        steps = [
-            ("agency", "new", "a", "--ledger", "t", "--url", url, "--dir", "a"),
-            ("roster", "draft", "a/agency.json", "-o", "r.json", "--recovery-key", recovery),
-            ("roster", "sign", "r.json", "--dir", "a", "-o", "a.sig"),
-            ("roster", "finish", "r.json", "a.sig", "--dir", "a"),
-        ]
-        path = {"PYTHONPATH": str(Path(__file__).parents[3])}
-        for step in steps:
-            subprocess.run(
-                pledger(*step), env=environment | path, cwd=tmp_path, check=True, capture_output=True
-            )
-        start = time.monotonic()
-        done = subprocess.run(
-            pledger("node", "run", "--dir", "a"),
-            env=environment | path,
-            cwd=tmp_path,
-            capture_output=True,
-            text=True,
-        )
-        assert done.returncode == 5 and time.monotonic() - start < DEADLINE_S
-        assert f"cannot listen on 127.0.0.1:{port}" in done.stderr and "Traceback" not in done.stderr
+def test_a_taken_port_is_said_clearly(tmp_path: Path, nodes: Nodes) -> None:
+    agency = found_agencies(tmp_path)["district"]
+    with socket.create_server((agency.host, agency.port)):
+        node = nodes.start(agency, wait=False)
+        assert node.process.wait(DEADLINE_S) == 5
+    said = node.log.read_text()
+    assert f"cannot listen on 127.0.0.1:{agency.port}" in said and "Traceback" not in said
