@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import hashlib
 from collections.abc import Mapping
+from functools import cache
 from typing import Any
 
 from ledger.crypto import SigningKey
@@ -11,6 +12,7 @@ from node.protocol.messages import Procedure
 from node.protocol.signed_request import Asker, OfFamily, _ask
 
 
+@cache
 def family_key(seed: bytes, digits: str) -> SigningKey:
     """Return the key of a slip and the digits that the family wrote on it."""
     salt = b"pledger/family/v1\0" + seed

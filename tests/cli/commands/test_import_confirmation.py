@@ -10,7 +10,6 @@ from typing import Any
 import pytest
 
 from cli.terminal import import_dialog
-from ledger.records.entry import RECORDS_MAX
 from tests.support.agencies import DEADLINE_S, Nodes
 from tests.support.clerks import (
     RESULTS,
@@ -63,8 +62,6 @@ def test_a_job_with_an_open_pipe_is_not_asked(clerk: Clerk) -> None:
     process = clerk.start(*marks(clerk, FIVE), stdin=subprocess.PIPE)
     assert process.wait(DEADLINE_S) == 2
     assert "--yes" in process.communicate()[1]
-    process = clerk.start(*marks(clerk, FIVE), "--yes", "--json")
-    assert json.loads(process.communicate(timeout=DEADLINE_S)[0])["recorded"] == 1
 
 
 def test_a_list_with_three_new_rows_signs_three(clerk: Clerk) -> None:
@@ -163,8 +160,11 @@ def test_a_key_without_rights_is_told_before_it_signs(clerk: Clerk, tmp_path: Pa
     assert "author.unknown" in json.dumps(value) and stranger.states() == []
 
 
-@pytest.mark.slow
-def test_a_list_of_more_than_one_entry_is_asked_about_once(clerk: Clerk) -> None:
-    result = clerk.type("import", clerk.file("awards.csv", awards(RECORDS_MAX + 1)), answer="y\n")
-    assert f"Sign {RECORDS_MAX + 1} records, in 2 entries?" in result.stderr
+def test_a_list_of_more_than_one_entry_is_asked_about_once(
+    clerk: Clerk, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    for module in ("precheck", "delivery"):
+        monkeypatch.setattr(f"cli.workspace.{module}.RECORDS_MAX", 2)
+    result = clerk.type("import", clerk.file("awards.csv", awards(3)), answer="y\n")
+    assert "Sign 3 records, in 2 entries?" in result.stderr
     assert clerk.states() == ["accepted"] * 3

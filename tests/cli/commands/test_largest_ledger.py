@@ -9,6 +9,7 @@ from string import ascii_lowercase, digits
 
 import pytest
 
+from ledger.governance.events import encode_governance
 from ledger.governance.quorum import parse_card_entries
 from ledger.governance.roster import AGENCIES_MAX
 from ledger.origin import witness_key_name
@@ -55,7 +56,8 @@ def _found(base: Path) -> Agency:
 
 def _opened(log: Log) -> PulledLeaves:
     """Return the answer of a log's owner after the log was opened."""
-    raw = log.leaf(log.opening())
+    adopt = encode_governance(log.adopt())  # without reading it back: the node does that
+    raw = log.leaf(log.entry([log.card(), adopt]))
     checkpoint = Checkpoint(origin=str(log.origin), size=1, root=leaf_hash(raw))
     return PulledLeaves(note=sign_checkpoint(checkpoint, log.key("log")), start=0, leaves=(raw,))
 

@@ -318,21 +318,25 @@ def test_another_program_on_the_port_is_told(agency: Agency) -> None:
 
 
 def test_a_healthy_node_is_healthy(agency: Agency, nodes: Nodes) -> None:
-    nodes.start(agency)
+    nodes.serve(agency)
     assert examined(agency) == {}
     assert "is healthy: 1 entries published" in say("node", "doctor", "--url", agency.url)
     assert ask("node", "doctor", "--url", agency.url)["healthy"] is True
 
 
 @pytest.mark.slow
-def test_a_node_that_is_stuck_is_told_from_one_that_does_not_run(agency: Agency, nodes: Nodes) -> None:
-    """The process lives and holds the database, but does not answer."""
+def test_a_stuck_node_and_a_second_process_on_its_database_are_named(
+    agency: Agency, nodes: Nodes, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """A stuck process lives and holds the database, but does not answer."""
     node = nodes.start(agency)
     node.process.send_signal(signal.SIGSTOP)
-    try:
+    with monkeypatch.context() as patch:
+        patch.setattr("cli.commands.node.ANSWER_S", 0.2)
         assert f"process {node.process.pid}" in examined(agency)["busy"]["text"]
-    finally:
-        node.process.send_signal(signal.SIGCONT)
+    node.process.send_signal(signal.SIGCONT)
+    with contextlib.closing(agency.node(found=False)):
+        assert f"process {os.getpid()}" in examined(agency)["busy"]["text"]
 
 
 @pytest.mark.slow
@@ -426,7 +430,7 @@ def test_an_older_key_database_is_told_and_outbox_send_restores_the_content(
     keys = district.log_path.with_name("keys.db")
     nodes.serve(district).stop()
     shutil.copy(keys, tmp_path / "older")
-    running = nodes.start(district)
+    running = nodes.serve(district) if lose == "restore an older copy" else nodes.start(district)
     grant(district, "clerk")
     clerk = clerk_of(district, tmp_path / "clerk")
     clerk.enrol()
@@ -540,17 +544,6 @@ def test_an_entry_that_a_rule_keeps_out_is_no_late_entry(tmp_path: Path) -> None
         assert node.sequencer.find(entry_id) is None
         lists = plan(net, "log.3").plan.lists
         assert [(entry.entry_id, entry.rule) for entry in lists.rejected] == [(entry_id, "author.revoked")]
-
-
-@pytest.mark.slow
-def test_a_lease_taken_by_another_process_is_told(agency: Agency, nodes: Nodes) -> None:
-    """Two processes have opened the same database."""
-    nodes.start(agency)
-    other = agency.node(found=False)
-    try:
-        assert f"process {os.getpid()}" in examined(agency)["busy"]["text"]
-    finally:
-        other.close()
 
 
 @pytest.mark.slow

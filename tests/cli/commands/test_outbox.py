@@ -5,7 +5,10 @@ from __future__ import annotations
 import datetime
 import itertools
 import json
+import os
 import signal
+import subprocess
+import sys
 from pathlib import Path
 from typing import Any
 
@@ -15,8 +18,10 @@ from cli.commands import outbox as outbox_command
 from cli.commands.outbox import FIRST_S, LONGEST_S, is_passing, pauses
 from cli.terminal.options import now
 from ledger.errors import Unproven
-from node.protocol.messages import ProblemAnswer, ProblemDocument
-from tests.support.agencies import DEADLINE_S, Agency, Nodes, RunningNode, wait_for
+from node.protocol import http_exchange
+from node.protocol.messages import ProblemAnswer, ProblemDocument, Request, Response
+from node.protocol.submission import ENTRIES_PATH
+from tests.support.agencies import DEADLINE_S, REPOSITORY, Agency, Nodes, wait_for
 from tests.support.clerks import (
     MARK_FIELDS,
     RESULTS,
@@ -211,19 +216,27 @@ def test_discarding_asks_and_refuses_an_accepted_entry(clerk: Clerk, nodes: Node
 # Killed, and two at once.
 
 
+DIES_WHEN_IT_SENDS = f"""
+import os, signal
+from cli.main import main
+from node.protocol import http_exchange
+carry = http_exchange.exchange
+def exchange(session, url, request):
+    if request.path == "{ENTRIES_PATH}":
+        os.kill(os.getpid(), signal.SIGKILL)
+    return carry(session, url, request)
+http_exchange.exchange = exchange
+main()
+"""
+
+
 @pytest.mark.slow
 def test_kill_9_between_signing_and_sending_is_mended_by_the_next_send(clerk: Clerk, nodes: Nodes) -> None:
-    """The command dies while it sends to a stopped node."""
-    node = nodes.start(clerk.agency)
-    grant(clerk.agency, "clerk")
+    go_online(clerk, nodes)
     clerk.type("outbox", "send")
-    node.process.send_signal(signal.SIGSTOP)
-    process = clerk.start("append", "subject_result", "--pupil", "7a-01", *MARK_FIELDS)
-    wait_for(lambda: list(clerk.workspace.outbox_path.glob("[0-9a-f]*.sealed")), "the signed entry")
-    wait_for(lambda: clerk.states() == ["accepted", "waiting"], "the whole entry")
-    process.kill()
-    process.communicate()
-    node.process.send_signal(signal.SIGCONT)
+    words = ("-c", DIES_WHEN_IT_SENDS, "append", "subject_result", "--pupil", "7a-01", *MARK_FIELDS)
+    done = subprocess.run([sys.executable, *words], env=os.environ | clerk.environment(), cwd=REPOSITORY)
+    assert (done.returncode, clerk.states()) == (-signal.SIGKILL, ["accepted", "waiting"])
     signed = clerk.entries()[-1].entry_id
     assert clerk.ask("outbox", "send")["recorded"] == 1
     assert clerk.entries()[-1].entry_id == signed
@@ -232,31 +245,32 @@ def test_kill_9_between_signing_and_sending_is_mended_by_the_next_send(clerk: Cl
 
 
 @pytest.mark.slow
-def test_a_node_killed_in_the_middle_of_a_send_loses_and_doubles_nothing(clerk: Clerk, nodes: Nodes) -> None:
+def test_a_node_killed_in_the_middle_of_a_send_loses_and_doubles_nothing(
+    clerk: Clerk, nodes: Nodes, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The node records the second of three entries, and dies before the clerk has the receipt."""
     node = nodes.start(clerk.agency)
     grant(clerk.agency, "clerk")
     clerk.type("outbox", "send")
-    start, count = 3, 8  # the opening, the grant, the class
-    wait_for(lambda: size_of(node) == start, "the tick")
-    for number in range(count):  # so large that each goes in a request of its own
-        path = clerk.file(f"{number}.csv", awards(2100, 2100 * number))
-        clerk.type("import", path, "--offline", "--yes")
-    sending = clerk.start("outbox", "send", "--json")
-    wait_for(lambda: size_of(node) > start + 1, "the second entry, and so the answer to the first")
-    node.kill()
-    answer = json.loads(sending.communicate(timeout=DEADLINE_S)[0])
-    assert sending.returncode == 5
-    assert answer["recorded"] > 0 and answer["recorded"] + answer["waiting"] == count * 2100
-    node = nodes.start(clerk.agency)
-    assert clerk.ask("outbox", "send")["recorded"] == answer["waiting"] > 0
-    wait_for(lambda: size_of(node) >= start + count, "the tick")
-    assert size_of(node) == start + count
-    assert set(clerk.states()) == {"accepted"} and len(clerk.states()) == count + 1
+    for number in range(3):
+        clerk.type("import", clerk.file("awards.csv", awards(2, 2 * number)), "--offline", "--yes")
+    carry, sent = http_exchange.exchange, itertools.count(1)
+
+    async def dying(session: Any, url: str, request: Request) -> Response:
+        if request.path == ENTRIES_PATH and next(sent) == 2:
+            assert (await carry(session, url, request)).status == 200
+            node.kill()
+        return await carry(session, url, request)
+
+    monkeypatch.setattr(http_exchange, "exchange", dying)
+    monkeypatch.setattr("cli.workspace.delivery.TOGETHER_MAX", 1)
+    answer = clerk.ask("outbox", "send", code=5)
+    assert (answer["recorded"], answer["waiting"]) == (2, 4)
+    again = nodes.serve(clerk.agency)
+    assert clerk.ask("outbox", "send")["recorded"] == 4
+    wait_for(lambda: again.status()["size"] >= 6, "the opening, the grant, the class and three lists")
+    assert (again.status()["size"], clerk.states()) == (6, ["accepted"] * 4)
     assert clerk.ask("outbox", "send")["entries"] == []
-
-
-def size_of(node: RunningNode) -> int:
-    return int(node.status()["size"])
 
 
 @pytest.mark.slow

@@ -52,9 +52,8 @@ def test_a_family_shares_for_one_purpose_and_ends_it(region: SharingParties) -> 
     share, number = slip.allow("subject_result", to="sport", purpose="admission", until=UNTIL)
     spaced = [number[at : at + 4] for at in range(0, 16, 4)]
     seen = sport.ask("query", *spaced)  # of two agencies it can only be the other one
-    assert [record["kind"] for record in seen["records"]] == ["subject_result"] and seen["until"] == str(
-        UNTIL
-    )
+    assert [record["kind"] for record in seen["records"]] == ["subject_result"]
+    assert seen["until"] == str(UNTIL)
     looks = slip.ask("see")["looks"]
     assert [(look["agency"], look["outcome"]) for look in looks] == [("sport", "shown")]
     assert "No family has ended a share that was viewed here" in sport.type("query").stdout
@@ -76,28 +75,24 @@ def test_a_family_shares_for_one_purpose_and_ends_it(region: SharingParties) -> 
     [other] = json.loads(noted.read_text())
     assert other["share"] == "00" * 32, "another family's number ends in the same digits"
     noted.write_text("[]")
-    assert [share["keeping"] for share in slip.ask("see")["shares"]] == [[]] and sport.ask("query") == {
-        "ended": []
-    }
+    assert [share["keeping"] for share in slip.ask("see")["shares"]] == [[]]
+    assert sport.ask("query") == {"ended": []}
     again = sport.type("query", number).stdout
     assert "no notes to destroy" in again and "--destroyed" not in again
 
 
 @pytest.mark.slow
-def test_a_former_agency_or_a_damaged_list_of_queries_does_not_stop_sending(region: SharingParties) -> None:
-    sport, noted = region.sport, region.sport.home / "queries.json"
+def test_wrong_numbers_and_unknown_agencies_are_explained(region: SharingParties) -> None:
+    """A former agency or a damaged list of queries does not stop sending."""
+    sport = region.sport
+    assert "16 digits" in sport.type("query", "1234", "--at", "district", code=None).stderr
+    assert "known are" in sport.type("query", "0" * 16, "--at", "nowhere", code=2).stderr
+    assert "Ask the family" in sport.type("query", "0" * 16, "--at", "district", code=2).stderr
+    assert "nothing was shown here" in sport.type("query", "3452", "--destroyed", code=2).stderr
+    noted = sport.home / "queries.json"
     noted.write_text('[{"agency": "gone", "share": "00", "ending": "3452", "day": "2026-09-01"}]')
     sport.type("outbox", "send")
     assert "no address of agency gone" in sport.type("query", code=2).stderr
     noted.write_text('[{"agency": 1}]')
     sport.type("outbox", "send")
     assert "damaged; delete it" in sport.type("query", code=None).stderr
-
-
-@pytest.mark.slow
-def test_wrong_numbers_and_unknown_agencies_are_explained(region: SharingParties) -> None:
-    sport = region.sport
-    assert "16 digits" in sport.type("query", "1234", "--at", "district", code=None).stderr
-    assert "known are" in sport.type("query", "0" * 16, "--at", "nowhere", code=2).stderr
-    assert "Ask the family" in sport.type("query", "0" * 16, "--at", "district", code=2).stderr
-    assert "nothing was shown here" in sport.type("query", "3452", "--destroyed", code=2).stderr

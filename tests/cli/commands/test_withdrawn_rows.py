@@ -40,12 +40,12 @@ def recorded(clerk: Clerk) -> list[str]:
 def test_withdrawn_rows_are_refused_on_every_computer_without_again(clerk: Clerk, rows: int) -> None:
     colleague = colleague_of(clerk)
     clerk.type("withdraw", *recorded(clerk), "--reason", "decision_changed", "--yes")
-    for digits, words in ((clerk, ()), (clerk, ("--offline",)), (colleague, ())):
-        before = digits.entries()
-        value = digits.ask(*marks(digits, rows), *words, code=4)
+    for computer, words in ((clerk, ()), (clerk, ("--offline",)), (colleague, ())):
+        before = computer.entries()
+        value = computer.ask(*marks(computer, rows), *words, code=4)
         problems = value.get("refused") or value["problems"]
         assert len(problems) == rows and "withdrawn from this pupil earlier" in problems[0]["text"]
-        assert digits.entries() == before
+        assert computer.entries() == before
     assert colleague.ask(*marks(colleague, rows), "--again")["recorded"] == rows
     assert clerk.ask(*marks(clerk, rows))["already_recorded"] == rows
 
@@ -99,8 +99,8 @@ def test_a_row_that_was_moved_to_its_right_pupil_is_refused(clerk: Clerk) -> Non
     first, second = recorded(clerk)
     clerk.type("withdraw", second, "--reason", "court", "--yes")  # the right pupil has one of this subject
     refile(clerk, first, "7a-02")
-    for digits, words in ((clerk, ()), (clerk, ("--offline",)), (colleague, ())):
-        refused = digits.type(*marks(digits, 1), *words, code=4)
+    for computer, words in ((clerk, ()), (clerk, ("--offline",)), (colleague, ())):
+        refused = computer.type(*marks(computer, 1), *words, code=4)
         assert "withdrawn from this pupil earlier" in refused.output
 
 
@@ -121,8 +121,8 @@ def test_a_withdrawn_fact_is_appended_only_with_again(clerk: Clerk) -> None:
     colleague = colleague_of(clerk)
     clerk.type("withdraw", recorded(clerk)[0], "--reason", "court", "--yes")
     typed = ("append", "subject_result", *MARK_FIELDS, "--pupil", "7a-01")
-    for digits in (clerk, colleague):
-        assert "--again" in digits.type(*typed, code=4).stderr
+    for computer in (clerk, colleague):
+        assert "--again" in computer.type(*typed, code=4).stderr
     assert clerk.ask(*typed, "--again")["recorded"] == 1
 
 

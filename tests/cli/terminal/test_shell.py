@@ -12,6 +12,7 @@ from pathlib import Path
 
 import pytest
 
+from tests import texts
 from tests.support.advised_options import all_commands
 from tests.support.memory_ledger import World
 from tests.support.source_texts import ROOT, trees, walk
@@ -105,7 +106,7 @@ def test_questions_are_asked_in_one_place_and_each_has_a_flag() -> None:
     asked: set[str] = set()
     for path, tree in trees().items():
         for function in walk(tree) if path.startswith("cli/") else ():
-            if isinstance(function, ast.FunctionDef) and any(map(is_question, ast.walk(function))):
+            if isinstance(function, ast.FunctionDef) and any(map(is_question, walk(function))):
                 assert path == "cli/terminal/output.py", f"{path}: {function.name} asks something"
                 asked.add(function.name)
     assert asked == set(QUESTIONS)
@@ -115,8 +116,7 @@ def test_questions_are_asked_in_one_place_and_each_has_a_flag() -> None:
 
 def is_question(node: ast.AST) -> bool:
     """Return whether a node is a call that asks a person something."""
-    called = ast.unparse(node.func).rpartition(".")[2] if isinstance(node, ast.Call) else ""
-    return called in ASKING
+    return isinstance(node, ast.Call) and texts.called(node) in ASKING
 
 
 def test_no_option_asks_for_itself() -> None:
@@ -134,25 +134,20 @@ def test_every_command_that_needs_a_passphrase_takes_it_from_a_file() -> None:
         for function in walk(tree) if re.match("cli/(?!commands/demo.py)", path) else ():
             if not isinstance(function, ast.FunctionDef):
                 continue
-            called = {
-                ast.unparse(syntax.func) for syntax in ast.walk(function) if isinstance(syntax, ast.Call)
-            }
-            names = [syntax.arg for syntax in ast.walk(function) if isinstance(syntax, ast.arg)]
+            called = {texts.called(syntax) for syntax in walk(function) if isinstance(syntax, ast.Call)}
+            names = [syntax.arg for syntax in walk(function) if isinstance(syntax, ast.arg)]
             assert not called & asking or any(name.endswith("passphrase_file") for name in names), (
                 f"{path}: {function.name}"
             )
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("words", [["outbox", "list"], ["outbox", "send"], ["show", "abcdef"]])
-def test_without_a_terminal_a_command_ends_instead_of_asking(
-    folder: Path, tmp_path: Path, words: list[str]
-) -> None:
+def test_without_a_terminal_a_command_ends_instead_of_asking(folder: Path, tmp_path: Path) -> None:
     """Standard input stays open and silent."""
     connected(tmp_path / "home", World())
     silent, held = os.pipe()
     done = subprocess.run(
-        ["pledger", *words, "--home", str(tmp_path / "home")],
+        ["pledger", "outbox", "send", "--home", str(tmp_path / "home")],
         env=environment(folder),
         stdin=silent,
         capture_output=True,

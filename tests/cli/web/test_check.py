@@ -108,21 +108,17 @@ def test_the_next_visitor_reads_nothing_of_a_proof(clerk: Clerk, has_key: bool) 
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("is_changed", [False, True])
-def test_a_family_brings_its_marks_from_another_school(
-    clerk: Clerk, office: OfficeClient, is_changed: bool
-) -> None:
+def test_a_family_brings_its_marks_from_another_school(clerk: Clerk, office: OfficeClient) -> None:
     """The saved file is shown and verified, and a changed byte is found."""
-    seen = slips_of(clerk, "7a-01")[0].open().ask("see", {"proofs": 1})
-    text = json.dumps(in_json(seen))
-    if is_changed:
-        mark = clerk.entries()[-1].records[-1].shown_part.hex()
-        assert mark in text
-        text = text.replace(mark, mark[:-2] + ("01" if mark.endswith("00") else "00"))
-    said = office.press("Check", files={"file": ("records.json", text.encode())})
-    assert ("Not genuine" in said) == is_changed
-    assert ("Enrolment" in said and "school-1 has recorded all this" in said) != is_changed
-    assert ("Agency district" in said and "withdrawn since the file was saved" in said) != is_changed
+    text = json.dumps(in_json(slips_of(clerk, "7a-01")[0].open().ask("see", {"proofs": 1})))
+    mark = clerk.entries()[-1].records[-1].shown_part.hex()
+    changed = text.replace(mark, mark[:-2] + ("01" if mark.endswith("00") else "00"))
+    for saved, is_changed in ((text, False), (changed, True)):
+        office.get("check")
+        said = office.press("Check", files={"file": ("records.json", saved.encode())})
+        assert ("Not genuine" in said) == is_changed
+        assert ("Enrolment" in said and "school-1 has recorded all this" in said) != is_changed
+        assert ("Agency district" in said and "withdrawn since the file was saved" in said) != is_changed
 
 
 def test_a_family_s_large_file_and_a_short_ledger_id_are_refused(

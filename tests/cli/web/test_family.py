@@ -53,7 +53,7 @@ def test_a_family_that_wants_nothing_recorded_is_left_out(clerk: Clerk) -> None:
     give_names(clerk, colleague)
     with unlocked_office(clerk.home) as office:
         open_alena(office, "A form the family signed", "Show or record less")
-        text = office.press("Check it", FORM, scope="recording", signed_on=TODAY)
+        text = office.press("Check it", {"form": ("no.pdf", b"no")}, scope="recording", signed_on=TODAY)
         assert "Record nothing that no law requires." in text
         assert "In force since" in office.press("Sign")
     with at_work(colleague) as session:

@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
+import itertools
 import os
 import signal
-import subprocess
-import sys
 from dataclasses import dataclass, replace
 from pathlib import Path
 
@@ -36,8 +35,6 @@ from tests.support.staff_workspace import (
     staff_key,
     target,
 )
-
-REPOSITORY = Path(__file__).resolve().parents[3]
 
 
 @dataclass
@@ -456,28 +453,22 @@ def test_records_and_entries_are_found_by_the_start_of_their_names(sender: Sende
             sender.outbox.find(bad)
 
 
-KILLED = """
-import os, sys
-from pathlib import Path
-from tests.cli.workspace.test_outbox import Sender
-from tests.support.memory_ledger import World
-sender = Sender(World(), Path(sys.argv[1]))
-for number in range(100_000):
-    [stored] = sender.sign(1, number=number * 10)
-    print(stored.entry_id.hex(), flush=True)
-"""
-
-
 @pytest.mark.slow
 @pytest.mark.parametrize("lines", [1, 4, 9, 17])
-def test_kill_9_loses_nothing_that_was_kept(tmp_path: Path, lines: int) -> None:
-    command = [sys.executable, "-c", KILLED, str(tmp_path / "outbox")]
-    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True, cwd=REPOSITORY) as process:
-        assert process.stdout is not None
-        told = [process.stdout.readline().strip() for _ in range(lines)]
-        process.send_signal(signal.SIGKILL)
-        told += process.stdout.read().split()
-    told = [line for line in told if len(line) == 64]
-    kept = {stored.entry_id.hex() for stored in Sender(World(), tmp_path / "outbox").outbox.entries()}
-    assert set(told) <= kept
-    assert len(told) >= lines
+def test_kill_9_loses_nothing_that_was_kept(sender: Sender, lines: int) -> None:
+    """A child process names each entry after it has kept the entry."""
+    reading, writing = os.pipe()
+    if (pid := os.fork()) == 0:
+        try:
+            for number in itertools.count(step=10):
+                [stored] = sender.sign(1, number=number)
+                os.write(writing, f"{stored.entry_id.hex()}\n".encode())
+        finally:
+            os._exit(1)
+    os.close(writing)
+    with os.fdopen(reading) as pipe:
+        told = [pipe.readline().strip() for _ in range(lines)]
+        os.kill(pid, signal.SIGKILL)
+        told += pipe.read().split()
+    assert os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1]) == -signal.SIGKILL
+    assert set(told) <= {stored.entry_id.hex() for stored in sender.outbox.entries()}

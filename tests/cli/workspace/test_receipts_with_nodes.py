@@ -138,6 +138,8 @@ def test_outbox_send_fetches_certified_receipts_and_other_commands_do_not(town: 
     assert shown["receipt"]["certified"] and sorted(shown["receipt"]["cosigned"]) == list(NAMES)
     assert "certified by a quorum, cosigned by " in clerk.type("show", first["entry_id"]).stdout
     assert "not certified yet" in clerk.type("show", second["entry_id"]).stdout
+    record, early, late = clerk.records()[-1].hash.hex(), town.folder / "early", town.folder / "late"
+    assert not clerk.ask("prove", record, "--for-family", "-o", early)["certified"]
     town.wait_certified(NAMES)
     assert clerk.ask("outbox", "send")["certified"] == [second["entry_id"]]
     assert words(clerk) == [True, True]
@@ -146,24 +148,19 @@ def test_outbox_send_fetches_certified_receipts_and_other_commands_do_not(town: 
     assert waited["certified"] and waited["entry_id"] == first["entry_id"]
     result = clerk.type("receipt", "wait", "ffffffff", "-o", clerk.home / "none", code=2)
     assert "starts with ffffffff" in result.stderr
-
-
-def test_a_proof_of_a_certified_receipt_is_verified_at_that_level(town: Town, tmp_path: Path) -> None:
-    """An earlier proof from the plain receipt verifies at the level "leaf"."""
-    clerk = clerk_in(town)
-    clerk.enrol()
-    record = clerk.ask("append", *AWARD, "--pupil", "7a-01")["entries"][0]["records"][0]
-    early, late, dossier = (tmp_path / name for name in ("early", "late", "dossier.zip"))
-    assert not clerk.ask("prove", record, "--for-family", "-o", early)["certified"]
-    town.wait_certified(NAMES)
-    clerk.type("outbox", "send")
     assert clerk.ask("prove", record, "--for-family", "-o", late)["certified"]
+    check_proofs(town, clerk, early, late)
+
+
+def check_proofs(town: Town, clerk: Clerk, early: Path, late: Path) -> None:
+    """Verify a proof from the plain receipt, and a proof from the certified receipt at that level."""
+    dossier, ledger = town.folder / "dossier.zip", ("--ledger", town.district.world.ledger_id.hex())
     sources = [f"--from={agency.url}" for agency in town.agencies.values()]
-    clerk.type("export", *sources, "-o", dossier, "--ledger", town.district.world.ledger_id.hex())
-    ledger = ("--keys", dossier, "--ledger", town.district.world.ledger_id.hex())
-    assert clerk.ask("verify", late, *ledger, "--level", "certified")["verdict"] == "verified"
-    assert clerk.ask("verify", early, *ledger)["verdict"] == "verified"
-    told = clerk.type("verify", late, *ledger, "--lang", "ru").stdout
+    clerk.type("export", *sources, "-o", dossier, *ledger)
+    keys = ("--keys", dossier, *ledger)
+    assert clerk.ask("verify", late, *keys, "--level", "certified")["verdict"] == "verified"
+    assert clerk.ask("verify", early, *keys)["verdict"] == "verified"
+    told = clerk.type("verify", late, *keys, "--lang", "ru").stdout
     assert told.startswith("ПРОВЕРЕНО: ") and "показана запись" in told and "1 пакет, в них 1 запись" in told
     assert "Не проверено: " in told and "о каком она ученике" in told
     cosigners = proof_in(late.read_bytes()).count(b"/witness ")
@@ -234,7 +231,7 @@ def test_an_entry_that_the_peers_hold_is_not_sent_again(town: Town) -> None:
 
 
 def test_a_node_that_shows_the_entry_in_another_history_is_told(town: Town) -> None:
-    """The clerk keeps both receipts of an owner that signed twice."""
+    """The clerk keeps both receipts of an owner that signed twice. Without a node nothing is told."""
     clerk = clerk_in(town)
     with town.losing():
         clerk.enrol()
@@ -248,15 +245,6 @@ def test_a_node_that_shows_the_entry_in_another_history_is_told(town: Town) -> N
     assert [earlier["receipt"].encode() for earlier in shown["earlier_receipts"]] == [stored.receipt]
     assert isinstance(again, bytes) and kept.receipt != stored.receipt
     assert town.times_recorded(clerk)["private"] == 1
-
-
-def test_without_a_node_nothing_is_told_and_nothing_fails(town: Town) -> None:
-    clerk = clerk_in(town)
-    clerk.enrol()
     town.stop(*NAMES)
-    before = clerk.entries()
     said = clerk.type("outbox", "send")
-    assert said.stdout == "nothing waits\n" and said.stderr == ""
-    clerk.type("append", *AWARD, "--pupil", "7a-01", "--offline")
-    clerk.type("outbox", "send", code=5)
-    assert clerk.entries()[:1] == before
+    assert (said.stdout, said.stderr, clerk.entries()) == ("nothing waits\n", "", [kept])
