@@ -12,7 +12,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 from cli.i18n import translated
-from ledger.errors import LedgerError, Malformed
+from ledger.errors import LedgerError, Malformed, Unproven
 from ledger.sentence import Sentence
 
 
@@ -22,6 +22,10 @@ class Usage(Malformed):
 
 class Undone(LedgerError):
     """An earlier step is missing: there is no workspace, no connection to a node, or no enrolled pupil."""
+
+
+class TooFewSignatures(Unproven):
+    """A roster cannot be installed, because signatures are missing."""
 
 
 class OtherWorkspace(LedgerError):

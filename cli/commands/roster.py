@@ -19,7 +19,7 @@ import click
 
 from cli.answer import Table
 from cli.commands.agency_new import REGISTRAR_KEY_FILE, ROOT_KEY_FILE, read_root_key
-from cli.errors import Usage
+from cli.errors import TooFewSignatures, Usage
 from cli.terminal import output
 from cli.terminal.options import (
     ADDRESS,
@@ -473,9 +473,7 @@ def finish(
     earlier = _earlier_versions(config, roster, place, ledger_id)
     if earlier:
         check_successor([version for version, _ in earlier], roster)
-        check_next(earlier[-1][0], roster, signed)
-    else:
-        check_first(roster, signed)
+    _check_signatures(earlier[-1][0] if earlier else None, roster, signed)
     addresses = _parse_peers(peers, roster)
     is_new = not (directory / OPENING_FILE).exists()
     key_file = root_key_file or directory / ROOT_KEY_FILE
@@ -722,6 +720,17 @@ def _roster_value(roster: Roster) -> dict[str, Any]:
         "agencies": [{"id": name, "root_key": key.hex()} for name, key in roster.agencies.items()],
         "kinds": list(roster.record_schema.kinds),
     }
+
+
+def _check_signatures(before: Roster | None, roster: Roster, signed: bytes) -> None:
+    """Raise `TooFewSignatures` unless enough keys have signed a roster. ``before`` is the version before."""
+    try:
+        if before is None:
+            check_first(roster, signed)
+        else:
+            check_next(before, roster, signed)
+    except Unproven as error:
+        raise TooFewSignatures("{problem}", error) from None
 
 
 def _merge_signatures(roster: Roster, signatures: Sequence[Path]) -> bytes:

@@ -38,6 +38,7 @@ from cli.errors import (
     ListRefused,
     OtherWorkspace,
     RowsLeftOut,
+    TooFewSignatures,
     Undone,
     Usage,
 )
@@ -142,6 +143,7 @@ _FAILURES: tuple[tuple[type[BaseException], int, str], ...] = (
     ),
     (Conflict, REFUSED, ""),
     (WrongPassphrase, FAILED, ""),
+    (TooFewSignatures, FAILED, Sentence("get the missing signature files, and add them to this command")),
     (
         Unproven,
         FAILED,

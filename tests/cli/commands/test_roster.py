@@ -131,7 +131,8 @@ def test_too_few_signatures_change_nothing(tmp_path: Path) -> None:
     made = founded(tmp_path, NAMES)
     roster = drafted(made["centre"], "--sunset", "2090-01-01")
     signatures = signed(roster, [made["centre"], made["sport"]])
-    assert "has 2 of the 3 signatures" in finish(roster, signatures, made["centre"], code=1)
+    said = finish(roster, signatures, made["centre"], code=1)
+    assert "has 2 of the 3 signatures" in said and "get the missing signature files" in said
     assert versions(made["centre"]) == [1]
     signatures += signed(roster, [made["district"]])
     finish(roster, signatures, made["centre"])
