@@ -28,6 +28,7 @@ from node.protocol import archive, sources
 from tests.docs import format_example
 from tests.independent_verifier import formats, verifier
 from tests.independent_verifier.log import parse_body
+from tests.ledger.governance.test_roster import small_schema
 from tests.simulator.remembered import worked_out_once
 from tests.support.forked_logs import nothing
 from tests.support.memory_ledger import DAY, HOUR, MemorySource, World, judged, key, record, seed
@@ -71,7 +72,7 @@ def codes(report: dict[str, Any]) -> set[str]:
 
 def rich() -> World:
     """Return a world whose logs hold private entries, a revocation, a second card and adopt."""
-    world = World()
+    world = World(record_schema=small_schema())
     for log in world.logs.values():
         log.take(log.leaf(log.private([record("notice", subject=log.agency)])))
     log = world.logs["centre"]
@@ -410,7 +411,7 @@ def test_both_take_the_same_for_a_zip(name: str, tmp_path: Path) -> None:
 
 @pytest.mark.slow
 def test_flipped_bits_of_a_dossier_are_judged_alike(tmp_path: Path) -> None:
-    world = World()
+    world = World(record_schema=small_schema())
     path = tmp_path / "dossier.zip"
     archive.write(path, sorted(world.tree().items()))
     whole = path.read_bytes()

@@ -53,14 +53,6 @@ def test_values_have_these_bytes(value: Any, encoded: str) -> None:
     assert encode(value).hex() == encoded
 
 
-@pytest.mark.slow
-@given(values)
-def test_an_encoded_value_decodes_to_itself(value: Any) -> None:
-    data = encode(value)
-    assert decode(data) == value
-    assert encode(decode(data)) == data
-
-
 @given(st.binary(max_size=200))
 def test_any_bytes_are_refused_or_canonical(data: bytes) -> None:
     for value in accepted(decode, iter([data])):
@@ -68,8 +60,9 @@ def test_any_bytes_are_refused_or_canonical(data: bytes) -> None:
 
 
 @given(values, st.data())
-def test_a_changed_byte_is_refused_or_another_value(value: Any, draw: st.DataObject) -> None:
+def test_a_value_decodes_to_itself_and_a_changed_byte_does_not(value: Any, draw: st.DataObject) -> None:
     data = encode(value)
+    assert decode(data) == value and encode(decode(data)) == data
     at = draw.draw(st.integers(0, len(data) - 1))
     changed = data[:at] + bytes([data[at] ^ draw.draw(st.integers(1, 255))]) + data[at + 1 :]
     assert all(parsed != value for parsed in accepted(decode, iter([changed])))

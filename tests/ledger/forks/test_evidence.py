@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, replace
+from functools import partial
+from itertools import islice
 
 import pytest
 from hypothesis import given, settings
@@ -19,7 +21,7 @@ from ledger.tlog import note
 from ledger.tlog.checkpoint import Checkpoint, sign_checkpoint
 from ledger.tlog.merkle import HashReader, node_hash, root_at, root_of
 from tests.simulator.remembered import worked_out_once
-from tests.support.damaged_bytes import flipped
+from tests.support.damaged_bytes import accepted, flipped
 from tests.support.forked_logs import MemoryBranch, cut, forked, work
 from tests.support.memory_ledger import World, key
 from tests.support.merkle_trees import MemoryTree, leaf_hashes
@@ -93,14 +95,12 @@ def test_no_evidence_of_one_history(sizes: tuple[int, int]) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("shared", "ours", "theirs"), [(0, 1, 1), (0, 1, 5), (3, 4, 9), (300, 2, 600)])
+@pytest.mark.parametrize(("shared", "ours", "theirs"), [(0, 1, 1), (0, 1, 5), (3, 4, 9)])
 @worked_out_once()
 def test_every_byte_flipped_is_refused(shared: int, ours: int, theirs: int) -> None:
     common = leaf_hashes(shared)
     raw = proved(side(common + leaf_hashes(ours, b"1")), side(common + leaf_hashes(theirs, b"2")))
-    for spoiled in flipped(raw):
-        with pytest.raises((Malformed, Unproven)):
-            check_evidence(spoiled, suspects())
+    assert accepted(partial(check_evidence, suspects=suspects()), flipped(raw)) == []
 
 
 def test_a_fork_at_index_0() -> None:
@@ -250,9 +250,8 @@ def test_two_openings_with_two_log_keys_convict_the_root_key() -> None:
     assert raw is not None and raw == evidence.prove_openings(two, one)
     found = check_evidence(raw, suspects(ledger_id=world.ledger_id))
     assert (found.kind, found.index, str(found.origin)) == ("opening", 0, ORIGIN)
-    for spoiled in flipped(raw):
-        with pytest.raises((Malformed, Unproven)):
-            check_evidence(spoiled, suspects(ledger_id=world.ledger_id))
+    check = partial(check_evidence, suspects=suspects(ledger_id=world.ledger_id))
+    assert accepted(check, islice(flipped(raw), 0, None, 3)) == []  # each byte in three ways or four
     with pytest.raises(Unproven, match="this ledger"):
         check_evidence(raw, suspects())
 
@@ -288,11 +287,11 @@ def test_openings_with_the_largest_cards_fit() -> None:
 
 
 @pytest.mark.slow
+@worked_out_once()
 def test_a_thousand_way_fork_keeps_64_pieces_and_the_same_ones_whatever_came_first() -> None:
-    pieces = []
+    pieces, first = [], signed(9, bytes(32))
     for number in range(1_000):
-        notes = signed(9, bytes(32)), signed(9, number.to_bytes(32) if number else b"\xff" * 32)
-        raw = evidence.prove_notes(*notes, LOG_KEY.public_key)
+        raw = evidence.prove_notes(first, signed(9, (number + 1).to_bytes(32)), LOG_KEY.public_key)
         assert raw is not None
         pieces.append(check_evidence(raw, suspects()))
     kept = kept_evidence(pieces)

@@ -24,7 +24,7 @@ from ledger.forks.repair import (
 )
 from ledger.governance.events import HEADS_MAX, Reconcile, Revoke
 from ledger.governance.roster import LogEnd
-from ledger.log.leaf import Leaf, make_leaf, parse_leaf
+from ledger.log.leaf import Leaf, parse_leaf
 from ledger.log.state import reconcile_of
 from ledger.origin import Head
 from ledger.tlog.merkle import EMPTY_ROOT
@@ -271,10 +271,9 @@ def test_a_thousand_way_fork_is_planned_and_closes_what_one_opening_can() -> Non
     log = World().logs["district"]
     many = []
     for number in range(1_000):
-        other = cut(log)
+        other = replace(log, leaves=list(log.leaves))
         entry = other.entry([other.grant(f"key {number}")], by="registrar")
-        leaf = make_leaf(entry, prev=log.state.head, received_hour=HOUR)
-        other.append(leaf.raw)
+        other.append(other.leaf(entry))
         many.append(MemoryBranch(other))
     branches = Branches(many)
     kept = choose_kept(branches, BranchFacts())

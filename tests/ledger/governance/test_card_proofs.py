@@ -41,9 +41,8 @@ def test_each_agency_has_the_card_that_its_root_key_signed(world: World) -> None
 @pytest.mark.slow
 def test_any_byte_changed_is_refused_or_says_nothing_else(world: World) -> None:
     data = format_card_entries(openings(world)[:1])
-    whole = parse(world, data)
-    assert all(cards in (whole, {}) for cards in accepted(lambda raw: parse(world, raw), spoiled(data)))
-    assert whole not in accepted(lambda raw: parse(world, raw), spoiled(data))
+    assert parse(world, data)
+    assert all(cards == {} for cards in accepted(lambda raw: parse(world, raw), spoiled(data)))
 
 
 def test_the_highest_number_counts_whatever_the_order(world: World) -> None:

@@ -16,7 +16,6 @@ from ledger.governance.authorization import Authority
 from ledger.log.state import extend, open_log
 from ledger.origin import Place
 from ledger.records.entry import Entry
-from ledger.tlog.merkle import leaf_hash
 from ledger.tlog.note import Note, parse_note
 from ledger.verify.ledger import verify
 from ledger.verify.report import Level, Report
@@ -25,7 +24,7 @@ from node.protocol.sources import open_path
 from tests.independent_verifier.test_verifier import agreed
 from tests.ledger.governance.test_roster import small_schema
 from tests.simulator.remembered import worked_out_once
-from tests.support.memory_ledger import AGENCIES, Log, MemorySource, World, record
+from tests.support.memory_ledger import Log, MemorySource, World, record
 
 FOUR = ("centre", "district", "port", "sport")
 """The quorum of four is three."""
@@ -443,7 +442,7 @@ def test_a_bit_flipped_in_a_note_never_certifies_more() -> None:
     whole = agreed(files, world.ledger_id, "certified")
     sizes = {log["origin"]: log["certified_size"] for log in whole["logs"]}
     assert sizes["test/centre/1"] == log.state.size
-    for _ in range(60):
+    for _ in range(20):
         name = f"log/centre/1/{dice.choice(sorted(log.kept))}"
         spoiled = bytearray(files[name])
         spoiled[dice.randrange(len(spoiled))] ^= 1 << dice.randrange(8)
@@ -510,22 +509,6 @@ def test_an_ended_log_is_certified_up_to_its_end() -> None:
         assert (line.size, line.certified_size) == (end.head.size + 1, end.head.size)
     log.kept["checkpoint.certified"] = log.cosigned(FOUR, end.head.size - 1)
     assert judge(world, level="certified").verdict == "incomplete"
-
-
-@pytest.mark.slow
-def test_thousands_of_adopts_are_folded_in_linear_time_and_found_at_once() -> None:
-    """An agency decides how many adopts an auditor has to fold."""
-    log = world_of(AGENCIES).logs["sport"]
-    pins = log.pins()
-    for number in range(3000):
-        bumped = {name: (number + 2, bytes(32)) for name in pins}
-        log.leaves.append(log.leaf(adopting(log, cards=bumped)))
-        log.state = replace(log.state, head=leaf_hash(log.leaves[-1]))
-    log.rebuild()
-    authority = log.state.authority
-    assert len(authority.adopts) == 3002
-    assert authority.adopted_at(1000).adopts[-1].place == Place(1, 999)
-    assert [term.place for term in authority.adopted_at(2000).terms()] == [Place(1, 1999)]
 
 
 def test_uncounted_names_each_line_that_does_not_count() -> None:

@@ -24,6 +24,7 @@ from ledger.origin import Head, Place
 from ledger.records.entry import Entry
 from ledger.records.record_types import default_schema_json
 from ledger.tlog.merkle import EMPTY_ROOT
+from tests.simulator.remembered import worked_out_once
 from tests.support import edwards_curve
 from tests.support.attacks import Attack, collector, covers
 from tests.support.forked_logs import nothing
@@ -787,6 +788,7 @@ def never(entry_id: bytes) -> bool:
 
 
 @pytest.mark.slow
+@worked_out_once()
 def test_however_the_leaves_are_cut_the_verdicts_are_the_same() -> None:
     """A mirror gets leaves singly and an auditor in bundles; both must reach the same verdicts."""
     log = district()

@@ -428,7 +428,7 @@ def search(rules: Rules, cast: str, acts: int) -> dict[str, tuple[Act, ...]]:
     for _ in range(acts):
         further = []
         for world, way in edge:
-            for act in options(world):
+            for act in {*_honest(world), *_dishonest(world)}:  # `options` takes longer to sort them
                 after = do(rules, world, act) if act[0] in verbs and actor_of(act) in actors else None
                 if after is not None and after not in known:
                     known.add(after)

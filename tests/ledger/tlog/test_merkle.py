@@ -113,18 +113,11 @@ def test_proofs_across_tiles_are_the_rfcs(big: MemoryTree, data: st.DataObject) 
 
 
 @pytest.mark.parametrize("size", EDGES)
-def test_roots_across_tiles_are_the_rfcs(big: MemoryTree, size: int) -> None:
+def test_a_root_takes_one_read_a_level_and_a_proof_two(big: MemoryTree, size: int) -> None:
     big.reads.clear()
-    root = root_at(big, size)
-    assert big.reads_at_most() == 1
-    assert root == tree_root(BIG[:size])
-    assert merkle.range_at(big, size).root() == root
-    assert big.reads_at_most() == 1
-
-
-@pytest.mark.parametrize("size", EDGES)
-def test_proofs_take_two_reads_a_level(big: MemoryTree, size: int) -> None:
-    big.reads.clear()
+    root = tree_root(BIG[:size])
+    assert root_at(big, size) == root and big.reads_at_most() == 1
+    assert merkle.range_at(big, size).root() == root and big.reads_at_most() == 1
     for index in {0, size // 2, size - 1}:
         assert prove_inclusion(big, index, size) == inclusion_path(index, BIG[:size])
         assert big.reads_at_most() <= 2

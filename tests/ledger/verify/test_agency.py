@@ -83,11 +83,11 @@ def pinned(parts: list[int], shared: int = 0) -> list[Log]:
 def test_a_story_from_the_fork_to_the_repaired_log() -> None:
     """The verdict is incomplete until the new era is certified, and verified after that."""
     kept, closed = pinned([3, 2])
-    open_fork = tree(kept, closed, shared=3)
-    assert (judge(open_fork, kept).verdict, codes(judge(open_fork, kept))) == ("incomplete", ["log.forked"])
     new = reopened([kept, closed])
     opened = tree(kept, closed, eras=(new,), shared=3)
-    assert (judge(opened, kept).verdict, codes(judge(opened, kept))) == ("incomplete", ["log.forked"])
+    for files in (tree(kept, closed, shared=3), opened):
+        report = judge(files, kept)
+        assert (report.verdict, codes(report)) == ("incomplete", ["log.forked"])
     report = judge(certified(opened, new), kept, "certified")
     assert [problem for problem in report.problems if problem.log == "test/district/1"] == []
     assert [problem for problem in report.problems if problem.log == "test/district/2"] == []

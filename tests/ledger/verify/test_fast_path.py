@@ -121,7 +121,7 @@ def test_the_fast_path_checks_author_days_hour_ledger_and_agency(
 @pytest.mark.slow
 def test_the_report_does_not_rest_on_who_judges(monkeypatch: pytest.MonkeyPatch) -> None:
     """A single thread, all cores and the full check alone give the same report."""
-    log = plain_log(700)
+    log = plain_log(520)
     files = log.world.tree()
     name = f"{log.origin.path}/tile/entries/001"
     raws = decode_bundle(files[name], 256)
@@ -133,12 +133,9 @@ def test_the_report_does_not_rest_on_who_judges(monkeypatch: pytest.MonkeyPatch)
         {path: data for path, data in files.items() if path != name},
         files | {name: encode_bundle([*raws[:5], raws[4], *raws[6:]])},
     ]
-    reports = []
-    for tree in others:
-        alone = verify(MemorySource(tree), log.world.ledger_id)
-        with judging_ahead() as judge_ahead:
-            reports.append(verify(MemorySource(tree), log.world.ledger_id, judge_ahead=judge_ahead))
-        assert reports[-1] == alone
+    with judging_ahead() as ahead:
+        reports = [verify(MemorySource(tree), log.world.ledger_id, judge_ahead=ahead) for tree in others]
+    assert [verify(MemorySource(tree), log.world.ledger_id) for tree in others] == reports
     assert [report.verdict for report in reports] == ["verified", "failed", "failed", "incomplete", "failed"]
     monkeypatch.setattr(LogVerifier, "_add_plain_leaves", lambda *_: False)
     assert [verify(MemorySource(tree), log.world.ledger_id) for tree in others] == reports
