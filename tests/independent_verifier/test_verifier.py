@@ -15,11 +15,9 @@ from typing import Any
 import pytest
 
 from ledger.errors import Malformed
-from ledger.governance.events import Card, Revoke
-from ledger.governance.roster import LogEnd, format_roster, parse_roster, roster_hash
-from ledger.log.leaf import parse_leaf
+from ledger.governance.events import Revoke
+from ledger.governance.roster import roster_hash
 from ledger.origin import Head, Place
-from ledger.records.record_types import default_schema_json
 from ledger.tlog.checkpoint import Checkpoint, sign_checkpoint
 from ledger.tlog.merkle import EMPTY_ROOT
 from ledger.verify.ledger import verify
@@ -27,11 +25,12 @@ from ledger.verify.report import Level, Report, problem_report
 from node.protocol import archive, sources
 from tests.docs import format_example
 from tests.independent_verifier import formats, verifier
-from tests.independent_verifier.log import parse_body
 from tests.ledger.governance.test_roster import small_schema
+from tests.ledger.log.test_state import ATTACKS, district
 from tests.simulator.remembered import worked_out_once
+from tests.support.attacks import Attack
 from tests.support.forked_logs import nothing
-from tests.support.memory_ledger import DAY, HOUR, MemorySource, World, judged, key, record, seed
+from tests.support.memory_ledger import DAY, HOUR, MemorySource, World, judged, record, seed
 
 MODULES = [
     f"tests.independent_verifier.{name}" for name in ("verifier", "formats", "roster", "log", "tree", "eras")
@@ -155,29 +154,19 @@ def test_three_cosigners_certify_and_two_do_not() -> None:
         assert codes(report) == {"log.level"}
 
 
-def test_an_entry_of_a_revoked_author_is_named() -> None:
-    world = World()
-    log = world.logs["centre"]
-    log.take(log.leaf(log.entry([revoke(log, "clerk")], by="registrar")))
-    log.append(log.leaf(log.private([record("notice")])))
-    report = agreed(world.tree(), world.ledger_id)
-    assert report["problems"] == {("author.revoked", "test/centre/1", 3, "owner")}
+# Some attacks on these rules need a leaf that fits no bundle, or a roster version that no verifier accepts.
+LEFT_OUT = ("leaf.form", "adopt.version", "adopt.key")
+ON_OPENED_LOGS = [case for case in ATTACKS if case.rule not in LEFT_OUT and "opened" not in case.options]
 
 
-@pytest.mark.parametrize(
-    ("rule", "options"),
-    [
-        ("entry.agency", {"agency": "sport"}),
-        ("entry.ledger", {"ledger_id": bytes(32)}),
-        ("author.unknown", {"by": "stranger"}),
-        ("author.office", {"by": "root"}),
-    ],
-)
-def test_an_entry_that_does_not_belong_is_named(rule: str, options: dict[str, Any]) -> None:
-    world = World()
-    log = world.logs["centre"]
-    log.append(log.leaf(log.private([record("notice")], **options)))
-    assert codes(agreed(world.tree(), world.ledger_id)) == {rule}
+@pytest.mark.parametrize("case", ON_OPENED_LOGS, ids=str)
+def test_both_name_the_rule_that_an_attack_on_a_log_breaks(case: Attack) -> None:
+    log = district(record_schema=small_schema(), **case.options)
+    log.append(case.make(log))
+    problems = agreed(log.world.tree(), log.world.ledger_id)["problems"]
+    fault = "bundle" if case.rule == "adopt.undecided" else "owner"
+    assert (case.rule, "test/district/1", len(log.leaves) - 1, fault) in problems
+    assert {code for code, *_ in problems} <= {case.rule} | case.also
 
 
 def test_a_reconcile_in_era_1_is_named_whoever_its_author_is() -> None:
@@ -188,37 +177,12 @@ def test_a_reconcile_in_era_1_is_named_whoever_its_author_is() -> None:
     assert {"reconcile.era", "author.unknown"} <= codes(agreed(world.tree(), world.ledger_id))
 
 
-@pytest.mark.parametrize(("rule", "hours"), [("author.early", -24 * 12), ("author.late", 24 * 301)])
-def test_an_entry_outside_of_its_grant_is_named(rule: str, hours: int) -> None:
-    """A grant includes its first and last day, and the day before the first."""
-    world = World(opened=False)
-    log = world.logs["centre"]
-    log.take(log.leaf(log.opening(), hour=HOUR - 24 * 20))
-    log.take(log.leaf(log.entry([log.grant()], by="registrar"), hour=HOUR - 24 * 20))
-    log.append(log.leaf(log.private([record("notice")]), hour=HOUR + hours))
-    report = agreed(
-        {name: data for name, data in world.tree().items() if "/1/" not in name or "centre" in name},
-        world.ledger_id,
-    )
-    assert rule in codes(report)
-
-
 def test_staff_write_nothing_after_the_sunset() -> None:
     for sunset, expected in ((DAY, set()), (DAY - 1, {"entry.sunset"})):
         world = World(sunset=sunset)
         log = world.logs["centre"]
         log.append(log.leaf(log.private([record("notice")])))
         assert codes(agreed(world.tree(), world.ledger_id)) == expected
-
-
-def test_a_repeated_entry_and_a_falling_hour_are_named() -> None:
-    world = World()
-    log = world.logs["centre"]
-    entry = log.private([record("notice")], agency="sport")
-    log.append(log.leaf(entry, hour=HOUR + 2))
-    log.append(log.leaf(entry, hour=HOUR + 1))
-    report = agreed(world.tree(), world.ledger_id)
-    assert codes(report) == {"entry.agency", "entry.repeated", "leaf.hour"}
 
 
 def test_the_roster_with_one_signature_less_is_refused() -> None:
@@ -253,20 +217,9 @@ def test_the_json_of_a_record_schema_has_bounds_of_its_own(value: bytes, rule: s
 @pytest.mark.parametrize("signers", [["centre", "district"], ["centre", "sport"], ["centre"]])
 def test_a_dropped_agency_has_no_vote_on_its_going(signers: list[str]) -> None:
     world = World()
-    first = world.roster
-    agencies = {name: root for name, root in first.agencies.items() if name != "sport"}
-    ends = {"sport": LogEnd(head=Head(1, 2, world.logs["sport"].state.tree.root()), next_era=2)}
-    raw = format_roster(
-        ledger="test",
-        agencies=agencies,
-        record_schema=default_schema_json(),
-        version=2,
-        before=first.hash,
-        recovery_key=key("recovery").public_key,
-        ends=ends,
-    )
-    second = parse_roster(raw)
-    files = world.tree() | {"roster/2.json": raw, "roster/2.note": world.sign_roster(second, signers)}
+    staying = {name: f"{name} root" for name in ("centre", "district")}
+    second = world.next_roster(staying, ends={"sport": world.logs["sport"].end()})
+    files = world.tree() | {"roster/2.note": world.sign_roster(second, signers)}
     expected = set() if signers == ["centre", "district"] else {"roster.quorum"}
     assert codes(agreed(files, world.ledger_id)) == expected
 
@@ -435,15 +388,6 @@ def test_a_log_of_two_bundles_is_judged_alike() -> None:
     bundle = "log/centre/1/tile/entries/000"
     short = agreed(files | {bundle: files[bundle][:-1]}, world.ledger_id)
     assert short["problems"] == {("bundle.form", "test/centre/1", 0, "bundle")}
-
-
-def test_the_independent_verifier_reads_the_same_card() -> None:
-    world = World()
-    raw = parse_leaf(world.logs["centre"].leaves[0])
-    cards = [card for card in map(parse_body, raw.entry.bodies) if card["kind"] == Card.kind]
-    placed = world.logs["centre"].state.authority.cards[0]
-    assert [card["record_hash"] for card in cards] == [placed.hash]
-    assert cards[0]["log_key"] == placed.card.log_key
 
 
 def _verify_zip(path: Path, ledger_id: bytes) -> Report:

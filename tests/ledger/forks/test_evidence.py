@@ -7,7 +7,7 @@ from functools import partial
 from itertools import islice
 
 import pytest
-from hypothesis import given, settings
+from hypothesis import given
 from hypothesis import strategies as st
 
 from ledger import codec
@@ -68,11 +68,8 @@ def proved(ours: SignedHistory, theirs: SignedHistory) -> bytes:
     return raw
 
 
-@settings(deadline=None)
-@given(st.integers(0, 700), st.integers(1, 700), st.integers(0, 700), st.integers(0, 700), st.booleans())
-def test_evidence_exists_exactly_where_histories_part(
-    shared: int, ours: int, theirs: int, at: int, is_false: bool
-) -> None:
+@given(st.integers(0, 700), st.integers(1, 700), st.integers(0, 700))
+def test_evidence_exists_exactly_where_histories_part(shared: int, ours: int, theirs: int) -> None:
     """The evidence names the first leaf that differs; a prefix of a history is no fork."""
     common = leaf_hashes(shared)
     one = side([*common, *leaf_hashes(ours, b"one")])
@@ -92,6 +89,7 @@ def test_no_evidence_of_one_history(sizes: tuple[int, int]) -> None:
     leaves = leaf_hashes(max(sizes))
     one, two = (side(leaves[:size]) for size in sizes)
     assert prove(one, two) is None and prove(two, one) is None
+    assert evidence.prove_notes(one.note, one.note, LOG_KEY.public_key) is None
 
 
 @pytest.mark.slow
@@ -101,11 +99,6 @@ def test_every_byte_flipped_is_refused(shared: int, ours: int, theirs: int) -> N
     common = leaf_hashes(shared)
     raw = proved(side(common + leaf_hashes(ours, b"1")), side(common + leaf_hashes(theirs, b"2")))
     assert accepted(partial(check_evidence, suspects=suspects()), flipped(raw)) == []
-
-
-def test_a_fork_at_index_0() -> None:
-    found = check_evidence(proved(side(leaf_hashes(1, b"1")), side(leaf_hashes(2, b"2"))), suspects())
-    assert (found.kind, found.index) == ("leaf", 0)
 
 
 @pytest.mark.slow
@@ -319,13 +312,6 @@ def test_a_fork_of_each_entry() -> None:
 def test_noise_is_malformed(noise: bytes) -> None:
     with pytest.raises(LedgerError):
         parse_evidence(noise)
-
-
-def test_a_piece_of_two_equal_roots_is_malformed() -> None:
-    notes = [signed(4, bytes(32))] * 2
-    assert evidence.prove_notes(*notes, LOG_KEY.public_key) is None
-    with pytest.raises(Malformed):
-        parse_evidence(codec.encode([1, "size", *notes]))
 
 
 def false_pieces() -> dict[str, bytes]:

@@ -149,8 +149,7 @@ def test_a_familys_prohibition_is_in_force_though_rejected(kind: str, fields: di
     kept, closed = two_branches()
     stop = record(kind, **fields)
     place = first(closed, DESK)
-    if closed.judge(stop, DESK):
-        pytest.fail(str(closed.judge(stop, DESK)))
+    assert closed.judge(stop, DESK) == []
     for _ in range(2):
         kept.portfolio = add_rejected(kept.portfolio, stop, place)
         assert stop.hash in kept.portfolio.live
@@ -169,14 +168,7 @@ def test_an_opened_slip_stays_opened_though_the_entry_is_rejected() -> None:
 def test_a_pupil_stays_of_age_though_the_entry_is_rejected() -> None:
     """Otherwise the parents' slips would open the portfolio again."""
     slip, opened = family()
-    kept = newcomer()
-    for added, author in (
-        (record("notice"), CLERK),
-        (record("enrolment"), CLERK),
-        (slip, CLERK),
-        (opened, DESK),
-    ):
-        kept.take(added, author)
+    kept = pupil()
     own = {"key": key("own").public_key, "holder": "pupil", "scope": "full", "who": bytes(32)}
     proof = key("own").sign(SLIP_DOMAIN + slip.subject)
     asked = asked_by(key("clerk"), "slip", {"subject": slip.subject, "proof": proof, **own})
@@ -223,12 +215,12 @@ def test_a_slip_that_staff_ended_stays_ended_though_it_had_new_digits() -> None:
     assert not portfolio_records(kept.portfolio).keys()
 
 
-def test_a_rejected_record_that_was_invalid_in_its_branch_has_no_effect() -> None:
+def test_a_rejected_record_has_no_effect_if_it_is_ordinary_or_was_invalid_in_its_branch() -> None:
     wrong = record(number=12)
     kept, closed = two_branches(wrong)
     before = kept.portfolio
-    stranger = staff(unit="school-9")
-    assert add_rejected(before, withdrawal(wrong), first(closed, stranger)) == before
+    assert add_rejected(before, record(number=13, term="q2"), first(closed)) == before
+    assert add_rejected(before, withdrawal(wrong), first(closed, staff(unit="school-9"))) == before
 
 
 def test_nothing_is_loosened_from_a_branch_that_is_closed() -> None:
@@ -240,9 +232,3 @@ def test_nothing_is_loosened_from_a_branch_that_is_closed() -> None:
     again = withdrawal(stop)
     assert [violation.rule.name for violation in closed.judge(again)] == ["record.request"]
     assert add_rejected(before, again, first(closed, DESK)) == before
-
-
-def test_an_ordinary_rejected_record_is_not_live() -> None:
-    kept, closed = two_branches()
-    before = kept.portfolio
-    assert add_rejected(before, record(number=13), first(closed)) == before

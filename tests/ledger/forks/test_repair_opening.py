@@ -53,7 +53,12 @@ def entries_of(log: Log, start: int) -> list[Any]:
     return [parse_leaf(raw).entry for raw in log.leaves[start:]]
 
 
-def test_an_honest_era_moves_every_entry_and_the_log_goes_on() -> None:
+def broken_by(log: Log, entry: Any) -> list[str]:
+    """Return the rules that an entry would break as the next leaf."""
+    return [violation.rule.name for violation in log.judge(log.leaf(entry, hour=LATER))[0].violations]
+
+
+def test_an_honest_era_moves_every_entry_once_and_the_log_goes_on() -> None:
     kept, closed, _ = two_branches()
     new = reopened([kept, closed])
     assert rules_of(new) == []
@@ -61,6 +66,8 @@ def test_an_honest_era_moves_every_entry_and_the_log_goes_on() -> None:
     assert opening.prev == kept.state.head
     assert [leaf.entry for leaf in moved] == entries_of(closed, 4)
     assert {leaf.received_hour for leaf in (opening, *moved)} == {LATER}
+    for old in (entries_of(kept, 3)[0], entries_of(closed, 4)[0]):
+        assert broken_by(new, old) == ["entry.repeated"]
     work(new, 2, hour=LATER + 1)
     assert rules_of(new) == []
 
@@ -72,16 +79,7 @@ def test_cards_grants_and_revocations_of_the_kept_log_hold_in_the_new_era() -> N
     known = new.state.authority
     assert [placed.place for placed in known.cards] == [Place(1, 0), Place(2, 0)]
     assert known.cards[1].card.number == 2 and known.cards[1].card.before == known.cards[0].hash
-    [judged] = new.judge(new.leaf(new.private([record(number=5)], number=5), hour=LATER))
-    assert [violation.rule.name for violation in judged.violations] == ["author.revoked"]
-
-
-def test_an_entry_of_the_kept_log_is_not_written_again() -> None:
-    kept, closed, _ = two_branches()
-    new = reopened([kept, closed])
-    for old in (entries_of(kept, 3)[0], entries_of(closed, 4)[0]):
-        [judged] = new.judge(new.leaf(old, hour=LATER))
-        assert [violation.rule.name for violation in judged.violations] == ["entry.repeated"]
+    assert broken_by(new, new.private([record(number=5)], number=5)) == ["author.revoked"]
 
 
 def test_an_era_of_a_lost_key_closes_nothing() -> None:
@@ -349,5 +347,4 @@ def test_a_further_desk_key_lets_moved_entries_stand_and_writes_no_new_ones() ->
     assert plan.lists.rejected == () and len(plan.lists.moved) == 3
     moved = [leaf.entry for leaf in plan.lists.moved]
     new.take(*opening_leaves(new.state, sign_opening(new.state, plan, new.key("root")), moved, LATER))
-    [judged] = new.judge(new.leaf(new.private([record(number=6)], by="desk", number=6), hour=LATER))
-    assert [violation.rule.name for violation in judged.violations] == ["author.unknown"]
+    assert broken_by(new, new.private([record(number=6)], by="desk", number=6)) == ["author.unknown"]

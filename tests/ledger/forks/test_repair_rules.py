@@ -24,7 +24,7 @@ from ledger.forks.repair import (
 )
 from ledger.governance.events import HEADS_MAX, Reconcile, Revoke
 from ledger.governance.roster import LogEnd
-from ledger.log.leaf import Leaf, parse_leaf
+from ledger.log.leaf import parse_leaf
 from ledger.log.state import reconcile_of
 from ledger.origin import Head
 from ledger.tlog.merkle import EMPTY_ROOT
@@ -91,10 +91,7 @@ def test_at_every_parting_the_branch_with_most_last_cosignatures_is_followed() -
     at_two = branches.head_at(MemoryBranch(one), 5)
     votes = {"a": at_two, "b": at_two, "c": MemoryBranch(two).head, "d": MemoryBranch(three).head}
     assert choose_kept(branches, BranchFacts(last_cosigned=votes)) == MemoryBranch(three).head
-    assert (
-        choose_kept(branches, BranchFacts(last_cosigned={"c": MemoryBranch(two).head}))
-        == MemoryBranch(two).head
-    )
+    assert choose_kept(branches, BranchFacts(last_cosigned={"c": votes["c"]})) == MemoryBranch(two).head
 
 
 def test_an_unsound_tail_is_cut_at_a_signed_checkpoint() -> None:
@@ -123,12 +120,6 @@ def test_an_era_can_be_passed_over_and_is_closed_like_a_branch() -> None:
     assert ids(new, 1) == ids(wrong, 1)
 
 
-def test_the_end_that_the_roster_states_is_always_kept() -> None:
-    log, other = forked([5, 1])
-    end = LogEnd(head=branches_of([log]).head_at(MemoryBranch(log), 3), next_era=2)
-    assert choose_kept(branches_of([log, other]), BranchFacts(ends=end)) == end.head
-
-
 def test_a_certified_checkpoint_without_its_leaves_decides_nothing() -> None:
     log, other = forked([2, 1])
     later = reopened([log, other])
@@ -155,9 +146,7 @@ def test_every_entry_of_every_branch_is_in_the_log_exactly_once(
     new = reopened(logs)
     shuffled = logs.copy()
     order.shuffle(shuffled)
-    assert [parse_leaf(raw).header.raw for raw in reopened(shuffled).leaves[1:]] == [
-        parse_leaf(raw).header.raw for raw in new.leaves[1:]
-    ]
+    assert ids(reopened(shuffled), 1) == ids(new, 1)
     kept = opening_of(new).kept
     main = next(log for log in logs if MemoryBranch(log).head == kept)
     log_ids = ids(main) + ids(new, 1)
@@ -173,15 +162,12 @@ def test_an_opening_that_drops_an_entry_is_found_by_whoever_holds_the_branch() -
     new = era_after([kept], MemoryBranch(kept).head, 2)
     plan = plan_for(new, [kept, closed], heads(closed))
     one = [leaf.entry for leaf in plan.lists.moved[:1]]
-    dropped = replace(plan.reconcile, moved=commitment_of(plan.lists.moved[:1]))
+    dropped = replace(
+        plan.reconcile, moved=RepairLists(moved=plan.lists.moved[:1], rejected=()).commitments()[0]
+    )
     dishonest(new, dropped, one)
     assert [verdict.violations for verdict in new.judged()] == [(), ()]
     assert judge_lists(new, [kept, closed]) == ["reconcile.lists"]
-
-
-def commitment_of(leaves: tuple[Leaf, ...]) -> tuple[int, bytes]:
-    """Return the count and root that a reconcile states for the moved leaves."""
-    return RepairLists(moved=leaves, rejected=()).commitments()[0]
 
 
 @covers("reconcile.lists")
@@ -298,18 +284,16 @@ def test_a_branch_is_open_then_closed_or_late_then_its_entries_are_late_until_ap
 
     assert [word(log, []) for log in (kept, closed, hidden, new)] == ["part", "open", "open", "part"]
     assert [word(log, [2]) for log in (kept, closed, hidden, new)] == ["part", "closed", "late", "part"]
-    missing = list(
-        late_entries(hidden.leaves, new.state, new.entry_ids().__contains__, lambda entry_id: False)
-    )
-    assert missing == ids(hidden, 2)
+
+    def late(*rejected: bytes) -> list[bytes]:
+        return list(
+            late_entries(hidden.leaves, new.state, new.entry_ids().__contains__, rejected.__contains__)
+        )
+
+    assert late() == ids(hidden, 2)
     new.take(new.leaf(parse_leaf(hidden.leaves[2]).entry, hour=HOUR + 9))
-    assert (
-        list(late_entries(hidden.leaves, new.state, new.entry_ids().__contains__, lambda entry_id: False))
-        == missing[1:]
-    )
-    assert (
-        late_entries(hidden.leaves, new.state, new.entry_ids().__contains__, set(missing).__contains__) == {}
-    )
+    assert late() == ids(hidden, 3)
+    assert late(*ids(hidden, 2)) == []
 
 
 def test_leaves_beyond_an_end_are_ended_and_no_opening_of_a_thief_counts() -> None:

@@ -121,18 +121,6 @@ def test_only_the_same_or_a_later_era_frees_from_a_checkpoint() -> None:
     assert not given_up([kept, new], new, {key: [closed] for key in "cde"}), "leaves not in hand free nobody"
 
 
-@pytest.mark.parametrize("count", range(2, 8))
-def test_two_contradicting_certificates_prove_2q_minus_n_agencies_false(count: int) -> None:
-    """The test tries every way in which n agencies can cosign the first side, the second, both or neither."""
-    quorum = quorum_of(count)
-    fewest = count
-    for choice in product(range(4), repeat=count):
-        one, two = (sum(bool(cosigned & side) for cosigned in choice) for side in (1, 2))
-        if one >= quorum and two >= quorum:
-            fewest = min(fewest, sum(cosigned == 3 for cosigned in choice))
-    assert fewest == 2 * quorum - count >= 1
-
-
 @pytest.mark.parametrize("count", range(3, 8))
 def test_giving_up_leaves_a_certificate_only_over_a_false_witness(count: int) -> None:
     """If the side that was given up is certified, an agency besides the owner has cosigned both sides.

@@ -12,8 +12,6 @@ from typing import Any
 import pytest
 
 from ledger.governance import quorum
-from ledger.governance.authorization import Authority
-from ledger.log.state import extend, open_log
 from ledger.origin import Place
 from ledger.records.entry import Entry
 from ledger.tlog.note import Note, parse_note
@@ -24,6 +22,7 @@ from node.protocol.sources import open_path
 from tests.independent_verifier.test_verifier import agreed
 from tests.ledger.governance.test_roster import small_schema
 from tests.simulator.remembered import worked_out_once
+from tests.support.forked_logs import cut
 from tests.support.memory_ledger import Log, MemorySource, World, record
 
 FOUR = ("centre", "district", "port", "sport")
@@ -109,8 +108,10 @@ def test_a_quorum_certifies_and_one_less_does_not(count: int) -> None:
         assert is_certified(log, witnesses) == (count >= 3)
 
 
-def test_the_owner_counts_once() -> None:
+def test_the_owner_counts_once_and_an_outside_witness_not_at_all() -> None:
     log = world_of().logs["sport"]
+    assert not is_certified(log, ["sport", "centre", "stranger"])
+    assert is_certified(log, ["sport", "centre", "stranger", "port"])
     assert not is_certified(log, ["sport", "sport", "centre"])
     assert not is_certified(log, ["sport", "district", "centre"], keys={"district": "sport witness"})
 
@@ -126,12 +127,6 @@ def test_a_key_that_two_agencies_name_counts_once() -> None:
     log, keys = world.logs["sport"], {"district": "centre witness"}
     assert not is_certified(log, ["sport", "centre", "district"], keys=keys)
     assert is_certified(log, ["sport", "centre", "district", "port"], keys=keys)
-
-
-def test_an_outside_witness_does_not_count() -> None:
-    log = world_of().logs["sport"]
-    assert not is_certified(log, ["sport", "centre", "stranger"])
-    assert is_certified(log, ["sport", "centre", "stranger", "port"])
 
 
 def test_an_agency_without_a_pin_does_not_count() -> None:
@@ -197,41 +192,19 @@ def test_the_owners_key_is_that_of_its_last_card_below() -> None:
     assert not is_certified(log, witnesses, size=before, keys=keys)
 
 
-def test_a_note_certified_under_pins_that_a_later_adopt_lowers_stays_certified() -> None:
-    """An adopt that lowers a pin is refused, so it has no effect."""
-    world = world_of()
-    log, centre = world.logs["sport"], world.logs["centre"]
-    centre.take(centre.leaf(centre.entry([centre.next_card(witness_key=centre.key("new").public_key)])))
-    old = log.pins() | {"centre": (1, centre.state.authority.cards[0].hash)}
-    adopt(log)
-    certified_at = log.state.size
-    lowered = log.leaf(adopting(log, cards=old))
-    assert [violation.rule.name for violation in log.judge(lowered)[0].violations] == ["adopt.cards"]
-    log.append(lowered)
-    witnesses = ["sport", "centre", "district"]
-    for size in (certified_at, certified_at + 1):
-        assert is_certified(log, witnesses, size=size, keys={"centre": "centre new"})
-        assert not is_certified(log, witnesses, size=size)
-
-
 def test_adopted_at_equals_the_state_folded_up_to_that_size() -> None:
     world = joined()
     log = world.logs["sport"]
     log.take(log.leaf(log.entry([log.next_card(urls=())])))
     adopt(log)
     for size in range(log.state.size + 1):
-        folded = fold(log, size)
+        folded = cut(log, size).state.authority
         adopted = log.state.authority.adopted_at(size)
         assert list(adopted.adopts) == list(folded.adopts)
         assert adopted.card == (folded.cards[-1] if folded.cards else None)
         assert list(adopted.terms()) == list(folded.adopted_at(size).terms())
     assert [term.roster.version for term in adopted.terms()] == [2, 1]
     assert [term.place for term in adopted.terms()] == [Place(1, 5), Place(1, 2)]
-
-
-def fold(log: Log, size: int) -> Authority:
-    start = open_log(log.world.ledger_id, log.origin, log.world.rosters)
-    return extend(start, log.leaves[:size], lambda entry_id: False)[0].authority
 
 
 # Roster changes

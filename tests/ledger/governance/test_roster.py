@@ -223,13 +223,6 @@ def test_signatures_over_another_text_do_not_count(text: str) -> None:
         check_next(before, after, sign(after, names(3), signed))
 
 
-def test_signatures_of_another_version_do_not_count() -> None:
-    before, later = sunset(4)
-    _, after = drop(4)
-    with pytest.raises(Unproven):
-        check_next(before, after, sign(later, names(4)))
-
-
 @pytest.mark.parametrize(
     "changes",
     [

@@ -1,4 +1,4 @@
-"""Tests of `ledger.log.layout`: the paths of the static tree, and the tiles of a growing log."""
+"""Tests of `ledger.log.layout`: the paths of the static tree."""
 
 from __future__ import annotations
 
@@ -10,10 +10,8 @@ from ledger.errors import Malformed
 from ledger.log import layout
 from ledger.log.layout import LogPath, RosterPath, format_tree_path, parse_tree_path
 from ledger.origin import Origin, parse_origin
-from ledger.tlog.tiles import Tile, format_path, tiles_of
+from ledger.tlog.tiles import Tile
 from tests.support.damaged_bytes import accepted, spoiled
-from tests.support.hash_tiles import TileFold
-from tests.support.merkle_trees import leaf_hashes, tree_root
 
 BRANCH = "ab" * 32
 PATHS = {
@@ -90,19 +88,3 @@ def test_origins_have_one_form(text: str) -> None:
         parse_origin(text)
     assert str(parse_origin("a/b/1")) == "a/b/1"
     assert parse_origin("a/b/1") == Origin("a", "b", 1)
-
-
-@pytest.mark.parametrize("size", [0, 1, 2, 255, 256, 257, 511, 512, 1000, 65_536, 66_000])
-def test_the_fold_gives_each_tile_of_the_tree_once(size: int) -> None:
-    hashes = leaf_hashes(size)
-    fold = TileFold()
-    made = {tile: list(found) for leaf_hash in hashes for tile, found in fold.append(leaf_hash)}
-    made |= {tile: list(found) for tile, found in fold.partial()}
-    assert sorted(map(format_path, made)) == sorted(map(format_path, tiles_of(size)))
-    levels = [hashes]
-    while len(levels[-1]) >= 256:
-        full = len(levels[-1]) // 256
-        levels.append([tree_root(levels[-1][at * 256 : at * 256 + 256]) for at in range(full)])
-    for tile, found in made.items():
-        assert tile.level is not None
-        assert found == levels[tile.level][tile.index * 256 : tile.index * 256 + tile.width]

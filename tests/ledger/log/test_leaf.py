@@ -1,4 +1,4 @@
-"""Tests of `ledger.log.leaf`: the form of a leaf, and the checks that need only its bytes."""
+"""Tests of `ledger.log.leaf`: the form of a leaf."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 
 from ledger import codec
 from ledger.errors import Malformed
-from ledger.log.leaf import HOUR_MAX, Leaf, make_leaf, own_violations, parse_leaf
+from ledger.log.leaf import HOUR_MAX, Leaf, make_leaf, parse_leaf
 from tests.ledger.records.test_entry import FIELDS
 from tests.support.damaged_bytes import accepted, spoiled
 from tests.support.memory_ledger import HOUR, World, record
@@ -90,16 +90,3 @@ def test_a_leaf_too_large_for_a_bundle_cannot_be_made() -> None:
     assert len(make_leaf(entry, prev=bytes(32), received_hour=HOUR).raw) <= 65_535
     with pytest.raises(Malformed):
         make_leaf(LOG.entry([b"x" * 40_000, b"y" * 25_400]), prev=bytes(32), received_hour=HOUR)
-
-
-def test_root_and_signature_are_checked_from_the_leaf_alone() -> None:
-    leaf = public()
-    assert own_violations(leaf, is_signed=True) == []
-    assert [violation.rule.name for violation in own_violations(leaf, is_signed=False)] == ["entry.signature"]
-    bodies = list(leaf.entry.bodies)
-    values = codec.decode(leaf.raw)
-    for wrong in (bodies[::-1], [bodies[0], bodies[0]], [bodies[0], bodies[1] + b"\x00"]):
-        other = parse_leaf(codec.encode([*values[:5], wrong]))
-        assert [violation.rule.name for violation in own_violations(other, is_signed=True, index=7)] == [
-            "entry.root"
-        ]

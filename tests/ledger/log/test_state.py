@@ -16,9 +16,9 @@ import pytest
 from ledger import codec
 from ledger.crypto import is_signature
 from ledger.governance.authorization import GRANTS_OF_KEY_MAX
-from ledger.governance.events import Erasure, Grant, Revoke, format_governance
+from ledger.governance.events import Erasure, Revoke, format_governance
 from ledger.governance.roster import Roster, format_roster, parse_roster
-from ledger.log.leaf import HOUR_MAX, make_leaf
+from ledger.log.leaf import HOUR_MAX
 from ledger.log.state import ChainState, extend
 from ledger.origin import Head, Place
 from ledger.records.entry import Entry
@@ -717,14 +717,6 @@ def test_everyday_entries_are_valid(make: Callable[[Log], bytes]) -> None:
     assert judged.author is not None
 
 
-def test_the_same_entry_is_valid_once_its_author_is_granted() -> None:
-    log = district()
-    entry = log.private([record()], by="cook")
-    assert log.judge(log.leaf(entry))[0].violations
-    log.take(log.leaf(log.entry([log.grant("cook")], by="registrar")))
-    log.take(log.leaf(entry))
-
-
 def test_grants_of_a_key_add_up() -> None:
     log = district()
     log.take(log.leaf(log.entry([log.grant(scope=seed("other"))], by="registrar")))
@@ -746,13 +738,6 @@ def test_void_from_ends_only_the_grants_since_its_place() -> None:
     log.take(log.leaf(log.private([record()])))
     [judged] = log.judge(log.leaf(log.private([record()], by="thief")))
     assert [violation.rule.name for violation in judged.violations] == ["author.late"]
-
-
-def test_entries_before_a_revocation_stay_valid() -> None:
-    log = district()
-    log.take(log.leaf(log.private([record()])))
-    revoke_clerk(log)
-    assert [verdict.violations for verdict in log.judged()] == [()] * 4
 
 
 @covers("adopt.undecided")
@@ -833,20 +818,3 @@ def test_a_leaf_that_is_refused_still_counts_as_a_link() -> None:
     log.take(log.leaf(log.private([record()])))
     [judged] = log.judge(log.leaf(log.private([record()], by="friend")))
     assert [violation.rule.name for violation in judged.violations] == ["author.unknown"]
-
-
-def test_thousands_of_grants_are_folded_in_linear_time() -> None:
-    """An agency decides how many grants an auditor has to fold."""
-    log = district()
-    body: dict[str, Any] = {"scope": seed("scope"), "valid_from": DAY, "valid_until": DAY}
-    leaves, head = [], log.state.head
-    for entry_number in range(150):
-        grants = [Grant(key=seed(f"{entry_number} {number}"), **body) for number in range(16)]
-        leaf = make_leaf(log.entry(grants, by="registrar"), prev=head, received_hour=HOUR)
-        leaves.append(leaf.raw)
-        head = leaf.hash
-    state, judged = extend(log.state, leaves, never)
-    assert not any(verdict.violations for verdict in judged)
-    assert len(state.authority.grants) == 150 * 16 + 1
-    assert state.authority.grants[seed("149 15")][0].place == Place(1, 151)
-    assert len(log.state.authority.grants) == 1

@@ -41,26 +41,6 @@ VECTOR = {
 """RFC 8032's derivation of the seed 00..1f; generated once by tests/support/plain_formats.py and PyNaCl
 directly."""
 
-headers = st.tuples(
-    st.just(1),
-    st.binary(min_size=32, max_size=32),
-    st.from_regex(r"[a-z0-9]([a-z0-9.-]{0,58}[a-z0-9])?", fullmatch=True),
-    st.binary(min_size=32, max_size=32),
-    st.integers(0, entry.DAY_MAX),
-    st.just(0),
-    st.sampled_from([4, 8, 16, 1024, 4096]),
-    st.binary(min_size=32, max_size=32),
-) | st.tuples(
-    st.just(1),
-    st.binary(min_size=32, max_size=32),
-    st.just("sport"),
-    st.binary(min_size=32, max_size=32),
-    st.integers(0, entry.DAY_MAX),
-    st.just(1),
-    st.integers(1, 16),
-    st.binary(min_size=32, max_size=32),
-)
-
 
 def test_a_header_has_these_bytes_this_id_and_this_signature() -> None:
     raw = pack(FIELDS)
@@ -83,20 +63,18 @@ def test_a_spoiled_header_is_refused_or_another_entry() -> None:
     )
 
 
-@given(headers)
-def test_a_header_says_what_was_encoded(fields: tuple[Any, ...]) -> None:
-    header = parse_header(codec.encode(list(fields)))
-    assert header.raw == pack(list(fields))
-    assert [
-        1,
-        header.ledger_id,
-        header.agency,
-        header.author,
-        header.created_day,
-        header.audience,
-        header.records_count,
-        header.records_root,
-    ] == list(fields)
+hashes = st.binary(min_size=32, max_size=32)
+agencies = st.from_regex(r"[a-z0-9]([a-z0-9.-]{0,58}[a-z0-9])?", fullmatch=True)
+private = st.tuples(st.just(0), st.sampled_from([4, 8, 16, 1024, 4096]), hashes)
+public = st.tuples(st.just(1), st.integers(1, 16), hashes)
+
+
+@given(st.tuples(hashes, agencies, hashes, st.integers(0, entry.DAY_MAX)), private | public)
+def test_a_header_says_what_was_encoded(origin: tuple[Any, ...], content: tuple[Any, ...]) -> None:
+    header = parse_header(codec.encode([1, *origin, *content]))
+    assert header.raw == pack([1, *origin, *content])
+    assert (header.ledger_id, header.agency, header.author, header.created_day) == origin
+    assert (header.audience, header.records_count, header.records_root) == content
 
 
 @pytest.mark.parametrize(

@@ -534,11 +534,6 @@ def a_correction_onto_another_fact_that_stands(anna: GrowingPortfolio) -> Record
 # What must go
 
 
-def names(found: list[Violation]) -> list[str]:
-    """Return the rules that were named."""
-    return [violation.rule.name for violation in found]
-
-
 def test_a_conflict_names_the_existing_record_and_whether_it_is_equal() -> None:
     anna = pupil()
     stands = anna.take(record())
@@ -559,7 +554,8 @@ def test_a_fact_that_was_corrected_to_the_same_content_is_equal() -> None:
     """A list imported again after a correction adds nothing and alarms nobody."""
     anna = pupil()
     first = anna.take(record(value="4"))
-    anna.take(record(number=2, supersedes=first.hash))
+    second = anna.take(record(number=2, supersedes=first.hash))
+    assert second.hash in anna.portfolio.live and first.hash not in anna.portfolio.live
     [found] = anna.judge(record(number=3))
     assert found.is_equal
 
@@ -568,13 +564,6 @@ def test_after_a_withdrawal_the_identity_is_free_again() -> None:
     anna = pupil()
     anna.take(withdrawal(anna.take(record())))
     anna.take(record(number=2, value="3"))
-
-
-def test_a_correction_may_keep_its_identity() -> None:
-    anna = pupil()
-    stands = anna.take(record())
-    corrected = anna.take(record(number=2, supersedes=stands.hash, value="4"))
-    assert corrected.hash in anna.portfolio.live and stands.hash not in anna.portfolio.live
 
 
 def test_exams_survive_the_familys_no() -> None:

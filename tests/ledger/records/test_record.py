@@ -105,16 +105,12 @@ def test_padding_comes_from_its_seed() -> None:
     assert len({*padding_hashes(seed, 100), *padding_hashes(b"\x08" * 32, 100)}) == 200
 
 
-def test_a_spoiled_owner_part_is_refused_or_another_record() -> None:
+def test_a_spoiled_part_is_refused_or_another_record() -> None:
     whole = sample()
-    others = accepted(lambda data: parse_record(data, whole.shown_part), spoiled(whole.owner_part))
-    assert others and all(isinstance(parsed, Record) and parsed.hash != whole.hash for parsed in others)
-
-
-def test_a_spoiled_shown_part_is_refused_or_another_record() -> None:
-    whole = sample()
-    others = accepted(lambda data: parse_record(whole.owner_part, data), spoiled(whole.shown_part))
-    assert others and all(isinstance(parsed, Record) and parsed.hash != whole.hash for parsed in others)
+    owners = accepted(lambda data: parse_record(data, whole.shown_part), spoiled(whole.owner_part))
+    shown = accepted(lambda data: parse_record(whole.owner_part, data), spoiled(whole.shown_part))
+    assert owners and shown
+    assert all(isinstance(parsed, Record) and parsed.hash != whole.hash for parsed in owners + shown)
     assert parse_shown(whole.shown_part) not in accepted(parse_shown, spoiled(whole.shown_part))
 
 
@@ -243,6 +239,7 @@ def test_fields_in_another_order_or_of_another_form_are_never_taken_by_type(
     assert found is None or found == record._parse_content(part)
 
 
+WITHOUT_ENCODING = [2**70, -1, 1.0, True, object(), "\ud800", "e\u0301", [[]] * 9000, {1: "x"}]
 PLAIN = {"kind": "k", "period": "p", "salt": bytes(16)}
 
 
@@ -275,38 +272,19 @@ def test_parts_put_together_have_the_bytes_of_their_maps(one: Record) -> None:
     [
         {"subject": bytes(16)}, {"office": ""}, {"proof": bytes(63)}, {"salts": (bytes(15), bytes(16))},
         {"salts": (bytes(16), bytes(17))}, {"source": ""}, {"source": "s" * 81}, {"kind": ""},
-        {"period": "p" * 41},
+        {"period": "p" * 41}, {"basis": Basis()}, {"basis": Basis(act="273-fz", consent=bytes(32))},
+        *({"fields": {"value": value}} for value in WITHOUT_ENCODING),
     ],
 )  # fmt: skip
-def test_a_record_of_a_list_is_made_well_formed_or_not_at_all(wrong: dict[str, Any]) -> None:
+@pytest.mark.parametrize("more", [{}, {"source": "list row 7"}, {"request": {"by": "guardian"}}])
+def test_a_record_is_made_well_formed_or_not_at_all(wrong: dict[str, Any], more: dict[str, Any]) -> None:
     good: dict[str, Any] = {
         "subject": bytes(32), "kind": "subject_result", "period": "2026/2027", "fields": {"value": "5"},
-        "basis": Basis(act="273-fz"), "salts": (bytes(16), bytes(16)), "source": "list row 7",
+        "basis": Basis(act="273-fz"), "salts": (bytes(16), bytes(16)), **more,
     }  # fmt: skip
     make_record(**good)
     with pytest.raises(Malformed):
         make_record(**good | wrong)
-
-
-@pytest.mark.parametrize("basis", [Basis(), Basis(act="273-fz", consent=bytes(32))])
-@pytest.mark.parametrize("request_", [None, {"by": "guardian"}])
-def test_a_basis_is_an_act_or_a_consent(basis: Basis, request_: dict[str, Any] | None) -> None:
-    with pytest.raises(Malformed):
-        make_record(
-            subject=bytes(32), kind="k", period="p", fields={}, basis=basis, salts=(bytes(16), bytes(16)),
-            request=request_,
-        )  # fmt: skip
-
-
-@pytest.mark.parametrize(
-    "value", [2**70, -1, 1.0, True, object(), "\ud800", "e\u0301", [[]] * 9000, {1: "x"}]
-)
-def test_fields_without_an_encoding_make_no_record(value: object) -> None:
-    with pytest.raises(Malformed):
-        make_record(
-            subject=bytes(32), kind="k", period="p", fields={"value": value}, basis=Basis(act="273-fz"),
-            salts=(bytes(16), bytes(16)),
-        )  # fmt: skip
 
 
 def test_long_parts_are_not_cached() -> None:

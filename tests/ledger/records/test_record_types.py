@@ -153,12 +153,7 @@ def test_each_kind_has_the_fields_and_the_identity_of_the_table(name: str) -> No
     assert kind.fields == tuple(field.rstrip("?") for field in fields)
     assert kind.required == tuple(field for field in fields if not field.endswith("?"))
     assert kind.identity == tuple(identity)
-
-
-@pytest.mark.parametrize("name", TABLE)
-def test_each_kind_rests_on_what_the_table_says(name: str) -> None:
-    expected = "law" if name in LAW.split() else "consent" if name == "reference" else "notice"
-    assert RECORD_SCHEMA.kinds[name].basis == expected
+    assert kind.basis == ("law" if name in LAW.split() else "consent" if name == "reference" else "notice")
 
 
 @pytest.mark.parametrize("name", TABLE)

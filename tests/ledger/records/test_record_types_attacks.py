@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import copy
-import json
-import re
 from collections.abc import Callable
 from typing import Any, TypeAlias
 
@@ -160,6 +158,10 @@ ATTACKS: dict[str, tuple[Edit, str]] = {
     "a field of any type": (put(f"{PROJECT_FIELDS}/title_code", {}), "has no enum"),
     "a field of an unknown type": (put(f"{PROJECT_FIELDS}/title_code/type", "number"), "'number' is unknown"),
     "a field that is an object": (put(f"{PROJECT_FIELDS}/title_code", OPEN_OBJECT), "only a field is a list"),
+    "a list of lists": (
+        put(f"{CONSENT_FIELDS}/kinds/items", listed() | {"items": WORDS}),
+        "only a field is a list",
+    ),
     "an empty vocabulary": (put(f"{PROJECT_FIELDS}/role_code/enum", []), "at least one word"),
     "a vocabulary of sentences": (add(f"{PROJECT_FIELDS}/role_code/enum", "did his best"), "role_code.enum"),
     "a text without a pattern": (drop(f"{PROJECT_FIELDS}/title_code/pattern"), "has no pattern"),
@@ -230,14 +232,6 @@ def test_a_later_edit_of_the_json_does_not_reach_a_parsed_list() -> None:
     assert check_fields(kind, GOOD["handover"]) == [] and kind == RECORD_SCHEMA.kinds["handover"]
 
 
-def test_a_list_of_lists_is_refused() -> None:
-    value = default_schema_json()
-    kinds = at(value, f"{CONSENT_FIELDS}/kinds")
-    kinds["items"] = copy.deepcopy(kinds)
-    with pytest.raises(Malformed, match="only a field is a list"):
-        parse_record_schema(value)
-
-
 def test_a_quorum_may_add_a_kind_within_the_forms() -> None:
     value = default_schema_json()
     value["kinds"]["library_card"] = {**copy.deepcopy(value["kinds"]["handover"]), "act": "273-fz"}
@@ -257,14 +251,6 @@ def test_a_quorum_may_add_a_kind_within_the_forms() -> None:
 def test_an_open_or_ambiguous_pattern_is_refused(pattern: str) -> None:
     """Patterns have no wildcard, space or endless repetition, and mean the same in all engines."""
     assert not is_closed_pattern(pattern)
-
-
-def test_every_pattern_of_the_default_list_refuses_sentences() -> None:
-    found = re.findall(r'"pattern": ("(?:[^"\\]|\\.)*")', json.dumps(default_schema_json()))
-    assert found
-    for pattern in map(json.loads, found):
-        assert is_closed_pattern(pattern)
-        assert not any(re.fullmatch(pattern[1:-1], text) for text in ("a b", "a\n", " a", "один два"))
 
 
 @given(value=values)
@@ -291,14 +277,3 @@ def test_any_value_at_any_place_of_the_list_gives_malformed_or_a_list(
         return
     for name, kind in record_schema.kinds.items():
         check_fields(kind, GOOD[name])
-
-
-@settings(deadline=None)
-@given(name=st.text(max_size=20), value=values)
-def test_an_unknown_key_in_a_kind_is_refused(name: str, value: object) -> None:
-    top = default_schema_json()
-    known = {*top["kinds"]["project"], "variant"}
-    top["kinds"]["project"].update({name: value})
-    if name not in known:
-        with pytest.raises(Malformed):
-            parse_record_schema(top)

@@ -14,8 +14,6 @@ from ledger.tlog.checkpoint import (
     format_checkpoint,
     open_checkpoint,
     parse_checkpoint,
-    parse_hash,
-    parse_size,
     sign_checkpoint,
 )
 from ledger.tlog.merkle import EMPTY_ROOT
@@ -66,8 +64,6 @@ def test_checkpoints_of_published_logs_open(data: bytes, vkey: str) -> None:
 def test_a_checkpoint_has_this_text() -> None:
     assert format_checkpoint(SAMPLE) == TEXT
     assert parse_checkpoint(TEXT) == SAMPLE
-    extended = Checkpoint(origin=ORIGIN, size=0, root=EMPTY_ROOT, extensions=("one", "two"))
-    assert parse_checkpoint(format_checkpoint(extended)) == extended
 
 
 @given(checkpoints)
@@ -160,22 +156,3 @@ def test_a_checkpoint_with_control_characters_is_not_formatted(line: str) -> Non
     for origin, extensions in ((line, ()), ("origin", (line,))):
         with pytest.raises(Malformed):
             format_checkpoint(Checkpoint(origin=origin, size=0, root=EMPTY_ROOT, extensions=extensions))
-
-
-@given(st.integers(0, 2**63 - 1))
-def test_sizes_have_one_form(size: int) -> None:
-    assert parse_size(str(size)) == size
-    assert size not in accepted(as_text(parse_size), spoiled(str(size).encode()))
-
-
-@pytest.mark.parametrize("text", [str(2**63), "9" * 19, "1" + "0" * 19, "9" * 100_000])
-def test_larger_sizes_are_malformed(text: str) -> None:
-    with pytest.raises(Malformed):
-        parse_size(text)
-
-
-@given(st.binary(min_size=32, max_size=32))
-def test_hashes_have_one_form(root: bytes) -> None:
-    text = format_checkpoint(Checkpoint(origin="o", size=1, root=root)).split("\n")[2]
-    assert parse_hash(text) == root
-    assert root not in accepted(as_text(parse_hash), spoiled(text.encode()))

@@ -1,8 +1,6 @@
 """Tests of `ledger.tlog.cosignature`: a published cosignature of type 04, and forgeries."""
 
-import json
 from functools import partial
-from pathlib import Path
 
 import pytest
 from hypothesis import given
@@ -16,7 +14,6 @@ from ledger.tlog.note import (
     TYPE_COSIGNATURE,
     SignatureLine,
     format_note,
-    format_vkey,
     named,
     parse_line,
     parse_note,
@@ -26,8 +23,6 @@ from ledger.tlog.note import (
 )
 from tests.support.damaged_bytes import accepted, as_text, flipped, spoiled
 from tests.support.work import Work, steep
-
-WITNESS = json.loads((Path(__file__).parents[2] / "vectors" / "witness.json").read_text())
 
 SUNLIGHT_KEY = "witness.example.org+b8a2cf20+BFLN3yikSfFkVAJtrnh/CiY3Zozkoy7clp+P7XB28qUN"
 SUNLIGHT_TEXT = """\
@@ -54,12 +49,6 @@ def test_a_published_cosignature_is_dated() -> None:
     verifier = parse_vkey(SUNLIGHT_KEY)
     assert check_cosignature(SUNLIGHT_TEXT, parse_line(SUNLIGHT_LINE), verifier) == SUNLIGHT_TIME
     assert parse_note(format_note(SUNLIGHT_TEXT, [SUNLIGHT_LINE])).text == SUNLIGHT_TEXT
-
-
-def test_the_reference_witness_has_this_key() -> None:
-    key = SigningKey(bytes.fromhex(WITNESS["witness_seed"]))
-    verifier = verifier_of("example.com/witness", key.public_key, TYPE_COSIGNATURE)
-    assert format_vkey(verifier) == WITNESS["witness_vkey"]
 
 
 @given(

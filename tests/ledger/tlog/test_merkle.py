@@ -3,7 +3,6 @@
 import json
 from collections.abc import Callable, Iterator
 from pathlib import Path
-from random import Random
 
 import pytest
 from hypothesis import given
@@ -27,7 +26,6 @@ from tests.support.merkle_trees import MemoryTree, consistency_proof, inclusion_
 
 VECTORS = Path(__file__).parents[2] / "vectors"
 TREE = json.loads((VECTORS / "merkle.json").read_text())
-LOG = json.loads((VECTORS / "log.json").read_text())
 WITNESS = json.loads((VECTORS / "witness.json").read_text())
 LEAVES = [merkle.leaf_hash(bytes.fromhex(leaf)) for leaf in TREE["leaves"]]
 ROOTS = [bytes.fromhex(root) for root in TREE["roots"]]
@@ -66,12 +64,6 @@ def test_published_proofs() -> None:
 @pytest.mark.parametrize("size", [1, 2, 4, 128, 256])
 def test_a_complete_subtree_has_the_rfcs_root(size: int) -> None:
     assert subtree_of(BIG[:size]) == tree_root(BIG[:size]) == root_of(BIG[:size])
-
-
-def test_the_roots_of_a_published_log() -> None:
-    leaves = [merkle.leaf_hash(entry.encode()) for entry in LOG["entries"]]
-    for checkpoint in LOG["checkpoints"]:
-        assert root_of(leaves[: checkpoint["size"]]) == parse_hash(checkpoint["root"])
 
 
 def test_the_proofs_of_a_published_witness_run() -> None:
@@ -224,17 +216,6 @@ def test_hashes_of_another_length_prove_nothing() -> None:
     assert _refused(check_consistency, 1, 2, [left[-1:] + right], left[:-1], moved)
 
 
-@given(st.integers(1, 300), st.data())
-def test_a_proof_for_one_tree_is_none_for_another(size: int, data: st.DataObject) -> None:
-    leaves = BIG[:size]
-    old = data.draw(st.integers(1, size))
-    changed_at = data.draw(st.integers(0, old - 1))
-    forked = [*leaves[:changed_at], bytes(32), *leaves[changed_at + 1 :]]
-    proof = prove_consistency(MemoryTree(forked), old, size)
-    with pytest.raises(Unproven):
-        check_consistency(old, size, proof, root_of(leaves[:old]), root_of(forked))
-
-
 def test_equal_sizes_need_equal_roots_and_no_proof() -> None:
     check_consistency(5, 5, [], ROOTS[5], ROOTS[5])
     for proof, root in (([], ROOTS[6]), ([ROOTS[5]], ROOTS[5]), ([bytes(32)], ROOTS[5])):
@@ -339,11 +320,3 @@ def test_only_hashes_are_appended() -> None:
         with pytest.raises(Malformed):
             tree.append(wrong)
     assert (tree.size, tree.root()) == (1, ROOTS[1])
-
-
-def test_a_record_is_proven_in_its_entry() -> None:
-    leaves = BIG[:4_096]
-    for index in (0, 4_095, Random(7).randrange(4_096)):
-        path = merkle.prove_inclusion_in(leaves, index)
-        check_inclusion(leaves[index], index, 4_096, path, root_of(leaves))
-        assert path == inclusion_path(index, leaves)

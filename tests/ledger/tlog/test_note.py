@@ -107,22 +107,14 @@ def test_every_change_of_a_verifier_key_is_refused(vkey: str) -> None:
         "n" * 100_000 + "+00000000+AAAA",
         "name+00000000+",
         "name+00000000+AQ==",
+        format_vkey(verifier_of("n" * note.VKEY_CHARACTERS_MAX, PETER.public_key)),
+        ENOCH_SECRET,
     ],
     ids=lambda vkey: repr(vkey[:40]),
 )
 def test_other_verifier_keys_are_malformed(vkey: str) -> None:
     with pytest.raises(Malformed):
         parse_vkey(vkey)
-
-
-def test_a_verifier_key_that_is_too_long_is_malformed() -> None:
-    with pytest.raises(Malformed):
-        parse_vkey(format_vkey(verifier_of("n" * note.VKEY_CHARACTERS_MAX, PETER.public_key)))
-
-
-def test_a_verifier_key_is_no_private_key() -> None:
-    with pytest.raises(Malformed):
-        parse_vkey(ENOCH_SECRET)
 
 
 def test_every_change_of_a_note_with_one_signature_is_refused() -> None:
@@ -239,18 +231,6 @@ def test_loose_bits_in_a_signature_are_a_bad_signature() -> None:
     assert check_note(read, [ENOCH]) == (ENOCH,), "under an unknown key it is ignored"
     with pytest.raises(Malformed):
         format_line(read.lines[0])
-
-
-def test_the_reference_witness_case_of_changed_low_bits() -> None:
-    log = parse_vkey(WITNESS["vkey"])
-    checkpoint = WITNESS["checkpoints"][1]
-    text = f"{log.name}\n{checkpoint['size']}\n{checkpoint['root']}\n"
-    line = f"— {log.name} {checkpoint['signature']}"
-    assert check_note(parse_note(format_note(text, [line])), [log]) == (log,)
-    assert line.endswith("6go=")
-    changed = parse_note(format_note(text, [line[:-4] + "6gx="]))
-    with pytest.raises(Unproven):
-        check_note(changed, [log])
 
 
 def test_a_note_has_limits_on_lines_and_bytes() -> None:

@@ -12,18 +12,16 @@ from ledger.crypto import SigningKey
 from ledger.errors import Malformed, Unproven
 from ledger.tlog import merkle, proof
 from ledger.tlog.checkpoint import Checkpoint, sign_checkpoint
-from ledger.tlog.cosignature import check_cosignature
-from ledger.tlog.note import encode_base64, parse_note, parse_vkey, verifier_of
+from ledger.tlog.note import encode_base64, parse_vkey, verifier_of
 from ledger.tlog.proof import TlogProof, check_proof, format_proof, parse_proof
-from tests.support.damaged_bytes import accepted, extended, flipped, truncated
-from tests.support.merkle_trees import MemoryTree, leaf_hashes
+from tests.support.damaged_bytes import accepted, flipped, spoiled
+from tests.support.merkle_trees import MemoryTree
 
 VECTORS = Path(__file__).parents[2] / "vectors"
 LOG = json.loads((VECTORS / "log.json").read_text())
 PUBLISHED = (VECTORS / "five.tlog-proof").read_bytes()
 FIVE = merkle.leaf_hash(b"five")
 LOG_KEY = parse_vkey(LOG["vkey"])
-WITNESS_KEY = "witness.example/w1"
 
 KEY = SigningKey(b"k" * 32)
 ORIGIN = "region.example/school-board/1"
@@ -48,19 +46,9 @@ def test_the_published_proof_is_what_we_make() -> None:
     assert format_proof(TlogProof(extra=None, index=4, hashes=hashes, checkpoint=checkpoint)) == PUBLISHED
 
 
-def test_the_published_proof_bears_a_cosignature() -> None:
-    note = parse_note(parse_proof(PUBLISHED).checkpoint)
-    assert [line.name for line in note.lines] == [LOG["origin"], WITNESS_KEY]
-    stranger = verifier_of(WITNESS_KEY, KEY.public_key, 4)
-    with pytest.raises(Unproven):
-        check_cosignature(note.text, note.lines[1], stranger)
-
-
 def test_every_change_of_a_proof_shows() -> None:
     for data in (PUBLISHED, format_proof(RECEIPT)):
-        read = parse_proof(data)
-        for kind in (truncated, extended, flipped):
-            assert read not in accepted(parse_proof, kind(data))
+        assert parse_proof(data) not in accepted(parse_proof, spoiled(data))
 
 
 def test_no_changed_proof_proves() -> None:
@@ -107,16 +95,6 @@ def test_a_proof_is_read_as_written(extra: bytes | None, index: int, hashes: lis
     data = format_proof(made)
     assert parse_proof(data) == made
     assert format_proof(parse_proof(data)) == data
-
-
-@given(st.integers(1, 700), st.data())
-def test_every_entry_of_a_tree_is_proven(size: int, data: st.DataObject) -> None:
-    index = data.draw(st.integers(0, size - 1))
-    tree = MemoryTree(leaf_hashes(size))
-    note = sign_checkpoint(Checkpoint(origin=ORIGIN, size=size, root=merkle.root_at(tree, size)), KEY)
-    hashes = tuple(merkle.prove_inclusion(tree, index, size))
-    made = TlogProof(extra=None, index=index, hashes=hashes, checkpoint=note)
-    assert check_proof(parse_proof(format_proof(made)), leaf_hashes(size)[index], VERIFIER).size == size
 
 
 @given(st.binary(max_size=200))

@@ -202,8 +202,19 @@ def _forked(at: int, size: int) -> MemoryTree:
 @pytest.mark.parametrize(
     ("at", "size"),
     [
-        *[(0, 1), (1, 1), (1, 200), (255, 256), (256, 256), (256, 257), (255, 512), (511, 512), (512, 512)],
-        *[(65_279, 65_536), (65_535, 65_537), (65_536, 65_537), (65_537, 65_537)],
+        *[
+            (0, 0),
+            (0, 1),
+            (1, 1),
+            (1, 200),
+            (255, 256),
+            (256, 256),
+            (256, 257),
+            (255, 512),
+            (511, 512),
+            (512, 512),
+        ],
+        *[(65_279, 65_536), (65_535, 65_537), (65_536, 65_537), (65_536, 65_536), (65_537, 65_537)],
         *[(0, 66_000), (512, 66_000), (65_280, 66_000), (65_535, 66_000), (65_536, 66_000), (65_999, 66_000)],
     ],
 )
@@ -220,11 +231,6 @@ def test_the_first_difference_is_the_first(at: int, our_size: int, their_size: i
     ours, theirs = MemoryTree(LEAVES[:our_size]), _forked(at, their_size)
     expected = min(at, our_size, their_size)
     assert first_difference(ours, our_size, theirs, their_size) == expected
-
-
-@pytest.mark.parametrize("sizes", [(0, 0), (0, 5), (5, 0), (5, 5), (300, 66_000), (65_536, 65_536)])
-def test_a_tree_that_is_a_prefix_differs_at_its_end(sizes: tuple[int, int]) -> None:
-    assert first_difference(MemoryTree(LEAVES[: sizes[0]]), sizes[0], OURS, sizes[1]) == min(sizes)
 
 
 def test_tiles_that_do_not_fit_together_are_unproven() -> None:

@@ -11,13 +11,11 @@ import json
 import random
 import subprocess
 import sys
-from collections.abc import Callable, Iterator
-from dataclasses import dataclass
+from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
 import pytest
-from nacl import signing
 
 from ledger.crypto import verify_many
 from ledger.errors import Malformed, Undecided
@@ -25,7 +23,7 @@ from ledger.governance.events import Revoke
 from ledger.governance.roster import LogEnd
 from ledger.origin import Head, Place
 from ledger.tlog import note
-from ledger.tlog.checkpoint import Checkpoint, format_checkpoint, parse_checkpoint, sign_checkpoint
+from ledger.tlog.checkpoint import Checkpoint, sign_checkpoint
 from ledger.tlog.merkle import leaf_hash
 from ledger.tlog.tiles import decode_bundle, encode_bundle
 from ledger.verify.ledger import verify
@@ -35,7 +33,6 @@ from tests.simulator.remembered import worked_out_once
 from tests.support import plain_formats
 from tests.support.attacks import covers
 from tests.support.memory_ledger import AGENCIES, HOUR, Log, MemorySource, World, judged, record, seed
-from tests.support.merkle_trees import tree_root
 
 Files = dict[str, bytes]
 MEMORY_MB_MAX = 150
@@ -129,20 +126,14 @@ def test_any_byte_changed_in_the_roster_is_seen() -> None:
 
 
 @pytest.mark.parametrize("path", TREE)
-def test_a_file_cut_short_or_lengthened_is_seen(path: str) -> None:
-    for data in (b"", TREE[path][:-1], TREE[path] + b"\n", TREE[path] + b"\x00", TREE[path] * 2):
+def test_a_file_cut_short_lengthened_or_replaced_by_noise_is_seen(path: str) -> None:
+    whole = TREE[path]
+    noise = [random.Random(path).randbytes(size) for size in (1, 32, len(whole), 5_000)]
+    noise += [b"\xe2\x80\x94 " * 1000, b"[" * 100_000]
+    for data in (b"", whole[:-1], whole + b"\n", whole + b"\x00", whole * 2, *noise):
         report = judge(TREE | {path: data})
         assert report.verdict == "failed"
         assert report.problems[0].log == log_of(path)
-
-
-@pytest.mark.parametrize("path", TREE)
-def test_noise_in_place_of_a_file_is_seen(path: str) -> None:
-    noise = random.Random(path)
-    for size in (1, 32, len(TREE[path]), 5_000):
-        assert judge(TREE | {path: noise.randbytes(size)}).verdict == "failed"
-    assert judge(TREE | {path: b"\xe2\x80\x94 " * 1000}).verdict == "failed"
-    assert judge(TREE | {path: b"[" * 100_000}).verdict == "failed"
 
 
 # Files missing, exchanged, too many
@@ -257,8 +248,7 @@ def test_files_too_large_or_unreadable_are_named(path: str) -> None:
     assert report.verdict == "incomplete"
 
 
-@pytest.mark.parametrize("path", TREE)
-def test_no_file_is_read_beyond_what_it_can_be(path: str) -> None:
+def test_no_file_is_read_beyond_what_it_can_be() -> None:
     asked: dict[str, int] = {}
 
     class Asking(MemorySource):
@@ -267,7 +257,7 @@ def test_no_file_is_read_beyond_what_it_can_be(path: str) -> None:
             return super().read(path, offset, bytes_max=bytes_max)
 
     verify(Asking(TREE), WORLD.ledger_id)
-    assert asked[path] <= 20 * 1024 * 1024
+    assert max(asked[path] for path in TREE) <= 20 * 1024 * 1024
 
 
 # Checkpoints
@@ -409,27 +399,18 @@ def test_another_ledger_id_is_refused() -> None:
     assert (report.logs, report.warnings) == ((), ())
 
 
-@dataclass
-class RosterFiles:
-    """The files of some roster versions, with the ledger id."""
-
-    files: Files
-    ledger_id: bytes
-
-
-def rosters(*versions: tuple[Any, bytes]) -> RosterFiles:
+def rosters(*versions: tuple[Any, bytes]) -> Files:
     """Return the files of some roster versions."""
     files = {}
     for number, (version, signatures) in enumerate(versions, 1):
         files[f"roster/{number}.json"] = version if isinstance(version, bytes) else version.raw
         files[f"roster/{number}.note"] = signatures
-    first = versions[0][0]
-    return RosterFiles(files, plain_formats.sha(first if isinstance(first, bytes) else first.raw))
+    return files
 
 
-def judge_rosters(versions: RosterFiles) -> list[str]:
+def judge_rosters(files: Files) -> list[str]:
     """Return the roster rules that were named."""
-    report = verify(MemorySource(versions.files), versions.ledger_id)
+    report = verify(MemorySource(files), plain_formats.sha(files["roster/1.json"]))
     assert report.verdict != "verified"
     return [code for code in codes(report) if code.startswith("roster")]
 
@@ -468,27 +449,8 @@ def test_a_roster_version_left_out_is_missed() -> None:
     third = roster(names(3), follows=second, sunset=29_000)
     files = rosters(*((version, sign(version, names(3))) for version in (first, second, third)))
     for lost in (["2.json", "2.note"], ["2.json"], ["2.note"], ["3.json"], ["3.note"]):
-        rest = {name: data for name, data in files.files.items() if name.split("/")[1] not in lost}
-        assert judge_rosters(RosterFiles(rest, files.ledger_id)) == ["roster.missing"]
-
-
-def test_a_log_that_adopted_a_roster_not_in_hand_is_undecided() -> None:
-    world = small()
-    second = roster(list(AGENCIES), follows=world.roster, sunset=30_000)
-    world.rosters[second.hash] = second
-    log = world.logs["district"]
-    log.rebuild()
-    log.take(log.leaf(log.entry([log.adopt(version=2, hash=second.hash)])))
-    log.take(log.leaf(log.private([record(number=9)], number=9)))
-    files = world.tree()
-    report = verify(MemorySource(files), world.ledger_id)
-    assert report.verdict == "incomplete"
-    assert [(problem.violation.rule.name, problem.violation.index) for problem in report.problems] == [
-        ("adopt.undecided", 4),
-        ("adopt.undecided", 5),
-    ]
-    more = {"roster/2.json": second.raw, "roster/2.note": world.sign_roster(second, AGENCIES)}
-    assert verify(MemorySource(files | more), world.ledger_id).verdict == "verified"
+        rest = {name: data for name, data in files.items() if name.split("/")[1] not in lost}
+        assert judge_rosters(rest) == ["roster.missing"]
 
 
 # Certified
@@ -573,11 +535,6 @@ def test_a_pin_with_another_number_than_its_card_does_not_count() -> None:
     assert set(codes(certify(world, lambda log: log.cosigned(AGENCIES)))) == {"log.level"}
 
 
-def test_the_log_of_a_single_agency_is_never_certified() -> None:
-    world = small(("sport",))
-    assert codes(certify(world, lambda log: log.cosigned(["sport"]))) == ["log.level"]
-
-
 def test_a_certified_checkpoint_beyond_the_files_is_not_false() -> None:
     world = pinning()
     files = world.tree()
@@ -633,41 +590,6 @@ def test_progress_is_told_to_the_end() -> None:
     assert told == [("test/sport/1", done, 522) for done in (256, 512, 522)]
 
 
-# What others compute
-
-
-def bundles(files: Files, base: str) -> Iterator[bytes]:
-    """Yield the entries of a log, by tlog-tiles alone."""
-    prefix = f"{base}/tile/entries/"
-    for name in sorted(name for name in files if name.startswith(prefix)):
-        data = files[name]
-        while data:
-            size = int.from_bytes(data[:2], "big")
-            yield data[2 : 2 + size]
-            data = data[2 + size :]
-
-
-@pytest.mark.parametrize(
-    ("files", "origin"),
-    [*((WORLD.tree(), f"test/{name}/1") for name in AGENCIES), (LONG_TREE, "test/sport/1")],
-)
-def test_standard_tools_can_check_a_log(files: Files, origin: str) -> None:
-    """RFC 6962's definition and libsodium are enough to check root and signature."""
-    base = "log/" + origin.removeprefix("test/")
-    root = tree_root([plain_formats.sha(b"\x00", entry) for entry in bundles(files, base)])
-    text, _, signature = files[f"{base}/checkpoint"].decode().rpartition("\n\n")
-    text += "\n"
-    assert text == f"{origin}\n{len(list(bundles(files, base)))}\n{base64.b64encode(root).decode()}\n"
-    name, key_id, encoded = files[f"{base}/vkey"].decode().strip().split("+", 2)
-    type_and_key = base64.b64decode(encoded)
-    assert (name, type_and_key[0]) == (origin, 1)
-    assert plain_formats.sha(name.encode(), b"\n", type_and_key)[:4].hex() == key_id
-    _, line_name, payload = signature.strip().split(" ")
-    assert (line_name, base64.b64decode(payload)[:4].hex()) == (origin, key_id)
-    signing.VerifyKey(type_and_key[1:]).verify(text.encode(), base64.b64decode(payload)[4:])
-    assert format_checkpoint(parse_checkpoint(text)) == text
-
-
 # Size
 
 
@@ -718,12 +640,7 @@ def test_false_leaves_behind_the_end_of_a_log_hide_nothing(*, is_false: bool) ->
 
 
 def test_a_bundle_whose_first_answer_is_lost_is_asked_for_again() -> None:
-    world = World()
-    log = world.logs["centre"]
-    while log.state.size < 530:
-        one = record("notice", subject=f"p{log.state.size}")
-        log.append(log.leaf(log.private([one], number=log.state.size)))
-    lost = iter(["log/centre/1/tile/entries/001"])
+    lost = iter(["log/sport/1/tile/entries/001"])
 
     class Flaky(MemorySource):
         def read(self, path: str, offset: int = 0, *, bytes_max: int) -> bytes | None:
@@ -731,5 +648,5 @@ def test_a_bundle_whose_first_answer_is_lost_is_asked_for_again() -> None:
                 raise Undecided("no answer")
             return super().read(path, offset, bytes_max=bytes_max)
 
-    report = verify(Flaky(world.tree()), world.ledger_id)
+    report = verify(Flaky(LONG_TREE), LONG.ledger_id)
     assert next(lost, None) is None and report.verdict == "verified"

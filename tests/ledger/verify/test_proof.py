@@ -17,22 +17,26 @@ from ledger.crypto import verify_many
 from ledger.errors import LedgerError
 from ledger.governance.events import Revoke
 from ledger.records.entry import PrivateBodies
-from ledger.tlog.merkle import leaf_hash, prove_inclusion_in
+from ledger.tlog.merkle import prove_inclusion_in
 from ledger.tlog.note import format_vkey, verifier_of
 from ledger.tlog.proof import TlogProof, format_proof, parse_proof
 from ledger.verify.proof import is_proof, verify_proof, verify_with_key
 from ledger.verify.record_proof import make_record_proof
 from ledger.verify.report import Level, Report
 from node.protocol import archive
+from tests.ledger.verify.test_agency import certified, codes, tree
+from tests.ledger.verify.test_agency import pinned as pinned_branches
 from tests.support import forked_logs
 from tests.support.memory_ledger import AGENCIES, Log, MemorySource, World, key, portfolio_of, record, seed
+
+RECORDS = (record("notice"), record("enrolment"), record())
 
 
 @pytest.fixture(scope="module")
 def world() -> World:
     world = World()
     log = world.logs["district"]
-    log.take(log.leaf(log.private([record("notice"), record("enrolment"), record()])))
+    log.take(log.leaf(log.private(RECORDS)))
     return world
 
 
@@ -43,9 +47,7 @@ def receipt(log: Log, index: int) -> TlogProof:
 
 
 def shown(log: Log, index: int = 2) -> bytes:
-    bodies = PrivateBodies(
-        padding_seed=seed("padding 0"), records=(record("notice"), record("enrolment"), record())
-    )
+    bodies = PrivateBodies(padding_seed=seed("padding 0"), records=RECORDS)
     return make_record_proof(receipt(log, index), record(), bodies.hashes)
 
 
@@ -66,25 +68,27 @@ def test_a_shown_record_is_verified_with_the_log_beside_it(world: World) -> None
 
 
 def test_the_answer_says_what_is_proven(world: World) -> None:
-    proof, text = shown(world.logs["district"]), policy(world, world.logs["district"].key("log").public_key)
+    """A receipt proves an entry, and shows no record."""
+    log = world.logs["district"]
+    proof, text = shown(log), policy(world, log.key("log").public_key)
+    said = {"kind": "subject_result", "period": "2026/2027", "fields": record().fields}
     for report in (judge(world, proof), verify_with_key(proof, world.ledger_id, text)):
-        assert report.value()["shown"] == {
-            "kind": "subject_result",
-            "period": "2026/2027",
-            "fields": record().fields,
-        }
+        assert report.value()["shown"] == said
+    report = judge(world, format_proof(receipt(log, 2)))
+    assert report.verdict == "verified" and report.bodies["withheld"] == 4 and "shown" not in report.value()
 
 
 def test_a_proof_that_fails_shows_no_record(world: World) -> None:
     proof = shown(world.logs["district"])
     twin = World()
     log = twin.logs["district"]
-    log.append(log.leaf(log.private([record("notice"), record("enrolment"), record()], by="stranger")))
+    log.append(log.leaf(log.private(RECORDS, by="stranger")))
     uncertified = verify_proof(
         proof, MemorySource(world.tree()), world.ledger_id, verify_many, level="certified"
     )
     for report in (judge(world, proof, bytes(32)), judge(twin, shown(log)), uncertified):
         assert report.verdict != "verified" and "shown" not in report.value()
+    assert codes(judge(twin, shown(log))) == ["author.unknown"]
 
 
 def test_fields_with_bytes_can_be_printed_as_json() -> None:
@@ -97,12 +101,6 @@ def test_fields_with_bytes_can_be_printed_as_json() -> None:
     value = judge(world, make_record_proof(receipt(log, 2), odd, hashes)).value()
     fields = json.loads(json.dumps(value))["shown"]["fields"]
     assert (fields["value"], fields["scale"]) == ("01", [{"of": "02"}])
-
-
-def test_a_receipt_is_verified_too(world: World) -> None:
-    report = judge(world, format_proof(receipt(world.logs["district"], 2)))
-    assert report.verdict == "verified" and report.bodies["withheld"] == 4
-    assert "shown" not in report.value()
 
 
 @pytest.mark.slow
@@ -124,11 +122,8 @@ def test_another_mark_under_the_same_path_is_refused(world: World) -> None:
     proof = parse_proof(shown(world.logs["district"]))
     extra = codec.decode(proof.extra or b"")
     extra["shown"] = record(value="4").shown_part
-    forged = TlogProof(
-        extra=codec.encode(extra), index=proof.index, hashes=proof.hashes, checkpoint=proof.checkpoint
-    )
-    report = judge(world, format_proof(forged))
-    assert [problem.violation.rule.name for problem in report.problems] == ["record.proof"]
+    report = judge(world, format_proof(dataclasses.replace(proof, extra=codec.encode(extra))))
+    assert codes(report) == ["record.proof"]
     assert "shown" not in report.value()
 
 
@@ -151,16 +146,7 @@ def test_a_log_that_has_another_leaf_there_convicts(world: World) -> None:
     twin = World()
     log = twin.logs["district"]
     log.take(log.leaf(log.private([record("notice"), record("enrolment"), record(value="4")], number=7)))
-    codes = [problem.violation.rule.name for problem in judge(twin, shown(world.logs["district"])).problems]
-    assert codes == ["record.proof", "checkpoint.root"]
-
-
-def test_an_author_without_a_grant_is_named(world: World) -> None:
-    twin = World()
-    log = twin.logs["district"]
-    log.append(log.leaf(log.private([record("notice"), record("enrolment"), record()], by="stranger")))
-    codes = [problem.violation.rule.name for problem in judge(twin, shown(log)).problems]
-    assert codes == ["author.unknown"]
+    assert codes(judge(twin, shown(world.logs["district"]))) == ["record.proof", "checkpoint.root"]
 
 
 def test_a_log_that_ends_before_the_entry_cannot_say_who_wrote_it(world: World) -> None:
@@ -168,60 +154,46 @@ def test_a_log_that_ends_before_the_entry_cannot_say_who_wrote_it(world: World) 
     twin = World()
     log = twin.logs["district"]
     shorter = twin.tree()
-    log.append(log.leaf(log.private([record("notice"), record("enrolment"), record()], by="stranger")))
+    log.append(log.leaf(log.private(RECORDS, by="stranger")))
     report = verify_proof(shown(log), MemorySource(shorter), twin.ledger_id, verify_many)
-    assert [problem.violation.rule.name for problem in report.problems] == ["log.missing"]
+    assert codes(report) == ["log.missing"]
     assert report.verdict == "incomplete" and report.shown is None
 
 
 def test_an_entry_that_was_left_behind_is_not_proven() -> None:
     """The entry of a stranger or of a revoked clerk is rejected; the entry of a good clerk is moved."""
-    for by, is_revoked, codes in (
+    for by, is_revoked, broken in (
         ("stranger", False, ["record.proof"]),
         ("clerk", True, ["record.proof"]),
         ("clerk", False, []),
     ):
-        [log] = forked_logs.forked([0])
-        log.take(log.leaf(log.entry([log.adopt(cards=log.pins())])))
+        [log] = pinned_branches([0])
         sound = forked_logs.MemoryBranch(forked_logs.cut(log)).head
-        log.append(log.leaf(log.private([record("notice"), record("enrolment"), record()], by=by)))
+        log.append(log.leaf(log.private(RECORDS, by=by)))
         revokes = [Revoke(key=log.key("clerk").public_key, suspect_from=None)] if is_revoked else []
         new = forked_logs.reopened([log], kept=sound, reason_code="invalid_tail", revokes=revokes)
-        files = log.world.tree() | log.files() | new.files()
-        files[f"{new.origin.path}/checkpoint.certified"] = new.cosigned(AGENCIES)
+        files = certified(tree(log, eras=(new,)), new)
         report = verify_proof(shown(log, 3), MemorySource(files), log.world.ledger_id, verify_many)
-        assert [problem.violation.rule.name for problem in report.problems] == codes
-        assert (report.shown is None) == bool(codes)
+        assert codes(report) == broken
+        assert (report.shown is None) == bool(broken)
 
 
 @pytest.mark.parametrize("is_main", [True, False])
 def test_an_entry_is_proven_whichever_branch_a_node_saw_first(is_main: bool) -> None:
-    [log] = forked_logs.forked([0])
-    log.take(log.leaf(log.entry([log.adopt(cards=log.pins())])))
-    kept, closed = log, forked_logs.cut(log)
-    forked_logs.work(kept, 2)
-    forked_logs.work(closed)
+    kept, closed = pinned_branches([2, 1])
     new = forked_logs.reopened([kept, closed])
     main, branch = (kept, closed) if is_main else (closed, kept)
-    files = {name: data for name, data in log.world.tree().items() if not name.startswith("log/district/")}
-    files |= main.files() | branch.files(branch=leaf_hash(branch.leaves[3])) | new.files()
-    files[f"{new.origin.path}/checkpoint.certified"] = new.cosigned(AGENCIES)
+    files = certified(tree(main, branch, eras=(new,), shared=3), new)
     for level in ("leaf", "certified"):
         proof = format_proof(receipt(kept, 4))
-        report = verify_proof(proof, MemorySource(files), log.world.ledger_id, verify_many, level)  # type: ignore[arg-type]
+        report = verify_proof(proof, MemorySource(files), kept.world.ledger_id, verify_many, level)  # type: ignore[arg-type]
         assert (report.verdict, report.problems) == ("verified", ())
 
 
 def test_noise_is_a_failed_report(world: World) -> None:
     proof = shown(world.logs["district"])
-    bare = parse_proof(proof)
-    for data in (
-        b"",
-        proof[:100],
-        proof[:-1],
-        proof + b"\n",
-        format_proof(TlogProof(extra=None, index=bare.index, hashes=bare.hashes, checkpoint=bare.checkpoint)),
-    ):
+    bare = format_proof(dataclasses.replace(parse_proof(proof), extra=None))
+    for data in (b"", proof[:100], proof[:-1], proof + b"\n", bare):
         assert judge(world, data).verdict == "failed"
 
 
@@ -234,19 +206,16 @@ def test_a_receipt_of_an_unsigned_entry_is_refused(world: World) -> None:
     log.append(log.leaf(forged))
     text = policy(twin, log.key("log").public_key)
     report = verify_with_key(format_proof(receipt(log, 2)), twin.ledger_id, text)
-    assert [problem.violation.rule.name for problem in report.problems] == ["record.proof"]
+    assert codes(report) == ["record.proof"]
 
 
 def test_the_same_leaf_under_a_second_history_is_refused(world: World) -> None:
     twins = [World(), World()]
     for number, twin in enumerate(twins):
         log = twin.logs["district"]
-        log.take(log.leaf(log.private([record("notice"), record("enrolment"), record()])))
+        log.take(log.leaf(log.private(RECORDS)))
         log.take(log.leaf(log.private([record("notice", subject=f"other {number}")], number=9)))
-    codes = [
-        problem.violation.rule.name for problem in judge(twins[1], shown(twins[0].logs["district"])).problems
-    ]
-    assert codes == ["checkpoint.root"]
+    assert codes(judge(twins[1], shown(twins[0].logs["district"]))) == ["checkpoint.root"]
 
 
 # Certified receipts
@@ -270,7 +239,7 @@ def at_level(log: Log, proof: bytes, level: Level = "certified") -> tuple[str, i
     """Verdict, certified size and broken rules."""
     report = verify_proof(proof, MemorySource(log.world.tree()), log.world.ledger_id, verify_many, level)
     [line] = report.logs
-    return report.verdict, line.certified_size, [problem.violation.rule.name for problem in report.problems]
+    return report.verdict, line.certified_size, codes(report)
 
 
 def test_a_receipt_with_a_quorum_of_pinned_witnesses_is_certified() -> None:
