@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
 import pytest
-from hypothesis import given, settings
+from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
 from ledger.errors import Malformed, StoreError
@@ -140,20 +140,15 @@ _URLS = st.builds("http://{}:{}{}".format, _HOSTS, st.integers(1, 65535), st.sam
     port=st.integers(0, 65535),
     peers=st.dictionaries(_NAMES, st.lists(_URLS, min_size=1, max_size=3)),
 )
+@example(ledger="a", agency="b", url="http://10.0.0.8", port=1, peers={"school.7": ["http://10.0.0.7"]})
 def test_what_the_tool_writes_is_what_the_node_reads(
     ledger: str, agency: str, url: str, port: int, peers: dict[str, list[str]]
 ) -> None:
+    """TOML would read a peer's name with a dot as a table in a table, unless the name is quoted."""
     text = format_config(ledger=ledger, agency=agency, url=url, listen=f"127.0.0.1:{port}", peers=peers)
     config = parse_config(text.encode(), Path("/srv"))
     assert (config.ledger, config.agency, config.url, config.port) == (ledger, agency, url, port)
     assert config.peers == {name: tuple(urls) for name, urls in peers.items()}
-
-
-def test_an_agency_with_a_dot_in_its_name_can_be_a_peer() -> None:
-    """TOML would read a bare dotted key as a table in a table."""
-    url = "http://10.0.0.8"
-    text = format_config(ledger="a", agency="b", url=url, listen="127.0.0.1:1", peers={"school.7": [url]})
-    assert parse_config(text.encode(), Path("/srv")).peers == {"school.7": (url,)}
 
 
 @settings(max_examples=3 * settings.default.max_examples)
@@ -171,7 +166,8 @@ _VALUES: st.SearchStrategy[Any] = (
 @given(st.dictionaries(st.sampled_from([*GOOD, "data", "publish_interval_s", "peers", "pears"]), _VALUES))
 def test_any_value_under_any_key_is_taken_or_malformed(values: dict[str, Any]) -> None:
     lines = [f"{key} = {_as_toml(value)}" for key, value in values.items()]
-    _never_another_error(lambda: parse_config("\n".join(lines).encode(errors="replace"), Path("/srv")))
+    with suppress(Malformed):
+        parse_config("\n".join(lines).encode(errors="replace"), Path("/srv"))
 
 
 def _as_toml(value: object) -> str:
@@ -180,13 +176,6 @@ def _as_toml(value: object) -> str:
     if isinstance(value, bool):
         return str(value).lower()
     return repr(value) if not isinstance(value, str) else f"'{value}'"
-
-
-def _never_another_error(call: Callable[[], object]) -> None:
-    try:
-        call()
-    except Malformed:
-        return
 
 
 def test_a_folder_without_a_configuration_says_what_makes_one(tmp_path: Path) -> None:

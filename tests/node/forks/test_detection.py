@@ -143,12 +143,10 @@ def test_a_relay_that_withholds_a_branch_withholds_no_evidence_for_long(tmp_path
 
 
 def _without_branches(request: Request, honest: Response) -> Response:
-    if "/branch" in request.path:
-        return replace(honest, status=404, body=b"") if "/log/" in request.path else _no_branches(honest)
-    return honest
-
-
-def _no_branches(honest: Response) -> Response:
+    if "/branch" not in request.path:
+        return honest
+    if "/log/" in request.path:
+        return replace(honest, status=404, body=b"")
     return replace(honest, body=format_names([]))
 
 
@@ -351,9 +349,8 @@ def test_a_file_shows_a_fork_and_its_mending_as_peers_do(tmp_path: Path) -> None
         youth = net.start("youth", 2, on_word=True).node
         net.wait_for(lambda: branches_at(net, "youth") == 2, 60)
         assert youth.forks.is_forked(FIRST)
-        assert youth.forks.evidence.pieces(str(FIRST)) == net.peers["centre"].node.forks.evidence.pieces(
-            str(FIRST)
-        )
+        pieces = net.peers["centre"].node.forks.evidence.pieces(str(FIRST))
+        assert youth.forks.evidence.pieces(str(FIRST)) == pieces
 
 
 @pytest.mark.slow

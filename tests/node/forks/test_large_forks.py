@@ -35,19 +35,16 @@ DEPTH = 3000
 """Twelve bundles: more files than the search for a fork may read."""
 
 
-class CountingSource:
-    """A source that lists the paths that were read."""
+class CountingSource(MemorySource):
+    """A source that counts the tiles and the bytes that were read."""
 
-    def __init__(self, log: Log) -> None:
-        self._source = MemorySource(log.files())
-        self.asked: list[str] = []
+    tiles = bytes = 0
 
     def read(self, path: str, offset: int = 0, *, bytes_max: int) -> bytes | None:
-        self.asked.append(path)
-        return self._source.read(path, offset, bytes_max=bytes_max)
-
-    def names(self) -> list[str] | None:
-        return None
+        data = super().read(path, offset, bytes_max=bytes_max)
+        self.tiles += "/tile/" in path
+        self.bytes += len(data or b"")
+        return data
 
 
 @pytest.fixture
@@ -76,22 +73,20 @@ def take_all(node: Node, source: Source) -> None:
             break
 
 
+async def call(function: Callable[..., Any], *arguments: object) -> Any:
+    return function(*arguments)
+
+
 def look(node: Node, source: Source) -> bool:
     """Meet a peer that shows another history."""
-
-    async def ask(work: Callable[[], Any]) -> Any:
-        return run_on_files(work(), source)
-
-    async def on_store(function: Callable[..., Any], *arguments: object) -> Any:
-        return function(*arguments)
-
-    return asyncio.run(ForkPulls(node, on_store).fetch_branch(ask, OWNER))
+    pulls = ForkPulls(node, call)
+    return asyncio.run(pulls.fetch_branch(lambda work: call(run_on_files, work(), source), OWNER))
 
 
-def planned(node: Node, **changes: Any) -> repair.PlannedEra:
+def planned(node: Node) -> repair.PlannedEra:
     """Return the era that the owner would open, planned from this node's stores."""
-    changes = {"log_key": key("district log.2").public_key, "reason_code": "fork"} | changes
-    return repair.plan(node.promises, OWNER, HOUR + DEPTH // 100, repair.EraChanges(**changes))
+    changes = repair.EraChanges(log_key=key("district log.2").public_key, reason_code="fork")
+    return repair.plan(node.promises, OWNER, HOUR + DEPTH // 100, changes)
 
 
 def test_a_deep_fork_costs_a_few_tiles_and_one_bundle(sport: tuple[Agency, Node]) -> None:
@@ -104,9 +99,9 @@ def test_a_deep_fork_costs_a_few_tiles_and_one_bundle(sport: tuple[Agency, Node]
     work(other, 2)
     take_all(node, MemorySource(log.files()))
     assert node.store.size(str(OWNER)) == len(log.leaves)
-    theirs = CountingSource(other)
+    theirs = CountingSource(other.files())
     assert look(node, theirs)
-    assert len([path for path in theirs.asked if "/tile/" in path]) < 10
+    assert theirs.tiles < 10
     [piece] = node.forks.evidence.pieces(str(OWNER))
     assert len(piece) < 4096 and node.forks.contested_from(OWNER) == DEPTH + 2
     planned_era = planned(node)
@@ -170,15 +165,9 @@ def test_evidence_of_eras_that_nobody_holds_is_not_kept(sport: tuple[Agency, Nod
     log = opened(agency)
     take_all(node, MemorySource(log.files()))
     files = {f"log/district/1/evidence/{number}": _two_openings(log, 2 + number) for number in range(64)}
-
-    async def on_store(function: Callable[..., Any], *arguments: Any) -> Any:
-        return function(*arguments)
-
-    async def ask(work: Callable[[], Any]) -> Any:
-        return run_on_files(work(), MemorySource(files))
-
+    pulls, source = ForkPulls(node, call), MemorySource(files)
     with suppress(LedgerError):
-        asyncio.run(ForkPulls(node, on_store).fetch_forks(ask, OWNER, []))
+        asyncio.run(pulls.fetch_forks(lambda work: call(run_on_files, work(), source), OWNER, []))
     assert not node.forks.evidence.origins()
 
 
@@ -220,16 +209,7 @@ def test_a_pull_holds_few_bytes_that_nobody_has_judged(sport: tuple[Agency, Node
     files["log/district/1/checkpoint"] = sign_checkpoint(claim, key("district log"))
     mirror = node.copy_of(OWNER)
     assert mirror is not None
-    source = WeighingSource(files)
+    source = CountingSource(files)
     with suppress(LedgerError):
         run_on_files(pull(mirror.state, 2 * 65537), source)
     assert 0 < source.bytes < 40e6
-
-
-class WeighingSource(MemorySource):
-    bytes = 0
-
-    def read(self, path: str, offset: int = 0, *, bytes_max: int) -> bytes | None:
-        data = super().read(path, offset, bytes_max=bytes_max)
-        self.bytes += len(data or b"")
-        return data

@@ -11,9 +11,7 @@ import pytest
 
 from ledger.governance.events import format_governance
 from ledger.log.leaf import parse_leaf
-from ledger.records.entry import Entry
 from node.access.hourly_entry import HOUR_MS
-from node.agency_node import Node
 from node.protocol.submission import Submission
 from tests.simulator.rereading import owing
 from tests.support.forking_nodes import (
@@ -36,39 +34,16 @@ from tests.support.memory_ledger import key
 from tests.support.virtual_network import Net, net_of
 
 
-def desk_entry(net: Net) -> Entry:
-    """Let the owner's node make the hourly entry, and return the entry."""
-    owner = net.peers[OWNER]
-    assert owner.node.enter_journal(owner.now_ms() + HOUR_MS) is not None
-    return parse_leaf(owner.node.store.leaf(str(FIRST), owner.held(OWNER) - 1)).entry
-
-
-def entered_too_late(net: Net) -> bytes:
-    """Open era 2, and return the id of an hourly entry that was made between plan and opening."""
-    net.start_all()
-    net.wait(2)
-    take(net, [net.agencies[OWNER].grant(), net.agencies[OWNER].enrol("anna")])
-    net.wait_for(lambda: certified(net, FIRST), 120)
-    planned_era = plan(net, reason_code="key_lost")
-    entry_id = desk_entry(net).header.entry_id
-    open_second_era(net, planned_era)
-    return entry_id
-
-
-@pytest.mark.slow
-def test_the_simulator_notices_a_late_entry_that_is_never_appended(
-    net: Net, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(Node, "append_late_entries", lambda self, hour: 0)
-    entered_too_late(net)
-    net.wait_for(lambda: certified(net, SECOND), 240)
-    assert owing(SimpleNamespace(hosts=net.peers), OWNER) == [f"{OWNER} owes 1 entries"]  # type: ignore[arg-type]
-
-
 @pytest.mark.slow
 def test_an_hourly_entry_between_plan_and_opening_is_appended_after_a_kill(net: Net, tmp_path: Path) -> None:
     """The hourly entry is in nobody's outbox, so only the node can append the entry."""
-    entry_id = entered_too_late(net)
+    begin(net)
+    enrol(net, [1])
+    net.wait_for(lambda: certified(net, FIRST), 120)
+    owner, planned_era = net.peers[OWNER], plan(net, reason_code="key_lost")
+    assert owner.node.enter_journal(owner.now_ms() + HOUR_MS) is not None
+    entry_id = parse_leaf(owner.node.store.leaf(str(FIRST), owner.held(OWNER) - 1)).header.entry_id
+    open_second_era(net, planned_era)
     net.abandon(OWNER)
     node = net.start(OWNER, 10).node
     net.wait_for(lambda: node.sequencer.find(entry_id) is not None, 240)

@@ -20,7 +20,6 @@ from ledger.tlog.checkpoint import Checkpoint, sign_checkpoint
 from ledger.tlog.merkle import leaf_hash, root_of
 from node.forks import repair
 from node.forks.detection import BRANCHES_MAX
-from node.protocol.submission import Submission
 from node.sequencer.opening_file import load_opening, save_era_opening, save_opening
 from tests.support.forking_nodes import (
     FIRST,
@@ -49,7 +48,6 @@ from tests.support.forking_nodes import (
 from tests.support.memory_ledger import DAY, HOUR, key, seed
 from tests.support.virtual_network import Net
 
-THREE = ("centre", "district", "sport")
 ROOT = SigningKey(seed(f"{OWNER} root"))
 LOG_KEY = key(f"{OWNER} log")
 
@@ -108,12 +106,6 @@ OPENINGS: dict[str, tuple[Callable[[repair.PlannedEra], Entry], str]] = {
 }
 
 
-def revoked_second(net: Net) -> list[Submission]:
-    """Return a grant and a revocation of a second clerk's key."""
-    agency = net.agencies[OWNER]
-    return [agency.grant("second"), agency.revoke("second")]
-
-
 def has_heard_witnesses(net: Net) -> bool:
     """Return whether the owner knows the last cosignature of each witness, which a plan must keep."""
     last = net.peers[OWNER].node.promises.last_cosigned(OWNER)
@@ -126,7 +118,8 @@ def has_heard_witnesses(net: Net) -> bool:
 @pytest.mark.slow
 def test_a_dishonest_opening_is_not_opened_and_an_honest_one_after_it_is(net: Net) -> None:
     """The node names the broken rule and moves nothing."""
-    fork_with(net, revoked_second(net), pupils(net, [1]), pupils(net, [2, 3]))
+    agency = net.agencies[OWNER]
+    fork_with(net, [agency.grant("second"), agency.revoke("second")], pupils(net, [1]), pupils(net, [2, 3]))
     net.blocked.clear()
     net.wait_for(lambda: is_forked_everywhere(net), 120)
     net.wait_for(lambda: len(net.peers[OWNER].node.store.branches(str(FIRST))) == 2, 120)
@@ -185,17 +178,12 @@ def test_an_owner_that_lost_them_hears_what_the_witnesses_cosigned(net: Net) -> 
 
 def force(net: Net, entry: Entry, moved: list[Entry]) -> None:
     """Open an era without the node's check of the lists, as a dishonest operator can."""
-    node = net.peers[OWNER].node
+    node, honest = net.peers[OWNER].node, repair.opening_leaves
     with pytest.MonkeyPatch.context() as patch:
         given = repair.RepairLists(moved=(), rejected=())
         patch.setattr(repair_rules, "check_lists", lambda *_: ([], given))
-        patch.setattr(repair, "opening_leaves", _with_moved(moved))
+        patch.setattr(repair, "opening_leaves", lambda start, first, _, at: honest(start, first, moved, at))
         node.open_era(entry)
-
-
-def _with_moved(moved: list[Entry]) -> Callable[..., list[bytes]]:
-    honest = repair.opening_leaves
-    return lambda start, entry, _, hour: honest(start, entry, moved, hour)
 
 
 @pytest.mark.slow

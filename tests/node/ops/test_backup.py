@@ -15,7 +15,7 @@ from ledger.errors import Conflict, Malformed, StoreError, Unproven, WrongPassph
 from ledger.verify.ledger import quiet
 from node import system
 from node.agency_node import Node, open_node
-from node.config import load_config, with_stores
+from node.config import load_config
 from node.ops import backup
 from node.ops.backup import back_up, check_backup, restore, warnings
 from node.store import postgres as postgres_module
@@ -36,10 +36,13 @@ MADE = 1_800_000_000
 @pytest.fixture
 def running(tmp_path: Path) -> Iterator[tuple[Agency, Node]]:
     """Yield an agency and a running node with a pupil, and make a folder for backups."""
-    agency = found_agencies(tmp_path)["district"]
+    yield from _run(found_agencies(tmp_path)["district"])
+
+
+def _run(agency: Agency) -> Iterator[tuple[Agency, Node]]:
     node = agency.node()
     take(node, agency, agency.grant(), agency.enrol("anna"))
-    (tmp_path / "disk").mkdir()
+    (agency.directory.parent / "disk").mkdir()
     yield agency, node
     node.close()
 
@@ -216,22 +219,26 @@ def test_a_backup_that_reads_while_the_wrapping_key_changes_shuts_nothing(
         school.restart()
 
 
+@pytest.fixture
+def on_server(tmp_path: Path, postgres: PostgresServer) -> Iterator[tuple[Agency, Node]]:
+    """Yield the same as `running`, with databases on a server."""
+    agency = found_agencies(tmp_path)["district"]
+    postgres.keep(agency.directory)
+    agency.change_config("log_store =", '"log_store" =')  # TOML allows both spellings
+    yield from _run(agency)
+
+
 @pytest.mark.slow
 def test_a_node_on_a_server_is_backed_up_while_it_runs_and_restored_to_files(
-    tmp_path: Path, postgres: PostgresServer
+    on_server: tuple[Agency, Node], tmp_path: Path
 ) -> None:
-    agency = found_agencies(tmp_path)["district"]
-    settings = agency.directory / "node.toml"
-    stores = postgres.new_database(), postgres.new_database()
-    settings.write_text(with_stores(settings.read_text(), *stores))
-    (tmp_path / "disk").mkdir()
-    node = agency.node()
-    take(node, agency, agency.grant(), agency.enrol("anna"))
+    """A check of the backup leaves the running node alone."""
+    agency, node = on_server
     file, keys = back_up_now(agency)
     take(node, agency, agency.enrol("boris", number=1))
-    node.close()
     found = check_backup(file, keys, PASSPHRASE, quiet)
     assert (found.size, found.records["held"], found.records["missing"]) == (3, 3, 0)
+    assert node.renew_lease()
     restore(file, keys, PASSPHRASE, tmp_path / "new")
     assert load_config(tmp_path / "new").log_database == (tmp_path / "new" / "data" / "log.db").resolve()
 
@@ -261,31 +268,11 @@ def test_a_backup_on_the_disk_that_it_replaces_is_told(
     assert warnings(running[0].config(), [Path("/dev")]) == [], "always another file system"
 
 
-@pytest.mark.slow
-def test_a_check_leaves_the_running_node_alone(tmp_path: Path, postgres: PostgresServer) -> None:
-    """The check finds the databases however ``node.toml`` spells the keys."""
-    agency = found_agencies(tmp_path)["district"]
-    postgres.keep(agency.directory)
-    agency.change_config("log_store =", '"log_store" =')
-    (tmp_path / "disk").mkdir()
-    node = agency.node()
-    take(node, agency, agency.grant(), agency.enrol("anna"))
-    file, keys = back_up_now(agency)
-    check_backup(file, keys, PASSPHRASE, quiet)
-    assert node.renew_lease()
-    node.close()
-
-
 def test_a_large_table_on_a_server_is_backed_up(
-    tmp_path: Path, postgres: PostgresServer, monkeypatch: pytest.MonkeyPatch
+    on_server: tuple[Agency, Node], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The server must not wait in a transaction while the copy is read back."""
-    agency = found_agencies(tmp_path)["district"]
-    postgres.keep(agency.directory)
-    (tmp_path / "disk").mkdir()
-    node = agency.node()
-    take(node, agency, agency.grant(), agency.enrol("anna"))
-    node.close()
+    agency, _ = on_server
     pages = SqliteDatabase.pages
 
     def read_slowly(database: SqliteDatabase, sql: str) -> Iterator[list[Row]]:

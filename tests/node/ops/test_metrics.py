@@ -48,6 +48,7 @@ def test_metrics_are_served_at_their_own_address_only(tmp_path: Path, nodes: Nod
 
 
 def test_metrics_show_how_late_each_witness_is(tmp_path: Path) -> None:
+    """A node that is restarted each night must still report a witness that is a day late."""
     with net_of(tmp_path, "district", "sport", "centre") as net:
         net.start_all()
         district = net.peers["district"]
@@ -57,12 +58,16 @@ def test_metrics_show_how_late_each_witness_is(tmp_path: Path) -> None:
         assert before["pledger_witness_cosigned_entries", "sport"] == before["pledger_log_entries", origin]
         net.stop("sport")
         assert district.submit(district.agency.grant("clerk")) == 200
-        net.wait(60)
+        net.wait(600)
         after = told(district)
-        assert after["pledger_witness_late_seconds", "sport"] > 30
+        assert after["pledger_witness_late_seconds", "sport"] > 500
         assert after["pledger_witness_late_seconds", "centre"] == 0
         assert after["pledger_log_entries", origin] == before["pledger_log_entries", origin] + 1
         assert after["pledger_attention", "forked"] == 0
+        net.stop("district")
+        district, late = net.start("district"), ("pledger_witness_late_seconds", "sport")
+        net.wait(60)
+        assert told(district)[late] > after[late]
 
 
 def test_refusals_are_told_once_their_hour_is_over() -> None:
@@ -163,22 +168,6 @@ def test_alerts_fire_for_a_stalled_log_and_not_for_a_busy_log(
     (tmp_path / "test.yaml").write_text(text)
     fired = re.findall(r"alertname: (\w+)", promtool("test", "rules", tmp_path / "test.yaml"))
     assert fired == [alert for alert, _ in series if is_fired]
-
-
-def test_a_restart_makes_no_silent_witness_punctual(tmp_path: Path) -> None:
-    """A node that is restarted each night must still report a witness that is a day late."""
-    with net_of(tmp_path, "district", "sport", "centre") as net:
-        net.start_all()
-        net.wait(5)
-        net.stop("sport")
-        district = net.peers["district"]
-        assert district.submit(district.agency.grant("clerk")) == 200
-        net.wait(600)
-        before = told(district)["pledger_witness_late_seconds", "sport"]
-        net.stop("district")
-        district = net.start("district")
-        net.wait(60)
-        assert told(district)["pledger_witness_late_seconds", "sport"] > before > 500
 
 
 def test_alone_nothing_waits_for_a_quorum(tmp_path: Path) -> None:

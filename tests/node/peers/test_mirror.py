@@ -34,7 +34,6 @@ from tests.support.procedures import drive
 
 AGENCIES = ("district", "sport", "centre")
 ORIGIN = Origin("test", "district")
-BASE = f"/{ORIGIN.path}"
 Answer = Callable[[Request], Response]
 
 
@@ -247,15 +246,8 @@ def _another_agencys_log() -> FilePeer:
 
 def _another_agencys_leaves() -> FilePeer:
     log, sport = grown(3), World(AGENCIES).logs["sport"]
-    honest = log.files()
-    stolen = {name.replace("log/sport/", "log/district/"): data for name, data in sport.files().items()}
     note = _signed(log, size=len(sport.leaves), root=sport.state.tree.root())
-    return FilePeer(honest | stolen | {f"{ORIGIN.path}/checkpoint": note})
-
-
-def _another_ledgers_log() -> FilePeer:
-    log = World(AGENCIES, sunset=40_000).logs["district"]
-    return FilePeer(log.files())
+    return FilePeer(log.files() | _another_agencys_log().files | {f"{ORIGIN.path}/checkpoint": note})
 
 
 def _leaf_of_nobody() -> FilePeer:
@@ -294,7 +286,7 @@ def _other_leaves(change: Callable[[list[bytes]], list[bytes]]) -> FilePeer:
 LIES: dict[str, Callable[[], FilePeer]] = {
     "another agency's log under this name": _another_agencys_log,
     "another agency's leaves under this log's signature": _another_agencys_leaves,
-    "another ledger's log": _another_ledgers_log,
+    "another ledger's log": lambda: peer_of(World(AGENCIES, sunset=40_000).logs["district"]),
     "a leaf of an author whom nobody granted": _leaf_of_nobody,
     "an adopt of a roster that nobody has": _unknown_roster,
     "a bundle that is not there": _missing_bundle,

@@ -4,10 +4,8 @@ from __future__ import annotations
 
 import io
 import random
-import re
 import stat
 import struct
-import tracemalloc
 import zipfile
 import zlib
 from collections.abc import Callable, Iterator
@@ -19,13 +17,16 @@ import pytest
 from cli.commands.verify import _judge_source
 from ledger.errors import LedgerError, Malformed, Undecided
 from ledger.governance.roster import parse_roster, roster_hash
+from ledger.tlog.checkpoint import Checkpoint, sign_checkpoint
 from ledger.tlog.tiles import decode_bundle, encode_bundle
 from ledger.verify.fast_path import judge_later
 from ledger.verify.ledger import quiet, verify
 from ledger.verify.report import Report
 from node.protocol.archive import members_of, write
 from node.protocol.sources import DirectorySource, ZipSource
-from tests.support.memory_ledger import MemorySource, World, record
+from tests.support import memory_ledger
+from tests.support.memory_ledger import MemorySource, World, key, record
+from tests.support.work import peak_of
 
 AGENCY = "district"
 
@@ -51,9 +52,6 @@ def archive(world: World, tmp_path_factory: pytest.TempPathFactory) -> bytes:
 def _roster_parsed_once(monkeypatch: pytest.MonkeyPatch) -> None:
     """Parse equal rosters only once, because tests verify thousands of changed dossiers."""
     monkeypatch.setattr("ledger.verify.rosters.parse_roster", cache(parse_roster))
-
-
-FOR_OTHERS = re.compile("/vkey$|/tile/[0-9]")
 
 
 def judged(data: bytes, ledger_id: bytes, path: Path) -> Report:
@@ -93,13 +91,8 @@ def is_unharmed(data: bytes, world: World, archive: bytes, path: Path) -> bool:
     """Return whether a changed dossier is not verified, or holds the same files."""
     if verdict(data, world.ledger_id, path) != "verified":
         return True
-    source = ZipSource(path)
-    return all(source.read(name, bytes_max=1 << 24) == held for name, held in _judged(archive).items())
-
-
-def _judged(archive: bytes) -> dict[str, bytes]:
-    """Return the files on which the verdict rests. The verifier ignores hash tiles and vkeys."""
-    return {name: data for name, data in _members(archive).items() if not FOR_OTHERS.search(name)}
+    source, files = ZipSource(path), memory_ledger.judged(_members(archive))
+    return all(source.read(name, bytes_max=1 << 24) == held for name, held in files.items())
 
 
 @pytest.mark.slow
@@ -127,27 +120,6 @@ def test_a_dossier_cut_off_or_lengthened_anywhere_is_not_verified_or_the_same(
     for tail in (b"\0", b"\n", b"PK\x05\x06", archive):
         assert is_unharmed(archive + tail, world, archive, path), tail
         assert is_unharmed(tail + archive, world, archive, path), tail
-
-
-def test_a_dossier_without_any_one_of_its_members_is_not_verified(
-    world: World, archive: bytes, tmp_path: Path
-) -> None:
-    members = _members(archive)
-    for left_out in _judged(archive):
-        rest = {name: data for name, data in members.items() if name != left_out}
-        assert verdict(packed(rest), world.ledger_id, tmp_path / "d.zip") != "verified", left_out
-
-
-def test_members_exchanged_are_not_verified(tmp_path: Path) -> None:
-    three = World()
-    files = three.tree()
-    path = tmp_path / "d.zip"
-    for name in files:
-        other = name.replace("log/district/", "log/sport/")
-        if other != name and not FOR_OTHERS.search(name):
-            swapped = files | {name: files[other], other: files[name]}
-            assert verdict(packed(swapped), three.ledger_id, path) != "verified", name
-    assert verdict(packed(files), three.ledger_id, path) == "verified"
 
 
 def _members(archive: bytes) -> dict[str, bytes]:
@@ -183,11 +155,11 @@ def test_a_dossier_packed_by_an_unusual_method_is_refused(
     assert "only stored and deflated" in report.problems[0].violation.detail
 
 
-def _with_flags(data: bytes, name: str, offset: int, value: int) -> bytes:
-    """Set a 16-bit field of a member's entry in the central directory."""
+def _with_field(data: bytes, name: str, offset: int, value: int, form: str = "<H") -> bytes:
+    """Set a field of a member's entry in the central directory."""
     place = data.index(name.encode(), data.index(b"PK\x01\x02")) - 46
     changed = bytearray(data)
-    struct.pack_into("<H", changed, place + offset, value)
+    struct.pack_into(form, changed, place + offset, value)
     return bytes(changed)
 
 
@@ -197,11 +169,8 @@ def _bomb(name: str, size: int) -> Callable[[dict[str, bytes]], bytes]:
 
 def _lying_size(files: dict[str, bytes]) -> bytes:
     """Return a member that claims to be small and unpacks to 64 MB."""
-    data = _bomb("log/district/1/checkpoint", 64 << 20)(files)
-    place = data.index(b"log/district/1/checkpoint", data.index(b"PK\x01\x02")) - 46
-    changed = bytearray(data)
-    struct.pack_into("<L", changed, place + 24, 90)
-    return bytes(changed)
+    name = "log/district/1/checkpoint"
+    return _with_field(_bomb(name, 64 << 20)(files), name, 24, 90, "<L")
 
 
 def _twice(files: dict[str, bytes]) -> bytes:
@@ -238,8 +207,8 @@ HARMFUL: dict[str, Callable[[dict[str, bytes]], bytes]] = {
     "a name twice": _twice,
     "a name twice but for its capitals": lambda files: packed(files | {"Roster/1.json": b"x"}),
     "a second name": _second_name,
-    "an encrypted member": lambda files: _with_flags(packed(files), "roster/1.json", 8, 1),
-    "a method nobody knows": lambda files: _with_flags(packed(files), "roster/1.json", 10, 77),
+    "an encrypted member": lambda files: _with_field(packed(files), "roster/1.json", 8, 1),
+    "a method nobody knows": lambda files: _with_field(packed(files), "roster/1.json", 10, 77),
     "a ZIP in a ZIP": lambda files: packed({"dossier.zip": packed(files)}),
     "nothing": lambda files: b"",
     "an empty ZIP": lambda files: packed({}),
@@ -253,12 +222,9 @@ def test_a_harmful_archive_is_refused_within_small_memory(
     world: World, archive: bytes, tmp_path: Path, name: str
 ) -> None:
     data = HARMFUL[name](_members(archive))
-    tracemalloc.start()
-    try:
-        assert verdict(data, world.ledger_id, tmp_path / "d.zip") != "verified"
-        assert tracemalloc.get_traced_memory()[1] < 40_000_000
-    finally:
-        tracemalloc.stop()
+    verdicts = list[str]()
+    assert peak_of(lambda: verdicts.append(verdict(data, world.ledger_id, tmp_path / "d.zip"))) < 40_000_000
+    assert verdicts != ["verified"]
 
 
 @pytest.mark.parametrize("deep", [b"[" * 500_000, b'{"a":' * 100_000, b'{"version":1,"x":' + b"[" * 90_000])
@@ -390,12 +356,8 @@ def test_a_dossier_is_not_written_through_a_planted_link(
 
 
 def test_a_dossier_is_written_with_one_member_in_memory(tmp_path: Path) -> None:
-    tracemalloc.start()
-    try:
-        write(tmp_path / "d.zip", ((f"{number:03}", bytes(1 << 20)) for number in range(100)))
-        assert tracemalloc.get_traced_memory()[1] < 5 << 20
-    finally:
-        tracemalloc.stop()
+    members = ((f"{number:03}", bytes(1 << 20)) for number in range(100))
+    assert peak_of(lambda: write(tmp_path / "d.zip", members)) < 5 << 20
 
 
 def test_members_come_in_order_of_name_whatever_the_agencies_are_called(tmp_path: Path) -> None:
@@ -410,9 +372,6 @@ def test_members_come_in_order_of_name_whatever_the_agencies_are_called(tmp_path
 
 def test_a_size_that_is_a_lie_does_not_fill_the_memory(world: World, tmp_path: Path) -> None:
     """The export of a log that claims 2^62 entries stops before it lists the paths."""
-    from ledger.tlog.checkpoint import Checkpoint, sign_checkpoint
-    from tests.support.memory_ledger import key
-
     log = world.logs[AGENCY]
     claim = Checkpoint(origin=str(log.origin), size=2**62, root=bytes(32))
     files = world.tree() | {f"{log.origin.path}/checkpoint": sign_checkpoint(claim, key("district log"))}

@@ -78,7 +78,8 @@ def test_only_what_is_new_is_copied_and_all_of_it_verifies(place: str) -> None:
     second = put(grown(810), place)
     report = judged(grown(810), place)
     assert (report.verdict, report.entries, report.warnings) == ("verified", 812, ())
-    assert second < first
+    assert 0 < second < first
+    assert put(grown(810), place) == 0
 
 
 @pytest.mark.slow
@@ -105,11 +106,6 @@ def test_a_source_that_is_behind_takes_nothing_back(tmp_path: Path) -> None:
     put(grown(810), str(tmp_path))
     assert put(grown(800), str(tmp_path)) == 0
     assert judged(grown(810), str(tmp_path)).entries == 812
-
-
-def test_where_nothing_is_new_nothing_is_written(place: str) -> None:
-    assert put(grown(800), place) > 0
-    assert put(grown(800), place) == 0
 
 
 def test_half_a_file_of_an_interrupted_copy_is_written_again(tmp_path: Path) -> None:

@@ -85,15 +85,9 @@ def test_a_request_for_another_ledger_or_agency_is_good_nowhere_else(changes: di
         check_request(made(**changes), **HEAD)  # type: ignore[arg-type]
 
 
-def test_a_signature_of_another_key_does_not_hold() -> None:
-    request = replace(made(), signature=key("thief").sign(DOMAIN + made().raw))
-    with pytest.raises(Unproven):
-        check_request(request, **HEAD)  # type: ignore[arg-type]
-
-
-def test_a_signature_over_an_entry_is_none_over_a_request() -> None:
-    """Domain separation keeps the signatures of a key apart."""
-    request = replace(made(), signature=key("clerk").sign(ENTRY_DOMAIN + made().raw))
+@pytest.mark.parametrize(("signer", "domain"), [("thief", DOMAIN), ("clerk", ENTRY_DOMAIN)])
+def test_a_signature_of_another_key_or_for_an_entry_does_not_hold(signer: str, domain: bytes) -> None:
+    request = replace(made(), signature=key(signer).sign(domain + made().raw))
     with pytest.raises(Unproven):
         check_request(request, **HEAD)  # type: ignore[arg-type]
 

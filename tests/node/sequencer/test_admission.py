@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import sqlite3
-import threading
 from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
@@ -23,7 +22,7 @@ from ledger.records.record import Basis, Record, make_record, padding_hashes
 from ledger.tlog.proof import parse_proof
 from node.protocol.client import check_receipt, fetch_receipt, submit
 from node.protocol.http_client import HttpClient
-from node.protocol.messages import PROBLEM, ProblemDocument, parse_problem
+from node.protocol.messages import PROBLEM, parse_problem
 from node.protocol.submission import SUBMISSION_BYTES_MAX, Submission, format_batch, submit_all
 from node.protocol.upload import STRANGER_BYTES_MAX
 from tests.support.agencies import (
@@ -38,6 +37,7 @@ from tests.support.agencies import (
     wait_for,
 )
 from tests.support.attacks import covers
+from tests.support.damaged_bytes import truncated
 from tests.support.memory_ledger import DAY, HOUR, World, key, portfolio_of, record, seed
 from tests.support.procedures import send
 from tests.support.staff_requests import LocalAgency, Person, dump
@@ -300,11 +300,7 @@ def test_posting_again_restores_only_what_is_missing(local: LocalAgency) -> None
     bodies = local.node.bodies
     bodies.erase([erased])
     _lose_body(local, lost)
-    assert [bodies.state(record_hash) for record_hash in (lost, erased, held)] == [
-        "missing",
-        "erased",
-        "held",
-    ]
+    assert list(map(bodies.state, (lost, erased, held))) == ["missing", "erased", "held"]
     rows = set(dump(local.agency.log_path))
     local.take(submission)
     assert [bodies.state(record_hash) for record_hash in (lost, erased, held)] == ["held", "erased", "held"]
@@ -379,47 +375,11 @@ def test_of_two_clerks_at_once_one_wins(local: LocalAgency) -> None:
 
 
 @pytest.mark.slow
-def test_of_two_clerks_at_once_over_http_one_wins(tmp_path: Path, nodes: Nodes) -> None:
-    agency = found_agencies(tmp_path)["district"]
-    node = nodes.serve(agency)
-    with HttpClient(agency.url) as client:
-        for clerk in ("clerk", "colleague"):
-            assert isinstance(post(client, agency, agency.grant(clerk)), bytes)
-    answers: dict[str, list[bytes | ProblemDocument]] = {"clerk": [], "colleague": []}
-    start = threading.Barrier(2)
-
-    def work(clerk: str, number: int) -> None:
-        with HttpClient(agency.url) as client:
-            for pupil in range(20):
-                submission = agency.enrol(f"pupil {pupil}", by=clerk, number=number)
-                start.wait(30)
-                answers[clerk].append(post(client, agency, submission))
-
-    threads = [threading.Thread(target=work, args=pair) for pair in (("clerk", 0), ("colleague", 1))]
-    for thread in threads:
-        thread.start()
-    for thread in threads:
-        thread.join(60)
-    for pair in zip(*answers.values(), strict=True):
-        [lost] = [answer for answer in pair if isinstance(answer, ProblemDocument)]
-        assert lost.status == 409
-    wait_for(lambda: node.status()["size"] == 3 + 20, "publication")
-
-
-def test_a_submission_cut_off_anywhere_is_malformed(local: LocalAgency) -> None:
+def test_a_submission_cut_off_anywhere_or_with_any_byte_flipped_is_refused(local: LocalAgency) -> None:
     body = local.agency.seal(local.agency.enrol("boris"))
     before = local.content()
-    cuts = [body[:length] for length in range(len(body))]
-    for response in local.post(*cuts):
-        assert response.status in (400, 422)
-        parse_problem(response)
-    assert local.content() == before
-
-
-@pytest.mark.slow
-def test_a_submission_with_any_byte_flipped_is_refused(local: LocalAgency) -> None:
-    body = local.agency.seal(local.agency.enrol("boris"))
-    before = local.content()
+    for response in local.post(*truncated(body)):
+        assert parse_problem(response).status in (400, 422)
     flipped = [body[:at] + bytes([body[at] ^ 0x41]) + body[at + 1 :] for at in range(len(body))]
     for response in local.post(*flipped):
         assert 400 <= response.status < 500

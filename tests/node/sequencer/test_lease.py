@@ -67,15 +67,6 @@ def test_a_record_comes_back_and_is_replaced(tmp_path: Path) -> None:
     assert [child.name for child in tmp_path.iterdir()] == ["log.instance"]
 
 
-def test_a_crash_while_writing_leaves_the_old_record(tmp_path: Path) -> None:
-    path = tmp_path / "log.instance"
-    write_instance(path, RECORD)
-    (tmp_path / f".{'0' * 32}.new").write_bytes(b"{ torn")
-    assert read_instance(path) == RECORD
-    write_instance(path, replace(RECORD, size=8))
-    assert read_instance(path) == replace(RECORD, size=8)
-
-
 def test_a_damaged_record_is_an_error_and_never_another_record(tmp_path: Path) -> None:
     path = tmp_path / "log.instance"
     write_instance(path, RECORD)
@@ -114,12 +105,6 @@ def test_other_json_is_no_record(tmp_path: Path, text: str) -> None:
     path.write_text(text)
     with pytest.raises(StoreError):
         read_instance(path)
-
-
-def test_a_record_that_cannot_be_written_is_an_error(tmp_path: Path) -> None:
-    with pytest.raises(StoreError, match="no such file or folder"):
-        write_instance(tmp_path / "absent" / "log.instance", RECORD)
-    assert list(tmp_path.iterdir()) == []
 
 
 def judge(

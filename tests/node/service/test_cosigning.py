@@ -64,9 +64,9 @@ def run(
         node = made.nodes["district"]
         cosigning = Cosigning(node, around, Gossip(node, around))
         task = asyncio.create_task(cosigning.run())
-        for _ in range(steps):
+        for step in range(steps):
             await asyncio.sleep(until_s / steps)
-            made.append("district", next(_enrolments(made)))
+            made.append("district", made.agencies["district"].enrol(f"pupil {step}", number=step))
             made.mirror_all()
             cosigning.wake()
         await asyncio.sleep(until_s)
@@ -80,14 +80,6 @@ def run(
     with asyncio.Runner(loop_factory=VirtualLoop) as runner:
         runner.run(main())
     return around
-
-
-def _enrolments(made: WitnessNodes) -> Iterator[object]:
-    for number in range(10_000):
-        entry = made.agencies["district"].enrol(f"pupil {number}", number=number)
-        entry_id = entry.entry.header.entry_id
-        if made.nodes["district"].store.find_entry(ORIGIN, entry_id) is None:
-            yield entry
 
 
 def asked(around: FakeSurroundings, made: WitnessNodes, name: str) -> list[float]:
@@ -112,10 +104,14 @@ def dead(request: Request) -> Response:
 
 
 def test_one_round_certifies(four: WitnessNodes) -> None:
+    """Each question names its sender, so that the witness knows whose rate limit applies."""
     around = run(four, until_s=100)
     assert [len(asked(around, four, name)) for name in FOUR[1:]] == [1, 1, 1]
     assert four.certified("district") == 2
     assert all(at < 1 for at, _, _ in around.asked)
+    [request] = [request for _, url, request in around.asked if url == four.agencies["sport"].url]
+    node = four.nodes["sport"]
+    assert Authenticator(node.ledger_id, "sport", node.node_key).sender(request, NOW_S) == "district"
 
 
 def test_nobody_is_asked_before_a_quorum_is_pinned(tmp_path: Path) -> None:
@@ -321,14 +317,6 @@ def test_a_witness_that_was_silent_is_asked_at_once_when_it_speaks(four: Witness
     assert next(at for at in asked(around, four, "centre") if at >= 600) > 600.1
     lines = four.nodes["district"].store.cosignatures(ORIGIN, 2)
     assert "test/sport/witness" in [line.split()[1] for line in lines]
-
-
-def test_questions_to_witnesses_name_the_node_that_asks(four: WitnessNodes) -> None:
-    """The recipient needs the header to know whose rate limit applies."""
-    around, node = run(four, until_s=5), four.nodes["sport"]
-    [request] = [request for _, url, request in around.asked if url == four.agencies["sport"].url]
-    authenticator = Authenticator(node.ledger_id, "sport", node.node_key)
-    assert authenticator.sender(request, NOW_S) == "district"
 
 
 def test_a_node_that_may_not_go_on_asks_once_it_may(four: WitnessNodes) -> None:

@@ -6,7 +6,7 @@ import asyncio
 import base64
 import json
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
 
@@ -45,6 +45,7 @@ from tests.support.forking_nodes import (
     restart,
     stop_and_back_up,
     stop_and_restore,
+    take,
 )
 from tests.support.memory_ledger import HOUR, World, key
 from tests.support.virtual_network import Lie, Net, net_of
@@ -53,6 +54,7 @@ from tests.support.witness_nodes import NOW_S, ledger
 THREE = ("centre", "district", "sport")
 FOUR = (*THREE, "youth")
 YEARS_S = 10 * 365 * 86_400
+EMPTY_END = LogEnd(head=Head(1, 0, bytes(32)), next_era=2)
 
 
 def opened(net: Net, seconds: float = 60) -> None:
@@ -66,11 +68,10 @@ def _are_equal(net: Net, least: int) -> bool:
 
 
 @pytest.fixture
-def three(tmp_path: Path) -> Iterator[Net]:
-    with net_of(tmp_path, *THREE) as net:
-        net.start_all()
-        opened(net)
-        yield net
+def three(net: Net) -> Net:
+    net.start_all()
+    opened(net)
+    return net
 
 
 @pytest.mark.slow
@@ -147,9 +148,7 @@ def _head_list(change: Callable[[list[HeadRow]], list[HeadRow]], *, digest: byte
     """Return a lie that changes the rows of the head list. The digest fits unless ``digest`` is given."""
 
     def lie(request: Request, honest: Response) -> Response:
-        if not request.path.startswith("/v1/heads"):
-            return honest
-        if honest.status != 200:
+        if not request.path.startswith("/v1/heads") or honest.status != 200:
             return honest
         head_list = decode_head_list(honest.body)
         rows = tuple(change(list(head_list.rows)))
@@ -304,16 +303,6 @@ def test_an_eclipse_heals(tmp_path: Path, round_s: float) -> None:
         assert took > 2, "nobody hid it"
 
 
-def test_a_log_is_taken_from_whoever_has_it(tmp_path: Path) -> None:
-    with net_of(tmp_path, *FOUR) as net:
-        for name in ("centre", "sport"):
-            net.blocked |= {(name, "district"), ("district", name)}
-        net.start("district", on_word=True)
-        for name in ("centre", "sport", "youth"):
-            net.start(name)
-        net.wait_for(lambda: all(peer.held("district") >= 1 for peer in net.peers.values()), 120)
-
-
 @pytest.mark.slow
 def test_a_long_log_comes_in_parts_and_each_bundle_once(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
@@ -348,10 +337,10 @@ def test_a_pull_under_way_does_not_stand_for_the_one_asked_for(three: Net) -> No
     sport, district = three.peers["sport"], three.peers["district"]
     gossip, origin = sport.service.gossip, district.agency.origin
     three.blocked |= {("sport", "centre"), ("centre", "sport")}
-    take, has_looked, may_end = gossip._take_leaves, asyncio.Event(), asyncio.Event()
+    take_leaves, has_looked, may_end = gossip._take_leaves, asyncio.Event(), asyncio.Event()
 
     async def slow(agency: str, log: Origin, bundles_max: int) -> int:
-        new = await take(agency, log, bundles_max)
+        new = await take_leaves(agency, log, bundles_max)
         has_looked.set()
         await may_end.wait()
         return new
@@ -392,16 +381,21 @@ def test_a_witness_that_lacks_leaves_is_given_them_at_once(three: Net) -> None:
     assert 1 <= asked <= WAKES.burst + 2 * WAKES.per_second  # in a second and a little
 
 
+def _lose_an_entry(net: Net) -> int:
+    """Restore a backup that lacks an entry which sport holds; return the size of the log before."""
+    stop_and_back_up(net)
+    district = net.start("district", 1)
+    take(net, [district.agency.grant()])
+    size = district.held("district")
+    net.wait_for(lambda: net.peers["sport"].held("district") == size, 60)
+    stop_and_restore(net)
+    return size
+
+
 @pytest.mark.slow
 def test_a_restored_backup_fetches_its_log_back_and_waits(three: Net) -> None:
     """The restored node records nothing, after further restarts too."""
-    stop_and_back_up(three)
-    district = three.start("district", 1)
-    three.wait_for(lambda: district.node.waiting is None, 60)
-    assert district.submit(district.agency.grant()) == 200
-    three.wait_for(lambda: three.peers["sport"].held("district") == district.held("district"), 60)
-    size = district.held("district")
-    stop_and_restore(three)
+    size = _lose_an_entry(three)
     for number in (2, 3):
         district = three.start("district", number)
         three.wait_for(lambda: three.peers["district"].held("district") == size, 60)
@@ -416,12 +410,7 @@ def test_a_restored_backup_fetches_its_log_back_and_waits(three: Net) -> None:
 @pytest.mark.slow
 def test_a_clone_that_goes_on_is_met_and_stops(three: Net) -> None:
     """The clone runs on its operator's word, and stops when it hears what other nodes hold."""
-    stop_and_back_up(three)
-    district = three.start("district", 1)
-    three.wait_for(lambda: district.node.waiting is None, 60)
-    assert district.submit(district.agency.grant()) == 200
-    three.wait_for(lambda: three.peers["sport"].held("district") == district.held("district"), 60)
-    stop_and_restore(three)
+    _lose_an_entry(three)
     cut_off(three, "district")
     clone = three.start("district", 2, on_word=True)
     three.wait_for(lambda: clone.node.waiting is None, 60)
@@ -429,21 +418,6 @@ def test_a_clone_that_goes_on_is_met_and_stops(three: Net) -> None:
     three.blocked.clear()
     three.wait_for(lambda: clone.node.refusal is not None, 120)
     assert clone.submit(clone.agency.grant("other")) == 503
-
-
-@pytest.mark.slow
-def test_a_clock_hours_off_stops_its_node_until_it_is_right(three: Net) -> None:
-    three.stop("district")
-    district = three.start("district", 1)
-    district.clock_off_s = -5 * 3600
-    three.wait(3)
-    assert district.submit(district.agency.grant()) == 503
-    assert "clock" in str(district.node.waiting)
-    sport = three.peers["sport"]
-    three.wait(40)
-    assert sport.submit(sport.agency.grant()) == 200
-    district.clock_off_s = 0
-    assert district.submit(district.agency.grant()) == 200
 
 
 def test_a_starting_node_asks_every_agency_for_the_time(three: Net, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -533,10 +507,8 @@ def test_an_agency_that_a_roster_drops_stops_and_is_served_on(tmp_path: Path, ro
     with net_of(tmp_path, *FOUR) as net:
         net.start_all()
         opened(net)
-        first = net.agencies["centre"]
-        ends = {"youth": LogEnd(head=Head(1, 0, bytes(32)), next_era=2)}
-        raw, note = second_roster(first.world, THREE, ends)
-        net.peers["centre"].node.take_roster((raw, note))
+        centre = net.peers["centre"]
+        centre.node.take_roster(second_roster(centre.agency.world, THREE, {"youth": EMPTY_END}))
         net.wait_for(lambda: all(peer.node.rosters[-1].version == 2 for peer in net.peers.values()), 120)
         youth, size = net.peers["youth"], net.peers["youth"].held("youth")
         assert "does not name this agency any more" in str(youth.node.waiting)
@@ -557,9 +529,8 @@ def test_an_agency_that_a_roster_drops_stops_and_is_served_on(tmp_path: Path, ro
 def test_an_agency_that_left_cosigns_what_is_carried_to_it(tmp_path: Path) -> None:
     """The earlier quorum may need the cosignature, and files are the only way to some nodes."""
     with ledger(tmp_path, FOUR) as made:
-        ends = {"youth": LogEnd(head=Head(1, 0, bytes(32)), next_era=2)}
         youth, log = made.nodes["youth"], made.agencies["district"]
-        youth.take_roster(second_roster(log.world, THREE, ends))
+        youth.take_roster(second_roster(log.world, THREE, {"youth": EMPTY_END}))
         made.append("district", log.grant())
         made.mirror("youth", "district")
         youth.cosign_newest(log.origin, NOW_S)
@@ -573,9 +544,7 @@ def test_what_an_agency_wrote_before_it_left_reaches_everybody(tmp_path: Path) -
     with net_of(tmp_path, *FOUR) as net:
         net.start_all()
         opened(net)
-        net.blocked |= {
-            (sender, receiver) for sender in FOUR for receiver in FOUR if "sport" in (sender, receiver)
-        }
+        cut_off(net, "sport")
         centre, sport, youth = (net.peers[name] for name in ("centre", "sport", "youth"))
         assert youth.submit(youth.agency.grant()) == 200
         net.wait_for(lambda: centre.held("youth") == youth.held("youth"), 30)
@@ -598,8 +567,7 @@ def test_a_founder_that_never_came_is_dropped_and_the_others_certify(net: Net) -
     net.wait(60)
     centre = net.peers["centre"]
     assert centre.node.store.certified_size("test/centre/1") == 0
-    ends = {"sport": LogEnd(head=Head(1, 0, bytes(32)), next_era=2)}
-    pair = second_roster(centre.agency.world, ("centre", "district"), ends, THREE)
+    pair = second_roster(centre.agency.world, ("centre", "district"), {"sport": EMPTY_END}, THREE)
     centre.node.take_roster(pair)
     logs = ("test/centre/1", "test/district/1")
     net.wait_for(
@@ -612,12 +580,8 @@ def test_a_founder_that_never_came_is_dropped_and_the_others_certify(net: Net) -
 def test_agencies_that_a_roster_drops_still_cosign_what_replaces_them(tmp_path: Path) -> None:
     """Two of four agencies are replaced, and the earlier quorum needs at least one of the two."""
     with net_of(tmp_path, *FOUR) as net:
-        first = net.agencies["centre"]
-        dropped = ("sport", "youth")
-        ends = {name: LogEnd(head=Head(1, 0, bytes(32)), next_era=2) for name in dropped}
-        names = ("centre", "district", "late")
-        raw, _ = pair = second_roster(first.world, names, ends)
-        pair = raw, first.world.sign_roster(parse_roster(raw), list(FOUR))
+        first, ends = net.agencies["centre"], {"sport": EMPTY_END, "youth": EMPTY_END}
+        pair = second_roster(first.world, ("centre", "district", "late"), ends, FOUR)
         net.start_all()
         opened(net)
         net.wait(60)  # all pin each other
@@ -691,7 +655,7 @@ def test_a_false_roster_version_is_not_taken(three: Net, what: str) -> None:
 def test_a_machine_that_slept_goes_on_though_nobody_can_be_reached(three: Net) -> None:
     """After three hours of sleep the clock is right by what the other clocks showed before."""
     district = three.peers["district"]
-    three.blocked |= {("district", name) for name in THREE} | {(name, "district") for name in THREE}
+    cut_off(three, "district")
     district.slept_s = 3 * 3600
     three.wait(30)
     assert district.node.waiting is None

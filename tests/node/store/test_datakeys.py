@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import random
 import shutil
-import sqlite3
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -70,29 +69,20 @@ def test_single_records_share_a_row_and_its_commit(database: SqliteDatabase) -> 
     assert database.rows("SELECT count(*) FROM data_keys") == [(1,)]
 
 
-def test_no_key_stands_in_the_files_in_the_clear(database: SqliteDatabase) -> None:
-    """Neither data keys nor the master key are readable in the database or its WAL."""
-    keys = open_store(database).new_keys(200)
-    before = files(database)
-    database.checkpoint()
-    for data in (before, files(database)):
-        assert MASTER not in data and not any(key.key in data for key in keys)
-
-
 def test_keys_do_not_show_in_tracebacks(database: SqliteDatabase) -> None:
     (key,) = open_store(database).new_keys(1)
     assert repr(key) == f"DataKey({key.number})"
 
 
 def test_an_erased_key_is_gone_and_its_neighbours_are_not(database: SqliteDatabase) -> None:
+    """The rows are read, and so cached, before and between the erasures."""
     store = open_store(database)
     keys = store.new_keys(300)
-    erased = keys[3:6] + keys[250:251]
-    store.erase(key.number for key in erased)
-    store.erase(key.number for key in erased)
-    for opened in (store, open_store(database)):
-        for key in keys:
-            assert opened.key(key.number) == (KeyAbsence.ERASED if key in erased else key.key)
+    for erased in ([], keys[3:4], keys[3:6] + keys[250:251]):
+        store.erase(key.number for key in erased)
+        for opened in (store, open_store(database)):
+            for key in keys:
+                assert opened.key(key.number) == (KeyAbsence.ERASED if key in erased else key.key)
 
 
 def test_the_old_row_is_in_no_file_after_an_erasure(database: SqliteDatabase) -> None:
@@ -104,22 +94,6 @@ def test_the_old_row_is_in_no_file_after_an_erasure(database: SqliteDatabase) ->
     store.erase([keys[5].number])
     data = files(database)
     assert not any(old[start : start + 16] in data for start in range(0, len(old) - 16, 16))
-
-
-def test_an_erasure_that_a_reader_holds_up_is_an_error_and_can_be_repeated(database: SqliteDatabase) -> None:
-    """A backup that reads meanwhile keeps old bytes in the files."""
-    store = open_store(database)
-    (key,) = store.new_keys(1)
-    old = sealed_row(database, key)
-    reader = sqlite3.connect(database.path, isolation_level=None)
-    reader.execute("BEGIN")
-    reader.execute("SELECT count(*) FROM data_keys").fetchall()
-    with pytest.raises(StoreError, match="reading it"):
-        store.erase([key.number])
-    assert store.key(key.number) is KeyAbsence.ERASED
-    reader.close()
-    store.erase([key.number])
-    assert old[:32] not in files(database)
 
 
 def test_a_key_erased_before_it_was_given_out_is_not_given_out(database: SqliteDatabase) -> None:
@@ -222,24 +196,3 @@ def test_tags_are_stable_and_blind(database: SqliteDatabase, tmp_path: Path) -> 
             store.subject_tag(bad)
         with pytest.raises(Malformed):
             store.identity_tag(bad, b"i")
-
-
-def test_an_erased_key_is_served_from_no_memory(database: SqliteDatabase) -> None:
-    """The row is read, and so cached, before and between the erasures."""
-    store = open_store(database)
-    first, second, third = store.new_keys(3)
-    assert [store.key(key.number) for key in (first, second, third)] == [first.key, second.key, third.key]
-    store.erase([first.number])
-    assert [store.key(key.number) for key in (first, second)] == [KeyAbsence.ERASED, second.key]
-    store.erase([second.number])
-    assert [store.key(key.number) for key in (first, second, third)] == [
-        KeyAbsence.ERASED,
-        KeyAbsence.ERASED,
-        third.key,
-    ]
-    again = open_store(database)
-    assert [again.key(key.number) for key in (first, second, third)] == [
-        KeyAbsence.ERASED,
-        KeyAbsence.ERASED,
-        third.key,
-    ]

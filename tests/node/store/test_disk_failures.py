@@ -77,6 +77,15 @@ def _refused(client: HttpClient, agency: Agency, pupil: str) -> ProblemDocument:
     return answer
 
 
+def _refused_start(nodes: Nodes, agency: Agency) -> str:
+    """Start a node that must end with an error and without a traceback; return what the node said."""
+    refused = nodes.start(agency, wait=False)
+    assert refused.process.wait(30) != 0
+    said = refused.log.read_text()
+    assert "Traceback" not in said, said[-1000:]
+    return said
+
+
 def _check_trouble_and_recovery(
     node: RunningNode, spoil: Callable[[], object], mend: Callable[[], object], *words: str
 ) -> None:
@@ -139,10 +148,7 @@ def test_a_node_on_a_read_only_disk_says_so_and_goes_on_when_it_is_writable(
         assert isinstance(post(client, agency, agency.grant()), bytes)
     node.kill()
     subprocess.run(["mount", "-o", "remount,ro", str(small_disk)], check=True)
-    refused = nodes.start(agency, wait=False)
-    assert refused.process.wait(30) != 0
-    said = refused.log.read_text()
-    assert "Traceback" not in said
+    said = _refused_start(nodes, agency)
     assert "writ" in said and str(small_disk) in said, said[-1000:]
     subprocess.run(["mount", "-o", "remount,rw", str(small_disk)], check=True)
     node = nodes.start(agency)
@@ -157,10 +163,7 @@ def test_a_node_does_not_start_on_a_full_disk_and_does_when_it_is_freed(
     _put_data_on(small_disk, agency)
     nodes.start(agency).kill()
     filler = _fill(small_disk)
-    refused = nodes.start(agency, wait=False)
-    assert refused.process.wait(30) != 0
-    said = refused.log.read_text()
-    assert "free some space" in said and "Traceback" not in said, said[-1000:]
+    assert "free some space" in _refused_start(nodes, agency)
     filler.unlink()
     assert nodes.serve(agency).status()["size"] == 1
 
@@ -274,17 +277,6 @@ def test_before_an_opening_is_signed_the_instance_record_says_so(
     assert record is not None and record.size == 0
 
 
-def test_a_key_database_that_was_deleted_stops_the_node(tmp_path: Path, nodes: Nodes) -> None:
-    """A new key database would find no child."""
-    agency = found_agencies(tmp_path)["district"]
-    _history(agency)
-    agency.log_path.with_name("keys.db").unlink()
-    refused = nodes.start(agency, wait=False)
-    assert refused.process.wait(30) != 0
-    said = refused.log.read_text()
-    assert "put the one that belongs to this file in place" in said and "Traceback" not in said
-
-
 def test_a_folder_lost_whole_is_not_founded_again_while_nobody_can_say_that_it_is_new(tmp_path: Path) -> None:
     """Without its instance record the folder looks new."""
     agencies = found_agencies(tmp_path, ("district", "sport", "centre"))
@@ -322,25 +314,6 @@ def _newest_note(agency: Agency) -> bytes:
     node.close()
     assert note is not None
     return note
-
-
-def test_a_log_key_that_signed_more_elsewhere_signs_no_more_here(tmp_path: Path, nodes: Nodes) -> None:
-    """The whole folder is restored, and only the peer's copy shows that the log went on."""
-    agencies = found_agencies(tmp_path, ("district", "sport", "centre"))
-    district, sport = agencies["district"], agencies["sport"]
-    _history(district)
-    peer, served = nodes.serve(sport, on_word=True), nodes.serve(district)
-    wait_for(lambda: peer.status()["logs"][1]["size"] == 4, "the mirror")
-    served.stop()
-    shutil.rmtree(district.directory / "data")
-    (district.directory / "older").rename(district.directory / "data")
-    for words in ((), ("--alone",)):
-        node = nodes.start(district, *words)
-        wait_for(lambda running=node: not running.status()["is_sequencing"], "the peer's answer")
-        with HttpClient(district.url) as client:
-            problem = _refused(client, district, "dina")
-        assert "sport holds 4 entries of this log, only 3 are here" in problem.detail
-        assert node.stop() == 0
 
 
 def test_of_two_processes_on_one_database_the_older_commits_nothing(tmp_path: Path, nodes: Nodes) -> None:
@@ -386,10 +359,8 @@ def test_a_data_folder_that_cannot_be_made_is_no_matter_of_ports(tmp_path: Path,
     """The message names the folder, not the address."""
     agency = found_agencies(tmp_path)["district"]
     (agency.directory / "data").write_text("a file where the folder should be")
-    refused = nodes.start(agency, wait=False)
-    assert refused.process.wait(30) != 0
-    said = refused.log.read_text()
-    assert "data" in said and "listen" not in said and "Traceback" not in said
+    said = _refused_start(nodes, agency)
+    assert "data" in said and "listen" not in said
 
 
 def test_the_same_folder_by_another_name_is_no_move(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -20,6 +20,7 @@ from node.sequencer import lease
 from node.sequencer.lease import Lease
 from node.store.connect import is_begun, open_database, open_read_only
 from node.store.database import Database, Schema
+from node.store.postgres import _SETTINGS
 from tests.support.postgres_server import PostgresServer
 
 NOTES = Schema(part="notes", steps=(("CREATE TABLE note (id INTEGER PRIMARY KEY, text BLOB NOT NULL)",),))
@@ -89,7 +90,7 @@ def test_who_stands_still_inside_a_transaction_keeps_nobody_out(
     address: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """A paused process loses its transaction, and the next process takes over."""
-    monkeypatch.setitem(_settings(), "idle_in_transaction_session_timeout", "200ms")
+    monkeypatch.setitem(_SETTINGS, "idle_in_transaction_session_timeout", "200ms")
     with open_database(address, [NOTES, lease.SCHEMA]) as paused:
         Lease(paused, "paused")
 
@@ -166,12 +167,6 @@ def test_a_first_start_that_was_interrupted_goes_on(
             open_database(address, SCHEMAS)
     with open_database(address, SCHEMAS) as database:
         assert database.tables().keys() >= {"leaf", "record", "ended_era"}
-
-
-def _settings() -> dict[str, str]:
-    from node.store import postgres as module
-
-    return module._SETTINGS
 
 
 def test_a_transaction_that_ends_without_an_error_is_committed(place: Path | str) -> None:

@@ -257,10 +257,7 @@ def test_the_node_judges_as_if_it_had_opened_every_body(steps: list[tuple[str, A
     with tempfile.TemporaryDirectory() as folder:
         school = SummarySchool(Path(folder))
         try:
-            enrolled = [("notice", pupil, 0) for pupil in PUPILS] + [
-                ("school-1", pupil, 0) for pupil in PUPILS
-            ]
-            assert school.refusals(school.entry(enrolled)) == [[]]
+            enrol(school, *PUPILS)
             for word, what in steps:
                 take_step(school, word, what)
         finally:
@@ -319,16 +316,22 @@ def give_key(school: SummarySchool, pupil: str) -> None:
     assert school.refusals(*entries) == [[], []]
 
 
+def of_another_branch(school: SummarySchool, word: str) -> Submission:
+    """Return an entry about Anna whose bodies are stored, but which the log lacks."""
+    owed, record_schema = school.entry([(word, "anna", 0)]), school.node.sequencer.record_schema
+    assert owed.private is not None
+    stored = school.admission._stored(
+        owed.private, owed.entry.header.entry_id, record_schema, Place(1, 1 << 36)
+    )
+    with school.node._database.transaction():
+        school.bodies.put([stored])
+    return owed
+
+
 def test_what_a_batch_took_before_an_entry_of_another_branch_still_counts(school: SummarySchool) -> None:
     """The pupil is read anew after that entry, with the unwritten records of the batch."""
     enrol(school, "anna")
-    owed = school.entry([("project", "anna", 0)])
-    assert owed.private is not None
-    record_schema, entry_id = school.node.sequencer.record_schema, owed.entry.header.entry_id
-    with school.node._database.transaction():
-        school.bodies.put(
-            [school.admission._stored(owed.private, entry_id, record_schema, Place(1, 1 << 36))]
-        )
+    owed = of_another_branch(school, "project")
     batch = [school.entry([("physics", "anna", 0)]), owed, school.entry([("physics", "anna", 1)])]
     assert school.refusals(*batch) == [[], [], ["record.identity"]]
     school.check_rows()
@@ -454,13 +457,7 @@ def test_an_entry_of_another_branch_changes_by_what_the_next_is_judged(school: S
     enrol(school, "anna")
     give_key(school, "anna")
     school.begin_era()
-    owed = school.entry([("declined", "anna", 0)])
-    assert owed.private is not None
-    record_schema, entry_id = school.node.sequencer.record_schema, owed.entry.header.entry_id
-    with school.node._database.transaction():
-        school.bodies.put(
-            [school.admission._stored(owed.private, entry_id, record_schema, Place(1, 1 << 36))]
-        )
+    owed = of_another_branch(school, "declined")
     assert school.refusals(school.entry([("math", "anna", 0)])) == [[]]
     assert school.refusals(owed) == [[]]
     assert school.refusals(school.entry([("physics", "anna", 0)])) == [["record.declined"]]

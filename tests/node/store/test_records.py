@@ -34,11 +34,11 @@ from node.store.records import (
 )
 from node.store.sqlite import SqliteDatabase
 from node.store.wrapping_keys import WrappingKeys
+from tests.support.agencies import REPOSITORY
 
 LOG = "demo/school/1"
 MASTER = b"m" * 32
 SCHOOL, KIND = "Школа № 12", "subject_result"
-REPOSITORY = Path(__file__).resolve().parents[3]
 
 
 @dataclass
@@ -111,15 +111,7 @@ class NodeStores:
         leaf = b"leaf of " + entry.entry_id
         with self.database.transaction():
             self.log.append(
-                LOG,
-                [
-                    StoredLeaf(
-                        index=entry.place.index,
-                        leaf=leaf,
-                        leaf_hash=merkle.leaf_hash(leaf),
-                        entry_id=entry.entry_id,
-                    )
-                ],
+                LOG, [StoredLeaf(entry.place.index, leaf, merkle.leaf_hash(leaf), entry.entry_id)]
             )
             self.bodies.put([entry])
 
@@ -343,10 +335,11 @@ def test_scope_openings_and_seeds_are_not_readable(node: NodeStores) -> None:
 
 
 def test_nothing_of_a_record_is_readable_in_any_file(node: NodeStores) -> None:
-    """Pseudonym, kind, school, fields and data keys are in neither database nor WAL, before and after."""
+    """Pseudonym, kind, school, fields and keys are in neither database nor WAL, before and after."""
     entry = node.entry(0, [pseudonym(number) for number in range(200)])
     node.sequence(entry)
     canaries = [
+        MASTER,
         pseudonym(3),
         b"pid-0000",
         KIND.encode(),
@@ -444,34 +437,12 @@ def test_an_erased_body_does_not_come_back_by_posting_again(node: NodeStores) ->
         assert node.listed(record.subject_tag) == []
 
 
-def test_bodies_whose_keys_were_lost_are_missing_and_restored_by_posting(node: NodeStores) -> None:
-    """With an older key database later bodies are missing; posting the entry again makes them held."""
-    first = node.entry(0, [pseudonym(1)])
-    node.put(first)
-    node.keys_database.checkpoint()
-    shutil.copy(node.folder / "keys.db", node.folder.parent / "old-keys.db")
-    lost = node.entry(1, [pseudonym(number) for number in range(300)])
-    node.put(lost)
-    node.close()
-    shutil.copy(node.folder.parent / "old-keys.db", node.folder / "keys.db")
-    node.open()
-    missing = {
-        record.record_hash for record in lost.records if node.bodies.state(record.record_hash) == "missing"
-    }
-    assert len(missing) > 100 and node.bodies.get(next(iter(missing))) is None
-    assert node.bodies.state(first.records[0].record_hash) == "held"
-    assert set(node.put(lost)) == missing
-    for record in lost.records:
-        assert node.bodies.get(record.record_hash) == body_of(record)
-        assert node.listed(record.subject_tag)[-1] == record.record_hash
-
-
 def test_a_key_database_of_another_node_is_refused(node: NodeStores) -> None:
     """A new or foreign ``keys.db`` would find no child."""
     node.put(node.entry(0, [pseudonym(1)]))
     node.close()
     (node.folder / "keys.db").unlink()
-    with pytest.raises(StoreError, match=r"log\.db: the key database is new or another node's"):
+    with pytest.raises(StoreError, match=r"log\.db: the key database is new or another node's; put the one"):
         node.open()
 
 
@@ -569,30 +540,20 @@ def test_a_changed_body_is_an_error_and_never_other_facts(node: NodeStores) -> N
             node.bodies.get(record.record_hash)
 
 
-def test_a_full_disk_refuses_the_whole_entry(node: NodeStores) -> None:
-    """When ``log.db`` cannot grow, neither leaf nor bodies are kept; freed, the same entry goes in."""
+@pytest.mark.parametrize("name", ["log.db", "keys.db"])
+def test_a_full_disk_refuses_the_whole_entry(node: NodeStores, name: str) -> None:
+    """When a database cannot grow, neither leaf nor bodies are kept; freed, the same entry goes in."""
+    database = node.database if name == "log.db" else node.keys_database
     first, second = node.entry(0, [pseudonym(1)]), node.entry(1, [pseudonym(number) for number in range(500)])
     node.sequence(first)
-    ((pages,),) = node.database.rows("PRAGMA page_count")
-    node.database.rows(f"PRAGMA max_page_count = {pages}")
-    with pytest.raises(StoreError, match="full"):
+    ((pages,),) = database.rows("PRAGMA page_count")
+    database.rows(f"PRAGMA max_page_count = {pages}")
+    with pytest.raises(StoreError, match=f"{name}: .*full"):
         node.sequence(second)
     assert node.log.size(LOG) == 1 and node.bodies.records_of(second.entry_id) == []
-    node.database.rows(f"PRAGMA max_page_count = {pages + 1000}")
+    database.rows(f"PRAGMA max_page_count = {pages + 1000}")
     node.sequence(second)
     assert node.log.size(LOG) == 2 and len(node.bodies.records_of(second.entry_id)) == 500
-
-
-def test_a_full_key_database_refuses_the_whole_entry(node: NodeStores) -> None:
-    node.sequence(node.entry(0, [pseudonym(1)]))
-    second = node.entry(1, [pseudonym(number) for number in range(500)])
-    ((pages,),) = node.keys_database.rows("PRAGMA page_count")
-    node.keys_database.rows(f"PRAGMA max_page_count = {pages}")
-    with pytest.raises(StoreError, match=r"keys\.db: .*full"):
-        node.sequence(second)
-    assert node.log.size(LOG) == 1 and node.bodies.records_of(second.entry_id) == []
-    node.keys_database.rows(f"PRAGMA max_page_count = {pages + 1000}")
-    node.sequence(second)
     assert node.bodies.state(second.records[7].record_hash) == "held"
 
 

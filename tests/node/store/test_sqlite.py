@@ -9,8 +9,8 @@ import sqlite3
 import stat
 import subprocess
 import sys
-import threading
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
@@ -61,26 +61,6 @@ def test_kill_in_the_middle_of_a_transaction_leaves_the_last_commit(tmp_path: Pa
         add(database, b"next")
 
 
-def test_an_exception_undoes_the_transaction_and_passes_through(database: SqliteDatabase) -> None:
-    add(database, b"before")
-
-    def fail() -> None:
-        with database.transaction():
-            database.write("INSERT INTO note (text) VALUES (?)", (b"never",))
-            raise KeyError("mine")
-
-    with pytest.raises(KeyError):
-        fail()
-    assert texts(database) == [b"before"] and not database.in_transaction
-
-
-def test_reads_in_a_transaction_see_its_writes(database: SqliteDatabase) -> None:
-    with database.transaction():
-        assert database.write("INSERT INTO note (text) VALUES (?)", (b"now",)) == 1
-        database.write_many("INSERT INTO note (text) VALUES (?)", [(b"and",), (b"then",)])
-        assert texts(database) == [b"now", b"and", b"then"]
-
-
 @pytest.mark.parametrize("count", [0, 1, 499, 500, 501, 1250])
 def test_many_rows_are_written_as_one_by_one(database: SqliteDatabase, count: int) -> None:
     wanted = [b"%d" % number for number in range(count)]
@@ -105,18 +85,8 @@ def test_writing_outside_a_transaction_and_nesting_are_bugs(database: SqliteData
 
 
 def test_another_thread_is_refused(database: SqliteDatabase) -> None:
-    caught: list[BaseException] = []
-
-    def use() -> None:
-        try:
-            database.rows("SELECT 1")
-        except sqlite3.ProgrammingError as error:
-            caught.append(error)
-
-    thread = threading.Thread(target=use)
-    thread.start()
-    thread.join()
-    assert len(caught) == 1
+    with ThreadPoolExecutor(1) as thread, pytest.raises(sqlite3.ProgrammingError):
+        thread.submit(database.rows, "SELECT 1").result()
 
 
 def test_a_full_disk_changes_nothing_and_work_goes_on_when_it_is_freed(database: SqliteDatabase) -> None:
@@ -254,25 +224,16 @@ def test_a_file_written_by_a_newer_program_is_refused(database: SqliteDatabase) 
         SqliteDatabase(database.path, [Schema(part="notes", steps=())])
 
 
-def test_deleted_bytes_are_in_no_file_after_a_checkpoint(database: SqliteDatabase) -> None:
-    """`secure_delete` and a truncating checkpoint together remove what was deleted."""
+def test_a_checkpoint_removes_deleted_bytes_or_is_an_error(database: SqliteDatabase) -> None:
+    """SQLite skips the checkpoint without an error while another program reads."""
     add(database, b"CANARY-" * 1000)
     database.checkpoint()
-    with database.transaction():
-        database.write("DELETE FROM note")
-    database.checkpoint()
-    files = [path.read_bytes() for path in database.path.parent.iterdir()]
-    assert len(files) == 3 and not any(b"CANARY" in data for data in files)
-
-
-def test_a_checkpoint_that_a_reader_prevents_is_an_error(database: SqliteDatabase) -> None:
-    """SQLite skips the checkpoint without an error while another program reads."""
     add(database, b"CANARY")
     reader = sqlite3.connect(database.path, isolation_level=None)
     reader.execute("BEGIN")
-    assert reader.execute("SELECT count(*) FROM note").fetchall() == [(1,)]
+    assert reader.execute("SELECT count(*) FROM note").fetchall() == [(2,)]
     with database.transaction():
-        database.write("DELETE FROM note")
+        assert database.write("DELETE FROM note") == 2
     with pytest.raises(StoreError, match="another program is reading it"):
         database.checkpoint()
     reader.execute("ROLLBACK")

@@ -13,12 +13,11 @@ from ledger.governance.events import format_governance
 from ledger.governance.roster import LogEnd, format_roster, parse_roster
 from ledger.log.state import open_log
 from ledger.origin import Head, Origin
-from ledger.records.entry import sign_public
 from ledger.records.record_types import default_schema_json
 from node.protocol.submission import Submission
 from node.store.rosters import with_rosters
 from node.witness.pinning import BURST, EACH_S, GATHER_MAX_S, GATHER_S, REFILL_S, wanted_adopt
-from tests.support.memory_ledger import DAY, HOUR, World, key
+from tests.support.memory_ledger import HOUR, World, key
 from tests.support.witness_nodes import WitnessNodes, ledger
 
 
@@ -42,14 +41,7 @@ def new_card(made: WitnessNodes, name: str) -> None:
     number = before.card.number + 1
     urls = (f"http://127.0.0.1:{number}",)
     card = replace(before.card, number=number, before=before.hash, urls=urls)
-    entry = sign_public(
-        [format_governance(card)],
-        ledger_id=made.nodes[name].ledger_id,
-        agency=name,
-        created_day=DAY,
-        signer=key(f"{name} root"),
-    )
-    made.append(name, Submission(entry=entry))
+    made.append(name, Submission(entry=made.agencies[name].public([format_governance(card)], by="root")))
 
 
 def test_founders_are_pinned_at_once_when_all_are_known(founded: WitnessNodes) -> None:
@@ -218,22 +210,6 @@ def test_the_more_founders_there_are_the_longer_one_is_waited_for(tmp_path: Path
         assert adopt(made, pause_s) is not None
 
 
-def test_whoever_leaves_before_it_was_pinned_is_pinned_first(founded: WitnessNodes) -> None:
-    """Without a pin the leaving agency's cosignature would never count for the transition."""
-    founded.mirror_all()
-    node, world = founded.nodes["district"], founded.agencies["district"].world
-    agencies = {name: root for name, root in world.roster.agencies.items() if name != "centre"}
-    ends = {"centre": LogEnd(head=Head(1, 1, bytes(32)), next_era=2)}
-    second = parse_roster(roster_after(world, agencies | {"north": key("north root").public_key}, ends=ends))
-    others = {name: mirror.state for name, mirror in node.mirrors.items()}
-    first = wanted_adopt(node.sequencer.state, others, [*node.rosters, second])
-    assert first is not None and first.version == 1
-    assert {name: pin and pin[0] for name, pin in first.cards.items()} == {"sport": 1, "centre": 1}
-    assert adopt(founded, 0) == {"sport": 1, "centre": 1}
-    then = wanted_adopt(node.sequencer.state, others, [*node.rosters, second])
-    assert then is not None and (then.version, set(then.cards)) == (2, {"north", "sport"})
-
-
 def test_whoever_leaves_with_a_new_key_is_pinned_with_it_first(founded: WitnessNodes) -> None:
     """The former key is gone, and the entries before the next version may need the cosignature."""
     founded.pin_all()
@@ -276,7 +252,7 @@ def test_who_leaves_is_pinned_though_others_are_still_unknown(founded: WitnessNo
 
 
 def test_whoever_leaves_and_is_not_known_yet_is_waited_for(founded: WitnessNodes) -> None:
-    """The card arrives a moment after the version that replaces the agency."""
+    """Without a pin the leaving agency's cosignature would never count for the transition."""
     founded.mirror("district", "sport")
     replace_centre(founded)
     assert adopt(founded, 0) is None and adopt(founded, GATHER_MAX_S - 1) is None

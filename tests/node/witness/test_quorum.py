@@ -11,9 +11,8 @@ import pytest
 
 from ledger.errors import LedgerError, Unproven
 from ledger.governance.quorum import is_certified, is_certified_by_cards, parse_card_entries
-from ledger.governance.roster import format_roster, parse_roster, quorum_of
+from ledger.governance.roster import quorum_of
 from ledger.origin import Origin
-from ledger.records.record_types import default_schema_json
 from ledger.tlog.checkpoint import Checkpoint, format_checkpoint, parse_checkpoint, sign_checkpoint
 from ledger.tlog.cosignature import cosign
 from ledger.tlog.note import NOTE_BYTES_MAX, Note, NoteVerifier, SignatureLine, parse_note
@@ -90,16 +89,13 @@ def test_a_quorum_certifies_and_everybody_shows_it(three: WitnessNodes) -> None:
 
 
 def test_below_the_quorum_nothing_is_certified(four: WitnessNodes) -> None:
+    """A cosignature beyond the quorum joins the certified checkpoint."""
     assert four.ask("district", "sport").status == 200
     assert four.certified("district") == 0
     assert four.ask("district", "centre").status == 200
     assert four.certified("district") == 2
-
-
-def test_a_late_cosignature_joins_the_certified_checkpoint(four: WitnessNodes) -> None:
-    four.certify("district")
-    certified = file(four, "district", "checkpoint.certified")
-    assert certified is not None and len(names_on(certified)) == 5
+    four.ask("district", "north")
+    assert len(names_on(file(four, "district", "checkpoint.certified") or b"")) == 5
 
 
 def test_a_witness_that_signs_twice_counts_once(four: WitnessNodes) -> None:
@@ -263,24 +259,10 @@ def test_what_came_before_its_transition_counts_once_that_is_here(
 
 
 def adopt_second_roster(made: WitnessNodes) -> None:
-    """Restart every node with roster version 2, and let every node adopt that version."""
-    world = next(iter(made.agencies.values())).world
-    raw = format_roster(
-        ledger="test",
-        agencies=world.roster.agencies,
-        record_schema=default_schema_json(),
-        version=2,
-        before=world.roster.hash,
-        sunset=40_000,
-    )
-    signatures = world.sign_roster(parse_roster(raw), agencies=list(world.roster.agencies))
-    for name, agency in made.agencies.items():
-        (agency.directory / "roster" / "2.json").write_bytes(raw)
-        (agency.directory / "roster" / "2.note").write_bytes(signatures)
-        made.restart(name)
+    """Give every node roster version 2, and let every node adopt that version."""
+    made.take_roster(made.nodes)
     made.pin_all()
-    for node in made.nodes.values():
-        assert node.sequencer.state.authority.roster == parse_roster(raw)
+    assert all(node.sequencer.state.authority.roster.version == 2 for node in made.nodes.values())
 
 
 def test_cosignatures_on_leaves_not_held_wait(three: WitnessNodes) -> None:

@@ -369,16 +369,12 @@ def test_a_node_that_may_not_sequence_does_not_cosign(three: WitnessNodes) -> No
     assert response.status == 503 and b"does not cosign" in response.body
 
 
-def test_asked_again_it_answers_what_it_cosigned(three: WitnessNodes) -> None:
+def test_a_witness_repeats_its_cosignature_and_remembers_it_after_a_restart(three: WitnessNodes) -> None:
     note = newest(three, "district")
     first, second = ask(three, "sport", 0, note), ask(three, "sport", 2, note)
-    assert (first.status, first.body) == (second.status, second.body)
-
-
-def test_what_a_witness_showed_survives_its_restart(three: WitnessNodes) -> None:
-    assert ask(three, "sport", 0, newest(three, "district")).status == 200
+    assert (first.status, second.status, first.body) == (200, 200, second.body)
     three.restart("sport")
-    assert ask(three, "sport", 0, newest(three, "district")).status == 409
+    assert ask(three, "sport", 0, note).status == 409
 
 
 def rotate(made: WitnessNodes, name: str, *, others: tuple[str, ...], is_lost: bool = False) -> None:
@@ -405,9 +401,14 @@ def rotate(made: WitnessNodes, name: str, *, others: tuple[str, ...], is_lost: b
     card: Card = replace(before.card, number=number, before=before.hash, witness_key=new)
     made.append(name, Submission(entry=agency.public([format_governance(card)], by="root")))
     made.mirror_all()
-    for pinner in others:
-        assert made.nodes[pinner].pinning.adopt_if_due(made.at, HOUR) is not None
-        made.nodes[pinner].publish()
+    pin(made, *others)
+
+
+def pin(made: WitnessNodes, *names: str) -> None:
+    """Let the named agencies pin the new cards, and copy the new entries everywhere."""
+    for name in names:
+        assert made.nodes[name].pinning.adopt_if_due(made.at, HOUR) is not None
+        made.nodes[name].publish()
     made.mirror_all()
 
 
@@ -422,9 +423,7 @@ def test_a_new_key_begins_behind_others(tmp_path: Path) -> None:
         flight = made.flight("district")
         assert made.ask("district", "sport").status == 503  # not pinned
         assert flight.checkpoint.size == 2
-        assert made.nodes["district"].pinning.adopt_if_due(made.at, HOUR) is not None
-        made.nodes["district"].publish()
-        made.mirror_all()
+        pin(made, "district")
         assert made.ask("district", "sport").status == 503  # nobody else has yet
         assert made.ask("district", "centre").status == 200
         response = made.ask("district", "sport")
@@ -442,9 +441,7 @@ def test_agencies_that_rotate_their_keys_together_go_on(tmp_path: Path, cosigned
         assert not cosigned or made.certify("district") == 2
         for name in FOUR:
             rotate(made, name, others=())
-        assert made.nodes["district"].pinning.adopt_if_due(made.at, HOUR) is not None
-        made.nodes["district"].publish()
-        made.mirror_all()
+        pin(made, "district")
         assert made.certify("district") == 4
 
 
@@ -500,8 +497,6 @@ def test_of_two_agencies_the_owners_pin_is_its_word(tmp_path: Path) -> None:
     with ledger(tmp_path, ("district", "sport")) as made:
         rotate(made, "sport", others=())
         assert made.ask("district", "sport").status == 503
-        assert made.nodes["district"].pinning.adopt_if_due(made.at, HOUR) is not None
-        made.nodes["district"].publish()
-        made.mirror_all()
+        pin(made, "district")
         assert made.ask("district", "sport").status == 200
         assert made.certified("district") == 3
