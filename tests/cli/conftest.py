@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from tests.support.agencies import Agency, Nodes, found_agencies
-from tests.support.clerks import NOTICE_2026, RESULTS, Clerk, Computer, clerk_of, go_online
+from tests.support.clerks import NOTICE_2026, RESULTS, Clerk, Computer, clerk_of, go_online, grant
 from tests.support.memory_folder import tmp_path
 from tests.support.memory_ledger import World
 from tests.support.staff_workspace import AGENCY, connected
@@ -47,6 +47,13 @@ def clerk(new_clerk: Clerk, nodes: Nodes) -> Clerk:
     go_online(new_clerk, nodes)
     new_clerk.enrol()
     return new_clerk
+
+
+@pytest.fixture
+def colleague(clerk: Clerk, tmp_path: Path) -> Clerk:
+    """A second clerk of the school, with rights and an empty workspace."""
+    grant(clerk.agency, "colleague")
+    return clerk_of(clerk.agency, tmp_path / "colleague", "colleague")
 
 
 @pytest.fixture

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import re
-from contextlib import closing
 from datetime import date
 from pathlib import Path
 
@@ -14,12 +13,10 @@ from cli.commands.demo import ENGLAND
 from cli.web.moves import move_pupils
 from cli.workspace.gradebook import Gradebook
 from tests.support.agencies import Nodes, found_agencies
-from tests.support.agencies import nodes as nodes
 from tests.support.clerks import Clerk, clerk_of, grant
-from tests.support.office_client import OfficeClient
+from tests.support.office_client import unlocked_office
 from tests.support.operator_commands import ask, public
 from tests.support.pupil_changes import at_work
-from tests.support.staff_workspace import PASSPHRASE
 
 
 @pytest.fixture
@@ -66,14 +63,8 @@ def test_a_column_called_mark_stays_the_column_of_marks(clerk: Clerk) -> None:
 
 def test_set_takes_the_words_of_cells_and_names_the_choices(clerk: Clerk) -> None:
     file = clerk.file("art.csv", "Name,Mark\nOswin Moonbeam,7\nTilda Goosefeather,8\n")
-    words = (
-        "import",
-        file,
-        "--yes",
-        "--set=subject_code=art",
-        "--set=school_year=2026/27",
-        "--set=scale=GCSE",
-    )
+    facts = ("--set=subject_code=art", "--set=school_year=2026/27", "--set=scale=GCSE")
+    words = ("import", file, "--yes", *facts)
     [question] = clerk.ask(*words, code=4)["left_out"]
     assert re.search(r'--set "term=\.\.\." \(t1.*t2.*t3.*year', question["text"])
     assert re.search("q2.*t1.*t2.*t3.*year", clerk.ask(*words, "--set=term=q2", code=2)["text"])
@@ -110,8 +101,7 @@ def test_families_are_addressed_in_english(clerk: Clerk) -> None:
     assert {record.fields["lang"] for record in clerk.entries()[0].records if record.kind == "notice"} == {
         "en"
     }
-    with closing(OfficeClient(clerk.home)) as office:
-        office.press("Open", passphrase=PASSPHRASE)
+    with unlocked_office(clerk.home) as office:
         office.press("Find", typed="Moonbeam")
         slip = office.press("Make the family's slip").partition("Moonbeam Oswin, 10A")[2]
     assert "For the parents" in slip and not re.search("[а-я]", slip)

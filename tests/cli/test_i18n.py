@@ -241,11 +241,8 @@ def test_a_year_of_the_register_and_its_mistakes_is_in_russian(home: Path) -> No
         line = "\n".join(map(str, words)).replace("RECORD", record)
         result = typed(home, *line.replace("ENTRY", last).split("\n"))
         assert result.exit_code == code, result.output
-        said = [
-            output_line for output_line in (result.stdout + result.stderr).splitlines() if output_line.strip()
-        ]
-        assert said
-        assert [output_line for output_line in said if not has_cyrillic(output_line)] == [], line
+        said = list(filter(str.strip, result.output.splitlines()))
+        assert said and all(map(has_cyrillic, said)), result.output
 
 
 def test_json_has_the_same_keys_and_codes_in_both_languages(home: Path) -> None:
@@ -274,12 +271,6 @@ def test_a_bad_list_comes_back_in_russian(home: Path) -> None:
     result = typed(home, "import", path, "--skip-bad", "--yes", "--offline")
     assert result.exit_code == 3
     assert "формула: впишите само значение" in result.stderr and "нет в списке учеников" in result.stderr
-
-
-def test_pledger_alone_says_what_to_do_next_in_both_languages(tmp_path: Path) -> None:
-    shown = {lang: run("--home", str(tmp_path), "--lang", lang).stdout for lang in i18n.LANGUAGES}
-    assert "What to do next:" in shown["en"] and "Что делать дальше:" in shown["ru"]
-    assert re.findall("pledger .*", shown["en"]) == re.findall("pledger .*", shown["ru"])
 
 
 @pytest.mark.parametrize(

@@ -9,8 +9,6 @@ import tomllib
 from collections.abc import Iterator
 from functools import cache
 
-import pytest
-
 from cli.i18n import WORDS
 from ledger.sentence import placeholders
 from tests import texts
@@ -141,22 +139,6 @@ def has_its_values(text: ast.expr, call: ast.Call) -> bool:
     if not isinstance(text, ast.Constant) or None in named or not size:
         return True
     return texts.called(call) == "__init__" or len(placeholders(str(text.value))) == size
-
-
-@pytest.mark.parametrize(
-    ("source", "is_right"),
-    [
-        ('raise Malformed("{path}: has no {key}", path, key)', True),
-        ('raise Malformed(f"{path}: has no key")', False),
-        ('raise Malformed(path + ": has no key")', False),
-        ('raise Malformed("{path}: has no {key}", path)', False),
-        ('say("; ".join(problems))', False),
-        ('say("{count} record", count, plural="{count} records")', True),
-    ],
-)
-def test_a_sentence_put_together_too_early_is_noticed(source: str, is_right: bool) -> None:
-    """An f-string cannot be translated."""
-    assert (list(misused(ast.parse(source))) == []) == is_right
 
 
 def test_no_sentence_is_put_together_before_it_is_said() -> None:

@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from ledger.verify.ledger import verify
-from node.keyfile import read_key_file, read_public_keys
+from node.keyfile import read_key_file
 from node.ops.health import card_in_force
 from node.protocol.client import submit
 from node.protocol.http_client import HttpClient
@@ -168,25 +168,15 @@ def test_a_revocation_typed_again_after_the_node_was_down_is_sent(district: Agen
 
 
 @pytest.mark.slow
-def test_a_draft_made_twice_names_the_same_keys(district: Agency, nodes: Nodes) -> None:
-    nodes.serve(district)
-    first = drafted(district, "--rotate", "node").read_bytes()
-    assert drafted(district, "--rotate", "node").read_bytes() == first
-    assert sorted(read_public_keys(district.directory / "keys" / "node.key").keys)[-2:] == [
-        "sealing",
-        "witness",
-    ]
-
-
-@pytest.mark.slow
 def test_old_witness_keys_are_dropped_and_old_sealing_and_desk_keys_stay(
     district: Agency, nodes: Nodes
 ) -> None:
-    """Old sealing keys still have to open old bodies."""
+    """Old sealing keys still have to open old bodies. A draft that is made twice names the same keys."""
     nodes.serve(district)
     for _ in range(2):
         issued(district, nodes, *ALL)
-    drafted(district, "--rotate", "witness")
+    first = drafted(district, "--rotate", "witness").read_bytes()
+    assert drafted(district, "--rotate", "witness").read_bytes() == first
     names = set(read_key_file(district.directory / "keys" / "node.key", PASSPHRASE))
     assert {"sealing", "sealing.2", "sealing.3", "desk", "desk.2", "desk.3", "log", "master"} <= names
     assert {name for name in names if name.startswith("witness")} == {"witness.3", "witness.4"}

@@ -12,12 +12,7 @@ from cli.errors import ListRefused
 from cli.terminal.options import now
 from cli.web.moves import doubts_about, move_pupils
 from cli.workspace.outbox import Outbox
-from tests.support.clerks import (
-    AWARD_FIELDS,
-    NOTICE,
-    Clerk,
-    colleague_of,
-)
+from tests.support.clerks import AWARD_FIELDS, NOTICE, Clerk, colleague_of
 from tests.support.pupil_changes import at_work, leave, move_up, rename
 
 
@@ -61,21 +56,6 @@ def test_a_withdrawn_transfer_brings_the_pupil_back(clerk: Clerk) -> None:
     assert clerk.register().pupils["7a-02"].left
     clerk.type("withdraw", record, "--reason", "entered_in_error", "--yes")
     assert clerk.register().pupils["7a-02"].is_here
-
-
-def test_a_child_who_comes_back_is_enrolled_with_a_notice_of_that_day(clerk: Clerk) -> None:
-    """The same notice on another day is another record."""
-    leave(clerk, "7a-02", "2025-06-01")
-    pseudonym = clerk.register().pseudonyms()["7a-02"]
-    back = clerk.file(
-        "back.csv",
-        "local_id;name;stage;class_level;class;entry_type;date\n"
-        "7a-02;Небывалов Тихон;basic;8;8а;re_entry;2025-12-10\n",
-    )
-    notice = ("--notice-hash", "ab" * 32, "--shown-on", "2025-12-10")
-    assert clerk.ask("import", "--yes", back, *notice)["recorded"] == 2
-    pupil = clerk.settled().pupils["7a-02"]
-    assert pupil.pseudonym != pseudonym and (pupil.left, pupil.class_name) == ("", "8а")
 
 
 def test_killed_between_register_and_receipt_everything_is_done_once(
@@ -169,7 +149,8 @@ def test_a_known_name_under_another_number_is_asked_about(clerk: Clerk) -> None:
     assert len(set(clerk.register().pseudonyms().values())) == 5
 
 
-def test_a_known_name_is_recognised_in_any_order_of_its_words(clerk: Clerk) -> None:
+def test_a_name_is_recognised_in_any_order_of_its_words_and_within_the_list(clerk: Clerk) -> None:
+    assert asked(clerk, *enrol(clerk, "8b-17;Новичков Яков", "8c-01;Новичков Яков")) == ["enrol:8c-01"]
     for name in ("Алёна Сказкина", "Сказкина, Алёна", "Сказкина А.", "Алёна Юрьевна Сказкина"):
         assert asked(clerk, *enrol(clerk, f"8b-17;{name}")) == ["enrol:8b-17"]
 
@@ -188,10 +169,6 @@ def test_next_year_s_class_list_moves_nobody_and_advises_to_move_the_class(clerk
     before = clerk.classes()
     assert "move the class up" in clerk.type("import", path, *NOTICE, "--yes").output
     assert clerk.classes() == before
-
-
-def test_one_name_twice_in_a_list_is_asked_about_too(clerk: Clerk) -> None:
-    assert asked(clerk, *enrol(clerk, "8b-17;Новичков Яков", "8c-01;Новичков Яков")) == ["enrol:8c-01"]
 
 
 def test_a_renamed_pupil_is_recognised_by_the_new_name_with_any_dash(clerk: Clerk) -> None:
@@ -290,6 +267,7 @@ def test_a_whole_entry_is_taken_back_by_its_name(clerk: Clerk) -> None:
     entry = move_up(clerk, "7", "8", "2025-09-01").value["entries"][0]["entry_id"]
     clerk.type("withdraw", entry, "--reason", "entered_in_error", "--yes")
     assert clerk.register().pupils == clerk.settled().pupils == before
+    assert move_up(clerk, "7", "8", "2025-09-01").value["recorded"] == 3, "a move needs no --again"
     assert set(clerk.states()) == {"accepted"}
 
 

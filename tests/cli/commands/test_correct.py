@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import datetime
-import json
 from pathlib import Path
 from typing import Any
 
@@ -50,32 +49,21 @@ def _three_marks(clerk: Clerk) -> None:
     clerk.type("import", clerk.file("results.csv", RESULTS), "--yes")
 
 
-@pytest.fixture
-def colleague(clerk: Clerk, tmp_path: Path) -> Clerk:
-    """A second clerk of the school, who has none of the first clerk's records."""
-    grant(clerk.agency, "colleague")
-    return clerk_of(clerk.agency, tmp_path / "colleague", "colleague")
-
-
 # One record
 
 
-@pytest.mark.slow
-def test_a_correction_shows_old_and_new_and_is_signed_after_one_question(clerk: Clerk) -> None:
-    old = signed(clerk, "Алгебра", "5")
+def test_a_correction_shows_old_and_new_and_is_signed_only_after_a_yes(clerk: Clerk) -> None:
+    old, before = signed(clerk, "Алгебра", "5"), clerk.entries()
+    for answer in ("n\n", None):
+        clerk.type("correct", old.hash.hex(), "value=4", answer=answer, code=2)
+    assert "'value' is not FIELD=VALUE" in confirm(clerk, "correct", old.hash.hex(), "value", code=2)["text"]
+    assert clerk.entries() == before
     result = clerk.type("correct", old.hash.hex()[:12], "value=4", answer="y\n")
     assert all(word in result.stderr for word in ("old", "new", "value", "5", "4", "7a-01"))
     new = signed(clerk, "Алгебра", "4")
     assert (new.supersedes, new.subject, new.period) == (old.hash, old.subject, old.period)
     assert new.hash.hex() in clerk.type("show", old.hash.hex()).stdout
     assert "1 recorded" in result.stdout
-
-
-def test_without_a_yes_nothing_is_signed(clerk: Clerk) -> None:
-    before = clerk.entries()
-    for answer in ("n\n", None):
-        clerk.type("correct", signed(clerk, "Алгебра", "5").hash.hex(), "value=4", answer=answer, code=2)
-    assert clerk.entries() == before
 
 
 def test_a_correction_is_recorded_once_and_a_rival_correction_is_refused(clerk: Clerk) -> None:
@@ -113,18 +101,6 @@ def test_a_field_that_the_kind_does_not_take_is_told_and_nothing_is_signed(clerk
             column in (problem["column"], problem["text"].split(":")[0]) for problem in refused["problems"]
         )
     assert clerk.entries() == before
-
-
-def test_a_mistyped_assignment_is_a_usage_error(clerk: Clerk) -> None:
-    for words, says in (
-        (["value"], "'value' is not FIELD=VALUE"),
-        (["=5"], "'=5' is not FIELD=VALUE"),
-        (["value=4", "value=3"], "value is given twice"),
-    ):
-        assert (
-            says
-            in confirm(clerk, "correct", signed(clerk, "Алгебра", "5").hash.hex(), *words, code=2)["text"]
-        )
 
 
 def test_a_withdrawn_record_is_no_longer_live(clerk: Clerk) -> None:
@@ -170,27 +146,6 @@ def test_a_misfiled_record_is_hidden_at_once_and_destroyed_by_two(
         assert node.bodies.state(bytes.fromhex(right["record"])) == "held"
 
 
-def shown_by(clerk: Clerk, name: str) -> list[dict[str, Any]]:
-    """Return the records that ``pledger show`` shows."""
-    found: list[dict[str, Any]] = json.loads(clerk.type("show", name, "--json").stdout)["records"]
-    return found
-
-
-@pytest.mark.slow
-def test_show_names_the_new_place_of_a_moved_record(clerk: Clerk) -> None:
-    wrong = signed(clerk, "Алгебра", "5")
-    assert shown_by(clerk, wrong.hash.hex())[0]["became"] is None
-    back, right = refile(clerk, wrong.hash.hex(), "7a-02")
-    [shown] = shown_by(clerk, wrong.hash.hex())
-    moved = {"what": "moved", "record": right["record"], "pupil": "7a-02", "state": "accepted"}
-    assert shown["became"] == moved
-    assert (
-        f"moved to its right pupil 7a-02: record {right['record']}"
-        in clerk.type("show", wrong.hash.hex()).stdout
-    )
-    assert shown_by(clerk, back["record"])[0]["supersedes"] == wrong.hash.hex()
-
-
 def test_a_corrected_and_a_withdrawn_record_say_so(clerk: Clerk) -> None:
     old = signed(clerk, "Алгебра", "5").hash.hex()
     [new] = confirm(clerk, "correct", old, "value=4", "--offline")["mended"][0]["new"]
@@ -216,40 +171,31 @@ def test_a_proof_of_a_corrected_or_withdrawn_record_comes_with_a_warning(clerk: 
         path = clerk.folder / f"{name}.json"
         assert says in clerk.type("prove", name, "-o", path).stderr
         assert parse_record_proof(proof_in(path.read_bytes())).record_hash.hex() == name
-        again = json.loads(clerk.type("prove", name, "-o", f"{path}.2", "--json").stdout)
+        again = clerk.ask("prove", name, "-o", f"{path}.2")
         assert again["became"]["record"] == after
     path = clerk.folder / "new.json"
     assert clerk.type("prove", new["record"], "-o", path).stderr == ""
 
 
-def test_no_record_moves_to_the_second_number_of_its_own_child(clerk: Clerk) -> None:
-    """The fact could be recorded under both local ids."""
-    mark = signed(clerk, "Алгебра", "5").hash.hex()
-    join(clerk, "7a-01", "7a-02", offline=True)
-    with pytest.raises(Usage, match="about this pupil already"):
-        refile(clerk, mark, "7a-02", offline=True)
-
-
 def test_a_misfiled_record_is_not_proven_but_the_right_one_is_named(clerk: Clerk) -> None:
     wrong, path = signed(clerk, "Алгебра", "5").hash.hex(), clerk.folder / "mark.json"
-    _, right = refile(clerk, wrong, "7a-02", offline=True)
+    assert clerk.ask("show", wrong)["records"][0]["became"] is None
+    back, right = refile(clerk, wrong, "7a-02", offline=True)
     moved = f"moved to its right pupil 7a-02: record {right['record']}"
     assert f"{moved} (not sent yet)" in clerk.type("prove", wrong, "-o", path, code=2).stderr
     clerk.type("outbox", "send")
     assert moved in clerk.type("show", wrong).stdout
+    [shown] = clerk.ask("show", wrong)["records"]
+    assert shown["became"] == {
+        "what": "moved",
+        "record": right["record"],
+        "pupil": "7a-02",
+        "state": "accepted",
+    }
+    assert clerk.ask("show", back["record"])["records"][0]["supersedes"] == wrong
     assert moved in clerk.type("prove", wrong[:12], "-o", path, code=2).stderr
     assert not path.exists()
     clerk.type("prove", right["record"], "-o", path)
-
-
-@pytest.mark.slow
-def test_a_record_misfiled_twice_is_not_proven_either(clerk: Clerk) -> None:
-    """The record of the second pupil is gone too, so only the withdrawal is named."""
-    wrong, path = signed(clerk, "Алгебра", "5").hash.hex(), clerk.folder / "mark.json"
-    _, second = refile(clerk, wrong, "7a-02")
-    refile(clerk, second["record"], "7a-01")
-    assert "withdrawn: misfiled" in clerk.type("prove", wrong, "-o", path, code=2).stderr
-    assert not path.exists()
 
 
 @pytest.mark.slow
@@ -272,12 +218,15 @@ def test_the_same_list_does_not_bring_back_withdrawn_records(clerk: Clerk) -> No
 
 @pytest.mark.slow
 def test_a_record_that_was_moved_wrongly_is_moved_on_by_its_new_hash(clerk: Clerk) -> None:
-    wrong = signed(clerk, "Алгебра", "5").hash.hex()
+    """The record of the second pupil is gone too, so a refused proof names only the withdrawal."""
+    wrong, path = signed(clerk, "Алгебра", "5").hash.hex(), clerk.folder / "mark.json"
     _, second = refile(clerk, wrong, "7a-02")
     with pytest.raises(Refused, match=second["record"][:16]):
         refile(clerk, wrong, "7b-01")
     refile(clerk, second["record"], "7b-01")
     assert refile(clerk, wrong, "7b-01") == []
+    assert "withdrawn: misfiled" in clerk.type("prove", wrong, "-o", path, code=2).stderr
+    assert not path.exists()
 
 
 @pytest.mark.slow
@@ -301,21 +250,19 @@ def test_a_misfiled_record_leaves_the_clerk_s_own_outbox_too(clerk: Clerk) -> No
     assert "record.supersedes" in confirm(clerk, "correct", wrong.hash.hex(), "value=3", code=4)["text"]
 
 
-def test_a_record_is_not_misfiled_to_its_own_pupil_or_to_a_stranger(clerk: Clerk) -> None:
-    before, name = clerk.entries(), signed(clerk, "Алгебра", "5").hash.hex()
+def test_a_record_moves_neither_to_its_own_child_nor_to_a_stranger_nor_onto_a_mark(clerk: Clerk) -> None:
+    """A child that was enrolled twice could get the fact under both local ids."""
+    join(clerk, "7a-01", "7b-01")
+    before, name = clerk.entries(), signed(clerk, "География", "4").hash.hex()
     for local_id, says in (
         ("7a-01", "about this pupil already"),
+        ("7b-01", "about this pupil already"),
         ("7a-99", "not in the class register"),
     ):
         with pytest.raises(Usage, match=says):
             refile(clerk, name, local_id)
-    assert clerk.entries() == before
-
-
-def test_a_mark_that_the_right_pupil_has_already_is_told_before_anything_is_signed(clerk: Clerk) -> None:
-    before = clerk.entries()
     with pytest.raises(ListRefused) as refused:
-        refile(clerk, signed(clerk, "География", "4").hash.hex(), "7a-02")
+        refile(clerk, name, "7a-02")
     assert any("record.identity" in problem.text for problem in refused.value.problems)
     assert clerk.entries() == before
 

@@ -11,15 +11,7 @@ import pytest
 
 from cli.terminal import import_dialog
 from tests.support.agencies import DEADLINE_S, Nodes
-from tests.support.clerks import (
-    RESULTS,
-    Clerk,
-    awards,
-    clerk_of,
-    colleague_of,
-    give_names,
-    other_marks,
-)
+from tests.support.clerks import RESULTS, Clerk, awards, clerk_of, colleague_of, give_names, other_marks
 
 HEAD, FIVE, FOUR = RESULTS.splitlines(keepends=True)
 NEW = FIVE.replace("Алгебра", "География")
@@ -29,7 +21,12 @@ def marks(clerk: Clerk, *rows: str) -> tuple[str | Path, ...]:
     return ("import", clerk.file("marks.csv", "".join((HEAD, *rows))))
 
 
-def test_the_plan_is_shown_and_confirmed_once(clerk: Clerk) -> None:
+def test_the_plan_is_shown_and_nothing_is_signed_or_kept_without_a_yes(clerk: Clerk) -> None:
+    before = clerk.entries()
+    for answer in ("n\n", "\n", None):
+        shown = clerk.type(*marks(clerk, FIVE, FOUR), answer=answer, code=2).stderr
+        assert "2 new" in shown and ("--yes" in shown) == (answer is None)
+        assert clerk.entries() == before
     result = clerk.type(*marks(clerk, FIVE, FOUR), answer="y\n")
     assert "2 new, 0 recorded already" in result.stderr
     assert result.stderr.count("[y/N]") == 1 and "Sign 2 records, in 1 entry?" in result.stderr
@@ -43,17 +40,6 @@ def test_missing_facts_are_asked_before_the_confirmation(clerk: Clerk) -> None:
     result = clerk.type("import", path, answer="алгебра\n3\nfrom 2 to 5\ny\n")
     assert "Which subject is it?" in result.stderr and "Sign 2 records" in result.stderr
     assert [record.fields["value"] for record in clerk.entries()[-1].records] == ["5", "4"]
-
-
-def test_without_a_yes_nothing_is_signed_or_kept(clerk: Clerk) -> None:
-    """The same list can be signed later."""
-    before = clerk.entries()
-    for answer in ("n\n", "\n", None):
-        result = clerk.type(*marks(clerk, FIVE), answer=answer, code=2)
-        assert "1 new" in result.stderr
-        assert ("--yes" in result.stderr) == (answer is None)
-        assert clerk.entries() == before
-    assert clerk.ask(*marks(clerk, FIVE), "--yes")["recorded"] == 1
 
 
 @pytest.mark.slow
@@ -147,6 +133,7 @@ def test_without_a_node_the_plan_says_so_and_the_list_waits(clerk: Clerk, nodes:
     result = clerk.type(*marks(clerk, FIVE), answer="y\n", code=5)
     unknown = "The node has not been asked what is recorded already."
     assert unknown in result.stderr and "could not be asked" in result.stderr
+    assert "pledger outbox send" in result.output
     offline = clerk.type(*marks(clerk, NEW), "--offline", answer="y\n")
     assert unknown in offline.stderr and "could not be asked" not in offline.stderr
     nodes.serve(clerk.agency)

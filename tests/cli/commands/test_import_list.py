@@ -56,25 +56,17 @@ def test_a_thousand_errors_do_not_fill_the_terminal(computer: Computer) -> None:
 
 
 def test_a_file_without_anything_for_the_ledger_says_so(computer: Computer) -> None:
-    """These files have single tasks, or codes in the place of pupils."""
+    """These files have single tasks, codes in the place of pupils, or only strangers."""
+    nothing = "The program found nothing to record in this file"
     for name in ("gibbon-markbook.xlsx", "google-classroom.csv", "vpr-protocol.xlsx"):
-        assert (
-            "The program found nothing to record in this file"
-            in computer.type("import", LISTS / name, "--yes", "--offline", code=3).output
-        )
+        assert nothing in computer.type("import", LISTS / name, "--yes", "--offline", code=3).output
+    strangers = computer.file("marks.csv", "Ученик;Оценка\nНикто;9\nНекто;8\n")
+    for words in ((), ("--set", "kind=subject_result")):
+        assert nothing in computer.type("import", strangers, *words, code=3).output
     assert computer.marks() == []
 
 
 # Questions
-
-
-def test_a_file_without_known_pupils_gives_nothing_even_if_its_kind_is_set(computer: Computer) -> None:
-    file = computer.file("marks.csv", "Ученик;Оценка\nНикто;9\nНекто;8\n")
-    for words in ((), ("--set", "kind=subject_result")):
-        assert (
-            "The program found nothing to record in this file"
-            in computer.type("import", file, *words, code=3).output
-        )
 
 
 def test_missing_facts_are_asked_for_with_their_options(computer: Computer) -> None:

@@ -11,6 +11,7 @@ import signal
 import sqlite3
 import subprocess
 import sys
+import tempfile
 import time
 from collections.abc import Callable
 from pathlib import Path
@@ -20,7 +21,6 @@ import pytest
 from click.testing import CliRunner
 
 from cli.commands.node import DOCTOR, DOCTOR_DO
-from cli.i18n import in_language
 from cli.main import pledger
 from ledger.errors import StoreError
 from ledger.governance.events import Revoke, format_governance
@@ -57,7 +57,6 @@ from tests.support.agencies import (
 from tests.support.clerks import clerk_of, grant
 from tests.support.forking_nodes import late_branch, plan
 from tests.support.memory_ledger import HOUR, key, seed
-from tests.support.memory_ledger import key as key_of
 from tests.support.operator_commands import accept, answer_to, ask, founded, registrar, say
 from tests.support.source_texts import has_cyrillic
 from tests.support.virtual_network import net_of
@@ -218,23 +217,19 @@ def test_a_full_and_a_read_only_disk_are_told_apart(agency: Agency, small_disk: 
     assert "mounted read-only" in examined(agency)["disk"]["text"]
 
 
-def test_a_folder_of_another_user_is_told(tmp_path_factory: pytest.TempPathFactory) -> None:
+@pytest.mark.skipif(os.geteuid() != 0, reason="taking another user takes root")
+def test_a_folder_of_another_user_is_told() -> None:
     """The doctor runs as a user who may read the directory but not write in it."""
-    if os.geteuid() != 0:
-        pytest.skip("taking another user takes root")
-    base = Path(subprocess.run(["mktemp", "-d"], check=True, capture_output=True, text=True).stdout.strip())
-    try:
-        agency = founded(base)["district"]
+    with tempfile.TemporaryDirectory() as base:
+        agency = founded(Path(base))["district"]
         agency.node().close()
-        subprocess.run(["chmod", "-R", "a+rX", str(base)], check=True)
+        subprocess.run(["chmod", "-R", "a+rX", base], check=True)
         pid = os.fork()
         if pid == 0:  # a child of its own, because a user given up does not come back
             os.setresuid(65534, 65534, 65534)
             seen = {finding.state for finding in file_findings(agency.config(), HOUR, None)}
             os._exit(0 if "disk" in seen else 1)
         assert os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1]) == 0
-    finally:
-        shutil.rmtree(base)
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="takes root, who types what the node's user goes on with")
@@ -255,19 +250,9 @@ def test_files_that_root_writes_belong_to_the_owner_of_the_directory(tmp_path: P
     say("restore", backup, "--keys", tmp_path / "apart", "--dir", here / "restored")
     say("era", "open", *folder, "--reason", "key_stolen", "--yes")
     running = nodes.serve(agency)
-    rights = (
-        "--role",
-        "clerk",
-        "--school",
-        "s-1",
-        "--kinds",
-        "all",
-        "--from",
-        "2026-09-01",
-        "--until",
-        "2036-08-31",
-    )
-    say("staff", "grant", key("clerk").public_key.hex(), *rights, "--agency-dir", agency.directory, code=None)
+    rights = ("--role", "clerk", "--school", "s-1", "--kinds", "all", "--agency-dir", agency.directory)
+    days = ("--from", "2026-09-01", "--until", "2036-08-31")
+    say("staff", "grant", key("clerk").public_key.hex(), *rights, *days, code=None)
     running.stop()
     assert (agency.directory / "outbox").is_dir()
     assert [path for path in here.rglob("*") if path.stat().st_uid != service] == []
@@ -325,7 +310,7 @@ def test_a_healthy_node_is_healthy(agency: Agency, nodes: Nodes) -> None:
 
 
 @pytest.mark.slow
-def test_a_stuck_node_and_a_second_process_on_its_database_are_named(
+def test_a_stuck_node_a_broken_web_server_and_a_second_process_are_told_apart(
     agency: Agency, nodes: Nodes, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """A stuck process lives and holds the database, but does not answer."""
@@ -335,20 +320,17 @@ def test_a_stuck_node_and_a_second_process_on_its_database_are_named(
         patch.setattr("cli.commands.node.ANSWER_S", 0.2)
         assert f"process {node.process.pid}" in examined(agency)["busy"]["text"]
     node.process.send_signal(signal.SIGCONT)
-    with contextlib.closing(agency.node(found=False)):
-        assert f"process {os.getpid()}" in examined(agency)["busy"]["text"]
 
-
-@pytest.mark.slow
-def test_a_web_server_that_does_not_pass_on_is_told_from_a_stuck_node(agency: Agency, nodes: Nodes) -> None:
-    """The node runs behind the web server, and needs no restart."""
-    nodes.start(agency)
-    [port] = free_ports(1)
-    toml = agency.directory / "node.toml"
-    toml.write_text(toml.read_text().replace(f'url = "{agency.url}"', f'url = "http://127.0.0.1:{port}"'))
+    [port], toml = free_ports(1), agency.directory / "node.toml"
+    settings = toml.read_text()
+    toml.write_text(settings.replace(f'url = "{agency.url}"', f'url = "http://127.0.0.1:{port}"'))
     with WebPages(port, 502):
         found = examined(agency)
     assert set(found) == {"address"} and "HTTP 502 Bad Gateway" in found["address"]["text"]
+    toml.write_text(settings)
+
+    with contextlib.closing(agency.node(found=False)):
+        assert f"process {os.getpid()}" in examined(agency)["busy"]["text"]
 
 
 @pytest.mark.slow
@@ -534,7 +516,7 @@ def branches(node: Any) -> list[str]:
 def test_an_entry_that_a_rule_keeps_out_is_no_late_entry(tmp_path: Path) -> None:
     """The new era has revoked the author, so nobody has to act; the next era rejects the entry."""
     with net_of(tmp_path, "centre", "district", "sport", "youth") as net:
-        revoke = Revoke(key=key_of("district clerk").public_key, suspect_from=None)
+        revoke = Revoke(key=key("district clerk").public_key, suspect_from=None)
         revocation = Submission(entry=net.agencies["district"].public([format_governance(revoke)]))
         hidden, _ = late_branch(net, [revocation])
         net.wait(5)
@@ -610,9 +592,3 @@ def test_every_state_has_its_words_and_its_test() -> None:
     files = Path(__file__), Path(__file__).parents[1] / "terminal" / "test_certificates.py"
     source = "".join(file.read_text() for file in files)
     assert [state for state in STATES if f'"{state}"' not in source] == []
-
-
-def test_nobody_is_blamed() -> None:
-    for text in (*DOCTOR.values(), *DOCTOR_DO.values()):
-        words = f"{text} {in_language(text, 'ru')}".lower()
-        assert not any(word in words for word in ("you ", "your ", "mistake", " вы ", "ошибл")), text

@@ -47,13 +47,9 @@ def test_the_root_key_alone_brings_a_node_back(tmp_path: Path, nodes: Nodes, los
     eras = {log["origin"]: log for log in again.status()["logs"]}
     assert eras["test/district/1"]["size"] == size
     assert not any(log["fork"] for node in nodes.served[:1] for log in node.status()["logs"])
-
-    def states() -> list[str]:
-        return [
-            finding["state"] for finding in ask("node", "doctor", "--url", again.url, code=None)["findings"]
-        ]
-
-    wait_for(lambda: states() == [], "certification", 120)
+    wait_for(
+        lambda: ask("node", "doctor", "--url", again.url, code=None)["findings"] == [], "certification", 120
+    )
 
 
 @pytest.mark.slow
@@ -77,9 +73,7 @@ def test_a_backup_and_the_root_key_bring_a_node_back(tmp_path: Path, nodes: Node
     wait_for(lambda: again.status()["is_sequencing"], "the new era")
     assert {log["origin"]: log["size"] for log in again.status()["logs"]}["test/district/1"] == size
     found = ask("node", "doctor", "--dir", district.directory, code=3)["findings"]
-    assert [
-        (finding["state"], finding["detail"]) for finding in found if finding["state"] == "keys_behind"
-    ] == [("keys_behind", "1")]
+    assert [finding["detail"] for finding in found if finding["state"] == "keys_behind"] == ["1"]
     accept(district, district.grant())
     wait_for(lambda: ask("node", "doctor", "--dir", district.directory, code=None)["healthy"], "all", 120)
 
@@ -175,11 +169,8 @@ def test_alone_without_its_database_an_agency_is_sent_to_its_backup(tmp_path: Pa
     district = founded(tmp_path)["district"]
     nodes.serve(district).stop()
     (district.directory / "data" / "log.db").unlink()
-    [found] = [
-        finding
-        for finding in ask("node", "doctor", "--dir", district.directory, code=3)["findings"]
-        if finding["state"] == "restored"
-    ]
+    findings = ask("node", "doctor", "--dir", district.directory, code=3)["findings"]
+    [found] = [finding for finding in findings if finding["state"] == "restored"]
     assert found["do"].startswith("with a backup: pledger restore BACKUP")
     nodes.serve(district).stop()
     said = say("era", "open", "--dir", district.directory, "--reason", "restored", "--yes", code=None)

@@ -96,11 +96,8 @@ def test_an_agency_leaves_where_its_log_ends(tmp_path: Path, nodes: Nodes) -> No
     rest = [made[name] for name in NAMES]
 
     def ends() -> set[int]:
-        found = set()
-        for agency in rest:
-            logs = running[agency.name].status()["logs"]
-            found |= {log["size"] for log in logs if log["origin"] == "test/north/1"}
-        return found
+        logs = [log for name in NAMES for log in running[name].status()["logs"]]
+        return {log["size"] for log in logs if log["origin"] == "test/north/1"}
 
     wait_for(lambda: min(ends()) >= 2, "what north wrote")
     running["north"].stop()
@@ -152,16 +149,8 @@ def test_the_list_of_kinds_is_replaced(tmp_path: Path) -> None:
     assert following.version == 3 and following.record_schema.kinds["subject_result"].retention_months == 7
     del record_schema["kinds"]["subject_result"]
     file.write_text(json.dumps(record_schema))
-    words = (
-        "roster",
-        "draft",
-        public("north", tmp_path),
-        "--record-schema",
-        file,
-        "-o",
-        tmp_path / "new.json",
-    )
-    assert "needs these kinds too: subject_result." in say(*words, code=2)
+    words = ("roster", "draft", public("north", tmp_path), "-o", tmp_path / "new.json")
+    assert "needs these kinds too: subject_result." in say(*words, "--record-schema", file, code=2)
 
 
 def test_a_ledger_of_two_changes_with_its_recovery_key(tmp_path: Path) -> None:
@@ -232,40 +221,23 @@ def test_a_stranger_s_root_key_signs_nothing(tmp_path: Path) -> None:
 
 
 def test_a_ledger_is_founded_and_changed_without_root_keys_in_the_directories(tmp_path: Path) -> None:
-    made = [tmp_path / name for name in ("centre", "district", "sport")]
+    made = [tmp_path / name for name in NAMES]
     for port, directory in enumerate(made, 1):
         words = ("--ledger", "test", "--url", f"http://127.0.0.1:{port}", "--dir", directory)
         say("agency", "new", directory.name, *words)
-        (directory / "keys" / "root.key").rename(tmp_path / f"{directory.name}.key")
+        (directory / "keys" / "root.key").rename(f"{directory}.key")
 
     def sign(roster: Path) -> list[Path]:
-        words = ("roster", "sign", roster)
         for directory in made:
-            say(*words, "--dir", directory, "-o", directory / "sig", code=2)
-            say(
-                *words,
-                "--dir",
-                directory,
-                "--root-key",
-                tmp_path / f"{directory.name}.key",
-                "-o",
-                directory / "sig",
-            )
+            words = ("roster", "sign", roster, "--dir", directory, "-o", directory / "sig")
+            say(*words, code=2)
+            say(*words, "--root-key", f"{directory}.key")
         return [directory / "sig" for directory in made]
 
     first, second = tmp_path / "1.json", tmp_path / "2.json"
     say("roster", "draft", *(directory / "agency.json" for directory in made), "-o", first)
     signatures = sign(first)
     for directory in made:
-        say(
-            "roster",
-            "finish",
-            first,
-            *signatures,
-            "--dir",
-            directory,
-            "--root-key",
-            tmp_path / f"{directory.name}.key",
-        )
+        say("roster", "finish", first, *signatures, "--dir", directory, "--root-key", f"{directory}.key")
     say("roster", "draft", "--next", public("north", tmp_path), "--dir", made[0], "-o", second)
     assert "has version 2" in say("roster", "finish", second, *sign(second), "--dir", made[0])

@@ -43,7 +43,6 @@ from tests.support.staff_workspace import (
     RequestAnswerer,
     ScriptedNode,
     conflict,
-    down,
     randomness,
     target,
 )
@@ -63,9 +62,14 @@ RESULTS = (
 Script = Callable[..., ScriptedNode]
 
 
+def enrolling(computer: Computer, roster: str = ROSTER) -> tuple[str | Path, ...]:
+    """Return the command that enrols a class list without a network."""
+    return ("import", computer.file("roster.csv", roster), *NOTICE_2026, "--offline", "--yes")
+
+
 @pytest.fixture
 def enrolled(new_computer: Computer) -> Computer:
-    new_computer.type("import", "--yes", new_computer.file("roster.csv", ROSTER), *NOTICE_2026, "--offline")
+    new_computer.type(*enrolling(new_computer))
     return new_computer
 
 
@@ -202,9 +206,7 @@ def test_without_a_terminal_no_passphrase_is_asked(new_computer: Computer) -> No
 
 
 def test_a_class_is_enrolled_with_notice_before_each_enrolment(new_computer: Computer) -> None:
-    value = new_computer.ask(
-        "import", "--yes", new_computer.file("roster.csv", ROSTER), *NOTICE_2026, "--offline"
-    )
+    value = new_computer.ask(*enrolling(new_computer))
     assert (value["enrolled"], value["waiting"]) == (2, 4)
     [stored] = new_computer.entries()
     assert sorted(record.kind for record in stored.records) == ["enrolment", "enrolment", "notice", "notice"]
@@ -238,9 +240,7 @@ def test_an_export_of_school_software_is_enrolled_as_it_comes(new_computer: Comp
 
 def test_a_bad_class_list_enrols_nobody(new_computer: Computer) -> None:
     bad = ROSTER.replace("basic;7;next_year", "basic;17;new") + "7a-02;Придумов Елисей;;;;;7а\n"
-    result = new_computer.type(
-        "import", "--yes", new_computer.file("roster.csv", bad), *NOTICE_2026, "--offline", code=4
-    )
+    result = new_computer.type(*enrolling(new_computer, bad), code=4)
     assert "class_level" in result.stderr
     assert "is in this list twice" in result.stderr
     assert not new_computer.workspace.register_path.exists()
@@ -257,20 +257,6 @@ def test_no_name_leaves_the_class_register_in_the_clear(enrolled: Computer) -> N
 
 
 # Lists and single records.
-
-
-def test_with_the_node_down_the_list_waits_and_the_next_command_is_named(
-    enrolled: Computer, script: Script
-) -> None:
-    script(down(), down())
-    path = enrolled.file("results.csv", RESULTS)
-    result = enrolled.type("import", path, "--yes", code=5)
-    assert "pledger outbox send" in result.output
-    script("accept", "accept")
-    value = enrolled.ask("outbox", "send")
-    assert (value["recorded"], value["waiting"]) == (6, 0)
-    assert {entry["state"] for entry in enrolled.ask("outbox", "list")["entries"]} == {"accepted"}
-    assert enrolled.ask("outbox", "send")["recorded"] == 0
 
 
 def test_a_refused_entry_that_is_named_goes_again_alone(enrolled: Computer, script: Script) -> None:
@@ -344,9 +330,9 @@ def test_a_record_typed_wrongly_is_refused_before_it_is_signed(enrolled: Compute
 def test_a_mistyped_assignment_of_append_is_a_usage_error(enrolled: Computer) -> None:
     append = ("append", "subject_result", "--pupil", "7a-01", "--offline")
     for words, says in (
-        (["value"], "not FIELD=VALUE"),
-        (["=5"], "not FIELD=VALUE"),
-        (["value=5", "value=4"], "given twice"),
+        (["value"], "'value' is not FIELD=VALUE"),
+        (["=5"], "'=5' is not FIELD=VALUE"),
+        (["value=5", "value=4"], "value is given twice"),
     ):
         assert says in enrolled.type(*append, *words, code=2).stderr
 
@@ -405,34 +391,15 @@ def test_copies_that_a_cloud_folder_adds_are_left_alone(enrolled: Computer, scri
     assert entry_named(enrolled.workspace.outbox_path, path.stem[:8]).hex() == path.stem
 
 
-def test_a_pupil_is_not_enrolled_again_under_a_number_that_looks_the_same(enrolled: Computer) -> None:
-    """Other letters, a space or another case would silently give the child a second portfolio."""
-    line = ";Сказкина Алёна;basic;7;next_year;2026-09-01;7а\n"
-    header = ROSTER.partition("\n")[0] + "\n"
-    for local_id in ("7а-01", "7a\u00a0-01", "7A-01", "7А-01"):
-        path = enrolled.file("again.csv", header + local_id + line)
-        [problem] = enrolled.ask("import", path, *NOTICE_2026, "--offline", "--yes", code=4)["left_out"]
-        assert "looks like 7a-01" in problem["text"], local_id
-    assert len(enrolled.register().pupils) == 2
-
-
 def test_names_and_local_ids_in_each_other_s_columns_enrol_nobody(new_computer: Computer) -> None:
     """Both are plain text, and no later list would find these pupils."""
     swapped = ROSTER.replace("7a-01;Сказкина Алёна", "Сказкина Алёна;7a-01")
-    new_computer.type(
-        "import", new_computer.file("roster.csv", swapped), *NOTICE_2026, "--offline", "--yes", code=None
-    )
+    new_computer.type(*enrolling(new_computer, swapped), code=None)
     assert new_computer.entries() == []
 
 
 def test_marks_of_5_are_not_taken_for_a_class_called_5(new_computer: Computer) -> None:
-    new_computer.type(
-        "import",
-        new_computer.file("roster.csv", ROSTER.replace("7а", "5")),
-        *NOTICE_2026,
-        "--offline",
-        "--yes",
-    )
+    new_computer.type(*enrolling(new_computer, ROSTER.replace("7а", "5")))
     marks = new_computer.file("results.csv", RESULTS.replace("ru5;4", "ru5;5"))
     assert new_computer.ask("import", marks, "--dry-run")["records"] == 2
 
@@ -441,8 +408,9 @@ def test_an_id_that_a_spreadsheet_has_changed_is_refused_wherever_it_is_typed_or
     enrolled: Computer,
 ) -> None:
     zeros = "differs from 007 in the class register"
-    first = enrolled.file("first.csv", ROSTER.replace("7a-01;Сказкина Алёна", "007;Чудова Нина"))
-    enrolled.type("import", first, *NOTICE_2026, "--offline", "--yes")
+    enrolled.type(*enrolling(enrolled, ROSTER.replace("7a-01;Сказкина Алёна", "007;Чудова Нина")))
+    [alike] = enrolled.ask(*enrolling(enrolled, ROSTER.replace("7a-02", "7А-02")), code=4)["left_out"]
+    assert "looks like 7a-02" in alike["text"]
     again = enrolled.file("again.csv", ROSTER.replace("7a-01", "7").replace("7a-02", "2,026E+11"))
     problems = enrolled.ask("import", again, *NOTICE_2026, "--offline", code=4)["left_out"]
     assert [problem["row"] for problem in problems] == [2, 3]

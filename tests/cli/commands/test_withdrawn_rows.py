@@ -9,7 +9,7 @@ import pytest
 from cli.workspace import outbox
 from cli.workspace.outbox import Outbox, OutboxEntry
 from tests.support.clerks import MARK_FIELDS, RESULTS, Clerk, colleague_of
-from tests.support.pupil_changes import move_up, refile
+from tests.support.pupil_changes import refile
 
 
 @pytest.fixture(autouse=True)
@@ -35,8 +35,7 @@ def recorded(clerk: Clerk) -> list[str]:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("rows", [1, 2])
-@with_and_without_index
+@pytest.mark.parametrize(("_marks", "rows"), [("all opened", 1), ("index", 2)], indirect=["_marks"])
 def test_withdrawn_rows_are_refused_on_every_computer_without_again(clerk: Clerk, rows: int) -> None:
     colleague = colleague_of(clerk)
     clerk.type("withdraw", *recorded(clerk), "--reason", "decision_changed", "--yes")
@@ -124,10 +123,3 @@ def test_a_withdrawn_fact_is_appended_only_with_again(clerk: Clerk) -> None:
     for computer in (clerk, colleague):
         assert "--again" in computer.type(*typed, code=4).stderr
     assert clerk.ask(*typed, "--again")["recorded"] == 1
-
-
-@pytest.mark.slow
-def test_a_withdrawn_move_is_made_anew_without_again(clerk: Clerk) -> None:
-    entry = move_up(clerk, "7", "8", "2025-09-01").value["entries"][0]["entry_id"]
-    clerk.type("withdraw", entry, "--reason", "entered_in_error", "--yes")
-    assert move_up(clerk, "7", "8", "2025-09-01").value["recorded"] == 3

@@ -84,9 +84,9 @@ def gto_book(date: Any) -> bytes:
     return book([["local_id", "stage", "badge", "date", "order_no"], ["7a-01", 4, "gold", date, "ПР-41"]])
 
 
-def styled(made: Any) -> None:
-    """Format a row far below the list, as a click on a column does."""
-    made.active["A59000"].number_format = "0.00"
+def formatted(cell: str, number_format: str) -> Callable[[Any], None]:
+    """Return a change of a workbook that gives a cell this format."""
+    return lambda made: setattr(made.active[cell], "number_format", number_format)
 
 
 def second_sheet(made: Any) -> None:
@@ -111,14 +111,6 @@ def hidden_row(made: Any) -> None:
 
 def merged_header(made: Any) -> None:
     made.active.merge_cells("F1:G1")
-
-
-def three_digits(made: Any) -> None:
-    made.active["D3"].number_format = "000"
-
-
-def percentage(made: Any) -> None:
-    made.active["F2"].number_format = "0%"
 
 
 def title_above(made: Any) -> None:
@@ -305,33 +297,24 @@ UGLY: dict[str, Ugly] = {
         asks="subject_code",
     ),
     "a workbook's number shown with zeros": Ugly(
-        data=book([*GRID[:2], ["7a-02", "2026/2027", "q1", 7, "ru5", 4, "term"]], three_digits),
+        data=book([*GRID[:2], ["7a-02", "2026/2027", "q1", 7, "ru5", 4, "term"]], formatted("D3", "000")),
         asks="subject_code",
     ),
     "a percentage of a workbook": Ugly(
-        data=book_with_value(0.85, percentage),
-        row=2,
-        column="value",
-        says="a percentage",
+        data=book_with_value(0.85, formatted("F2", "0%")), row=2, column="value", says="a percentage"
     ),
     "yes and no of a workbook": Ugly(data=book_with_value(True), row=2, column="value", says="TRUE or FALSE"),
     "a workbook's formula": Ugly(data=book_with_value("=2+3"), row=2, column="value", says="a formula"),
     "a workbook's error": Ugly(
-        data=book_with_value("#N/A"),
-        row=2,
-        column="value",
-        says="a spreadsheet error, #N/A",
+        data=book_with_value("#N/A"), row=2, column="value", says="a spreadsheet error, #N/A"
     ),
     "a workbook with a title": Ugly(data=book(GRID, title_above), records=2),
     "merged headers": Ugly(data=book(GRID, merged_header), records=2),
     "a list away from the corner": Ugly(data=book(GRID, in_the_middle), records=2),
-    "formats far below": Ugly(data=book(GRID, styled), records=2),
+    "formats far below": Ugly(data=book(GRID, formatted("A59000", "0.00")), records=2),
     "a second sheet": Ugly(data=book(GRID, second_sheet), records=2),
     "the second sheet": Ugly(
-        data=book([["x"]], list_on_the_second_sheet),
-        sheet="7б",
-        records=2,
-        remark="read the sheet '7б'",
+        data=book([["x"]], list_on_the_second_sheet), sheet="7б", records=2, remark="read the sheet '7б'"
     ),
     "no such sheet": Ugly(data=book(GRID, second_sheet), sheet="7в", says="its sheets are Sheet, 7б"),
     "a sheet of a CSV": Ugly(data=LIST, sheet="7б", says="not a workbook"),

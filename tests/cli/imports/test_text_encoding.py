@@ -75,12 +75,7 @@ def test_a_list_in_another_encoding_is_not_read_as_nonsense(kind: str, encoding:
 
 
 @pytest.mark.parametrize(
-    "data",
-    [
-        "Личный номер;Оценка".encode()[:-1],
-        bytes(range(128, 256)),
-    ],
-    ids=["UTF-8 cut off", "every byte"],
+    "data", ["Личный номер;Оценка".encode()[:-1], bytes(range(128, 256))], ids=["UTF-8 cut off", "every byte"]
 )
 def test_bytes_that_are_no_text_are_refused(data: bytes) -> None:
     with pytest.raises(ListMalformed):
@@ -92,10 +87,6 @@ def test_a_list_is_read_in_the_encoding_that_the_message_advises(new_computer: C
     assert option.type.choices == ENCODINGS
     path = new_computer.folder / "roster.csv"
     path.write_bytes(ROSTER.encode("koi8-r"))
-    assert (
-        "--encoding koi8-r" in new_computer.type("import", "--yes", path, *NOTICE, "--offline", code=2).stderr
-    )
-    assert (
-        new_computer.ask("import", "--yes", path, *NOTICE, "--offline", "--encoding", "koi8-r")["enrolled"]
-        == 3
-    )
+    words = ("import", "--yes", path, *NOTICE, "--offline")
+    assert "--encoding koi8-r" in new_computer.type(*words, code=2).stderr
+    assert new_computer.ask(*words, "--encoding", "koi8-r")["enrolled"] == 3

@@ -88,20 +88,8 @@ def test_each_error_has_its_exit_code_and_no_traceback(error: BaseException, cod
 
 def test_every_class_of_error_of_the_ledger_has_a_line_in_the_table() -> None:
     """A new class of error must not get the default exit code unnoticed."""
-    known = {
-        errors.Malformed,
-        errors.Unproven,
-        errors.Refused,
-        errors.Conflict,
-        errors.Undecided,
-        errors.StoreError,
-    }
-    assert {
-        error_class
-        for error_class in errors.LedgerError.__subclasses__()
-        if error_class.__module__ == "ledger.errors"
-    } == known
-    assert known <= {row[0] for row in output._FAILURES}
+    own = {error for error in errors.LedgerError.__subclasses__() if error.__module__ == "ledger.errors"}
+    assert errors.Malformed in own and own <= {row[0] for row in output._FAILURES}
 
 
 @pytest.mark.parametrize("error", [KeyboardInterrupt(), click.Abort()])
@@ -113,19 +101,11 @@ def test_ctrl_c_ends_with_130_and_a_word(error: BaseException) -> None:
 
 
 def test_a_mistyped_command_ends_with_2_and_names_the_help() -> None:
-    for typed in (
-        ["nonsense"],
-        ["staff", "grant"],
-        ["import", "--yes", "x", "--shown-on", "tomorrow"],
-    ):
-        result = CliRunner().invoke(pledger, typed)
+    for typed in (["nonsense"], ["staff", "grant"], ["import", "--yes", "x", "--shown-on", "tomorrow"]):
+        result = run(pledger, *typed)
         assert result.exit_code == 2
         assert "--help" in result.stderr
-
-
-def test_a_usage_error_with_json_is_one_object_too() -> None:
-    result = CliRunner().invoke(pledger, ["staff", "grant", "--json"])
-    assert json.loads(result.stdout)["exit_code"] == 2
+    assert json.loads(run(pledger, "staff", "grant", "--json").stdout)["exit_code"] == 2
 
 
 def test_problems_of_a_list_are_shown_with_row_column_and_value() -> None:
@@ -290,6 +270,9 @@ def test_pledger_alone_says_what_to_do_next(tmp_path: object) -> None:
         assert typed in result.stdout
     listed = json.loads(CliRunner().invoke(pledger, ["--home", str(tmp_path), "--json"]).stdout)
     assert len(listed["next"]) == 4
+    russian = run(pledger, "--home", str(tmp_path), "--lang", "ru").stdout
+    assert "What to do next:" in result.stdout and "Что делать дальше:" in russian
+    assert re.findall("pledger .*", result.stdout) == re.findall("pledger .*", russian)
 
 
 @pytest.mark.parametrize(

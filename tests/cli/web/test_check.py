@@ -59,8 +59,7 @@ def dossier_of(clerk: Clerk, *, is_changed: bool) -> bytes:
 def test_page_and_command_give_one_verdict(clerk: Clerk, office: OfficeClient, is_changed: bool) -> None:
     data = dossier_of(clerk, is_changed=is_changed)
     path, ledger = clerk.home.with_name("dossier.zip"), clerk.workspace.settings.ledger_id
-    verdict = clerk.type("verify", path, "--ledger", ledger, "--json", code=None).stdout
-    word = next(name for name in VERDICTS if f'"verdict": "{name}"' in verdict)
+    word = json.loads(clerk.type("verify", path, "--ledger", ledger, "--json", code=None).stdout)["verdict"]
     assert VERDICTS[word] in office.press("Check", files={"file": ("dossier.zip", data)})
     assert (word == "failed") == is_changed
 

@@ -116,14 +116,8 @@ def test_one_answer_counts_for_all_pupils_without_a_mark(computer: Computer, off
 def test_a_report_card_has_marks_gaps_days_missed_and_awards(
     computer: Computer, office: OfficeClient
 ) -> None:
-    missed = [
-        "school_year=2026/2027",
-        "term=q1",
-        "excused=5",
-        "unexcused=2",
-        "days_possible=40",
-        "present=33",
-    ]
+    term, days = ("school_year=2026/2027", "term=q1"), ("days_possible=40", "present=33")
+    missed = (*term, *days, "excused=5", "unexcused=2")
     computer.type("append", "attendance_summary", "--pupil", "7a-02", *missed, "--offline")
     award(office)
     open_pupil(office, TIHON)

@@ -13,7 +13,7 @@ from cli.workspace.paper import family_of
 from cli.workspace.slips import OPENED_FILE
 from ledger.records.requests import number_of
 from ledger.records.slip import slip_key
-from tests.support.clerks import RESULTS, Clerk, clerk_of, colleague_of, give_names, grant
+from tests.support.clerks import RESULTS, Clerk, colleague_of, give_names
 from tests.support.family_slips import HeldSlip, slips_of
 from tests.support.office_client import OfficeClient, unlocked_office
 from tests.support.office_pages import chosen, open_pupil, press_record
@@ -46,10 +46,8 @@ def test_an_opened_slip_is_not_made_again(clerk: Clerk) -> None:
         assert len(json.loads((clerk.home / OPENED_FILE).read_bytes())) == 2
 
 
-def test_a_family_that_wants_nothing_recorded_is_left_out(clerk: Clerk) -> None:
+def test_a_family_that_wants_nothing_recorded_is_left_out(clerk: Clerk, colleague: Clerk) -> None:
     """A clerk enters the form, and a colleague's computer with names and no records learns of it."""
-    grant(clerk.agency, "colleague")
-    colleague = clerk_of(clerk.agency, clerk.home.with_name("colleague"), "colleague")
     give_names(clerk, colleague)
     with unlocked_office(clerk.home) as office:
         open_alena(office, "A form the family signed", "Show or record less")

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import shutil
-from collections import Counter
 from pathlib import Path
 
 import pytest
@@ -47,32 +46,22 @@ def answer(office: OfficeClient, facts: dict[str, str]) -> str:
 
 def choose_class(office: OfficeClient, rows: str) -> str:
     """Choose a class list, and the notice that the families were shown."""
-    choose(office, "7а.csv", f"Фамилия;Имя;Класс\n{rows}".encode())
+    asked = choose(office, "7а.csv", f"Фамилия;Имя;Класс\n{rows}".encode())
+    assert "The notice that the families were shown" in asked
     return office.press("Next", {"notice": ("notice.txt", b"What we keep")}, shown_on="2026-09-01")
 
 
 def test_a_file_is_shown_signed_and_known_afterwards(computer: Computer, office: OfficeClient) -> None:
-    """The same file again adds nothing and asks nothing."""
-    data = (LISTS / "netschool-report-card.xlsx").read_bytes()
+    """The same file again adds nothing and asks nothing. The command signs the same marks."""
+    path = LISTS / "netschool-report-card.xlsx"
+    data, twin = path.read_bytes(), Computer(shutil.copytree(computer.home, computer.folder / "other"))
     text = choose(office, "report.xlsx", data)
     assert "Which marks does the school give here?" in text and "Sign 45" not in text
     assert "Sign 45 marks" in answer(office, FACTS)
     assert "45 records are now in the ledger." in office.press("Sign 45 marks")
     assert "Everything in this file is recorded already." in choose(office, "report.xlsx", data)
-
-
-@pytest.mark.slow
-def test_page_and_command_sign_the_same(computer: Computer, office: OfficeClient, tmp_path: Path) -> None:
-    data = (LISTS / "netschool-report-card.xlsx").read_bytes()
-    shutil.copytree(computer.home, tmp_path / "other")
-    choose(office, "report.xlsx", data)
-    answer(office, FACTS)
-    office.press("Sign 45 marks")
-    by_page = Counter(computer.marks("term", "value"))
-    twin = Computer(tmp_path / "other")
-    (tmp_path / "report.xlsx").write_bytes(data)
-    twin.type("import", tmp_path / "report.xlsx", "--yes", "--offline", "--set=scale=ru5")
-    assert by_page == Counter(twin.marks("term", "value"))
+    twin.type("import", path, "--yes", "--offline", "--set=scale=ru5")
+    assert computer.marks("term", "value") == twin.marks("term", "value")
 
 
 def test_a_wrong_mark_is_shown_in_its_cell_and_the_others_are_signed(
@@ -207,21 +196,11 @@ def test_a_text_can_be_read_in_another_encoding(office: OfficeClient) -> None:
 # Class lists
 
 
-def test_a_class_list_needs_the_notice_to_the_families(computer: Computer, office: OfficeClient) -> None:
-    roster = "Фамилия;Имя;Класс\nЛукоморьева;Злата;7а\nБаюнов;Савва;7а\n"
-    assert "The notice that the families were shown" in choose(office, "7а.csv", roster.encode())
-    office.press("Next", {"notice": ("notice.txt", b"What we keep")}, shown_on="2026-09-01")
-    text = office.press("Enrol the children with a tick")
-    assert "2 pupils are enrolled." in text, "their notices are records too, and are not counted as pupils"
-    assert {"Лукоморьева Злата", "Баюнов Савва"} <= {
-        pupil.name for pupil in computer.register().pupils.values()
-    }
-
-
 def test_a_child_without_a_tick_is_not_enrolled(computer: Computer, office: OfficeClient) -> None:
     text = choose_class(office, "Сказкина;Алёна;7а\nЛукоморьева;Злата;7а\nБаюнов;Савва;7а\n")
     assert "enrolled already" in text
-    office.press("Enrol the children with a tick", enrol="A4")
+    text = office.press("Enrol the children with a tick", enrol="A4")
+    assert "1 pupil is enrolled." in text, "the notice is a record too, and is not counted as a pupil"
     names = [pupil.name for pupil in computer.register().pupils.values()]
     assert "Баюнов Савва" in names and "Лукоморьева Злата" not in names
 

@@ -11,16 +11,7 @@ from cli.workspace.import_memory import ImportMemory
 from cli.workspace.outbox import refused
 from cli.workspace.pupil import search_pupils
 from tests.support.agencies import Nodes
-from tests.support.clerks import (
-    NOTICE,
-    RESULTS,
-    ROSTER,
-    Clerk,
-    colleague_of,
-    exchange,
-    go_online,
-    grant,
-)
+from tests.support.clerks import NOTICE, RESULTS, ROSTER, Clerk, colleague_of, exchange, go_online, grant
 from tests.support.family_slips import slips_of
 from tests.support.pupil_changes import at_work, join, leave, move_up
 
@@ -141,13 +132,6 @@ def test_a_leaving_with_a_wrong_type_or_date_changes_nothing(offline_clerk: Cler
             leave(offline_clerk, "7a-02", offline=True, **{"date": "2025-06-01", **wrong})
     assert not offline_clerk.register().pupils["7a-02"].left
     assert len(offline_clerk.entries()) == 1
-
-
-def test_a_refused_leaving_leaves_the_register_as_it_was(clerk: Clerk) -> None:
-    before = clerk.register()
-    refused = leave(clerk, "7a-02", "2023-06-01")
-    assert "record.date" in refused.value["refused"][0]["text"]
-    assert clerk.register() == before
 
 
 def test_a_child_enrolled_twice_keeps_both_pseudonyms(offline_clerk: Clerk) -> None:

@@ -38,13 +38,6 @@ pytestmark = pytest.mark.usefixtures("two_marks")
 
 
 @pytest.fixture
-def colleague(clerk: Clerk, tmp_path: Path) -> Clerk:
-    """A new colleague at the same school, with rights and an empty workspace."""
-    grant(clerk.agency, "colleague")
-    return clerk_of(clerk.agency, tmp_path / "colleague", "colleague")
-
-
-@pytest.fixture
 def folder(clerk: Clerk, colleague: Clerk, tmp_path: Path) -> Path:
     """A folder through which both clerks share their records."""
     path = tmp_path / "drive"
@@ -356,13 +349,18 @@ def test_a_child_enrolled_twice_is_the_same_child_on_all_computers(
 
 @pytest.mark.slow
 def test_an_older_file_brings_no_older_name_back(clerk: Clerk, colleague: Clerk, folder: Path) -> None:
-    """Somebody who can write into the folder may have kept older files."""
+    """Somebody who can write into the folder may have kept older files.
+
+    A newer file has another name, because the reader deletes a file after reading it.
+    """
     look(clerk)
     own = folder / colleague.key[:16]
     old = {path: path.read_bytes() for path in own.glob("names*.pledger")}
-    look(colleague)
     rename(clerk, "7a-01", "Премудрова Алёна")
-    look(clerk, colleague)
+    look(clerk)
+    [newer] = own.glob("names*.pledger")
+    assert newer not in old
+    look(colleague)
     for path, data in old.items():
         path.write_bytes(data)
     look(colleague)
@@ -428,16 +426,3 @@ def test_a_note_from_a_clock_that_is_years_ahead_can_be_undone(clerk: Clerk) -> 
         note_no_marks(clerk.home, session.signer, {mark: (3 * now_ms, True)})
         say_no_marks(clerk.home, session.signer, [mark], now_ms, is_noted=False)
         assert not without_mark(read_no_marks(clerk.home, session.signer))
-
-
-@pytest.mark.slow
-def test_a_newer_file_of_names_has_another_file_name(clerk: Clerk, colleague: Clerk, folder: Path) -> None:
-    """The reader deletes a file after reading it, and must not delete a newer file."""
-    look(clerk)
-    [read] = folder.rglob("names*.pledger")
-    rename(clerk, "7a-01", "Премудрова Алёна")
-    look(clerk)
-    [newer] = folder.rglob("names*.pledger")
-    assert newer != read
-    look(colleague)
-    assert colleague.register().pupils["7a-01"].name == "Премудрова Алёна"

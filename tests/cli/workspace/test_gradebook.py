@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
+from dataclasses import replace
 from datetime import date
 from pathlib import Path
 
@@ -16,31 +17,18 @@ from ledger.records.record import Record
 from tests.support.memory_ledger import key, portfolio_of, record
 
 YEAR = "2026/2027"
-ENDS = {"q1": date(2026, 10, 31), "q2": date(2026, 12, 31), "year": date(2027, 5, 31)}
 
 
-def pupil(name: str, *facts: dict[str, str], is_declined: bool = False) -> Pupil:
+def pupil(name: str, *later: dict[str, str], is_declined: bool = False) -> Pupil:
     """Return a pupil who is in 7а since the first of September, with later movements."""
-    first = {"school": "school-1", "class": "7а", "since": "2026-09-01"}
-    movements = [Movement(record=bytes(32), facts=act) for act in ((first, *facts) if facts else (first,))]
-    return Pupil(
-        local_id=name,
-        pseudonym=portfolio_of(name),
-        name=name,
-        movements=tuple(movements),
-        is_declined=is_declined,
-    )
+    return replace(in_class(name, "7а", "2026-09-01", *later), is_declined=is_declined)
 
 
-def in_class(name: str, class_name: str, since: str = "2026-09-01") -> Pupil:
+def in_class(name: str, class_name: str, since: str = "2026-09-01", *later: dict[str, str]) -> Pupil:
     """Return a pupil who came into another class, or on another day."""
-    facts = {"school": "school-1", "class": class_name, "since": since}
-    return Pupil(
-        local_id=name,
-        pseudonym=portfolio_of(name),
-        name=name,
-        movements=(Movement(record=bytes(32), facts=facts),),
-    )
+    first = {"school": "school-1", "class": class_name, "since": since}
+    movements = tuple(Movement(record=bytes(32), facts=facts) for facts in (first, *later))
+    return Pupil(local_id=name, pseudonym=portfolio_of(name), name=name, movements=movements)
 
 
 def marks(names: str, subjects: str, term: str, year: str = YEAR) -> list[Record]:

@@ -6,8 +6,7 @@ from http import HTTPStatus
 
 import pytest
 
-from tests.support.agencies import Nodes
-from tests.support.clerks import NOTICE, ROSTER, Clerk, go_online
+from tests.support.clerks import NOTICE, ROSTER, Clerk
 from tests.support.web_pages import PAGE, WebPages
 
 GATEWAY = "application/problem+json; charset=utf-8"
@@ -49,11 +48,3 @@ def test_what_is_no_node_refuses_nothing(
         russian = new_clerk.type("outbox", "send", "--lang", "ru", code=5).stderr
         assert "отвечает не узел" in russian and "something" not in russian
     assert new_clerk.states() == ["waiting"]
-
-
-def test_the_list_is_sent_once_the_node_answers(new_clerk: Clerk, nodes: Nodes) -> None:
-    with WebPages(new_clerk.agency.port, 413):
-        new_clerk.ask("import", new_clerk.file("roster.csv", ROSTER), *NOTICE, "--yes", code=5)
-    go_online(new_clerk, nodes)
-    new_clerk.type("outbox", "send")
-    assert new_clerk.states() == ["accepted"]

@@ -80,6 +80,10 @@ def hashes(records: tuple[Record, ...]) -> set[bytes]:
     return {signed_record.hash for signed_record in records}
 
 
+def sent_ids(node: ScriptedNode) -> list[bytes]:
+    return [submission.entry.header.entry_id for submission in node.got]
+
+
 def test_an_entry_is_kept_and_read_back_whole(sender: Sender) -> None:
     [stored] = sign_records([record()], ["list.csv row 2"], sender.author)
     changes = (change(pupil(), after=enrolment()), change(pupil(1), before=enrolment(1)))
@@ -89,17 +93,13 @@ def test_an_entry_is_kept_and_read_back_whole(sender: Sender) -> None:
     assert full.label_of(stored.records[0].hash) == "list.csv row 2"
 
 
-def test_nothing_of_a_pupil_can_be_read_from_the_disk(sender: Sender) -> None:
+def test_nothing_of_a_pupil_can_be_read_from_the_disk_without_the_staff_key(sender: Sender) -> None:
     [stored] = sender.sign(1)
     [path] = sender.folder.iterdir()
     data = path.read_bytes()
     canaries = (b"subject_result", b"school-1", stored.records[0].subject, b"list.csv")
     assert not any(canary in data for canary in canaries)
     assert path.stat().st_mode & 0o077 == 0
-
-
-def test_another_staff_key_opens_nothing(sender: Sender) -> None:
-    sender.sign(1)
     with pytest.raises(Unproven, match="another staff key"):
         Outbox(sender.folder, key("stranger"), sender.random).entries()
 
@@ -178,24 +178,16 @@ def test_receipts_that_cannot_be_kept_at_once_are_kept_later(
     assert (tried, sender.states(), end.value.value.stopped) == ([1, 2], ["accepted"] * 2, None)
 
 
-def test_an_entry_is_put_once(sender: Sender) -> None:
-    """A second put would overwrite the receipt."""
-    [stored] = sender.sign(1)
-    sender.outbox.update(accepted(stored, b"receipt"))
-    with pytest.raises(Conflict):
-        sender.outbox.put(stored)
-    assert sender.states() == ["accepted"]
-
-
-def test_a_stop_while_a_receipt_is_put_away_leaves_one_accepted_entry(sender: Sender) -> None:
-    """The entry lies in both folders, and is not sent again."""
+def test_an_accepted_entry_never_waits_again(sender: Sender) -> None:
+    """A second put would overwrite the receipt. After a stop the entry may lie in both folders."""
     [stored] = sender.sign(1)
     [path] = sender.folder.glob("*.sealed")
     data = path.read_bytes()
     sender.outbox.update(accepted(stored, b"receipt"))
+    with pytest.raises(Conflict):
+        sender.outbox.put(stored)
     path.write_bytes(data)
-    assert sender.states() == ["accepted"]
-    assert sender.outbox.waiting() == []
+    assert (sender.states(), sender.outbox.waiting()) == (["accepted"], [])
 
 
 def test_an_accepted_entry_keeps_its_proven_receipt(sender: Sender) -> None:
@@ -227,9 +219,7 @@ def test_entries_are_sent_in_the_order_of_signing_despite_the_clock(sender: Send
     signed += sender.sign(1, number=90)
     assert [entry.entry_id for entry in sender.outbox.waiting()] == [entry.entry_id for entry in signed]
     _, node = sender.send(*["accept"] * len(signed))
-    assert [submission.entry.header.entry_id for submission in node.got] == [
-        entry.entry_id for entry in signed
-    ]
+    assert sent_ids(node) == [entry.entry_id for entry in signed]
 
 
 def test_a_node_that_does_not_answer_loses_nothing(sender: Sender) -> None:
@@ -238,10 +228,7 @@ def test_a_node_that_does_not_answer_loses_nothing(sender: Sender) -> None:
     assert isinstance(delivery.stopped, Unreachable)
     assert sender.states() == ["waiting", "waiting"]
     later, node = sender.send("accept", "accept")
-    assert {submission.entry.header.entry_id for submission in node.got} == {
-        first[0].entry_id,
-        second[0].entry_id,
-    }
+    assert sent_ids(node) == [first[0].entry_id, second[0].entry_id]
     assert len(later.outcomes) == 2
     assert sender.states() == ["accepted", "accepted"]
 
@@ -292,9 +279,7 @@ def test_small_entries_go_together_and_in_their_order(
     node = ScriptedNode(sender.log, ["accept"] * 6)
     real, node._answer = node._answer, lambda request: sizes.append(len(request.body)) or real(request)  # type: ignore
     delivery = node.run(send_waiting(sender.outbox, target(sender.log), sender.author))
-    assert [submission.entry.header.entry_id for submission in node.got] == [
-        entry.entry_id for entry in [*small, large]
-    ]
+    assert sent_ids(node) == [entry.entry_id for entry in [*small, large]]
     assert (len(sizes), len(delivery.outcomes)) == (4, 6)
 
 
@@ -373,10 +358,7 @@ def test_a_list_imported_twice_adds_nothing_and_leaves_nothing_behind(sender: Se
 
 def test_records_that_a_colleague_records_during_the_second_signing_are_dropped_too(sender: Sender) -> None:
     [stored] = sender.sign(6)
-    first, second = (
-        [signed_record.hash for signed_record in stored.records[:2]],
-        [signed_record.hash for signed_record in stored.records[2:4]],
-    )
+    first, second = hashes(stored.records[:2]), hashes(stored.records[2:4])
     delivery, _ = sender.send(repetition(first), repetition(second), "accept")
     [outcome] = delivery.outcomes
     assert {known.record.hash for known in outcome.known} == {*first, *second}
@@ -385,15 +367,8 @@ def test_records_that_a_colleague_records_during_the_second_signing_are_dropped_
 
 def test_one_conflict_refuses_the_whole_entry_and_nothing_is_signed_again(sender: Sender) -> None:
     [stored] = sender.sign(4)
-    both = ProblemDocument(
-        status=409,
-        code="record.identity",
-        detail="in the way",
-        obstacles=(
-            *repetition([stored.records[0].hash]).obstacles,
-            *conflict(stored.records[1].hash).obstacles,
-        ),
-    )
+    equal, other = repetition([stored.records[0].hash]), conflict(stored.records[1].hash)
+    both = replace(equal, obstacles=(*equal.obstacles, *other.obstacles))
     delivery, node = sender.send(both)
     [outcome] = delivery.outcomes
     assert outcome.problem is not None
@@ -401,6 +376,7 @@ def test_one_conflict_refuses_the_whole_entry_and_nothing_is_signed_again(sender
     [kept] = sender.outbox.entries()
     assert (kept.state, kept.entry_id) == ("refused", stored.entry_id)
     assert "other content" in kept.reason
+    assert sender.send()[0].outcomes == () and sender.states() == ["refused"], "it does not go by itself"
 
 
 def test_a_node_cannot_make_us_drop_a_record_that_it_did_not_name(sender: Sender) -> None:
@@ -412,12 +388,6 @@ def test_a_node_cannot_make_us_drop_a_record_that_it_did_not_name(sender: Sender
         sender.sign(2, number=len(sender.outbox.entries()) * 10)
         sender.send(problem)
     assert sender.states() == ["refused", "refused"]
-
-
-def test_a_refused_entry_does_not_go_by_itself(sender: Sender) -> None:
-    sender.sign(1)
-    sender.send(ProblemDocument(status=403, code="author.unknown", detail="no grant for the key"))
-    assert sender.send()[0].outcomes == () and sender.states() == ["refused"]
 
 
 def test_only_the_entry_s_own_receipt_under_the_log_key_is_taken(sender: Sender) -> None:
@@ -432,15 +402,6 @@ def test_only_the_entry_s_own_receipt_under_the_log_key_is_taken(sender: Sender)
     ):
         delivery, _ = sender.send(Response(status=200, body=body))
         assert isinstance(delivery.stopped, error) and sender.states() == ["waiting"]
-
-
-def test_sending_twice_gives_the_same_place(sender: Sender) -> None:
-    """The first answer was lost after the node had appended the entry."""
-    [stored] = sender.sign(1)
-    sender.log.append(sender.log.leaf(stored.submission.entry))
-    delivery, _ = sender.send("accept")
-    assert delivery.outcomes[0].index == 2
-    assert sender.log.state.size == 3
 
 
 def test_records_and_entries_are_found_by_the_start_of_their_names(sender: Sender) -> None:

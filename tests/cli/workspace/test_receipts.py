@@ -229,14 +229,11 @@ def test_a_receipt_that_proves_nothing_is_told_and_not_kept(holder: ReceiptHolde
     spoiled = [*list(flipped(good))[::97], proof(holder.log, other.entry_id, *QUORUM), b"<html>"]
     for body in spoiled:
         holder.node.changed[path] = Response(status=200, body=body)
-        renewal = holder.look()
+        found = holder.found()
         kept = next(entry for entry in holder.outbox.entries() if entry.entry_id == plain.entry_id)
         assert kept.receipt == plain.receipt
-        assert [finding.word for finding in renewal.findings] in (
-            ["false"],
-            [],
-        )  # a line of one cosigner spoiled
-    assert [finding.word for finding in renewal.findings] == ["false"]
+        assert found in (["false"], [])  # none: a line of one cosigner is spoiled
+    assert found == ["false"]
 
 
 def test_a_lost_entry_is_sent_again_as_it_was_signed(holder: ReceiptHolder) -> None:

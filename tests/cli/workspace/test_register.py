@@ -9,11 +9,7 @@ from pathlib import Path
 import pytest
 
 from cli.workspace.pupil import Change, Movement, Pupil
-from cli.workspace.register import (
-    Register,
-    read_register,
-    write_register,
-)
+from cli.workspace.register import Register, read_register, write_register
 from ledger.errors import Conflict, Malformed, StoreError, Unproven
 from tests.support.damaged_bytes import extended, flipped, truncated
 from tests.support.memory_ledger import key, portfolio_of, seed
@@ -134,6 +130,7 @@ def test_a_write_over_a_version_not_seen_is_refused_and_changes_nothing(tmp_path
     """Otherwise two windows that both enrol would lose a class."""
     path = tmp_path / "register.sealed"
     first = read_register(path, CLERK)
+    assert first == Register(pupils={})
     write_register(path, first.knowing([pupil(0)]), CLERK)
     before = path.read_bytes()
     with pytest.raises(Conflict, match="in the meantime"):
@@ -153,10 +150,6 @@ def test_a_write_that_fails_leaves_the_old_register(tmp_path: Path, monkeypatch:
         write_register(path, kept.knowing([pupil(1)]), CLERK)
     monkeypatch.undo()
     assert read_register(path, CLERK) == kept
-
-
-def test_an_absent_register_is_empty(tmp_path: Path) -> None:
-    assert read_register(tmp_path / "none", CLERK) == Register(pupils={})
 
 
 @pytest.mark.parametrize(
