@@ -1,10 +1,12 @@
 """Debian's chromium with its own driver, as a family uses a browser: it reads, presses, types.
 
-Selenium is told both programs, so it never looks for one of its own in the network.
+Selenium is told both programs, so it never looks for one of its own in the network. Frequent steps go
+through chromium's own protocol (CDP), where they cost a fraction of Selenium's commands.
 """
 
 from __future__ import annotations
 
+import json
 import os
 import shutil
 from collections.abc import Callable, Iterator, Sequence
@@ -26,6 +28,8 @@ DEADLINE_S = 30
 TABS_MAX = 80
 OTHER_HOST = "school.example"
 """Leads to this machine, but is no loopback to the browser."""
+NEEDLESS = "WebUIOmniboxPopup,WebUIOmniboxAimPopup,SpareRendererForSitePerProcess,RenderDocument"
+"""Features that cost processor time: hidden pages for the address bar, and new processes for new pages."""
 Found = TypeVar("Found")
 FAULTS = """
 const numbers = (colour) => colour.match(/[\\d.]+/g).map(Number);
@@ -61,14 +65,21 @@ const textOf = (element) =>
 const all = (selector) => [...document.querySelectorAll(selector)];
 """
 """Reads texts within the page. Selenium would send a request and a long script for each element."""
+MIDDLE_OF = """
+const element = all(arguments[0]).find((element) => textOf(element) === arguments[1]);
+if (!element) return null;
+element.scrollIntoView({block: "nearest"});
+const {left, top, width, height} = element.getClientRects()[0];
+const [x, y] = [left + width / 2, top + height / 2];
+return element.contains(document.elementFromPoint(x, y)) && {x, y};
+"""
+"""Finds the point where the mouse hits an element, unless another element covers it."""
 
 
 class Browser:
     """One browser with an empty profile; Russian or English."""
 
-    def __init__(
-        self, language: str = "en", profile: Path | None = None, *, with_script: bool = True
-    ) -> None:
+    def __init__(self, language: str = "en", profile: Path | None = None) -> None:
         """Start the browser, with its files in ``profile``."""
         program, driver = map(shutil.which, PROGRAMS)
         if program is None or driver is None:
@@ -77,6 +88,8 @@ class Browser:
         options.binary_location = program
         options.add_argument("--headless=new")
         options.add_argument("--disable-dev-shm-usage")
+        options.add_argument(f"--disable-features={NEEDLESS}")
+        options.add_argument("--disable-site-isolation-trials")
         if os.getuid() == 0:  # as root chromium starts in no other way
             options.add_argument("--no-sandbox")
         options.add_argument(f"--host-resolver-rules=MAP {OTHER_HOST} 127.0.0.1")
@@ -86,12 +99,28 @@ class Browser:
             options.add_argument(f"--user-data-dir={profile}")
         self.driver = webdriver.Chrome(options=options, service=webdriver.ChromeService(driver))
         self.resize(1280)
-        off = {"value": not with_script}
-        self.driver.execute_cdp_cmd("Emulation.setScriptExecutionDisabled", off)
+
+    def allow_script(self, is_allowed: bool) -> None:
+        """Switch the scripts of pages on or off."""
+        self.driver.execute_cdp_cmd("Emulation.setScriptExecutionDisabled", {"value": not is_allowed})
 
     def quit(self) -> None:
         """End the browser."""
         self.driver.quit()
+
+    @contextmanager
+    def new_tab(self) -> Iterator[str]:
+        """Go on in a new tab, and yield the tab before. At the end, close all other tabs."""
+        before = self.driver.current_window_handle
+        self.driver.switch_to.new_window("tab")
+        self.resize(1280)
+        try:
+            yield before
+        finally:
+            for handle in set(self.driver.window_handles) - {before}:
+                self.driver.switch_to.window(handle)
+                self.driver.close()
+            self.driver.switch_to.window(before)
 
     def resize(self, width: int) -> None:
         """Set the window's width in CSS pixels, even below the minimum of a real window."""
@@ -100,11 +129,16 @@ class Browser:
 
     def run(self, script: str, *values: Any) -> Any:
         """Run a function's body in the page, and return its result. A promise is awaited."""
-        return self.driver.execute_script(script, *values)
+        expression = f"(function () {{ {script}\n}})(...{json.dumps(values)})"
+        options = {"expression": expression, "returnByValue": True, "awaitPromise": True}
+        answer = self.driver.execute_cdp_cmd("Runtime.evaluate", options)
+        assert "exceptionDetails" not in answer, answer
+        return answer["result"].get("value")
 
     def open(self, address: str) -> None:
         """Load a page anew, and wait for its heading."""
-        self.driver.get("about:blank")
+        if "#" in address:  # the browser would only move within the open page
+            self.driver.get("about:blank")
         self.driver.get(address)
         self.wait(lambda: self.heading)
 
@@ -120,7 +154,7 @@ class Browser:
     def wait(self, found: Callable[[], Found], what: str = "") -> Found:
         """Return the first true value of ``found``."""
         waiting = WebDriverWait(
-            self.driver, DEADLINE_S, 0.02, [NoSuchElementException, StaleElementReferenceException]
+            self.driver, DEADLINE_S, 0.05, [NoSuchElementException, StaleElementReferenceException]
         )
         return waiting.until(lambda _: found(), what)  # type: ignore[no-any-return]
 
@@ -131,7 +165,7 @@ class Browser:
     @property
     def heading(self) -> str:
         """The page's heading."""
-        return str(self.one("h1").text)
+        return "".join(self.texts("h1")[:1])
 
     @property
     def text(self) -> str:
@@ -149,10 +183,11 @@ class Browser:
 
     def click(self, selector: str, text: str) -> None:
         """Click the first visible element of a CSS selector that has this text."""
-        script = "return all(arguments[0]).find((element) => textOf(element) === arguments[1])"
-        element = self.run(TEXT_OF + script, selector, text)
-        assert element is not None, f"{text!r} is none of {self.texts(selector)}"
-        element.click()
+        point = self.run(TEXT_OF + MIDDLE_OF, selector, text)
+        assert point, f"{text!r} is covered, or none of {self.texts(selector)}"
+        for kind in ("mousePressed", "mouseReleased"):
+            event = {"type": kind, "button": "left", "clickCount": 1, **point}
+            self.driver.execute_cdp_cmd("Input.dispatchMouseEvent", event)
 
     def wait_heading(self, heading: str) -> None:
         self.wait(lambda: self.heading == heading, heading)
@@ -171,15 +206,21 @@ class Browser:
         self.click("label", label)
 
     def type(self, name: str, text: str) -> None:
-        """Type into a field."""
-        field = self.one(f"[name={name}]")
-        field.clear()
-        field.send_keys(text)
+        """Put a text into a field in place of the old text, as the keyboard of a phone does."""
+        self.run(
+            "const [field] = document.getElementsByName(arguments[0]); field.focus(); field.select()", name
+        )
+        self.driver.execute_cdp_cmd("Input.insertText", {"text": text})
 
     def keys(self, *keys: str) -> None:
         """Type on the keyboard, wherever the focus is."""
         for key in keys:
             ActionChains(self.driver).send_keys(getattr(Keys, key, key)).perform()
+
+    def tab(self) -> None:
+        """Press Tab."""
+        event = {"type": "rawKeyDown", "key": "Tab", "windowsVirtualKeyCode": 9}
+        self.driver.execute_cdp_cmd("Input.dispatchKeyEvent", event)
 
     def focused(self) -> str:
         """Return the text or name of the element that has the focus."""
@@ -193,7 +234,7 @@ class Browser:
         for _ in range(TABS_MAX):
             if self.run("return document.activeElement.name") == name if name else self.focused() == text:
                 return
-            self.keys("TAB")
+            self.tab()
         raise AssertionError(f"the keyboard does not reach {text or name} on this page: {self.text}")
 
     def complaints(self, but: Sequence[str] = ()) -> list[str]:
@@ -224,7 +265,7 @@ class Browser:
     def faults(self) -> list[str]:
         """Return the page's faults of contrast, target size, labels and visible focus."""
         found = self.run(FAULTS)
-        self.keys("TAB")
+        self.tab()
         width = self.run("return parseFloat(getComputedStyle(document.activeElement).outlineWidth)")
         return [*found, *(["the focus is not seen"] if width < 2 else [])]
 

@@ -5,11 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import ExitStack, nullcontext
 from pathlib import Path
+from typing import Any
 
 import pytest
 
+from cli.i18n import Language
 from tests.browser.chromium import Browser
-from tests.browser.office_window import Sit, open_window
+from tests.browser.office_window import OfficeWindow, Sit, open_window
 from tests.support.agencies import Nodes
 from tests.support.clerks import Clerk, enrolled_clerk
 
@@ -40,12 +42,23 @@ def clerk(tmp_path: Path, nodes: Nodes) -> Clerk:
 
 
 @pytest.fixture
-def sit(tmp_path: Path) -> Iterator[Sit]:
-    """A function that opens a clerk's office in a browser until the test ends."""
+def sit(tmp_path: Path, request: pytest.FixtureRequest) -> Iterator[Sit]:
+    """A function that opens a clerk's office in a browser until the test ends.
+
+    The first English window is a tab of the shared browser.
+    """
+    shared = list[Browser]()
+
+    def window(clerk: Clerk, language: Language, **options: Any) -> OfficeWindow:
+        if language == "en" and not shared:
+            shared.append(request.getfixturevalue("chromium"))
+            options["browser"] = shared[0]
+        return stack.enter_context(open_window(clerk, tmp_path / f"{clerk.name} window", language, **options))
+
     with ExitStack() as stack:
-        yield lambda clerk, language, **options: stack.enter_context(
-            open_window(clerk, tmp_path / f"{clerk.name} window", language, **options)
-        )
+        yield window
+    for browser in shared:
+        browser.complaints()  # an office that has ended leaves errors in the console
 
 
 @pytest.fixture(scope="package")
@@ -61,4 +74,5 @@ def browser(chromium: Browser) -> Iterator[Browser]:
     """The shared browser. Its console must stay empty: the security policy complains there."""
     chromium.resize(1280)
     yield chromium
+    chromium.allow_script(True)
     assert chromium.complaints() == []

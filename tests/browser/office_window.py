@@ -20,6 +20,12 @@ from tests.support.agencies import REPOSITORY
 from tests.support.clerks import Clerk
 from tests.support.staff_workspace import PASSPHRASE
 
+STATE = """
+const loaded = document.readyState === "complete" && performance.timeOrigin;
+return [loaded, document.querySelector("[data-running]") !== null];
+"""
+"""When the page was loaded, and whether it shows work that still runs."""
+
 
 @dataclass
 class OfficeWindow:
@@ -41,12 +47,12 @@ class OfficeWindow:
 
     def go(self, press: Callable[[], object]) -> None:
         """Call ``press``, and wait for the next page and for the end of its work."""
-        browser, before = self.browser, self.browser.one("html").id
+        browser, before = self.browser, self.browser.run("return performance.timeOrigin")
 
         def is_there() -> bool:
-            if browser.one("html").id == before or not browser.heading:
+            loaded, running = browser.run(STATE)
+            if loaded in (before, False) or not browser.heading:
                 return False
-            running = browser.driver.find_elements("css selector", "[data-running]")
             if running and not self.with_script:
                 browser.driver.find_element("link text", "Refresh").click()
             return not running
@@ -96,7 +102,7 @@ class OfficeWindow:
             return
         browser.keys("HOME")
         for _ in field.find_elements("tag name", "option"):
-            if browser.run("return arguments[0].selectedOptions[0].text", field) == value:
+            if browser.run("return document.activeElement.selectedOptions[0].text") == value:
                 return
             browser.keys("ARROW_DOWN")
         raise AssertionError(f"{name} has no {value}")
@@ -141,13 +147,26 @@ def start_office(clerk: Clerk, folder: Path, program: str = "cli.main") -> tuple
 
 @contextmanager
 def open_window(
-    clerk: Clerk, folder: Path, language: Language, *, with_script: bool = True, program: str = "cli.main"
+    clerk: Clerk,
+    folder: Path,
+    language: Language,
+    *,
+    with_script: bool = True,
+    program: str = "cli.main",
+    browser: Browser | None = None,
 ) -> Iterator[OfficeWindow]:
-    """Start the clerk's office and a browser on its first page. Both keep their files in a new ``folder``."""
+    """Start the clerk's office, and show its first page in a new tab of ``browser`` or in a new browser.
+
+    The office and a new browser keep their files in a new ``folder``.
+    """
     folder.mkdir()
-    browser = Browser(language, folder / "profile", with_script=with_script)
     with ExitStack() as stack:
-        stack.callback(browser.quit)
+        if browser is None:
+            browser = Browser(language, folder / "profile")
+            stack.callback(browser.quit)
+        else:
+            stack.enter_context(browser.new_tab())
+        browser.allow_script(with_script)
         process, address = start_office(clerk, folder, program)
         stack.callback(process.communicate)
         stack.callback(process.kill)

@@ -58,12 +58,12 @@ class ParentWithPhone:
         self.press("Open the slip", "Records of your child")
 
 
-@pytest.fixture(params=["ru", "en"])
+@pytest.fixture(params=["ru", pytest.param("en", marks=pytest.mark.long)])
 def mother(clerk: Clerk, request: pytest.FixtureRequest) -> Iterator[ParentWithPhone]:
     """A mother who reads Russian on a new telephone, or English on a telephone of 2017."""
     marks = RESULTS.replace("2024/2025", school_year(now().date()))
     clerk.type("import", clerk.file("marks.csv", marks), "--yes")
-    browser = Browser(request.param)
+    browser = Browser({"ru": "ru-RU", "en": "en-GB"}[request.param])
     browser.resize(360)
     with browser.beforehand(OF_2017 if request.param == "en" else ""):
         yield ParentWithPhone(browser, slips_of(clerk, "7a-01")[0], request.param)

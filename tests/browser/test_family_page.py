@@ -207,7 +207,6 @@ def test_drawn_digits_pass_the_check_of_the_last(browser: Browser, stub: ServedS
 # A family's way through the page
 
 
-@pytest.mark.usefixtures("has_curves")
 def test_a_slip_is_opened_once(browser: Browser, stub: ServedStub) -> None:
     """A later visitor is told that the slip was opened."""
     seed = os.urandom(16)
@@ -397,9 +396,7 @@ def test_two_children_in_two_tabs_never_mix(browser: Browser, stub: ServedStub) 
     other = os.urandom(16)
     stub.node.children.append(opened(other, unit="school-99", level=3, records=[]))
     enter(browser, stub)
-    first = browser.driver.current_window_handle
-    browser.driver.switch_to.new_window("tab")
-    try:
+    with browser.new_tab() as first:
         enter(browser, stub, other)
         assert "school-99" in browser.text and "No marks are recorded yet." in browser.text
         browser.driver.switch_to.window(first)
@@ -408,12 +405,6 @@ def test_two_children_in_two_tabs_never_mix(browser: Browser, stub: ServedStub) 
         browser.wait_heading(DIGITS_ASKED)
         assert "school-12" not in browser.text and number_of(slip_key(other).public_key) in browser.text
         assert browser.run("return [tab.seen, tab.key]") == [None, None]
-    finally:
-        browser.driver.switch_to.window(
-            next(handle for handle in browser.driver.window_handles if handle != first)
-        )
-        browser.driver.close()
-        browser.driver.switch_to.window(first)
 
 
 @pytest.mark.parametrize("way", ["Finish", "another slip", "Back"])
@@ -468,13 +459,10 @@ def test_a_phone_without_web_crypto_is_told_that_it_is_too_old(browser: Browser,
         assert browser.heading == "This address is not safe"
 
 
-def test_a_browser_without_scripts_gets_advice(stub: ServedStub) -> None:
-    browser = Browser(with_script=False)
-    try:
-        browser.driver.get(address(stub))
-        assert browser.wait(lambda: "open the page on a newer phone" in browser.text)
-    finally:
-        browser.quit()
+def test_a_browser_without_scripts_gets_advice(browser: Browser, stub: ServedStub) -> None:
+    browser.allow_script(False)
+    browser.driver.get(address(stub))
+    assert browser.wait(lambda: "open the page on a newer phone" in browser.text)
 
 
 def test_digits_of_any_keyboard_open_the_slip(browser: Browser, stub: ServedStub) -> None:
@@ -570,7 +558,6 @@ def test_the_number_shown_after_a_lost_answer_is_the_one_shared(chromium: Browse
     assert chromium.complaints(but=LOST) == []
 
 
-@pytest.mark.usefixtures("has_curves")
 def test_a_wrong_clock_is_corrected_once(browser: Browser, stub: ServedStub) -> None:
     stub.node.ahead_ms = 3_600_000
     enter(browser, stub)
@@ -706,7 +693,9 @@ def test_the_keyboard_is_enough(browser: Browser, stub: ServedStub) -> None:
 
 @pytest.mark.parametrize("language", ["Русский", pytest.param("English", marks=pytest.mark.long)])
 def test_everybody_can_read_press_and_find_it(browser: Browser, stub: ServedStub, language: str) -> None:
-    """The measurable parts of WCAG 2.2 AA hold: contrast, target size, labels and visible focus."""
+    """The measurable parts of WCAG 2.2 AA hold, and letters twice as large fit a phone of 320 pixels."""
+    stub.node.children[0].records[0]["fields"]["subject_code"] = "A" * 40
+    letters = "document.documentElement.style.fontSize = arguments[0]"
     browser.open(address(stub))
     browser.resize(320)
     browser.press(language)
@@ -722,17 +711,9 @@ def test_everybody_can_read_press_and_find_it(browser: Browser, stub: ServedStub
     browser.wait(lambda: browser.one(".steps"))
     for heading in every_page(browser):
         assert browser.faults() == [], heading
-
-
-def test_nothing_is_wider_than_a_small_phone(browser: Browser, stub: ServedStub) -> None:
-    """The page has 320 pixels, in Russian, with letters twice as large."""
-    stub.node.children[0].records[0]["fields"]["subject_code"] = "A" * 40
-    enter(browser, stub)
-    browser.resize(320)
-    browser.run("document.documentElement.style.fontSize = '200%'")
-    browser.press("Русский", "Записи о вашем ребёнке")
-    for heading in every_page(browser):
+        browser.run(letters, "200%")
         assert browser.overflow() <= 0, heading
+        browser.run(letters, "")
 
 
 def test_another_language_keeps_typed_digits(browser: Browser, stub: ServedStub) -> None:
@@ -752,13 +733,3 @@ def test_another_language_keeps_a_choice_in_any_order(browser: Browser, stub: Se
     browser.press("Русский")
     browser.press("English")
     assert browser.one(":checked + label").text == "GTO fitness badge"
-
-
-def test_a_russian_browser_reads_russian() -> None:
-    browser, served = Browser("ru-RU"), ServedStub(StubNode([]))
-    try:
-        browser.open(served.url + FAMILY_PATH)
-        assert browser.heading == "Что напечатано на вашем листке?"
-    finally:
-        browser.quit()
-        served.stop()

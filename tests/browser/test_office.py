@@ -144,7 +144,7 @@ def judged(browser: Browser) -> Mapping[str, object]:
     """Return the faults of the open page."""
     browser.run(AXE)
     found = browser.run(
-        "return axe.run().then((all) =>"
+        "return axe.run({resultTypes: ['violations']}).then((all) =>"
         " all.violations.map((fault) => [fault.id, ...fault.nodes.map((node) => node.html)]))"
     )
     faults = browser.faults()

@@ -125,6 +125,7 @@ def test_every_tab_is_locked_and_what_was_typed_comes_back(window: OfficeWindow)
     first = driver.current_window_handle
     inside = window.inside
     driver.switch_to.new_window("tab")
+    second = driver.current_window_handle
     browser.open(f"{inside}/classes")
     window.click("Lock")
     driver.switch_to.window(first)
@@ -133,7 +134,7 @@ def test_every_tab_is_locked_and_what_was_typed_comes_back(window: OfficeWindow)
     window.unlock()
     assert "nothing was done" in browser.text
     assert browser.one("[name=field-event_code]").get_attribute("value") == "VSOSH"
-    driver.switch_to.window(driver.window_handles[-1])
+    driver.switch_to.window(second)
     browser.open(f"{inside}/settings")
     window.click("Quit pledger")
     driver.switch_to.window(first)

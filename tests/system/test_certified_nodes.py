@@ -18,8 +18,9 @@ from node.protocol.http_client import HttpClient
 from node.protocol.sources import HttpSource
 from tests.independent_verifier import formats
 from tests.independent_verifier.tree import split_bundle
-from tests.support.agencies import Agency, Nodes, RunningNode, found_agencies, post, wait_for
+from tests.support.agencies import Agency, Nodes, ServedNode, found_agencies, wait_for
 from tests.support.memory_ledger import key
+from tests.support.operator_commands import accept
 
 pytestmark = pytest.mark.slow
 
@@ -40,48 +41,39 @@ def get(url: str) -> bytes:
         return bytes(answer.read())
 
 
-def is_certified(node: RunningNode, at_least: dict[str, int]) -> bool:
+def is_certified(node: ServedNode, at_least: dict[str, int]) -> bool:
     logs = {log["origin"].split("/")[1]: log for log in node.status()["logs"]}
     return all(logs[name]["size"] == logs[name]["certified_size"] >= size for name, size in at_least.items())
 
 
 @pytest.fixture(scope="module")
-def network(
-    tmp_path_factory: pytest.TempPathFactory,
-) -> Iterator[tuple[dict[str, Agency], list[RunningNode]]]:
-    """Yield three nodes whose logs are certified, the district's with a grant and an entry."""
+def agencies(tmp_path_factory: pytest.TempPathFactory) -> Iterator[dict[str, Agency]]:
+    """Yield three agencies whose nodes run and whose logs are certified, the district's with two entries."""
     nodes, agencies = Nodes(), found_agencies(tmp_path_factory.mktemp("network"), AGENCIES)
     try:
-        started = [nodes.start(agency, wait=False) for agency in agencies.values()]
-        for node in started:
-            nodes.wait_ready(node)
+        started = [nodes.serve(agency) for agency in agencies.values()]
         wait_for(lambda: all(is_certified(node, dict.fromkeys(AGENCIES, 2)) for node in started), "the pins")
         district = agencies["district"]
-        with HttpClient(district.url) as client:
-            for step in (district.grant(), district.enrol("anna")):
-                assert isinstance(post(client, district, step), bytes)
+        accept(district, district.grant(), district.enrol("anna"))
         sizes = dict.fromkeys(AGENCIES, 2) | {"district": 4}
         wait_for(lambda: all(is_certified(node, sizes) for node in started), "certification")
-        yield agencies, started
+        yield agencies
     finally:
         nodes.end()
 
 
-Network = tuple[dict[str, Agency], list[RunningNode]]
 WITNESSES = {f"test/{name}/witness": key(f"{name} witness").public_key for name in AGENCIES}
 """The verifying keys of the witnesses, by name."""
 
 
-def test_every_node_serves_a_certified_tree(network: Network) -> None:
-    agencies, _ = network
+def test_every_node_serves_a_certified_tree(agencies: dict[str, Agency]) -> None:
     for agency in agencies.values():
         with HttpClient(agency.url) as client:
             report = verify(HttpSource(client), agency.world.ledger_id, level="certified")
         assert (report.verdict, report.warnings) == ("verified", ())
 
 
-def test_independent_code_finds_the_quorum_on_the_certified_checkpoint(network: Network) -> None:
-    agencies, _ = network
+def test_independent_code_finds_the_quorum_on_the_certified_checkpoint(agencies: dict[str, Agency]) -> None:
     for agency in agencies.values():
         for owner in AGENCIES:
             base = f"{agency.url}/log/{owner}/1"
@@ -93,8 +85,7 @@ def test_independent_code_finds_the_quorum_on_the_certified_checkpoint(network: 
             assert formats.root_of([formats.H(b"\0" + leaf) for leaf in leaves]) == root
 
 
-def test_independent_code_follows_a_certified_receipt(network: Network) -> None:
-    agencies, _ = network
+def test_independent_code_follows_a_certified_receipt(agencies: dict[str, Agency]) -> None:
     entry_id = agencies["district"].enrol("anna").entry.header.entry_id
     raw = get(f"{agencies['district'].url}/v1/entries/{entry_id.hex()}")
     head, _, checkpoint = raw.partition(b"\n\n")
@@ -107,8 +98,7 @@ def test_independent_code_follows_a_certified_receipt(network: Network) -> None:
     assert formats.includes(formats.H(b"\0" + leaf), int(index[6:]), size, hashes, root)
 
 
-def test_staff_can_tell_that_a_receipt_is_certified(network: Network) -> None:
-    agencies, _ = network
+def test_staff_can_tell_that_a_receipt_is_certified(agencies: dict[str, Agency]) -> None:
     district = agencies["district"]
     entry_id = district.enrol("anna").entry.header.entry_id
     with HttpClient(district.url) as client:
@@ -122,8 +112,7 @@ def test_staff_can_tell_that_a_receipt_is_certified(network: Network) -> None:
     assert not is_certified_by_cards(note, roster, {"district": cards["district"]})
 
 
-def test_witnesses_show_what_they_cosigned_by_the_hash_of_the_origin(network: Network) -> None:
-    agencies, _ = network
+def test_witnesses_show_what_they_cosigned_by_the_hash_of_the_origin(agencies: dict[str, Agency]) -> None:
     for name, agency in agencies.items():
         for owner in AGENCIES:
             origin = hashlib.sha256(f"test/{owner}/1".encode()).hexdigest()

@@ -218,18 +218,14 @@ def splits(count: int) -> Iterator[list[int]]:
 
 
 @pytest.mark.parametrize("change", CHANGES)
-def test_each_leaf_has_the_verdict_that_the_change_gives_it(change: Callable[[], ChangedWorld]) -> None:
-    made = change()
-    verdicts = [tuple(rule.rule.name for rule in verdict.violations) for verdict in made.log.judged()]
-    assert verdicts == [made.broken.get(index, ()) for index in range(len(made.log.leaves))]
-
-
-@pytest.mark.parametrize("change", CHANGES)
 @worked_out_once()
 def test_a_mirror_finds_the_same_however_it_gets_the_leaves(change: Callable[[], ChangedWorld]) -> None:
+    """Each leaf has the verdict that the change gives it, in any split into batches."""
     made = change()
     log, start = made.log, open_log(made.world.ledger_id, made.log.origin, made.world.rosters)
     whole = log.judged()
+    verdicts = [tuple(rule.rule.name for rule in verdict.violations) for verdict in whole]
+    assert verdicts == [made.broken.get(index, ()) for index in range(len(log.leaves))]
     ends = []
     for places in splits(len(log.leaves)):
         state, found, seen = start, [], set[bytes]()

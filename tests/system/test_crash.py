@@ -17,6 +17,7 @@ from node.protocol.messages import ProblemDocument, Unreachable
 from node.protocol.sources import HttpSource
 from node.protocol.submission import Submission
 from tests.support.agencies import Agency, Nodes, RunningNode, found_agencies, post, wait_for
+from tests.support.operator_commands import accept
 
 pytestmark = pytest.mark.slow
 
@@ -65,8 +66,7 @@ def test_a_node_killed_in_the_middle_of_appends_keeps_every_receipt_it_gave(
     chance = random.Random(1)
     agency = found_agencies(tmp_path)["district"]
     node = nodes.start(agency)
-    with HttpClient(node.url) as client:
-        assert isinstance(post(client, agency, agency.grant()), bytes)
+    accept(agency, agency.grant())
     receipts: dict[bytes, bytes] = {}
     unanswered: list[Submission | None] = [None] * CLIENTS
     for kill in range(KILLS):

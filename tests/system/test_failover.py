@@ -20,12 +20,12 @@ import pytest
 from ledger.errors import LedgerError
 from ledger.log.leaf import parse_leaf
 from ledger.verify.ledger import verify
-from node.protocol.client import fetch_json
 from node.protocol.http_client import HttpClient
 from node.protocol.messages import ProblemDocument, Unreachable
 from node.protocol.sources import HttpSource
 from node.protocol.submission import Submission
-from tests.support.agencies import Agency, Nodes, RunningNode, found_agencies, free_ports, post, wait_for
+from tests.support.agencies import Agency, Nodes, RunningNode, found_agencies, free_ports, wait_for
+from tests.support.operator_commands import answer_to
 from tests.support.postgres_server import PostgresServer
 
 pytestmark = pytest.mark.slow
@@ -51,8 +51,7 @@ class MachinePair:
         for machine in itertools.cycle(self.machines[name] for name in names or self.machines):
             assert time.monotonic() - start < 3 * FAILOVER_S_MAX, "no machine takes it"
             try:
-                with HttpClient(machine.url) as client:
-                    answer = post(client, machine, submission)
+                answer = answer_to(machine, submission)
             except Unreachable:
                 answer = None
             if isinstance(answer, bytes):
@@ -65,14 +64,8 @@ class MachinePair:
     @property
     def active(self) -> str:
         """The name of the machine that sequences now, or ""."""
-        found = [name for name, node in self.running.items() if _status(node).get("is_sequencing")]
+        found = [name for name, node in self.running.items() if node.status().get("is_sequencing")]
         return found[0] if found else ""
-
-
-def _status(node: RunningNode) -> dict[str, object]:
-    with HttpClient(node.url) as client:
-        found: dict[str, object] = client.run(fetch_json("/v1/status"))
-    return found
 
 
 @pytest.fixture
@@ -87,13 +80,8 @@ def pair(tmp_path: Path, nodes: Nodes, postgres: PostgresServer) -> MachinePair:
         (second.directory / name).symlink_to(first.directory / name)
     shutil.copytree(first.directory / "roster", second.directory / "roster")
     shutil.copy(first.directory / "opening.entry", second.directory)
-    listens = 'listen = "127.0.0.1:{}"'
-    text = (
-        (first.directory / "node.toml")
-        .read_text()
-        .replace(listens.format(first.port), listens.format(second.port))
-    )
-    (second.directory / "node.toml").write_text(text)
+    shutil.copy(first.directory / "node.toml", second.directory)
+    second.change_config(f'listen = "127.0.0.1:{first.port}"', f'listen = "127.0.0.1:{second.port}"')
     machines = {"first": first, "second": second}
     running = {"first": nodes.start(first), "second": nodes.start(second, wait=False)}
     made = MachinePair(agency=first, machines=machines, running=running, receipts={})
@@ -104,7 +92,7 @@ def pair(tmp_path: Path, nodes: Nodes, postgres: PostgresServer) -> MachinePair:
 
 def _answers(node: RunningNode) -> bool:
     try:
-        return bool(_status(node))
+        return bool(node.status())
     except LedgerError:
         return False
 
@@ -119,12 +107,10 @@ def test_the_standby_shows_the_log_and_refuses_writers(pair: MachinePair) -> Non
             return verify(HttpSource(client), pair.agency.world.ledger_id).entries
 
     wait_for(lambda: shown() == size, "the log at the second")
-    with HttpClient(standby.url) as client:
-        refused = post(client, standby, standby.enrol("anna"))
-    assert (
-        isinstance(refused, ProblemDocument) and refused.status == 503 and "is on standby" in refused.detail
-    )
-    assert "is on standby" in str(_status(pair.running["second"])["waiting"])
+    refused = answer_to(standby, standby.enrol("anna"))
+    assert isinstance(refused, ProblemDocument)
+    assert refused.status == 503 and "is on standby" in refused.detail
+    assert "is on standby" in str(pair.running["second"].status()["waiting"])
     pair.running["first"].stop()
     assert pair.post(standby.enrol("anna")) < FAILOVER_S_MAX / 2  # it said goodbye
 
@@ -136,7 +122,7 @@ def test_a_paused_process_that_wakes_writes_nothing_and_stands_by(pair: MachineP
     for number in range(5):
         pair.post(pair.agency.enrol(f"boris {number}"))
     wait_for(
-        lambda: "is on standby" in str(_status(pair.running["first"])["waiting"]), "the first to stand by"
+        lambda: "is on standby" in str(pair.running["first"].status()["waiting"]), "the first to stand by"
     )
     _check(pair)
 

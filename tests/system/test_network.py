@@ -6,9 +6,6 @@ Three of the four agencies are a quorum. The tests share a network and leave it 
 from __future__ import annotations
 
 import itertools
-import os
-import subprocess
-import sys
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -17,18 +14,9 @@ from typing import Any
 import pytest
 
 from ledger.tlog.proof import parse_proof
-from node.protocol.http_client import HttpClient
-from tests.support.agencies import (
-    PASSPHRASE,
-    REPOSITORY,
-    Agency,
-    Nodes,
-    RunningNode,
-    found_agencies,
-    post,
-    wait_for,
-)
+from tests.support.agencies import Agency, Nodes, RunningNode, found_agencies, wait_for
 from tests.support.network_namespaces import NamespaceNetwork, network_of
+from tests.support.operator_commands import answer_to, say
 
 pytestmark = pytest.mark.slow
 
@@ -61,8 +49,7 @@ class RunningNetwork:
         """Append an entry to each of these logs; it is acknowledged."""
         for name in names:
             agency = self.agencies[name]
-            with HttpClient(agency.url) as client:
-                receipt = post(client, agency, agency.grant(f"clerk {next(self.numbers)}"))
+            receipt = answer_to(agency, agency.grant(f"clerk {next(self.numbers)}"))
             assert isinstance(receipt, bytes), receipt
             self.sizes[name] = 1 + parse_proof(receipt).index
 
@@ -202,23 +189,7 @@ def test_the_dossier_of_it_all_verifies_as_certified(ledger: RunningNetwork, tmp
     ledger.append("district")
     ledger.wait_whole()
     urls = [word for name in ("sport", "youth") for word in ("--from", ledger.agencies[name].url)]
-    pledger("export", *urls, "-o", str(tmp_path / "dossier.zip"))
+    say("export", *urls, "-o", str(tmp_path / "dossier.zip"))
     ledger_id = ledger.agencies["district"].world.ledger_id.hex()
-    said = pledger("verify", str(tmp_path / "dossier.zip"), "--ledger", ledger_id, "--level", "certified")
-    assert "verified" in said.lower(), said
-
-
-def pledger(*words: str | Path, within: Sequence[str] = (), code: int = 0) -> str:
-    """Run a command, optionally on another machine; return the output."""
-    done = subprocess.run(
-        [*within, sys.executable, "-m", "cli.main", *map(str, words)],
-        cwd=REPOSITORY,
-        env=os.environ | {"LC_ALL": "C.UTF-8", "PLEDGER_PASSPHRASE": PASSPHRASE},
-        stdin=subprocess.DEVNULL,
-        capture_output=True,
-        text=True,
-        timeout=DEADLINE_S,
-        check=False,
-    )
-    assert done.returncode == code, done.stdout + done.stderr
-    return done.stdout
+    said = say("verify", str(tmp_path / "dossier.zip"), "--ledger", ledger_id, "--level", "certified")
+    assert said.startswith("VERIFIED"), said

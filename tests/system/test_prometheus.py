@@ -58,8 +58,7 @@ def prometheus(folder: Path, node_port: int) -> Iterator[int]:
 @pytest.mark.slow
 def test_prometheus_reads_a_node_and_understands_alerts_and_dashboard(tmp_path: Path, nodes: Nodes) -> None:
     agency, [port] = found_agencies(tmp_path)["district"], free_ports(1)
-    settings = agency.directory / "node.toml"
-    settings.write_text(settings.read_text().replace('metrics = ""', f'metrics = "127.0.0.1:{port}"'))
+    agency.change_config('metrics = ""', f'metrics = "127.0.0.1:{port}"')
     nodes.serve(agency)
     with prometheus(tmp_path, port) as asked:
 

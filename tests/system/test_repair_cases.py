@@ -20,19 +20,9 @@ import pytest
 
 from node.ops.health import open_files
 from node.protocol import http_exchange
-from node.protocol.http_client import HttpClient
 from node.protocol.messages import ProblemDocument
-from tests.support.agencies import (
-    DEADLINE_S,
-    PASSPHRASE,
-    REPOSITORY,
-    Agency,
-    Nodes,
-    RunningNode,
-    post,
-    wait_for,
-)
-from tests.support.operator_commands import ask, founded, public, say, write_secret
+from tests.support.agencies import DEADLINE_S, PASSPHRASE, REPOSITORY, Agency, Nodes, RunningNode, wait_for
+from tests.support.operator_commands import accept, answer_to, ask, founded, public, say, write_secret
 
 pytestmark = [pytest.mark.slow, pytest.mark.long]
 
@@ -68,8 +58,7 @@ class RepairOperator:
         wait_for(lambda: node.status()["is_sequencing"], "the district to sequence")
 
     def append(self, name: str) -> None:
-        with HttpClient(self.own.url) as client:
-            assert isinstance(post(client, self.own, self.own.grant(name)), bytes)
+        accept(self.own, self.own.grant(name))
 
     def log(self, at: str, era: int) -> dict[str, Any]:
         logs = self.running[at].status()["logs"]
@@ -197,8 +186,7 @@ def test_a_wrong_hour_is_left_behind_by_a_new_era(
     size = operator.size()
     operator.stop("district")
     operator.running["district"] = start_fast(operator)
-    with HttpClient(operator.own.url) as client:
-        refused = post(client, operator.own, operator.own.grant("right clock"))
+    refused = answer_to(operator.own, operator.own.grant("right clock"))
     assert isinstance(refused, ProblemDocument) and "no other clock confirms either" in refused.detail
     with monkeypatch.context() as patched:
         patched.setattr(

@@ -25,7 +25,7 @@ import pytest
 from ledger import codec
 from ledger.crypto import SigningKey, sealing_public_key
 from ledger.errors import Malformed
-from ledger.governance.events import Place, Revoke, format_governance
+from ledger.governance.events import Place
 from ledger.origin import parse_origin
 from ledger.records.family import OPEN_DOMAIN
 from ledger.records.record import Record
@@ -47,12 +47,12 @@ from node.protocol.signed_request import (
     ask_scopes,
     ask_staff,
 )
-from node.protocol.submission import Submission
 from node.service.process import Machine
 from node.store.sqlite import SqliteDatabase
 from tests.support.agencies import Agency, Nodes, found_agencies, mark, post, records_of, wait_for
 from tests.support.family_client import ask_family
 from tests.support.memory_ledger import key, portfolio_of, record, seed
+from tests.support.operator_commands import accept
 
 Result = TypeVar("Result")
 OLD, SCHOOLS, RECIPIENTS = "school-7", ("school-8", "school-9"), ("north", "south")
@@ -179,15 +179,14 @@ class SchoolDistrict:
         """Let a clerk of another agency read the records that a parent shares."""
         home = self.agencies[recipient]
         nodes.serve(home, on_word=True)
-        with HttpClient(home.url) as client:
-            assert isinstance(post(client, home, home.grant("clerk")), bytes)
+        accept(home, home.grant("clerk"))
         number = NUMBERS[RECIPIENTS.index(recipient)]
         share = share_of(number, self.agency.world.ledger_id, "district")
         query = Query(agency=recipient, share=share, scopes=(home.scope_opening("clerk"),))
         clerk = Caller(self.agency, key(f"{recipient} clerk"))
 
         def is_shown() -> bool:
-            """Return the district's node has to copy the grant first."""
+            """Return whether the clerk is answered. The district's node has to copy the grant first."""
             return isinstance(clerk.run(partial(ask_query, query)), dict)
 
         wait_for(is_shown, "the other agency's log")
@@ -215,9 +214,7 @@ def found_town(folder: Path, nodes: Nodes) -> SchoolDistrict:
     town = SchoolDistrict(found_agencies(folder, ("district", *RECIPIENTS)))
     agency = town.agency
     nodes.serve(agency, on_word=True)
-    with HttpClient(agency.url) as client:
-        for name, school in STAFF.items():
-            assert isinstance(post(client, agency, agency.grant(name, unit=school)), bytes)
+    accept(agency, *(agency.grant(name, unit=school) for name, school in STAFF.items()))
     assert town.staff("anna7").post(records_of("kim", school=OLD)) is None
     return town
 
@@ -291,9 +288,7 @@ def test_what_rests_on_a_stolen_key_ends_with_it(town: SchoolDistrict) -> None:
         consents.append(town.by_two(("anna7", "thief"), "paper", **form, arguments=terms)["record"])
         assert [is_shared(mother, consent) for consent in consents] == [True] * 3
         place = Place(parse_origin(checkpoint.origin).era, proof.index)
-        revoke = Revoke(key=key("district thief").public_key, suspect_from=place)
-        revoked = Submission(entry=town.agency.public([format_governance(revoke)]))
-        assert isinstance(post(client, town.agency, revoked), bytes)
+    accept(town.agency, town.agency.revoke("thief", place))
     assert false_slip.ask("see") == {"ended": 1, "stolen": 1}
     assert [is_shared(mother, consent) for consent in consents] == [True, False, False]
 

@@ -2,24 +2,20 @@
 
 from __future__ import annotations
 
-import asyncio
 import re
 import shutil
 import socket
 import ssl
 import subprocess
-import threading
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
-from ipaddress import ip_network
 from pathlib import Path
 
 import pytest
 
-from node.api import server
-from node.api.listen_address import bind
 from node.protocol.messages import Request, Response
 from node.web.page import PAGE_TYPE, page_at
+from tests.node.api.test_server import http_server
 from tests.support.agencies import REPOSITORY, free_ports, wait_for
 
 ASKER = "127.0.0.7"
@@ -49,23 +45,6 @@ async def _who(request: Request) -> Response:
     if request.path == "/page":
         return Response(status=200, body=page_at("/family"), content_type=PAGE_TYPE)
     return Response(status=200, body=f"{request.address} {request.path} {len(request.body)}".encode())
-
-
-@contextmanager
-def edge() -> Iterator[int]:
-    """Run the node's HTTP server, which trusts a proxy on this machine; yield its port."""
-    loop, listening = asyncio.new_event_loop(), bind("127.0.0.1", 0)
-    application = server.make_application(_who, lambda _: None, [ip_network("127.0.0.1")])  # type: ignore[arg-type,return-value]
-    runner = loop.run_until_complete(server.start_server(application, listening))
-    thread = threading.Thread(target=loop.run_forever)
-    thread.start()
-    try:
-        yield listening.getsockname()[1]
-    finally:
-        asyncio.run_coroutine_threadsafe(runner.cleanup(), loop).result(10)
-        loop.call_soon_threadsafe(loop.stop)
-        thread.join()
-        loop.close()
 
 
 def written(folder: Path, node_port: int, port: int) -> str:
@@ -125,7 +104,7 @@ def ask(port: int, head: str, body: bytes = b"") -> str:
 @pytest.mark.slow
 def test_the_web_server_tells_the_node_who_asks_and_nobody_else(tmp_path: Path) -> None:
     """A forged header is ignored, and no log holds a family's address, even when the node is down."""
-    with edge() as node_port, nginx(tmp_path, node_port) as port:
+    with http_server(_who, "127.0.0.1") as node_port, nginx(tmp_path, node_port) as port:
         forged = "X-Forwarded-For: 203.0.113.1"
         page = ask(port, f"GET /family HTTP/1.1\r\n{forged}")
         assert page.endswith(f"{ASKER} /family 0") and "Strict-Transport-Security" in page

@@ -505,6 +505,8 @@ def test_a_fork_is_led_through_to_a_new_era(tmp_path: Path, nodes: Nodes) -> Non
     assert "the opening of test/district/2 waits" in told(district, "start")
     nodes.serve(district)
     wait_for(lambda: seen(district) == [], "the new era", 2 * DEADLINE_S)
+    shown = say("forks", "show", "district:1", "--dir", district.directory, code=None)
+    assert "a later era continues the log" in shown
 
 
 def branches(node: Any) -> list[str]:

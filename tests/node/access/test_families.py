@@ -50,6 +50,7 @@ def test_a_slip_is_opened_once_and_its_own_key_does_nothing_else(school: School)
     assert school.node.enter_journal(NOW_MS + HOUR_MS).kept_back == 0
     assert late.open() == {"opened": "2026-09-04"} and late.ask("see") == "node.unreadable"
     assert made.see()["pupil"]["school"] == "school-1"
+    assert made.open() == {"opened": ""} and late.open() == {"opened": "2026-09-04"}, "also after new digits"
 
 
 def test_a_family_sees_all_that_is_held_and_who_looked(school: School, parent: Parent) -> None:
@@ -102,12 +103,6 @@ def test_a_no_holds_at_once_and_ends_by_the_key_that_said_it(school: School, par
     assert parent.open() == {"opened": ""}  # new digits: the same slip
     assert isinstance(parent.ask("withdraw", record=no["record"]), dict)
     assert school.shows_marks()
-
-
-def test_a_dispute_is_seen_beside_its_record(school: School, parent: Parent) -> None:
-    assert isinstance(parent.ask("dispute", record=ANNA[2].hash, reason="wrong_fact"), dict)
-    seen = {seen["record"]: seen["disputed"] for seen in parent.see()["records"]}
-    assert seen[ANNA[2].hash] == 1 and seen[ANNA[0].hash] == 0
 
 
 def test_what_is_erased_is_hidden_at_once_and_destroyed_after_a_week(school: School, parent: Parent) -> None:
@@ -271,12 +266,6 @@ def test_a_mind_changed_often_within_an_hour_reaches_the_log(school: School, par
     assert [portfolio.live[wish].kind for wish in portfolio.wishes] == ["restriction"]
 
 
-def test_a_slip_tells_when_it_was_opened_also_after_new_digits(school: School, parent: Parent) -> None:
-    assert parent.open() == {"opened": ""}
-    late = Parent(school.agency, school.node, seed=parent.seed)
-    assert late.open() == {"opened": "2026-09-04"}
-
-
 def test_erasing_brings_nothing_corrected_back(school: School, parent: Parent) -> None:
     """If only the correction were destroyed, the corrected record would be live again."""
     old = record("certificate", number=80, period="2025/2026", **CERTIFICATE, date="2026-08-01")
@@ -302,6 +291,8 @@ def test_an_exam_stays_where_marks_are_erased(school: School, parent: Parent) ->
 
 def test_what_was_disputed_may_be_gone_before_the_log_has_the_dispute(school: School, parent: Parent) -> None:
     assert isinstance(parent.ask("dispute", record=ANNA[2].hash, reason="wrong_child"), dict)
+    seen = {seen["record"]: seen["disputed"] for seen in parent.see()["records"]}
+    assert seen[ANNA[2].hash] == 1 and seen[ANNA[0].hash] == 0
     gone = record(number=83, supersedes=ANNA[2].hash, period="2024/2025", reason_code="misfiled")
     school.enter(gone, number=83)
     assert school.node.enter_journal(NOW_MS + HOUR_MS).kept_back == 0
@@ -351,10 +342,12 @@ def test_clerks_write_no_act_even_with_the_slips_key(school: School) -> None:
 
 
 def test_strangers_write_nothing(school: School, parent: Parent) -> None:
+    """Otherwise anybody could fill the node's disk with nonces."""
     stranger = Parent(school.agency, school.node, own=SigningKey(seed("nobody")))
     files = [path for path in school.agency.directory.glob("data/*") if path.name.endswith((".db", "-wal"))]
     before = [path.read_bytes() for path in files]
     assert stranger.ask("see") == stranger.ask("open", key=b"1" * 32, proof=b"1" * 64) == "node.unreadable"
+    assert stranger.ask("award", record=ANNA[2].hash, lang="en") == "node.unreadable"
     assert before == [path.read_bytes() for path in files]
 
 

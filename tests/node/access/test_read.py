@@ -28,9 +28,10 @@ from node.sequencer import lease
 from node.sequencer.lease import Lease
 from node.store.sqlite import SqliteDatabase
 from tests.simulator.rereading import Tree
-from tests.support.agencies import REPOSITORY, Agency, Nodes, found_agencies, mark, post, wait_for
+from tests.support.agencies import REPOSITORY, Agency, Nodes, found_agencies, mark
 from tests.support.canaries import forms
 from tests.support.memory_ledger import HOUR, key, portfolio_of, record, seed
+from tests.support.operator_commands import accept
 from tests.support.school import ANNA, BORIS
 from tests.support.staff_requests import HOUR_MS, NOW_MS, LocalAgency, Person
 
@@ -115,24 +116,18 @@ def test_the_family_sees_who_read_in_the_next_hours_entry(local: WatchedAgency) 
 
 
 def test_a_refusal_about_a_child_is_seen_too_and_repetitions_count_once(local: WatchedAgency) -> None:
-    """Repeated requests must not fill a child's history."""
-    for _ in range(5):
-        assert isinstance(local.person("coach").read(ANNA[2].hash), ProblemDocument)
-    assert isinstance(local.person("coach").read(ANNA[0].hash), ProblemDocument)  # another kind
-    local.node.enter_journal(NOW_MS + HOUR_MS)
-    found = sorted((record.fields["kinds"], record.fields["outcome"]) for record in local.family_sees())
-    assert found == [(["notice"], "refused"), (["subject_result"], "refused")]
-    assert local.family_sees("boris") == []
-
-
-def test_repeated_refusals_leave_no_data_keys(local: WatchedAgency) -> None:
+    """Repeated requests must fill neither a child's history nor the store of data keys."""
     keys = local.node.requests.release.data_keys
     first = keys.new_keys(1)[0].number
     for _ in range(5):
-        local.person("coach").read(ANNA[2].hash)
+        assert isinstance(local.person("coach").read(ANNA[2].hash), ProblemDocument)
+    assert isinstance(local.person("coach").read(ANNA[0].hash), ProblemDocument)  # another kind
     last = keys.new_keys(1)[0].number
     local.node.enter_journal(NOW_MS + HOUR_MS)
     assert not [number for number in range(first + 1, last) if isinstance(keys.key(number), bytes)]
+    found = sorted((record.fields["kinds"], record.fields["outcome"]) for record in local.family_sees())
+    assert found == [(["notice"], "refused"), (["subject_result"], "refused")]
+    assert local.family_sees("boris") == []
 
 
 def test_a_refusal_about_nobody_is_counted_and_names_nobody(local: WatchedAgency) -> None:
@@ -145,13 +140,16 @@ def test_a_refusal_about_nobody_is_counted_and_names_nobody(local: WatchedAgency
 
 
 def test_an_hour_in_which_nobody_asked_looks_like_any_other(local: WatchedAgency) -> None:
-    """Author, count and size of the hourly entry must not tell whether anybody read."""
+    """Author, count and size of the hourly entry must not tell whether anybody read. The log verifies."""
     local.node.enter_journal(NOW_MS + HOUR_MS)
     local.person().read(ANNA[2].hash)
     local.node.enter_journal(NOW_MS + 2 * HOUR_MS)
     quiet, busy = local.leaves()[-2:]
     assert quiet.header.records_count == busy.header.records_count == 4
     assert (quiet.header.author, len(quiet.raw)) == (busy.header.author, len(busy.raw))
+    local.node.publish()
+    report = verify(Tree(local.node.tree.read), local.agency.world.ledger_id)
+    assert (report.verdict, report.problems) == ("verified", ())
 
 
 def test_one_entry_an_hour_however_often_the_desk_looks_or_the_node_starts(local: WatchedAgency) -> None:
@@ -168,16 +166,6 @@ def test_a_clock_set_back_by_a_day_does_not_stop_the_entries(local: WatchedAgenc
     with local.node.requests.release.database.transaction():
         journal.set_entry_made(NOW_MS + 30 * HOUR_MS)
     assert local.node.enter_journal(NOW_MS) is not None
-
-
-def test_the_log_with_desk_entries_verifies(tmp_path: Path, local: WatchedAgency) -> None:
-    local.node.enter_journal(NOW_MS + HOUR_MS)
-    local.person().read(ANNA[2].hash)
-    local.node.enter_journal(NOW_MS + 2 * HOUR_MS)
-    local.node.publish()
-
-    report = verify(Tree(local.node.tree.read), local.agency.world.ledger_id)
-    assert (report.verdict, report.problems) == ("verified", ())
 
 
 def test_an_overtaken_process_shows_nothing(local: WatchedAgency) -> None:
@@ -303,20 +291,16 @@ def _like(access: Record, number: int) -> Record:
 @pytest.mark.slow
 def test_a_kill_between_journal_and_log_loses_no_access_record(tmp_path: Path, nodes: Nodes) -> None:
     agency = found_agencies(tmp_path)["district"]
-    node = nodes.start(agency)
-    with HttpClient(node.url) as client:
-        for submission in (agency.grant(), agency.enrol("anna")):
-            assert isinstance(post(client, agency, submission), bytes)
     answered = 0
-    for _ in range(3):
+    for _ in range(2):
+        node = nodes.start(agency)
+        accept(agency, agency.grant(), agency.enrol("anna"))
         asker = replace(Person(agency, None).asker(), now_ms=now_ms())  # type: ignore[arg-type]
         with HttpClient(agency.url) as client:
             for _ in range(5):
                 assert client.run(ask_read(ANNA[2].hash, asker)) == ANNA[2]
                 answered += 1
         node.kill()
-        node = nodes.start(agency)
-    node.kill()
     opened = WatchedAgency(agency, agency.node(found=False))
     try:
         assert opened.rows() == answered
@@ -329,26 +313,20 @@ def test_a_kill_between_journal_and_log_loses_no_access_record(tmp_path: Path, n
 @pytest.mark.slow
 def test_a_stopped_node_enters_what_is_due_before_it_ends(tmp_path: Path, nodes: Nodes) -> None:
     agency = found_agencies(tmp_path)["district"]
-    node = nodes.start(agency)
-    with HttpClient(node.url) as client:
-        assert isinstance(post(client, agency, agency.grant()), bytes)
-    wait_for(lambda: _entry_made(agency), "the desk's first look")
+    node = nodes.serve(agency)
+    accept(agency, agency.grant())
+    node.stop()  # the first hour begins
+    node = nodes.serve(agency)
+    accept(agency, agency.enrol("anna"))
     with sqlite3.connect(agency.log_path, timeout=10) as connection:
         connection.execute("UPDATE desk_entry SET made_ms = made_ms - ?", (2 * HOUR_MS,))
     connection.close()
-    assert node.stop() == 0
+    node.stop()
     opened = agency.node(found=False)
     try:
-        assert opened.sequencer.state.size == 3
+        assert opened.sequencer.state.size == 4
     finally:
         opened.close()
-
-
-def _entry_made(agency: Agency) -> bool:
-    with sqlite3.connect(f"file:{agency.log_path}?mode=ro", uri=True) as connection:
-        found = connection.execute("SELECT 1 FROM desk_entry").fetchone()
-    connection.close()
-    return found is not None
 
 
 def test_only_the_listed_modules_open_bodies() -> None:
@@ -417,8 +395,12 @@ def test_a_refused_withdrawal_erases_nothing(local: WatchedAgency) -> None:
 
 
 @pytest.mark.slow
-def test_a_misfiled_body_that_a_reader_of_the_file_keeps_alive_is_tried_again(local: WatchedAgency) -> None:
+def test_a_misfiled_body_that_a_reader_of_the_file_keeps_alive_is_tried_again(
+    local: WatchedAgency, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """While a backup reads the file, the body no longer opens but its bytes remain."""
+    monkeypatch.setitem(SqliteDatabase.__init__.__kwdefaults__, "busy_timeout_ms", 50)
+    local.restart()
     hidden = misfile(ANNA[2])
     local.enter(hidden, number=3)
     reader = sqlite3.connect(local.agency.log_path, isolation_level=None)

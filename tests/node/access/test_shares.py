@@ -57,6 +57,12 @@ class Visitor(Person):
         found = self.run(ask_query(Query(**fields | changes), replace(self.asker(), now_ms=self.now_ms)))
         return found.code if isinstance(found, ProblemDocument) else found
 
+    def marks(self) -> list[str]:
+        """Return the values of the records that the share shows."""
+        answer = self.ask()
+        assert isinstance(answer, dict), answer
+        return [seen["fields"]["value"] for seen in answer["records"]]
+
 
 @dataclass
 class SharingLedger:
@@ -123,8 +129,7 @@ def test_numbers_that_are_not_for_the_asker_have_one_answer(region: SharingLedge
 @pytest.mark.slow
 def test_a_role_that_the_list_does_not_name_for_the_purpose_sees_nothing(region: SharingLedger) -> None:
     region.allow()
-    answer = region.visitor(name="coach", role="coach").ask()
-    assert isinstance(answer, dict) and answer["records"] == []
+    assert region.visitor(name="coach", role="coach").marks() == []
     assert [look["outcome"] for look in region.parent.see()["looks"]] == ["refused"], "nothing was shown"
 
 
@@ -140,15 +145,12 @@ def test_no_other_no_of_the_family_ends_by_sharing(region: SharingLedger) -> Non
     }.items():
         no = parent.ask(act, **arguments)
         assert isinstance(no, dict)
-        answer = clerk.ask()
-        assert isinstance(answer, dict) and answer["records"] == [], act
+        assert clerk.marks() == [], act
         assert isinstance(parent.ask("withdraw", record=no["record"]), dict)
-        answer = clerk.ask()
-        assert isinstance(answer, dict) and answer["records"], act
+        assert clerk.marks(), act
     assert isinstance(parent.ask("restrict", scope="showing"), dict)
     assert isinstance(parent.ask("erase", kinds=["project"], period=""), dict)
-    answer = clerk.ask()
-    assert isinstance(answer, dict) and answer["records"] == []
+    assert clerk.marks() == []
 
 
 @pytest.mark.slow
@@ -252,8 +254,7 @@ def test_an_exam_that_no_family_can_erase_can_be_shared(region: SharingLedger) -
     take(school.node, agency, agency.entry([exam], by="examiner", number=50))
     assert isinstance(region.parent.ask("erase", kinds=["subject_result"], period=""), dict)
     region.allow()
-    answer = region.visitor().ask()
-    assert isinstance(answer, dict) and [seen["fields"]["value"] for seen in answer["records"]] == ["87"]
+    assert region.visitor().marks() == ["87"]
 
 
 @pytest.mark.slow
@@ -263,20 +264,17 @@ def test_a_disputed_mark_that_is_recorded_again_is_still_disputed(region: Sharin
     assert isinstance(region.parent.ask("dispute", record=MARK.hash, reason="wrong_fact", right="3"), dict)
     again = mark("anna", number=5, supersedes=MARK.hash)
     school.enter(again, number=5)
-    answer = clerk.ask()
-    assert isinstance(answer, dict) and answer["records"] == []
+    assert clerk.marks() == []
     other = mark("anna", number=6, supersedes=again.hash, value="3")
     school.enter(other, number=6)
-    answer = clerk.ask()
-    assert isinstance(answer, dict) and [seen["fields"]["value"] for seen in answer["records"]] == ["3"]
+    assert clerk.marks() == ["3"]
 
 
 @pytest.mark.slow
 def test_no_agency_makes_its_staff_a_guardian(region: SharingLedger) -> None:
     """Another agency can write a family's role into its own grants."""
     region.allow(kinds=["enrolment"], purpose="portfolio")
-    answer = region.visitor(name="false parent", role="guardian").ask()
-    assert isinstance(answer, dict) and answer["records"] == []
+    assert region.visitor(name="false parent", role="guardian").marks() == []
 
 
 @pytest.mark.slow

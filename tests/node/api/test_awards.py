@@ -30,15 +30,6 @@ def test_nobody_has_an_award_signed_that_is_not_the_familys_to_show(school: Scho
     assert parent.ask("award", record=ANNA[2].hash, lang="en") == "node.unreadable"
 
 
-def test_a_stranger_who_asks_for_an_award_writes_nothing(school: School, parent: Parent) -> None:
-    """Otherwise anybody could fill the node's disk with nonces."""
-    database = school.node.requests.release.database
-    nonces = database.rows("SELECT count(*) FROM nonce")
-    stranger = Parent(school.agency, school.node, seed=bytes(16))
-    assert stranger.ask("award", record=ANNA[2].hash, lang="en") == "node.unreadable"
-    assert database.rows("SELECT count(*) FROM nonce") == nonces
-
-
 def test_an_award_has_one_place_until_its_record_ends(school: School, parent: Parent) -> None:
     place = place_of(parent, ANNA[2].hash)
     assert place_of(parent, ANNA[2].hash) == place

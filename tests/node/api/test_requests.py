@@ -28,13 +28,9 @@ from node.protocol.signed_request import (
     parse_request,
 )
 from node.protocol.submission import SUBMISSION_BYTES_MAX
-from tests.support.agencies import Nodes, found_agencies, mark, post, records_of
-from tests.support.memory_ledger import (
-    HOUR,
-    portfolio_of,
-    record,
-    seed,
-)
+from tests.support.agencies import Nodes, found_agencies, mark, records_of
+from tests.support.memory_ledger import HOUR, portfolio_of, record, seed
+from tests.support.operator_commands import accept
 from tests.support.procedures import send
 from tests.support.school import ANNA
 from tests.support.staff_requests import NOW_MS, LocalAgency, Person, dump
@@ -158,12 +154,6 @@ def test_a_check_writes_nothing(local: LocalAgency) -> None:
     local.take(local.agency.enrol("boris"))
 
 
-def test_a_check_of_another_school_is_refused_by_scope(local: LocalAgency) -> None:
-    verdicts = local.person("stranger").check(mark("anna", "physics"))
-    assert isinstance(verdicts, list)
-    assert [(verdict.word, verdict.rule) for verdict in verdicts] == [("refused", "record.scope")]
-
-
 @pytest.mark.slow
 def test_a_check_of_the_full_4096_records_and_more_is_answered(local: LocalAgency) -> None:
     asked = [mark("anna", f"s{number // 60}-{number % 60}", number=number) for number in range(4100)]
@@ -181,6 +171,7 @@ def test_a_clerk_elsewhere_hears_the_same_of_a_known_child_and_of_an_unknown(
     for child in ("anna", "nobody"):
         asked = mark(child, number=7, **changes)
         [verdict] = local.person("stranger").check(asked)  # type: ignore[misc]
+        assert (verdict.word, verdict.rule) == ("refused", "record.scope")
         entry = local.agency.entry([asked], by="stranger", number=70)
         [answer] = local.submit(entry)
         [obstacle] = parse_problem(answer).obstacles
@@ -243,13 +234,15 @@ def test_a_record_of_padding_or_a_leaf_hash_is_unknown(local: LocalAgency) -> No
 
 
 def test_the_same_request_twice_is_answered_once(local: LocalAgency) -> None:
-    """A replay learns nothing and leaves no second access record."""
+    """A replay learns nothing and leaves no second access record, also after a restart."""
     request = local.person().sign(Read(record=ANNA[2].hash))
     assert local.person().post(request).status == 200
     before = rows_but_nonces(local)
     again = local.person().post(request)
     assert (again.status, parse_problem(again).code) == (409, "node.nonce")
     assert rows_but_nonces(local) == before
+    local.restart()
+    assert parse_problem(local.person().post(request)).code == "node.nonce"
 
 
 def test_a_nonce_stays_spent_for_as_long_as_its_request_is_fresh(local: LocalAgency) -> None:
@@ -260,13 +253,6 @@ def test_a_nonce_stays_spent_for_as_long_as_its_request_is_fresh(local: LocalAge
         assert (person.post(request).status == 200) == (minutes == 0)
         other = person.sign(Check(records=(mark("anna", "physics"),)), created_ms=person.now_ms)
         assert person.post(other).status == 200
-
-
-def test_a_nonce_stays_spent_over_a_restart(local: LocalAgency) -> None:
-    request = local.person().sign(Check(records=(mark("anna", "physics"),)))
-    assert local.person().post(request).status == 200
-    local.restart()
-    assert parse_problem(local.person().post(request)).code == "node.nonce"
 
 
 def test_two_people_may_draw_the_same_nonce(local: LocalAgency) -> None:
@@ -404,9 +390,8 @@ def test_over_http_check_read_and_refusals_are_the_same(tmp_path: Path, nodes: N
     nodes.serve(agency)
     person = Person(agency, None)  # type: ignore[arg-type]
     asker = replace(person.asker(), now_ms=time.time_ns() // 1_000_000)
+    accept(agency, agency.grant(), agency.enrol("anna"))
     with HttpClient(agency.url) as client:
-        for submission in (agency.grant(), agency.enrol("anna")):
-            assert isinstance(post(client, agency, submission), bytes)
         [verdict] = client.run(ask_check([mark("anna", number=1)], asker))
         assert (verdict.word, verdict.existing) == ("recorded", ANNA[2].hash)
         assert client.run(ask_read(ANNA[2].hash, asker)) == ANNA[2]

@@ -27,16 +27,8 @@ from node.protocol.upload import STRANGER_BYTES_MAX
 from node.rate_limits import STRANGER_BYTES
 from node.web.page import security_headers
 from tests.node.api.test_server import flood
-from tests.support.agencies import (
-    REPOSITORY,
-    Agency,
-    Nodes,
-    RunningNode,
-    ServedNode,
-    found_agencies,
-    post,
-    wait_for,
-)
+from tests.support.agencies import REPOSITORY, Agency, Nodes, ServedNode, found_agencies, post, wait_for
+from tests.support.operator_commands import accept, answer_to
 
 AGENCIES = ("district", "sport", "centre")
 
@@ -73,18 +65,16 @@ def served(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ServedNode]:
 
 
 @pytest.fixture
-def running(tmp_path: Path, nodes: Nodes) -> RunningNode:
+def running(tmp_path: Path, nodes: Nodes) -> ServedNode:
     """Return a node of a test's own."""
-    return _with_an_entry(tmp_path, nodes.start)
+    return _with_an_entry(tmp_path, nodes.serve)
 
 
 def _with_an_entry(folder: Path, start: Callable[[Agency], Any]) -> Any:
     """Start a single agency's node, and wait until a grant and an entry are published."""
     agency = found_agencies(folder)["district"]
     node = start(agency)
-    with HttpClient(agency.url) as client:
-        for step in (agency.grant(), agency.enrol("anna")):
-            assert isinstance(post(client, agency, step), bytes)
+    accept(agency, agency.grant(), agency.enrol("anna"))
     wait_for(lambda: node.status()["logs"][0]["size"] == 3, "publication")
     return node
 
@@ -209,7 +199,8 @@ def test_a_range_gives_the_rest_of_a_file(served: ServedNode) -> None:
 
 
 @pytest.mark.slow
-def test_sigterm_while_appends_are_under_way_loses_no_receipt(running: RunningNode, nodes: Nodes) -> None:
+def test_sigterm_while_appends_are_under_way_loses_no_receipt(tmp_path: Path, nodes: Nodes) -> None:
+    running = _with_an_entry(tmp_path, nodes.start)
     agency, receipts, others = running.agency, {}, []
     appended = threading.Event()
 
@@ -245,7 +236,7 @@ def test_sigterm_while_appends_are_under_way_loses_no_receipt(running: RunningNo
 
 
 @pytest.mark.slow
-def test_the_container_s_health_is_asked_where_the_node_listens(running: RunningNode) -> None:
+def test_the_container_s_health_is_asked_where_the_node_listens(running: ServedNode) -> None:
     """A node in a container listens neither at 127.0.0.1 nor always at port 8700."""
     dockerfile = (REPOSITORY / "docker" / "Dockerfile").read_text().replace("\\\n", "")
     _, _, words = next(line for line in dockerfile.splitlines() if "HEALTHCHECK" in line).partition("CMD ")
@@ -256,32 +247,38 @@ def test_the_container_s_health_is_asked_where_the_node_listens(running: Running
 
 
 @pytest.mark.slow
-def test_sigint_ends_a_node_as_well(running: RunningNode) -> None:
-    running.process.send_signal(signal.SIGINT)
-    assert running.process.wait(30) == 0
-
-
-@pytest.mark.slow
-def test_a_client_that_sends_half_a_request_does_not_keep_a_node_from_ending(running: RunningNode) -> None:
+def test_a_client_that_sends_half_a_request_does_not_keep_a_node_from_ending(
+    tmp_path: Path, nodes: Nodes
+) -> None:
+    running = _with_an_entry(tmp_path, nodes.start)
     with socket.create_connection(("127.0.0.1", running.agency.port), timeout=30) as connection:
         connection.sendall(b"POST /v1/entries HTTP/1.1\r\nHost: x\r\nContent-Length: 1000\r\n\r\nhalf")
         assert ask(running.agency, "/healthz").status == 200
         assert running.stop() == 0
 
 
-@pytest.mark.slow
-def test_a_node_without_addresses_of_the_others_serves_and_says_what_it_waits_for(
-    tmp_path: Path, nodes: Nodes
-) -> None:
+def test_a_node_without_addresses_of_the_others_says_what_it_waits_for(tmp_path: Path, nodes: Nodes) -> None:
+    """The answer says when to come back."""
     agency = found_agencies(tmp_path, AGENCIES)["district"]
     agency.set_peers()
-    node = nodes.start(agency)
-    with HttpClient(agency.url) as client:
-        problem = post(client, agency, agency.grant())
+    nodes.serve(agency)
+    answer = ask(agency, "/v1/entries", "POST", b"x")
+    assert (answer.status, answer.headers["Retry-After"]) == (503, str(RETRY_AFTER_S))
+    problem = answer_to(agency, agency.grant())
     assert isinstance(problem, ProblemDocument) and problem.status == 503
     assert "waiting for 1 more of the other agencies" in problem.detail
-    assert node.process.poll() is None
-    assert node.stop() == 0
+
+
+@pytest.mark.slow
+def test_a_misspelt_peer_is_told_and_sigint_ends_the_node(tmp_path: Path, nodes: Nodes) -> None:
+    """The event names the agency that may have been meant."""
+    agency = found_agencies(tmp_path, AGENCIES)["district"]
+    agency.set_peers(sprot="http://127.0.0.1:1")
+    node = nodes.start(agency)
+    [event] = [event for event in node.events() if event["event"] == "peers.unknown"]
+    assert (event["agency"], event["near"]) == ("sprot", "sport")
+    node.process.send_signal(signal.SIGINT)
+    assert node.process.wait(30) == 0
 
 
 @contextlib.contextmanager
@@ -362,8 +359,7 @@ def test_a_peer_that_means_ill_costs_itself_only(tmp_path: Path, nodes: Nodes) -
         rounds = max(map(len, asked))
         wait_for(lambda: min(map(len, asked)) >= rounds + 6, "three rounds of asking and mirroring")
         assert not any("elsewhere" in path for paths in asked for path in paths)
-        with HttpClient(agency.url) as client:
-            assert isinstance(post(client, agency, agency.grant()), bytes)
+        accept(agency, agency.grant())
         wait_for(lambda: node.status()["size"] == 2, "publication")
         status = node.status()
         assert status["is_sequencing"]
@@ -384,8 +380,7 @@ def test_a_peer_that_never_answers_keeps_no_node_from_serving_or_ending(tmp_path
         node = nodes.start(agency, wait=False)
         wait_for(lambda: _is_alive(agency), "the address to be served")
         start = time.monotonic()
-        with HttpClient(agency.url) as client:
-            problem = post(client, agency, agency.grant())
+        problem = answer_to(agency, agency.grant())
         assert isinstance(problem, ProblemDocument) and problem.status == 503
         assert ask(agency, "/v1/entries", "GET").status == 405
         assert node.stop() == 0
@@ -398,16 +393,8 @@ def _is_alive(agency: Agency) -> bool:
     return False
 
 
-def test_a_busy_node_says_when_to_come_back(tmp_path: Path, nodes: Nodes) -> None:
-    agency = found_agencies(tmp_path, AGENCIES)["district"]
-    agency.set_peers()
-    nodes.serve(agency)
-    answer = ask(agency, "/v1/entries", "POST", b"x")
-    assert (answer.status, answer.headers["Retry-After"]) == (503, str(RETRY_AFTER_S))
-
-
 @pytest.mark.slow
-def test_a_flood_is_told_when_to_come_back(running: RunningNode) -> None:
+def test_a_flood_is_told_when_to_come_back(running: ServedNode) -> None:
     """An address that exceeds its bucket gets 429, and other addresses are served."""
     port, body = running.agency.port, bytes(STRANGER_BYTES_MAX)
     connection = http.client.HTTPConnection("127.0.0.1", port, timeout=60)
@@ -428,24 +415,12 @@ def test_a_flood_is_told_when_to_come_back(running: RunningNode) -> None:
 
 
 @pytest.mark.slow
-def test_slow_connections_from_one_address_keep_no_other_from_a_node(running: RunningNode) -> None:
+def test_slow_connections_from_one_address_keep_no_other_from_a_node(running: ServedNode) -> None:
     with contextlib.ExitStack() as held:
         for connection in flood(running.agency.port, "127.0.0.2", OF_NETWORK_MAX + 20, b""):
             held.enter_context(connection)
-        with HttpClient(running.url) as client:
-            assert isinstance(post(client, running.agency, running.agency.grant()), bytes)
+        accept(running.agency, running.agency.grant())
         assert running.status()["agency"] == running.agency.name
-
-
-@pytest.mark.slow
-def test_a_misspelt_agency_among_the_peers_is_told(tmp_path: Path, nodes: Nodes) -> None:
-    """The event names the agency that may have been meant."""
-    agency = found_agencies(tmp_path, AGENCIES)["district"]
-    toml = agency.directory / "node.toml"
-    toml.write_text(toml.read_text() + 'sprot = ["http://127.0.0.1:1"]\n')
-    node = nodes.start(agency)
-    [event] = [event for event in node.events() if event["event"] == "peers.unknown"]
-    assert (event["agency"], event["near"]) == ("sprot", "sport")
 
 
 @pytest.mark.slow
@@ -453,8 +428,7 @@ def test_nobody_watches_a_teacher_at_work(tmp_path: Path, nodes: Nodes) -> None:
     """Where checkpoints are published hourly, status and head list do not move with each entry."""
     agency = found_agencies(tmp_path, publish_interval_s=3600)["district"]
     node = nodes.serve(agency)
-    with HttpClient(agency.url) as client:
-        assert isinstance(post(client, agency, agency.grant()), bytes)
+    accept(agency, agency.grant())
     assert node.status()["size"] == 1
     head_list = decode_head_list(ask(agency, "/v1/heads").data)
     assert [row.size for row in head_list.rows] == [1]

@@ -10,7 +10,7 @@ import signal
 import socket
 import threading
 import time
-from collections.abc import AsyncIterator, Iterator
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from dataclasses import replace
 from ipaddress import ip_network
 from unittest.mock import Mock
@@ -52,23 +52,32 @@ def _find_author(header: str) -> AnnouncedBody:
     return announced
 
 
+@contextlib.contextmanager
+def http_server(answer: Callable[[Request], Awaitable[Response]], proxy: str) -> Iterator[int]:
+    """Run the node's HTTP server in a thread, trusting a proxy; yield its port."""
+    loop, listening = asyncio.new_event_loop(), bind("127.0.0.1", 0)
+    application = server.make_application(answer, _find_author, [ip_network(proxy)])
+    runner = loop.run_until_complete(server.start_server(application, listening))
+    thread = threading.Thread(target=loop.run_forever)
+    thread.start()
+    try:
+        yield listening.getsockname()[1]
+    finally:
+        asyncio.run_coroutine_threadsafe(runner.cleanup(), loop).result(10)
+        loop.call_soon_threadsafe(loop.stop)
+        thread.join()
+        loop.close()
+
+
 @pytest.fixture
 def port(monkeypatch: pytest.MonkeyPatch) -> Iterator[int]:
-    """Yield a server with bounds of fractions of a second, in a thread."""
+    """Yield a server with bounds of fractions of a second."""
     monkeypatch.setattr(server, "HEADER_TIMEOUT_S", 0.3)
     monkeypatch.setattr(server, "REST_TIMEOUT_S", 0.3)
     monkeypatch.setattr(server, "SWEEP_S", 0.05)
     monkeypatch.setattr(server, "STRANGER_TIMEOUT_S", 0.3)
-    loop, listening = asyncio.new_event_loop(), bind("127.0.0.1", 0)
-    application = server.make_application(_echo, _find_author, [ip_network(PROXY)])
-    runner = loop.run_until_complete(server.start_server(application, listening))
-    thread = threading.Thread(target=loop.run_forever)
-    thread.start()
-    yield listening.getsockname()[1]
-    asyncio.run_coroutine_threadsafe(runner.cleanup(), loop).result(10)
-    loop.call_soon_threadsafe(loop.stop)
-    thread.join()
-    loop.close()
+    with http_server(_echo, PROXY) as listening:
+        yield listening
 
 
 def ask(port: int, head: str, body: bytes = b"") -> bytes:
@@ -282,6 +291,7 @@ def test_ipv6_addresses_count_by_their_64_bit_prefix() -> None:
     assert network_of("2001:db8::1") != network_of("2001:db8:0:1::1")
     assert network_of("fe80::1%eth0") == "fe80::"
     assert network_of("192.0.2.1") == "192.0.2.1"
+    assert network_of("::ffff:192.0.2.7") != network_of("::ffff:198.51.100.9"), "IPv4 as a proxy may write it"
 
 
 @pytest.mark.slow
@@ -308,11 +318,6 @@ def test_ctrl_c_waits_for_the_work_that_runs_during_a_request(caplog: pytest.Log
             assert ended.is_set()
     gc.collect()
     assert caplog.records == []  # asyncio would tell of a task that was left
-
-
-def test_networks_behind_a_proxy_that_writes_ipv6_are_told_apart() -> None:
-    """Otherwise a flood would use up everybody's limits."""
-    assert network_of("::ffff:192.0.2.7") != network_of("::ffff:198.51.100.9")
 
 
 def test_slow_bodies_of_strangers_keep_no_family_out() -> None:
