@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import sqlite3
+import threading
 from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
@@ -22,7 +23,7 @@ from ledger.records.record import Basis, Record, make_record, padding_hashes
 from ledger.tlog.proof import parse_proof
 from node.protocol.client import check_receipt, fetch_receipt, submit
 from node.protocol.http_client import HttpClient
-from node.protocol.messages import PROBLEM, parse_problem
+from node.protocol.messages import PROBLEM, ProblemDocument, parse_problem
 from node.protocol.submission import SUBMISSION_BYTES_MAX, Submission, format_batch, submit_all
 from node.protocol.upload import STRANGER_BYTES_MAX
 from tests.support.agencies import (
@@ -372,6 +373,34 @@ def test_of_two_clerks_at_once_one_wins(local: LocalAgency) -> None:
     assert (won.status, lost.status) == (200, 409)
     [obstacle] = parse_problem(lost).obstacles
     assert obstacle.existing == mine.private.records[0].hash  # type: ignore[union-attr]
+
+
+@pytest.mark.slow
+def test_of_two_clerks_at_once_over_http_one_wins(tmp_path: Path, nodes: Nodes) -> None:
+    agency = found_agencies(tmp_path)["district"]
+    node = nodes.serve(agency)
+    with HttpClient(agency.url) as client:
+        for clerk in ("clerk", "colleague"):
+            assert isinstance(post(client, agency, agency.grant(clerk)), bytes)
+    answers: dict[str, list[bytes | ProblemDocument]] = {"clerk": [], "colleague": []}
+    start = threading.Barrier(2)
+
+    def work(clerk: str, number: int) -> None:
+        with HttpClient(agency.url) as client:
+            for pupil in range(20):
+                submission = agency.enrol(f"pupil {pupil}", by=clerk, number=number)
+                start.wait(30)
+                answers[clerk].append(post(client, agency, submission))
+
+    threads = [threading.Thread(target=work, args=pair) for pair in (("clerk", 0), ("colleague", 1))]
+    for thread in threads:
+        thread.start()
+    for thread in threads:
+        thread.join(60)
+    for pair in zip(*answers.values(), strict=True):
+        [lost] = [answer for answer in pair if isinstance(answer, ProblemDocument)]
+        assert lost.status == 409
+    wait_for(lambda: node.status()["size"] == 3 + 20, "publication")
 
 
 @pytest.mark.slow
