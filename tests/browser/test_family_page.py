@@ -428,6 +428,8 @@ def test_who_comes_next_sees_nothing_though_the_node_is_silent(
             browser.run("location.hash = 'ab'.repeat(16)")
     assert "school-12" not in browser.text and HOME not in browser.text
     assert browser.run("return [tab.seen, tab.key]") == [None, None]
+    # A request that still waits would leave an error in the console when the port closes.
+    browser.driver.get("about:blank")
 
 
 def test_everything_can_be_kept_as_a_file(browser: Browser, stub: ServedStub, tmp_path: Path) -> None:
