@@ -17,7 +17,7 @@ from click.testing import CliRunner
 
 from cli.main import pledger
 from node.keyfile import write_key_file
-from tests.docs.test_staff_commands import COST_MIN, PASSPHRASE, TITLES, WALKS
+from tests.docs.test_staff_commands import COST_MIN, PASSPHRASE, TITLES
 from tests.support.agencies import REPOSITORY, Agency, Nodes, found_agencies
 from tests.support.agencies import nodes as nodes
 from tests.support.memory_ledger import seed
@@ -53,7 +53,7 @@ def steps(text: str) -> Iterator[dict[str, str]]:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("language", WALKS)
+@pytest.mark.parametrize("language", TITLES)
 def test_it_does_what_it_says(language: str, tmp_path: Path, nodes: Nodes) -> None:
     agency = found_agencies(tmp_path / "agencies")["district"]
     write_key_file(

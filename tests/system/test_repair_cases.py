@@ -158,12 +158,16 @@ def test_a_node_rebuilt_from_its_peers_goes_on_in_a_new_era(operator: RepairOper
     shutil.rmtree(operator.own.config().data)
     operator.start("district")
     wait_for(lambda: operator.log("district", 1).get("size") == size, "the log to be fetched back")
-    plan = operator.mend("restored")
+    advised = named(operator.seen()["restored"]["do"].replace("ROOT_KEY", "root.key"), "era open")
+    plan = say(*advised, "--yes")
+    operator.stop("district")
+    operator.start("district")
+    operator.wait_sequencing()
     assert "restored from a backup, or rebuilt" in plan and f"the first {size} entries of era 1" in plan
     operator.append("after it")
     operator.wait_certified(2)
     assert operator.verdict("--level", "certified")["verdict"] == "verified"
-    assert operator.seen() == {}
+    assert list(operator.seen()) == ["keys_behind"], "the scope of the first grant was lost with the disk"
     assert operator.witness_key() != witness_key, "nobody knows all that the old one cosigned"
 
 
