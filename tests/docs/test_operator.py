@@ -152,7 +152,10 @@ class ManualReader:
         self.nodes.served.remove(node)
 
     def wait_for_rest(self) -> None:
-        """A reader sees to it that nothing is under way before the next step."""
+        """Wait until all logs are certified, and each present witness key has cosigned each of them.
+
+        A restored node's key that has not cosigned before an agency joins would wait for the newcomer.
+        """
 
         def is_at_rest() -> bool:
             said = [node.status() for node in self.nodes.served]
@@ -160,7 +163,9 @@ class ManualReader:
             begun = sorted({origin for logs in held for origin in logs if logs[origin]["size"]})
             newest = {origin.rpartition("/")[0]: origin for origin in begun}
             return all(status["is_sequencing"] for status in said) and all(
-                origin in logs and logs[origin]["size"] == logs[origin]["certified_size"] > 0
+                origin in logs
+                and logs[origin]["size"] == logs[origin]["certified_size"]
+                and logs[origin]["cosigned_size"] > 0
                 for logs in held
                 for origin in newest.values()
             )
