@@ -180,6 +180,8 @@ def test_it_does_what_it_says(
 ) -> None:
     """Three agencies found a ledger, one loses disk, keys and everything, a fourth joins."""
     monkeypatch.chdir(tmp_path)
+    for pause in ("REFILL_S", "LATE_S"):  # the test changes keys much more often than an agency does
+        monkeypatch.setattr(f"node.witness.pinning.{pause}", 1.0)
     for folder in ("media/stick", "var/lib/pledger", "var/backups/pledger/district"):
         (tmp_path / folder).mkdir(parents=True)
     home, ports = tmp_path / "var/lib/pledger", free_ports(len(ADDRESSES))
