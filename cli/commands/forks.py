@@ -53,8 +53,10 @@ class ForkReport:
     """Number of checkpoints whose leaves are missing. They prove nothing yet."""
     branches: Sequence[dict[str, Any]]
     contested_from: int | None
+    newest: Origin
+    """The newest era of the same agency."""
     is_open: bool
-    """Whether no later era has repaired the fork."""
+    """Whether no later era has repaired the fork. An era repairs the fork only when the era is certified."""
 
     @property
     def value(self) -> dict[str, Any]:
@@ -70,6 +72,7 @@ class ForkReport:
             "unproven": self.unproven,
             "branches": list(self.branches),
             "contested_from": self.contested_from,
+            "newest_era": self.newest.era,
             "is_open": self.is_open,
         }
 
@@ -209,18 +212,20 @@ def _known_forks(url: str | None, directory: Path) -> list[ForkReport]:
 def _reported_forks(client: HttpClient) -> Iterator[ForkReport]:
     """Yield a report for each forked log in a running node's status. The evidence is not checked yet."""
     logs = client.run(fetch_json("/v1/status")).get("logs", ())
-    origins = [parse_origin(log["origin"]) for log in logs]
+    certified = {parse_origin(log["origin"]): log["certified_size"] for log in logs}
     for log in logs:
         fork = log.get("fork")
         if fork:
             origin = parse_origin(log["origin"])
+            later = [held for held in certified if held.agency == origin.agency and held.era > origin.era]
             yield ForkReport(
                 origin=origin,
                 evidence=client.run(fetch_pieces(origin, "evidence")),
                 unproven=fork["unproven"],
                 branches=[{"era": origin.era, "name": name} for name in ("", *fork["branches"])],
                 contested_from=fork["contested_from"],
-                is_open=all(later.era <= origin.era for later in origins if later.agency == origin.agency),
+                newest=max(later, key=lambda held: held.era, default=origin),
+                is_open=not any(certified[held] for held in later),
             )
 
 
@@ -235,6 +240,7 @@ def _stored_forks(promises: Promises, origin: Origin) -> ForkReport:
         unproven=len(evidence.unproven(name)),
         branches=branches,
         contested_from=promises.forks.contested_from(origin),
+        newest=newest,
         is_open=newest == origin or "open" in {branch["status"] for branch in branches},
     )
 
@@ -269,11 +275,15 @@ def _describe_fork(report: ForkReport) -> Iterator[Part]:
         for branch in report.branches
     ]
     yield Table(columns=["branch", "entries", "parts at", "certified", "is"], rows=rows)
-    if report.is_open:
-        yield f"  what to do: {report.origin.agency} opens a new era on its node: pledger era plan"
-        yield "  no other log is affected; no entry is lost: both branches are kept and served"
-    else:
+    if not report.is_open:
         yield "  repaired: a later era continues the log; the rest of this era is closed or late"
+        return
+    if report.newest == report.origin:
+        yield f"  what to do: {report.origin.agency} opens a new era on its node: pledger era plan"
+    else:
+        yield f"  {report.newest} is open, and repairs the fork when enough agencies have cosigned it"
+        yield f"  if that takes long, {report.origin.agency} looks for the reason: pledger node doctor"
+    yield "  no other log is affected; no entry is lost: both branches are kept and served"
 
 
 def _accused_key(evidence: Sequence[bytes]) -> str:

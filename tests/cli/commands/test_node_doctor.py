@@ -55,7 +55,7 @@ from tests.support.agencies import (
     wait_for,
 )
 from tests.support.clerks import clerk_of, grant
-from tests.support.forking_nodes import late_branch, plan
+from tests.support.forking_nodes import fork_by_restoring, late_branch, mend, plan
 from tests.support.memory_ledger import HOUR, key, seed
 from tests.support.operator_commands import accept, answer_to, ask, founded, registrar, say
 from tests.support.source_texts import has_cyrillic
@@ -505,8 +505,19 @@ def test_a_fork_is_led_through_to_a_new_era(tmp_path: Path, nodes: Nodes) -> Non
     assert "the opening of test/district/2 waits" in told(district, "start")
     nodes.serve(district)
     wait_for(lambda: seen(district) == [], "the new era", 2 * DEADLINE_S)
-    shown = say("forks", "show", "district:1", "--dir", district.directory, code=None)
-    assert "a later era continues the log" in shown
+    show = ("forks", "show", "district:1")
+    for place in (("--dir", district.directory), ("--url", made["sport"].url)):
+        wait_for(lambda at=place: "a later era continues the log" in say(*show, *at), "the era's cosignature")
+
+
+@pytest.mark.slow
+def test_an_era_that_waits_for_cosignatures_needs_no_further_era(tmp_path: Path) -> None:
+    with net_of(tmp_path, "centre", "district", "sport", "youth") as net:
+        fork_by_restoring(net)
+        mend(net)
+        show = ("forks", "show", "district:1", "--dir", net.agencies["district"].directory)
+        assert "when enough agencies have cosigned it" in say(*show) and "era plan" not in say(*show)
+        net.wait_for(lambda: "repaired" in say(*show), 60)
 
 
 def branches(node: Any) -> list[str]:
