@@ -128,7 +128,7 @@ class ForkPulls:
     ) -> bool:
         """Download and store a branch's leaves from the fork point on, or from the end of the stored part.
 
-        Return whether there were new leaves.
+        Return whether new leaves were stored.
         """
         forks, copies = self._node.forks, self._node.copies
         if parting.evidence is None:
@@ -143,8 +143,9 @@ class ForkPulls:
         if pulled is None:
             return False
         mirror = await self._on_store(forks.store_branch, origin, parting, pulled, verify_many)
-        if mirror is not None:
-            await self._extend_branch(ask, mirror, mirror.take, branch)
+        if mirror is None:  # a branch beyond the limits is no news, or the node would ask again at once
+            return False
+        await self._extend_branch(ask, mirror, mirror.take, branch)
         return True
 
     async def _extend_main(self, ask: Ask, origin: Origin, branch: str) -> bool:

@@ -143,16 +143,15 @@ def test_the_log_itself_is_not_kept_as_a_branch_of_itself(sport: tuple[Agency, N
 
 
 def test_of_a_hundred_way_fork_a_few_branches_and_64_pieces_are_kept(sport: tuple[Agency, Node]) -> None:
-    """Further branches are refused, and the log can still be repaired."""
+    """The log can still be repaired. A refused branch is no news, or the node would ask again at once."""
     agency, node = sport
     log = opened(agency)
     sides = [cut(log) for _ in range(100)]
     for number, side in enumerate(sides):
         work(side, 1 + number % 3)
     take_all(node, MemorySource(sides[0].files()))
-    for side in sides[1:]:
-        with suppress(LedgerError):  # beyond the bounds a peer is told so
-            look(node, MemorySource(side.files()))
+    news = [look(node, MemorySource(side.files())) for side in sides[1:]]
+    assert news == [True] * BRANCHES_MAX + [False] * (99 - BRANCHES_MAX)
     assert len(node.store.branches(str(OWNER))) == 1 + BRANCHES_MAX
     assert len(node.forks.evidence.pieces(str(OWNER))) == 64
     planned_era = planned(node)
