@@ -22,7 +22,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import dataclass
 from hashlib import sha256
-from itertools import pairwise
+from itertools import dropwhile, pairwise
 from typing import TYPE_CHECKING
 
 from ledger.crypto import Signer
@@ -446,11 +446,13 @@ class HeldLogs:
         if own_card is None:
             return set()
         own_hour = self._reconcile_of(own_card).hour
-        earlier_pins = [placed.adopt.cards for placed in own.adopts if placed.place <= own_card.place]
+        earlier = [placed for placed in own.adopts if placed.place <= own_card.place]
 
         def is_later(agency: str, placed: PlacedCard) -> bool:
             """Return whether this card opened an era after a restore, later than this node's era."""
-            pinned = max((pin[0] for pins in earlier_pins if (pin := pins.get(agency))), default=0)
+            # a thief of an earlier root key may have signed the pinned cards with high numbers
+            adopts = dropwhile(lambda adopt: adopt.roster.agencies.get(agency) != placed.author, earlier)
+            pinned = max((pin[0] for adopt in adopts if (pin := adopt.adopt.cards.get(agency))), default=0)
             if pinned >= placed.card.number:
                 return False
             reconcile = self._reconcile_of(placed)

@@ -42,7 +42,7 @@ def four(tmp_path: Path) -> Iterator[Net]:
         yield net
 
 
-def open_era(net: Net, name: str, reason: str = "restored") -> None:
+def open_era(net: Net, name: str, reason: str = "restored", root: str = "root") -> None:
     """Restart an agency's node in its next era, with a new witness key, and let the news spread."""
     peer = net.peers[name]
     era = peer.node.origin.era + 1
@@ -50,7 +50,7 @@ def open_era(net: Net, name: str, reason: str = "restored") -> None:
     log, witness = (key(f"{name} {secret}").public_key for secret in secrets)
     changes = repair.EraChanges(log_key=log, reason_code=reason, card={"witness_key": witness})
     planned = repair.plan(peer.node.promises, peer.node.origin, peer.now_ms() // 3_600_000, changes)
-    opening = repair.sign_draft(repair.format_draft(planned), key(f"{name} root"))
+    opening = repair.sign_draft(repair.format_draft(planned), key(f"{name} {root}"))
     save_era_opening(net.agencies[name].directory, opening)
     net.stop(name)
     net.secrets.setdefault(name, []).extend(secrets)
@@ -193,6 +193,21 @@ def test_a_restore_that_a_shut_out_thief_claims_does_not_count(four: Net) -> Non
     four.wait_for(lambda: four.peers["centre"].node.store.size("test/sport/2"), 300)
     four.wait(120)
     assert not has_cosigned(four, "centre")
+
+
+def test_a_thiefs_pinned_cards_do_not_make_two_restored_witnesses_wait_for_each_other(four: Net) -> None:
+    """Centre has pinned the thief's card 3, and sport's true card 3 is that of the later restore."""
+    end = end_of(four, "sport", next_era=4)
+    for _ in range(2):
+        open_era(four, "sport", "key_stolen")
+    roots = {name: f"{name} root" for name in four.agencies}
+    give_roster(four, roots | {"sport": "sport root 2"}, {"sport": end})
+    four.wait_for(lambda: len(four.peers["sport"].node.rosters) == 2, 60)
+    open_era(four, "sport", "root_changed", "root 2")
+    cut_off(four, "youth")
+    open_era(four, "centre")
+    open_era(four, "sport", root="root 2")
+    wait_for_all(four)
 
 
 def test_a_roster_without_the_last_witness_of_a_history_ends_the_wait(four: Net) -> None:
