@@ -169,6 +169,20 @@ def test_both_name_the_rule_that_an_attack_on_a_log_breaks(case: Attack) -> None
     assert {code for code, *_ in problems} <= {case.rule} | case.also
 
 
+@pytest.mark.parametrize(("roots", "refused"), [(["root 2"], [3]), (["root 2", "sport root"], [3, 4])])
+def test_a_pin_falls_only_if_its_agency_has_another_root_key(roots: list[str], refused: list[int]) -> None:
+    """Sport gets the ``roots`` in turn. Leaf 3 takes back the pin of district, and leaf 4 that of sport."""
+    world = World(record_schema=small_schema())
+    log, pins = world.logs["centre"], world.logs["centre"].pins()
+    log.take(log.leaf(log.entry([log.adopt(cards=pins)])))
+    for root in roots:
+        world.next_roster(world.root_names | {"sport": root}, ends={"sport": world.logs["sport"].end()})
+    for name in ("district", "sport"):
+        log.append(log.leaf(log.entry([log.adopt(cards=pins | {name: None})])))
+    problems = agreed(world.tree(), world.ledger_id)["problems"]
+    assert problems == {("adopt.cards", "test/centre/1", index, "owner") for index in refused}
+
+
 def test_a_reconcile_in_era_1_is_named_whoever_its_author_is() -> None:
     world = World(opened=False)
     log = world.logs["centre"]
