@@ -291,12 +291,22 @@ def check_chain(before: Roster, after: Roster, former: Collection[str]) -> None:
 
 
 def check_successor(versions: Sequence[Roster], after: Roster) -> None:
-    """Raise `Unproven` unless ``after`` is a correct next version and keeps all kinds of records.
+    """Raise `Unproven` unless ``after`` is a correct next version, keeps all kinds of records, and brings
+    back no replaced root key.
 
     If a kind were missing, no family would be shown the records of this kind, and nobody would destroy them
-    in time. Auditors do not need this check, because verdicts on leaves do not depend on the record schema.
+    in time. If a root key came back, logs could pin the key's old cards again, with their retired witness
+    keys. Agencies make these two checks before they sign or use a version. Auditors do not make them.
     """
-    check_chain(versions[-1], after, members_of(versions))
+    members = members_of(versions)
+    check_chain(versions[-1], after, members)
+    for name in after.ends:
+        if after.agencies.get(name) in members[name].root_keys.values():
+            raise Unproven(
+                "version {version} gives {name} an earlier root key again: make a new key",
+                after.version,
+                name,
+            )
     if gone := sorted(versions[-1].record_schema.kinds.keys() - after.record_schema.kinds.keys()):
         raise Unproven(
             "version {version} drops {kinds}: a kind is switched off by leaving it without writers",

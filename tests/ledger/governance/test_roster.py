@@ -258,6 +258,17 @@ def test_an_agency_id_is_never_given_out_again() -> None:
         check_chain(second, third, members_of([first, second]))
 
 
+def test_a_replaced_root_key_never_comes_back() -> None:
+    """Every log could pin the key's first card again, and the card's retired witness key would count."""
+    first, ends = roster(names(3)), {"a1": END}
+    second = roster(
+        names(3), follows=first, agencies={**first.agencies, "a1": key("new").public_key}, ends=ends
+    )
+    check_successor([first], second)
+    with pytest.raises(Unproven, match="gives a1 an earlier root key"):
+        check_successor([first, second], roster(names(3), follows=second, ends=ends))
+
+
 def test_no_version_drops_a_kind() -> None:
     """No rule would say who may read the records of that kind, or when they are destroyed."""
     first = roster(names(3), record_schema=default_schema_json())
