@@ -17,7 +17,7 @@ from node.protocol.http_client import HttpClient
 from node.protocol.messages import ProblemDocument
 from node.protocol.sources import HttpSource
 from node.protocol.submission import format_submission
-from tests.support.agencies import PASSPHRASE, Agency, Nodes, records_of
+from tests.support.agencies import PASSPHRASE, Agency, Nodes, records_of, wait_for
 from tests.support.memory_ledger import key
 from tests.support.operator_commands import (
     accept,
@@ -162,8 +162,9 @@ def test_a_revocation_typed_again_after_the_node_was_down_is_sent(district: Agen
     node.stop()
     revoke = ("staff", "revoke", key("district clerk").public_key.hex(), "--agency-dir", district.directory)
     say(*revoke, code=5)
-    nodes.serve(district)
+    node = nodes.serve(district)
     ask(*revoke)
+    wait_for(lambda: node.status()["size"] >= 3, "the revocation to be published")
     assert ask("staff", "list", "--agency-dir", district.directory)["staff"][0]["revoked_at"] == "1:2"
 
 
