@@ -286,8 +286,9 @@ def _renew_keys(
     return is_whole, [
         f"{config.agency} has new keys; the old files in {directory} now end in {suffix}",
         f"  write the new passphrase into /etc/pledger/{config.agency}.passphrase",
-        "  once it runs, grant each member of staff the rights again (pledger staff grant); then they open "
-        "pledger office, which sends the contents again",
+        "  the next backup replaces the copy of the old keys; older backups open only with that copy",
+        "  once the node runs, grant each member of staff the rights again (pledger staff grant); then they "
+        "open pledger office, which sends the contents again",
     ]
 
 
