@@ -9,9 +9,9 @@ from functools import cache
 import pytest
 from hypothesis import HealthCheck, settings
 
-from cli import i18n
 from ledger import crypto
-from node import keyfile
+from pledger import i18n
+from pledger.base import keyfile
 from tests.support.agencies import ROOT_PASSPHRASE, nodes
 from tests.support.postgres_server import place, postgres
 

@@ -33,12 +33,12 @@ from pathlib import Path
 
 from click.testing import CliRunner
 
-from cli.imports.subjects import curricula
 from cli.main import pledger
 from ledger.errors import LedgerError
 from ledger.verify.ledger import verify
-from node.protocol.http_client import HttpClient
-from node.protocol.sources import HttpSource
+from pledger.client.http_client import HttpClient
+from pledger.dossier.sources import HttpSource
+from pledger.imports.subjects import curricula
 from tests.support.agencies import Agency, Nodes, RunningNode, found_agencies, free_ports, wait_for
 from tests.support.clerks import Clerk, clerk_of, grant
 from tests.support.postgres_server import PostgresServer, find_programs

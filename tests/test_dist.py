@@ -14,8 +14,8 @@ from pathlib import Path
 
 import pytest
 
-from node.protocol.client import fetch_json
-from node.protocol.http_client import HttpClient
+from pledger.client.http_client import HttpClient
+from pledger.protocol.procedures import fetch_json
 from tests.support.agencies import PASSPHRASE, Agency
 from tests.support.operator_commands import founded
 
@@ -24,7 +24,7 @@ pytestmark = pytest.mark.slow
 ROOT = Path(__file__).parents[1]
 NOT_PYTHON = {
     path.relative_to(ROOT).as_posix()
-    for folder in ("ledger", "node", "cli")
+    for folder in ("ledger", "pledger", "node", "cli")
     for path in (ROOT / folder).rglob("*")
     if path.is_file() and path.suffix not in (".py", ".pyc", ".po")
 }

@@ -1,8 +1,8 @@
 """``make texts``: the catalogue brought up to date with what the code says, and compiled.
 
-Translators edit ``cli/locale/ru/LC_MESSAGES/pledger.po`` with any tool for gettext; the program reads the
+Translators edit ``pledger/locale/ru/LC_MESSAGES/pledger.po`` with any tool for gettext; the program reads the
 ``.mo`` beside it, the family's page ``node/web/words.json``. The same texts give ``docs/KINDS.md``.
-``tests/cli/test_texts.py`` fails on what this would change.
+``tests/pledger/test_texts.py`` fails on what this would change.
 
 A sentence without Russian is shown in English. With ``--release``, as ``make dist`` has it, that is an error.
 """
@@ -28,23 +28,23 @@ from babel.messages.mofile import write_mo
 from babel.messages.pofile import read_po, write_po
 from jinja2 import Environment, nodes
 
-from cli.i18n import WORDS
 from cli.main import pledger
-from cli.spoken import texts
 from cli.terminal.options import paragraphs
 from ledger.records.record_types import COUNTRIES, default_schema_json
 from ledger.rules import RULES
 from ledger.sentence import placeholders
 from node.web.page import SCRIPTS, SENTENCE, said_by
+from pledger.i18n import WORDS
+from pledger.spoken import texts
 from tests.docs import kinds_page
 from tests.support.source_texts import ROOT, trees, walk
 
-PO = ROOT / "cli/locale/ru/LC_MESSAGES/pledger.po"
+PO = ROOT / "pledger/locale/ru/LC_MESSAGES/pledger.po"
 MO = PO.with_suffix(".mo")
 PAGE = [
     ROOT / "node/web" / name for name in dict.fromkeys(name for page in SCRIPTS.values() for name in page)
 ]
-TEMPLATES = ROOT / "cli/web/templates"
+TEMPLATES = ROOT / "cli/office/templates"
 PAGE_WORDS = ROOT / "node/web/words.json"
 
 SYSTEM = [
@@ -56,7 +56,7 @@ SYSTEM += [
     os.strerror(one).lower()
     for one in (errno.ECONNREFUSED, errno.ECONNRESET, errno.ETIMEDOUT, errno.EHOSTUNREACH, errno.ENETUNREACH)
 ]
-"""And of the network, as ``node.protocol.http_exchange`` has it."""
+"""And of the network, as ``pledger.client.http_exchange`` has it."""
 HEADER = "# The Russian of all that pledger says. `make texts` brings it up to date and compiles it."
 CLICK = ("core", "exceptions", "formatting", "parser", "types", "decorators")
 """Modules of click whose sentences people read."""
@@ -164,7 +164,7 @@ def _helps(command: click.Command) -> Iterator[str]:
 
 
 def spoken_texts() -> list[str]:
-    """Return the texts of ``cli/spoken.toml``; whose fault something is stands there by its name."""
+    """Return the texts of ``pledger/spoken.toml``; whose fault something is stands there by its name."""
     return [text for text in _leaves(texts()) if text not in texts()["fault"]]
 
 

@@ -21,7 +21,6 @@ from pathlib import Path
 
 import click
 
-from cli.answer import Table
 from cli.commands.agency_new import (
     NODE_KEYS,
     NODE_SECRETS,
@@ -30,7 +29,6 @@ from cli.commands.agency_new import (
     read_root_key,
     same_passphrase_error,
 )
-from cli.errors import Usage
 from cli.terminal import output
 from cli.terminal.options import (
     EXISTING_FILE,
@@ -54,10 +52,13 @@ from ledger.governance.events import KEYS_MAX, Card, format_governance, parse_go
 from ledger.origin import Place
 from ledger.records.entry import Entry, sign_public
 from ledger.tlog.note import verifier_of
-from node.agency_node import NODE_KEY_FILE
-from node.config import is_url, load_config
-from node.files import PUBLIC_MODE, read_file, replace_file
-from node.keyfile import (
+from node.directory.config import is_url, load_config
+from node.directory.rosters import load_rosters
+from node.service.health import card_in_force
+from node.service.node import NODE_KEY_FILE
+from pledger.answer import Table
+from pledger.base.files import PUBLIC_MODE, read_file, replace_file
+from pledger.base.keyfile import (
     MASTER,
     ROOT,
     SEALING,
@@ -72,17 +73,16 @@ from node.keyfile import (
     root_key_files,
     use_of,
 )
-from node.ops.health import card_in_force
-from node.protocol.client import check_receipt, submit
-from node.protocol.http_client import HttpClient
-from node.protocol.submission import (
+from pledger.client.http_client import HttpClient
+from pledger.errors import Usage
+from pledger.protocol.procedures import check_receipt, submit
+from pledger.protocol.submission import (
     ENTRY_FILE_BYTES_MAX,
     Submission,
     format_entry_file,
     format_submission,
     parse_entry_file,
 )
-from node.store.rosters import load_rosters
 
 
 @command(

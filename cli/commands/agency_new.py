@@ -13,17 +13,17 @@ from unicodedata import normalize
 
 import click
 
-from cli.errors import Usage
 from cli.terminal import output
 from cli.terminal.options import FILE, command, directory_option, passphrase_option, root_passphrase_option
 from cli.terminal.prompts import take_passphrase
 from ledger.crypto import SigningKey
 from ledger.origin import check_name
-from node import keyfile, system
-from node.agency_node import NODE_KEY_FILE
-from node.config import FILE_NAME, format_config, parse_config
-from node.files import create_file, make_folder
-from node.keyfile import ROOT, read_key_file, read_public_keys, write_key_file
+from node.directory.config import FILE_NAME, format_config, parse_config
+from node.service.node import NODE_KEY_FILE
+from pledger.base import keyfile, system
+from pledger.base.files import create_file, make_folder
+from pledger.base.keyfile import ROOT, read_key_file, read_public_keys, write_key_file
+from pledger.errors import Usage
 
 ROOT_KEY_FILE = "keys/root.key"
 REGISTRAR_KEY_FILE = "keys/registrar.key"

@@ -6,9 +6,6 @@ from pathlib import Path
 
 import click
 
-from cli.errors import ListRefused, Usage
-from cli.i18n import say
-from cli.imports.cells import clean
 from cli.terminal import output
 from cli.terminal.options import (
     again_option,
@@ -20,8 +17,11 @@ from cli.terminal.options import (
     take_assignments,
 )
 from cli.terminal.prompts import open_session
-from cli.workspace.precheck import second_numbers, who_left, withdrawn_before
-from cli.workspace.submit import record_drafts, typed_draft
+from pledger.errors import ListRefused, Usage
+from pledger.i18n import say
+from pledger.imports.cells import clean
+from pledger.workspace.precheck import second_numbers, who_left, withdrawn_before
+from pledger.workspace.submit import record_drafts, typed_draft
 
 
 @command(

@@ -21,7 +21,6 @@ import click
 from cli.commands.agency import ROTATED
 from cli.commands.agency_new import NODE_KEYS, listen_address, make_keys, read_root_key, same_passphrase_error
 from cli.commands.era import EraDecision, check_can_open, check_root_key, confirm_and_sign
-from cli.errors import Usage
 from cli.terminal import output
 from cli.terminal.options import (
     ADDRESS,
@@ -46,20 +45,21 @@ from ledger.log.layout import read_file as read_tree_file
 from ledger.log.leaf import parse_leaf
 from ledger.origin import Origin
 from ledger.verify.rosters import read_checked_rosters
-from node import system
+from node.admin.backup import SUFFIX, back_up, check_backup, restore, warnings
+from node.admin.recovery import fetch_back, put_aside
+from node.admin.store_copy import copy_stores
 from node.api.listen_address import bind
-from node.config import FILE_NAME, format_config, load_config
-from node.files import create_file, disk_errors, make_folder
-from node.keyfile import is_passphrase_of
-from node.ops.backup import SUFFIX, back_up, check_backup, restore, warnings
-from node.ops.store_copy import copy_stores
-from node.peers.mirror import fetch_opening
-from node.protocol.client import fetch_cards
-from node.protocol.http_client import HttpClient
-from node.protocol.sources import HttpSource
-from node.sequencer.opening_file import save_era_opening, save_opening
-from node.service.recovery import fetch_back, put_aside
-from node.store.rosters import ROSTER_DIRECTORY, save_roster
+from node.directory.config import FILE_NAME, format_config, load_config
+from node.directory.opening_file import save_era_opening, save_opening
+from node.directory.rosters import ROSTER_DIRECTORY, save_roster
+from node.replicas.mirror import fetch_opening
+from pledger.base import system
+from pledger.base.files import create_file, disk_errors, make_folder
+from pledger.base.keyfile import is_passphrase_of
+from pledger.client.http_client import HttpClient
+from pledger.dossier.sources import HttpSource
+from pledger.errors import Usage
+from pledger.protocol.procedures import fetch_cards
 
 
 def _keys_option(*, is_required: bool = True) -> Callable[[Decorated], Decorated]:

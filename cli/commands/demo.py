@@ -30,24 +30,24 @@ from typing import Any, NamedTuple
 
 import click
 
-from cli.answer import Table
-from cli.errors import Usage
-from cli.i18n import current
+from cli.office.access import FILE, address_in
 from cli.terminal import output
 from cli.terminal.options import FOLDER, command
 from cli.terminal.prompts import open_session
-from cli.web.access import FILE, address_in
-from cli.workspace.paper import consent_arguments, countersign, enter, find_waiting
-from cli.workspace.sharing import SharingTerms
-from cli.workspace.slips import make_slips
 from ledger.errors import StoreError
 from ledger.records.requests import PAPER
-from node import keyfile, system
-from node.files import create_file, open_to_append
-from node.protocol.client import fetch_json
-from node.protocol.http_client import HttpClient
-from node.protocol.messages import Unreachable
-from node.system import PASSPHRASE_FILE_VARIABLE, ROOT_PASSPHRASE_VARIABLE
+from pledger.answer import Table
+from pledger.base import keyfile, system
+from pledger.base.files import create_file, open_to_append
+from pledger.base.system import PASSPHRASE_FILE_VARIABLE, ROOT_PASSPHRASE_VARIABLE
+from pledger.client.http_client import HttpClient
+from pledger.errors import Usage
+from pledger.i18n import current
+from pledger.protocol.messages import Unreachable
+from pledger.protocol.procedures import fetch_json
+from pledger.workspace.paper import consent_arguments, countersign, enter, find_waiting
+from pledger.workspace.sharing import SharingTerms
+from pledger.workspace.slips import make_slips
 
 STOP_TIMEOUT_S = 10
 """A node needs much less time to finish its commit. After this time it is killed."""

@@ -20,7 +20,6 @@ from typing import Any
 
 import click
 
-from cli.answer import Part, Table
 from cli.commands.agency import (
     ROTATED,
     CardChanges,
@@ -30,7 +29,6 @@ from cli.commands.agency import (
     registrar_options,
 )
 from cli.commands.agency_new import ROOT_KEY_FILE, read_root_key
-from cli.errors import Usage
 from cli.terminal import output
 from cli.terminal.options import (
     EXISTING_FILE,
@@ -52,17 +50,19 @@ from ledger.governance.authorization import PlacedCard
 from ledger.governance.events import KEYS_MAX, REASONS, Card, Reconcile, Revoke, parse_governance
 from ledger.origin import Origin, parse_origin
 from ledger.records.entry import Entry
-from node.agency_node import NODE_KEY_FILE
-from node.config import Config, load_config
-from node.files import PUBLIC_MODE, read_file, replace_file
-from node.forks import repair
-from node.forks.witness_rule import Promises
-from node.keyfile import SEALING, public_key_of, read_public_keys, use_of
-from node.ops.health import open_promises
-from node.protocol.submission import ENTRY_FILE_BYTES_MAX, format_entry_file, parse_entry_file
-from node.sequencer.keyring import needed_keys
-from node.sequencer.opening_file import card_of, save_era_opening
-from node.store.rosters import load_rosters
+from node.directory.config import Config, load_config
+from node.directory.opening_file import card_of, save_era_opening
+from node.directory.rosters import load_rosters
+from node.own_log.keyring import needed_keys
+from node.reconcile import repair
+from node.service.health import open_promises
+from node.service.node import NODE_KEY_FILE
+from node.witness.promises import Promises
+from pledger.answer import Part, Table
+from pledger.base.files import PUBLIC_MODE, read_file, replace_file
+from pledger.base.keyfile import SEALING, public_key_of, read_public_keys, use_of
+from pledger.errors import Usage
+from pledger.protocol.submission import ENTRY_FILE_BYTES_MAX, format_entry_file, parse_entry_file
 
 FORK = "fork"
 SECONDS_IN_HOUR = 3600

@@ -32,12 +32,12 @@ from ledger.origin import Origin
 from ledger.tlog import note
 from ledger.tlog.checkpoint import Checkpoint, parse_checkpoint
 from ledger.verify.rosters import read_rosters
-from node.protocol import archive
-from node.protocol.addresses import open_source
-from node.protocol.archive import eras_of
-from node.protocol.publishing import publish
-from node.protocol.sources import branches_in
-from node.system import as_typed
+from pledger.base.system import as_typed
+from pledger.dossier import archive
+from pledger.dossier.addresses import open_source
+from pledger.dossier.archive import eras_of
+from pledger.dossier.publishing import publish
+from pledger.dossier.sources import branches_in
 
 FROM = click.option(
     "--from",

@@ -8,11 +8,8 @@ from pathlib import Path
 
 import click
 
-from cli.errors import Usage
-from cli.i18n import say
 from cli.terminal import output
 from cli.terminal.options import ADDRESS, EXISTING_FILE, FILE_OR_STDIN, HEX32, command, group
-from cli.workspace.public_log import read_log
 from ledger.log.layout import Progress, Source
 from ledger.records.credential import proof_in
 from ledger.verify.inventory import (
@@ -25,8 +22,11 @@ from ledger.verify.inventory import (
     parse_saved,
 )
 from ledger.verify.rosters import read_checked_rosters
-from node.files import read_file
-from node.protocol.addresses import open_source
+from pledger.base.files import read_file
+from pledger.dossier.addresses import open_source
+from pledger.errors import Usage
+from pledger.i18n import say
+from pledger.workspace.public_log import read_log
 
 
 @command(

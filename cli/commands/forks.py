@@ -14,8 +14,6 @@ from typing import Any
 
 import click
 
-from cli.answer import Part, Table
-from cli.errors import Usage
 from cli.terminal import output
 from cli.terminal.options import ADDRESS, EXISTING_FILE, FILE, HEX32, command, directory_option, group
 from ledger.errors import Undecided, Unproven
@@ -24,16 +22,18 @@ from ledger.log.layout import EVIDENCE_BYTES_MAX
 from ledger.origin import Origin, check_name, is_era, parse_origin
 from ledger.verify.ledger import open_agencies
 from ledger.verify.rosters import read_checked_rosters
-from node.config import FILE_NAME, load_config
-from node.files import PUBLIC_MODE, read_file, replace_file
-from node.forks.fetching import fetch_pieces
-from node.forks.repair import branches_of
-from node.forks.witness_rule import Promises
-from node.ops.health import open_promises
-from node.protocol.addresses import open_source
-from node.protocol.client import fetch_json
-from node.protocol.http_client import HttpClient
-from node.workers import verify_many
+from node.directory.config import FILE_NAME, load_config
+from node.gossip.fork_pulls import fetch_pieces
+from node.reconcile.repair import branches_of
+from node.service.health import open_promises
+from node.witness.promises import Promises
+from pledger.answer import Part, Table
+from pledger.base.files import PUBLIC_MODE, read_file, replace_file
+from pledger.base.workers import verify_many
+from pledger.client.http_client import HttpClient
+from pledger.dossier.addresses import open_source
+from pledger.errors import Usage
+from pledger.protocol.procedures import fetch_json
 
 _PROVES = {
     "size": "two checkpoints of {index} entries with different roots, both signed by the log key of {origin}",

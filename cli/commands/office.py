@@ -7,10 +7,10 @@ from pathlib import Path
 
 import click
 
-from cli.i18n import say
+from cli.office.run import run_office
 from cli.terminal import output
 from cli.terminal.options import command, home_option, now
-from cli.web.run import run_office
+from pledger.i18n import say
 
 TEXT_BROWSERS = ("www-browser", "links", "elinks", "lynx", "w3m")
 """Text browsers that `webbrowser` starts if there are no windows. They would block the terminal."""

@@ -5,17 +5,17 @@ from __future__ import annotations
 
 import click
 
-from cli.answer import Table
-from cli.errors import Usage
-from cli.i18n import headings, say, translated
-from cli.spoken import line_of as record_line
-from cli.spoken import spoken
 from cli.terminal import output
 from cli.terminal.options import command
 from cli.terminal.prompts import with_session
-from cli.workspace.session import Session
-from cli.workspace.sharing import AnsweredQuery, look_for_ended, only_other_agency, query, tell_destroyed
-from node.protocol.messages import ProblemAnswer
+from pledger.answer import Table
+from pledger.errors import Usage
+from pledger.i18n import headings, say, translated
+from pledger.protocol.messages import ProblemAnswer
+from pledger.spoken import line_of as record_line
+from pledger.spoken import spoken
+from pledger.workspace.session import Session
+from pledger.workspace.sharing import AnsweredQuery, look_for_ended, only_other_agency, query, tell_destroyed
 
 
 @command(

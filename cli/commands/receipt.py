@@ -14,21 +14,21 @@ from typing import Any
 
 import click
 
-from cli.errors import Usage
-from cli.i18n import say
 from cli.terminal import output
 from cli.terminal.options import FILE, HEX32, command, group, home_option
-from cli.workspace.outbox import entry_named
-from cli.workspace.receipts import Cards, ProvenPlace, fetch_place, read_cards
-from cli.workspace.settings import open_workspace
 from ledger.governance.roster import Roster
 from ledger.log.leaf import parse_leaf
 from ledger.tlog.proof import parse_proof
 from ledger.verify.rosters import read_checked_rosters
-from node.files import PUBLIC_MODE, read_file, replace_file
-from node.protocol.http_client import HttpClient
-from node.protocol.messages import Procedure
-from node.protocol.sources import HttpSource
+from pledger.base.files import PUBLIC_MODE, read_file, replace_file
+from pledger.client.http_client import HttpClient
+from pledger.dossier.sources import HttpSource
+from pledger.errors import Usage
+from pledger.i18n import say
+from pledger.protocol.messages import Procedure
+from pledger.workspace.outbox import entry_named
+from pledger.workspace.receipts import Cards, ProvenPlace, fetch_place, read_cards
+from pledger.workspace.settings import open_workspace
 
 POLL_S = 1.0
 """Seconds between two requests. A checkpoint is certified some seconds after it is published."""

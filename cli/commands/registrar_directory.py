@@ -5,8 +5,8 @@ version is the ledger id), the current card from the node's database, and the re
 passphrase protects.
 
 Signed grants and revocations have their own outbox in ``DIR/outbox``. It works like the outbox of other staff
-(``cli.workspace.receipts``): if the node has lost a grant, the grant is sent again before entries that need
-it.
+(``pledger.workspace.receipts``): if the node has lost a grant, the grant is sent again before entries that
+need it.
 """
 
 from __future__ import annotations
@@ -17,13 +17,8 @@ from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
-from cli.errors import Undone, Usage
 from cli.terminal import output
 from cli.terminal.options import ALL_KINDS, NO_STAFF_ROLES
-from cli.workspace.delivery import Delivery, EntrySigner, send_waiting
-from cli.workspace.outbox import Outbox, OutboxEntry
-from cli.workspace.receipts import LOOK_TIMEOUT_S, Cards, lines_of, read_cards, renew
-from cli.workspace.settings import Target
 from ledger.crypto import SigningKey
 from ledger.errors import LedgerError
 from ledger.governance.events import Governance, format_governance
@@ -34,13 +29,18 @@ from ledger.records.record_types import RecordSchema
 from ledger.records.vocabulary import Scope
 from ledger.tlog.note import verifier_of
 from ledger.verify.rosters import read_checked_rosters
-from node.config import load_config
-from node.files import read_file
-from node.keyfile import read_key_file
-from node.ops.health import card_in_force
-from node.protocol.http_client import HttpClient
-from node.protocol.sources import DirectorySource
-from node.protocol.submission import Submission
+from node.directory.config import load_config
+from node.service.health import card_in_force
+from pledger.base.files import read_file
+from pledger.base.keyfile import read_key_file
+from pledger.client.http_client import HttpClient
+from pledger.dossier.sources import DirectorySource
+from pledger.errors import Undone, Usage
+from pledger.protocol.submission import Submission
+from pledger.workspace.delivery import Delivery, EntrySigner, send_waiting
+from pledger.workspace.outbox import Outbox, OutboxEntry
+from pledger.workspace.receipts import LOOK_TIMEOUT_S, Cards, lines_of, read_cards, renew
+from pledger.workspace.settings import Target
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

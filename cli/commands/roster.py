@@ -17,9 +17,7 @@ from typing import Any
 
 import click
 
-from cli.answer import Table
 from cli.commands.agency_new import REGISTRAR_KEY_FILE, ROOT_KEY_FILE, read_root_key
-from cli.errors import TooFewSignatures, Usage
 from cli.terminal import output
 from cli.terminal.options import (
     ADDRESS,
@@ -61,20 +59,22 @@ from ledger.records.entry import sign_public
 from ledger.records.record_types import COUNTRIES, default_schema_json
 from ledger.tlog import note
 from ledger.verify.rosters import read_checked_rosters
-from node import keyfile
-from node.agency_node import NODE_KEY_FILE
-from node.config import FILE_NAME, Config, add_peers, load_config
-from node.files import PUBLIC_MODE, create_file, make_folder, read_file, replace_file
-from node.keyfile import read_key_file, read_public_keys, write_key_file
-from node.ops.health import open_files
-from node.protocol.addresses import open_source
-from node.protocol.archive import eras_of
-from node.protocol.client import fetch_checkpoint
-from node.protocol.http_client import HttpClient
-from node.protocol.sources import HttpSource
-from node.sequencer.opening_file import OPENING_FILE, save_opening
+from node.directory.config import FILE_NAME, Config, add_peers, load_config
+from node.directory.opening_file import OPENING_FILE, save_opening
+from node.directory.rosters import ROSTER_DIRECTORY, load_rosters
+from node.service.health import open_files
+from node.service.node import NODE_KEY_FILE
 from node.store.connect import is_begun
-from node.store.rosters import ROSTER_DIRECTORY, load_rosters
+from pledger.answer import Table
+from pledger.base import keyfile
+from pledger.base.files import PUBLIC_MODE, create_file, make_folder, read_file, replace_file
+from pledger.base.keyfile import read_key_file, read_public_keys, write_key_file
+from pledger.client.http_client import HttpClient
+from pledger.dossier.addresses import open_source
+from pledger.dossier.archive import eras_of
+from pledger.dossier.sources import HttpSource
+from pledger.errors import TooFewSignatures, Usage
+from pledger.protocol.procedures import fetch_checkpoint
 
 PUBLIC_BYTES_MAX = 10_000
 """Most bytes in an ``agency.json``. The file has four short fields."""

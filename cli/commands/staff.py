@@ -28,7 +28,6 @@ from typing import Any
 
 import click
 
-from cli.answer import Table
 from cli.commands.registrar_directory import (
     AgencyDirectory,
     open_agency,
@@ -36,8 +35,6 @@ from cli.commands.registrar_directory import (
     sign_governance,
     submit_governance,
 )
-from cli.errors import Usage
-from cli.i18n import headings, say, say_word, translated
 from cli.terminal import output
 from cli.terminal.options import (
     FILE,
@@ -55,19 +52,6 @@ from cli.terminal.options import (
     unit_options,
 )
 from cli.terminal.prompts import take_passphrase
-from cli.workspace.delivery import Delivery, author_at
-from cli.workspace.outbox import Outbox, entry_files
-from cli.workspace.public_log import authority_at, checked_node, read_log
-from cli.workspace.settings import (
-    Settings,
-    Workspace,
-    check_no_workspace,
-    connect_workspace,
-    make_workspace,
-    open_workspace,
-    put_aside,
-)
-from cli.workspace.submit import remark_others
 from ledger.days import day_number, day_of
 from ledger.errors import LedgerError, Malformed
 from ledger.governance.authorization import Authority
@@ -84,10 +68,26 @@ from ledger.origin import Place
 from ledger.records.vocabulary import shape_of
 from ledger.sentence import Sentence
 from ledger.verify.rosters import read_checked_rosters
-from node.files import create_file
-from node.protocol.http_client import HttpClient
-from node.protocol.messages import ProblemAnswer
-from node.protocol.sources import HttpSource
+from pledger.answer import Table
+from pledger.base.files import create_file
+from pledger.client.http_client import HttpClient
+from pledger.dossier.sources import HttpSource
+from pledger.errors import Usage
+from pledger.i18n import headings, say, say_word, translated
+from pledger.protocol.messages import ProblemAnswer
+from pledger.workspace.delivery import Delivery, author_at
+from pledger.workspace.outbox import Outbox, entry_files
+from pledger.workspace.public_log import authority_at, checked_node, read_log
+from pledger.workspace.settings import (
+    Settings,
+    Workspace,
+    check_no_workspace,
+    connect_workspace,
+    make_workspace,
+    open_workspace,
+    put_aside,
+)
+from pledger.workspace.submit import remark_others
 
 
 @command(

@@ -13,9 +13,6 @@ from typing import Any
 
 import click
 
-from cli.answer import Table
-from cli.errors import Usage
-from cli.i18n import headings, say, say_word, translated, translated_under
 from cli.terminal import output
 from cli.terminal.options import ADDRESS, HEX32, command
 from ledger.errors import Malformed
@@ -27,8 +24,11 @@ from ledger.verify.ledger import OTHER_LEDGER
 from ledger.verify.ledger import verify as verify_source
 from ledger.verify.proof import is_proof, verify_proof, verify_with_key
 from ledger.verify.report import Level, Report, problem_report
-from node.protocol.addresses import is_address, open_source
-from node.workers import judging_ahead, judging_on, verify_many
+from pledger.answer import Table
+from pledger.base.workers import judging_ahead, judging_on, verify_many
+from pledger.dossier.addresses import is_address, open_source
+from pledger.errors import Usage
+from pledger.i18n import headings, say, say_word, translated, translated_under
 
 PROBLEMS_SHOWN = 12
 """Most problems in the text for people. ``--json`` shows all of them."""

@@ -10,27 +10,27 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
-from cli.answer import Answer, Part, Table, cell_problem
-from cli.errors import CellProblem, ListRefused, RowsLeftOut, Usage
-from cli.i18n import headings, say, translated
-from cli.imports.columns import VALUE
-from cli.imports.questions import CLASS_LIST, MARKS, YES, Answers, UnsurePupil
-from cli.imports.reader import read_bytes
-from cli.imports.subjects import NOTHING
-from cli.imports.words import plain
-from cli.spoken import spoken, value_text
 from cli.terminal import output
 from cli.terminal.options import (
     take_assignments,
 )
 from cli.terminal.prompts import is_shown
-from cli.workspace.enrolment import Notice
-from cli.workspace.file_import import ImportedFile, Preview, look_at, school_of, sign
-from cli.workspace.import_memory import headers_of, read_import_memory
-from cli.workspace.import_questions import answer_in_advance, answer_to, asked_of, listed, title_of
-from cli.workspace.precheck import refuse_plan
-from cli.workspace.session import Session
-from node.files import create_file, hash_file, read_file
+from pledger.answer import Answer, Part, Table, cell_problem
+from pledger.base.files import create_file, hash_file, read_file
+from pledger.errors import CellProblem, ListRefused, RowsLeftOut, Usage
+from pledger.i18n import headings, say, translated
+from pledger.imports.columns import VALUE
+from pledger.imports.questions import CLASS_LIST, MARKS, YES, Answers, UnsurePupil
+from pledger.imports.reader import read_bytes
+from pledger.imports.subjects import NOTHING
+from pledger.imports.words import plain
+from pledger.spoken import spoken, value_text
+from pledger.workspace.enrolment import Notice
+from pledger.workspace.file_import import ImportedFile, Preview, look_at, school_of, sign
+from pledger.workspace.import_memory import headers_of, read_import_memory
+from pledger.workspace.import_questions import answer_in_advance, answer_to, asked_of, listed, title_of
+from pledger.workspace.precheck import refuse_plan
+from pledger.workspace.session import Session
 
 MARKS_SHOWN = 5
 CHOICES_LISTED_MAX = 12

@@ -12,9 +12,9 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 
 from ledger import codec
-from ledger.errors import Malformed
+from ledger.errors import Malformed, Violation
 from ledger.records.entry import Entry, Header, entry_of, public_hash, records_root
-from ledger.rules import Violation, violation
+from ledger.rules import violation
 from ledger.tlog import merkle
 from ledger.tlog.tiles import ENTRY_BYTES_MAX
 

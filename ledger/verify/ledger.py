@@ -17,7 +17,7 @@ from io import BytesIO
 from itertools import pairwise
 
 from ledger.crypto import VerifyMany, verify_many
-from ledger.errors import Malformed
+from ledger.errors import Malformed, Violation
 from ledger.governance.authorization import SignedCard
 from ledger.governance.roster import (
     Roster,
@@ -27,7 +27,7 @@ from ledger.log import layout
 from ledger.log.layout import LogPath, Progress, RosterPath, Source, format_tree_path, parse_tree_path
 from ledger.log.state import open_log
 from ledger.origin import Origin
-from ledger.rules import Violation, violation
+from ledger.rules import violation
 from ledger.sentence import Sentence
 from ledger.tlog.tiles import TILE_WIDTH, Tile
 from ledger.verify import report

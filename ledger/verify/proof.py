@@ -11,13 +11,13 @@ from collections.abc import Mapping
 from dataclasses import replace
 
 from ledger.crypto import VerifyMany, is_signature
-from ledger.errors import LedgerError, Malformed, Undecided, Unproven
+from ledger.errors import LedgerError, Malformed, Undecided, Unproven, Violation
 from ledger.governance.authorization import SignedCard
 from ledger.log.layout import Source
 from ledger.log.leaf import Leaf, own_violations, parse_leaf
 from ledger.log.state import JudgedLeaf
 from ledger.origin import Head, Origin, parse_origin
-from ledger.rules import Violation, check_none, violation
+from ledger.rules import check_none, violation
 from ledger.sentence import Sentence
 from ledger.tlog.checkpoint import Checkpoint, parse_checkpoint
 from ledger.tlog.note import NoteVerifier, parse_note, verifier_of

@@ -5,11 +5,11 @@ Code that only needs the roster imports this module, and none of the modules tha
 
 from __future__ import annotations
 
-from ledger.errors import LedgerError, Malformed, Undecided
+from ledger.errors import LedgerError, Malformed, Undecided, Violation
 from ledger.governance.roster import Roster, check_chain, check_first, check_next, parse_roster, roster_hash
 from ledger.log import layout
 from ledger.log.layout import RosterPath, Source, read_file
-from ledger.rules import Violation, violation
+from ledger.rules import violation
 from ledger.sentence import Sentence
 
 

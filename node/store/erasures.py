@@ -18,8 +18,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import NamedTuple
 
-from node.files import disk_errors, open_to_append, sync_folders
 from node.store.database import Database
+from pledger.base.files import disk_errors, open_to_append, sync_folders
 
 TABLES = (
     "CREATE TABLE erasures_followed (id INTEGER PRIMARY KEY CHECK (id = 1), position INTEGER NOT NULL, "

@@ -38,7 +38,7 @@ def main() -> None:
     options = parser.parse_args()
     size: Size = "quick" if options.quick else "full"
     parts = [options.only] if options.only else PARTS
-    for package in ("ledger", "node", "cli"):  # an installed package has its bytecode too
+    for package in ("ledger", "pledger", "node", "cli"):  # an installed package has its bytecode too
         compileall.compile_dir(REPOSITORY / package, quiet=1)
     results = []
     with scratch_folder(options.scratch) as scratch:

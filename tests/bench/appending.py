@@ -23,7 +23,7 @@ import aiohttp
 from aiohttp import web
 
 from ledger.governance.events import Grant, format_governance, scope_commitment
-from node.protocol.submission import ENTRIES_PATH, Submission
+from pledger.protocol.submission import ENTRIES_PATH, Submission
 from tests.bench import filled
 from tests.bench.measuring import Measurement, Size
 from tests.support.agencies import REPOSITORY, Agency, Nodes, found_agencies, mark, records_of

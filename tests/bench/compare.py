@@ -88,7 +88,7 @@ def _works(revision: str, scratch: Path, size: Size) -> Iterator[Measurement]:
     earlier, libraries = scratch / "earlier", scratch / "libraries"
     _check_out(revision, earlier, libraries)
     for tree in (earlier, REPOSITORY):
-        for package in ("ledger", "node", "cli"):
+        for package in ("ledger", "pledger", "node", "cli"):
             compileall.compile_dir(tree / package, quiet=1)
     yield Measurement(
         name="processor time of `pledger import --help`",

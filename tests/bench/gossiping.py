@@ -18,9 +18,9 @@ from functools import cache, partial
 from pathlib import Path
 
 from ledger.errors import LedgerError
-from node.protocol.client import fetch_head_list
-from node.protocol.heads import HeadList, encode_head_list
-from node.protocol.http_client import HttpClient
+from pledger.client.http_client import HttpClient
+from pledger.protocol.heads import HeadList, encode_head_list
+from pledger.protocol.procedures import fetch_head_list
 from tests.bench.measuring import Measurement, Size, processor_s
 from tests.support.agencies import Agency, Nodes, RunningNode, found_agencies, post, wait_for
 

@@ -17,13 +17,13 @@ from pathlib import Path
 
 import aiohttp
 
-from node.agency_node import open_node
 from node.api import server
 from node.api.listen_address import bind
-from node.config import Config, load_config
-from node.protocol.http_client import TIMEOUT_S
+from node.directory.config import Config, load_config
+from node.service.node import open_node
 from node.service.process import Machine
 from node.service.service import Service
+from pledger.client.http_client import TIMEOUT_S
 from tests.support.agencies import PASSPHRASE
 
 STARTED_EVERY_S = 0.2

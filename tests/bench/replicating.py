@@ -13,12 +13,12 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 from ledger.verify.ledger import verify
-from node.protocol import archive
-from node.protocol.client import fetch_checkpoint
-from node.protocol.http_client import HttpClient
-from node.protocol.messages import Unreachable
-from node.protocol.sources import HttpSource, ZipSource
-from node.workers import judging_ahead, verify_many
+from pledger.base.workers import judging_ahead, verify_many
+from pledger.client.http_client import HttpClient
+from pledger.dossier import archive
+from pledger.dossier.sources import HttpSource, ZipSource
+from pledger.protocol.messages import Unreachable
+from pledger.protocol.procedures import fetch_checkpoint
 from tests.bench import filled
 from tests.bench.measuring import Measurement, Size
 from tests.support.agencies import Agency, Nodes, found_agencies

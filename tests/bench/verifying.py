@@ -19,11 +19,11 @@ from ledger.records.record_types import (
     parse_record_schema,
 )
 from ledger.verify.ledger import verify
-from node.protocol import archive
-from node.protocol.sources import DirectorySource, ZipSource
-from node.protocol.submission import Submission, format_submission, open_submission
-from node.sequencer.admission import check_root
-from node.workers import judging_ahead, verify_many
+from node.own_log.admission import check_root
+from pledger.base.workers import judging_ahead, verify_many
+from pledger.dossier import archive
+from pledger.dossier.sources import DirectorySource, ZipSource
+from pledger.protocol.submission import Submission, format_submission, open_submission
 from tests.bench import big_tree, libsodium
 from tests.bench.measuring import Measurement, Size
 from tests.support.memory_ledger import DAY, key, record, seed

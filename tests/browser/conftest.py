@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from cli.i18n import Language
+from pledger.i18n import Language
 from tests.browser.chromium import Browser
 from tests.browser.office_window import OfficeWindow, Sit, open_window
 from tests.support.agencies import Nodes

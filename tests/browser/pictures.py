@@ -14,8 +14,8 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from cli.commands.demo import ENGLAND, RUSSIA, Country
-from cli.i18n import LANGUAGES
 from ledger.records.record_types import default_schema_json
+from pledger.i18n import LANGUAGES
 from tests.browser.office_window import OfficeWindow, every_page, open_window
 from tests.support.agencies import REPOSITORY, Nodes, found_agencies
 from tests.support.clerks import clerk_of, grant

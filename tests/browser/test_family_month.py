@@ -8,13 +8,13 @@ from pathlib import Path
 
 import pytest
 
-from cli.i18n import Language, in_language
-from cli.spoken import texts
 from cli.terminal.options import now
-from cli.workspace.paper import countersign, find_waiting
-from cli.workspace.slips import make_slips
 from ledger.records.record_types import school_year
 from ledger.sentence import Sentence
+from pledger.i18n import Language, in_language
+from pledger.spoken import texts
+from pledger.workspace.paper import countersign, find_waiting
+from pledger.workspace.slips import make_slips
 from tests.browser.chromium import Browser
 from tests.browser.conftest import OF_2017
 from tests.browser.office_window import Sit

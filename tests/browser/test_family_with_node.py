@@ -9,8 +9,8 @@ import pytest
 
 from ledger.records.slip import share_of
 from ledger.verify.inventory import parse_saved
-from node.protocol.client import fetch_json
-from node.protocol.http_client import HttpClient
+from pledger.client.http_client import HttpClient
+from pledger.protocol.procedures import fetch_json
 from tests.browser.chromium import Browser
 from tests.browser.family_steps import (
     DIGITS_ASKED,

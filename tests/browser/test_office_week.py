@@ -6,11 +6,11 @@ from pathlib import Path
 
 import pytest
 
-from cli.i18n import Language, in_language
-from cli.spoken import texts
 from cli.terminal.options import now
 from ledger.records.record_types import school_year
 from ledger.sentence import Sentence
+from pledger.i18n import Language, in_language
+from pledger.spoken import texts
 from tests.browser.office_window import OfficeWindow, Sit
 from tests.support.agencies import Nodes, found_agencies
 from tests.support.clerks import Clerk, clerk_of, grant

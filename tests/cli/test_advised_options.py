@@ -9,10 +9,10 @@ from collections.abc import Iterator
 import click
 import pytest
 
-from cli.i18n import in_language
 from cli.main import pledger
+from pledger.i18n import in_language
 from tests import texts
-from tests.cli.test_texts import OF_OPERATORS, sentences
+from tests.pledger.test_texts import OF_OPERATORS, sentences
 from tests.support.advised_options import all_commands, unknown_options
 from tests.support.source_texts import trees, walk
 
@@ -54,7 +54,7 @@ def wrong_in(text: str, command: click.Command) -> list[str]:
 
 @pytest.mark.parametrize("command", READING, ids=lambda command: str(command.name))
 def test_problems_of_a_list_advise_options_of_each_command_that_reads_lists(command: click.Command) -> None:
-    reader = re.compile("cli/imports/")
+    reader = re.compile("pledger/imports/")
     modules = [tree for path, tree in trees().items() if reader.match(path)]
     said = [sentence.text for tree in modules for sentence in texts.of_module(tree, "")]
     assert len(said) > 40

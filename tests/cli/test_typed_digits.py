@@ -6,9 +6,9 @@ import click
 import pytest
 from click.testing import CliRunner
 
-from cli.imports.reader import parse_sheets
+from cli.office.answers import PageRequest
 from cli.terminal.options import ADDRESS, HEX32, ISO_DATE, LOG_PLACE, command
-from cli.web.answers import PageRequest
+from pledger.imports.reader import parse_sheets
 from tests.support.clerks import RESULTS, ROSTER, Clerk
 from tests.support.list_files import book
 

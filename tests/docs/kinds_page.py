@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from cli import i18n
-from cli.i18n import Language, in_language
-from cli.spoken import texts
 from ledger.records.record_types import Kind, RecordSchema, default_schema_json, parse_record_schema
 from ledger.records.schema import Schema, expected
 from ledger.records.vocabulary import WITHDRAWAL_REASONS, Pairs
 from ledger.rules import RULES
+from pledger import i18n
+from pledger.i18n import Language, in_language
+from pledger.spoken import texts
 from tests.support.source_texts import ROOT
 
 PAGE = ROOT / "docs" / "KINDS.md"
@@ -18,7 +18,7 @@ RECORD_SCHEMA = parse_record_schema(default_schema_json())
 HEAD = """# Kinds of record, fields and rules / Виды записей, поля и правила
 
 [По-русски](#по-русски) · [In English](#in-english). `make texts` writes this page from the list of kinds, the
-table of rules and `cli/spoken.toml`. / Эту страницу составляет `make texts`.
+table of rules and `pledger/spoken.toml`. / Эту страницу составляет `make texts`.
 
 These are the kinds for Russia. [OPERATOR.md](OPERATOR.md#found-the-ledger) says how the kinds for England
 differ. / Здесь описаны виды записей для России.

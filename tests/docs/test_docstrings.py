@@ -10,7 +10,7 @@ from tests.docs.named_tests import ROOT
 
 FILES = [
     path
-    for layer in ("ledger", "node", "cli")
+    for layer in ("ledger", "pledger", "node", "cli")
     for path in (ROOT / layer).rglob("*.*")
     if path.suffix in (".py", ".toml", ".json", ".js", ".html")
 ]

@@ -16,7 +16,9 @@ from tests.docs import format_example
 FORMAT = format_example.DOCUMENT.read_text(encoding="utf-8")
 TEXT = FORMAT + format_example.DOCUMENT.with_name("PROTOCOL.md").read_text(encoding="utf-8")
 RULE_ROW = re.compile(r"^\| `([a-z_]+\.[a-z_]+)` \| ([A-Z][a-z]+) \| ([a-z]+) \| (.+) \|$", re.MULTILINE)
-LIMIT_ROW = re.compile(r"^\| `((?:ledger|node)[a-z_.]+)\.([A-Z_]+)` \| ([0-9]+) \| .+ \|$", re.MULTILINE)
+LIMIT_ROW = re.compile(
+    r"^\| `((?:ledger|pledger|node)[a-z_.]+)\.([A-Z_]+)` \| ([0-9]+) \| .+ \|$", re.MULTILINE
+)
 BOUND = re.compile(r"[A-Z_]+_(?:MAX|MIN|BELOW|FREE)")
 
 

@@ -20,7 +20,7 @@ from pathlib import Path
 import openpyxl
 import pytest
 
-from node.keyfile import COST_MIN, write_key_file
+from pledger.base.keyfile import COST_MIN, write_key_file
 from tests.support.agencies import DEADLINE_S, PASSPHRASE, REPOSITORY, Agency, Nodes, found_agencies
 from tests.support.memory_ledger import seed
 

@@ -22,7 +22,7 @@ from ledger.tlog.checkpoint import Checkpoint, sign_checkpoint
 from ledger.tlog.merkle import EMPTY_ROOT
 from ledger.verify.ledger import verify
 from ledger.verify.report import Level, Report, problem_report
-from node.protocol import archive, sources
+from pledger.dossier import archive, sources
 from tests.docs import format_example
 from tests.independent_verifier import formats, verifier
 from tests.ledger.governance.test_roster import small_schema
@@ -106,7 +106,7 @@ def test_the_independent_verifier_imports_nothing_of_ours(module: str) -> None:
     imports = [node for node in ast.walk(tree) if isinstance(node, ast.Import | ast.ImportFrom)]
     names = {node.module for node in imports if isinstance(node, ast.ImportFrom) and node.module}
     names |= {alias.name for node in imports if isinstance(node, ast.Import) for alias in node.names}
-    assert not {name.split(".")[0] for name in names} & {"ledger", "node", "cli"}
+    assert not {name.split(".")[0] for name in names} & {"ledger", "pledger", "node", "cli"}
     assert {name for name in names if name.startswith("tests")} <= set(MODULES)
 
 

@@ -6,17 +6,17 @@ import random
 
 import pytest
 
-from ledger.errors import LedgerError, Refused
-from ledger.rules import RULES, Rule, check_none, in_order, violation
+from ledger.errors import LedgerError, Refused, Rule
+from ledger.rules import RULES, check_none, in_order, violation
 from tests.ledger.forks import test_moved_records, test_repair_opening, test_repair_rules
 from tests.ledger.log import test_state
 from tests.ledger.records import test_portfolio
 from tests.ledger.verify import test_agency, test_hostile_trees, test_ledger
-from tests.node.access import test_families
+from tests.node.records import test_families
 from tests.support.attacks import COVERED
 
 ATTACKED_ELSEWHERE = {
-    "zip.layout": "a ZIP's members and layout: tests of node.protocol.archive and node.protocol.sources",
+    "zip.layout": "a ZIP's members and layout: tests of pledger.dossier.archive and sources",
     "record.form": "records as they are submitted or presented: the node's door, ledger.verify.record_proof",
     "record.root": "records against the signed root: the node's door",
     "scope.opening": "a scope against its commitment: the node's door",

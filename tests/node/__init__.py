@@ -1,1 +1,1 @@
-"""Tests of ``node``."""
+"""Tests of `node`."""

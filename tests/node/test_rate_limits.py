@@ -9,11 +9,11 @@ from random import Random
 import pytest
 
 from node import rate_limits
-from node.peers.pull_schedule import Backoff
-from node.protocol import signed_request
-from node.protocol.messages import Request
-from node.protocol.signed_request import HEADER, WINDOW_S, Authenticator, authenticated
+from node.gossip.pull_schedule import Backoff
 from node.rate_limits import KEYS_MAX, Limits, Rate, TokenBuckets
+from pledger.protocol import signed_request
+from pledger.protocol.messages import Request
+from pledger.protocol.signed_request import HEADER, WINDOW_S, Authenticator, authenticated
 from tests.support.memory_ledger import key
 
 ID = b"i" * 32

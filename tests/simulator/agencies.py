@@ -7,9 +7,9 @@ from collections.abc import Iterable
 from functools import cache
 from pathlib import Path
 
-from node.config import Config, load_config
-from node.config import format_config as format_toml
-from node.sequencer.opening_file import save_opening
+from node.directory.config import Config, load_config
+from node.directory.config import format_config as format_toml
+from node.directory.opening_file import save_opening
 from tests.simulator.network import SCHEME
 from tests.support.agencies import Agency
 from tests.support.memory_ledger import World

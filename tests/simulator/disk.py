@@ -13,7 +13,7 @@ from pathlib import Path
 from random import Random
 from typing import Any
 
-import node.files
+import pledger.base.files
 from node.store.sqlite import SqliteDatabase
 
 _GARBAGE_BYTES_MAX = 9_000
@@ -107,7 +107,7 @@ def installed(disks: Callable[[], list[Disk]]) -> Iterator[None]:
     open_database, transaction, replace = (
         SqliteDatabase.__init__,
         SqliteDatabase.transaction,
-        node.files._write,
+        pledger.base.files._write,
     )
 
     known: dict[Path, Disk] = {}
@@ -150,10 +150,10 @@ def installed(disks: Callable[[], list[Disk]]) -> Iterator[None]:
 
     SqliteDatabase.__init__ = opening  # type: ignore[method-assign]
     SqliteDatabase.transaction = stepped  # type: ignore[method-assign]
-    node.files._write = replacing
+    pledger.base.files._write = replacing
     try:
         yield
     finally:
         SqliteDatabase.__init__ = open_database  # type: ignore[method-assign]
         SqliteDatabase.transaction = transaction  # type: ignore[method-assign]
-        node.files._write = replace
+        pledger.base.files._write = replace

@@ -12,9 +12,9 @@ from random import Random
 from ledger.errors import LedgerError
 from ledger.origin import Origin
 from ledger.tlog.checkpoint import Checkpoint, sign_checkpoint
-from node.protocol.client import parse_checkpoint, parse_note
-from node.protocol.heads import HEADS_PATH, HeadRow, decode_head_list, digest_of, encode_head_list
-from node.protocol.messages import ANSWER_BYTES_MAX, PROBLEM, Request, Response
+from pledger.protocol.heads import HEADS_PATH, HeadRow, decode_head_list, digest_of, encode_head_list
+from pledger.protocol.messages import ANSWER_BYTES_MAX, PROBLEM, Request, Response
+from pledger.protocol.procedures import parse_checkpoint, parse_note
 from tests.simulator.trace import Trace
 from tests.support.memory_ledger import key
 

@@ -13,7 +13,7 @@ from dataclasses import replace
 from random import Random
 from typing import Protocol
 
-from node.protocol.messages import ANSWER_BYTES_MAX, Request, Response, Unreachable
+from pledger.protocol.messages import ANSWER_BYTES_MAX, Request, Response, Unreachable
 from tests.simulator.options import RunOptions
 from tests.simulator.trace import Trace
 

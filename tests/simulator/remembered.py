@@ -15,7 +15,7 @@ from ledger.governance.roster import parse_roster
 from ledger.log.leaf import parse_leaf
 from ledger.tlog.checkpoint import parse_checkpoint
 from ledger.tlog.note import parse_note
-from node.workers import verify_many
+from pledger.base.workers import verify_many
 
 KEPT = 4096
 """The size of each cache: the leaves, notes and signatures of some runs, a few megabytes."""

@@ -16,10 +16,10 @@ from ledger.origin import Origin, Place, parse_origin
 from ledger.tlog.checkpoint import parse_checkpoint
 from ledger.tlog.note import NoteVerifier, parse_note, verifier_of
 from ledger.tlog.proof import parse_proof
-from node.protocol.client import check_receipt, submit
-from node.protocol.environment import drive
-from node.protocol.messages import ProblemAnswer, Request, Response
-from node.protocol.submission import Submission, format_submission
+from pledger.protocol.environment import drive
+from pledger.protocol.messages import ProblemAnswer, Request, Response
+from pledger.protocol.procedures import check_receipt, submit
+from pledger.protocol.submission import Submission, format_submission
 from tests.simulator.network import SCHEME, SimulatedNetwork
 from tests.simulator.options import RunOptions
 from tests.simulator.trace import Trace

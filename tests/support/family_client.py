@@ -8,8 +8,8 @@ from functools import cache
 from typing import Any
 
 from ledger.crypto import SigningKey
-from node.protocol.messages import Procedure
-from node.protocol.signed_request import Asker, OfFamily, _ask
+from pledger.protocol.messages import Procedure
+from pledger.protocol.signed_request import Asker, OfFamily, _ask
 
 
 @cache

@@ -9,16 +9,16 @@ from datetime import date
 from typing import Any
 
 from cli.terminal.options import now
-from cli.workspace.paper import consent_text
-from cli.workspace.sharing import SharingTerms
-from cli.workspace.slips import make_slips
 from ledger.crypto import SigningKey
 from ledger.json_reader import Json
 from ledger.records.family import OPEN_DOMAIN
 from ledger.records.slip import draw_digits, slip_key
-from node.protocol.client import fetch_json
-from node.protocol.http_client import HttpClient
-from node.protocol.signed_request import Asker
+from pledger.client.http_client import HttpClient
+from pledger.protocol.procedures import fetch_json
+from pledger.protocol.signed_request import Asker
+from pledger.workspace.paper import consent_text
+from pledger.workspace.sharing import SharingTerms
+from pledger.workspace.slips import make_slips
 from tests.support.clerks import Clerk
 from tests.support.family_client import ask_family, family_key
 from tests.support.pupil_changes import at_work

@@ -21,10 +21,10 @@ import aiohttp
 import pytest
 from aiohttp.abc import AbstractCookieJar
 
-from cli import i18n
+from cli.office import run
+from cli.office.office import Office
 from cli.terminal.options import now
-from cli.web import run
-from cli.web.office import Office
+from pledger import i18n
 from tests.support.staff_workspace import PASSPHRASE
 
 DEADLINE_S = 30

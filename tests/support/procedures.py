@@ -3,7 +3,7 @@
 from collections.abc import Callable
 from typing import TypeVar
 
-from node.protocol.messages import Procedure, Request, Response
+from pledger.protocol.messages import Procedure, Request, Response
 
 Result = TypeVar("Result")
 

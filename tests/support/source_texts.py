@@ -17,7 +17,9 @@ GAP = "\x00"
 @cache
 def trees() -> Mapping[str, ast.Module]:
     """Return every module of the program, by path."""
-    paths = [path for top in ("ledger", "node", "cli") for path in sorted((ROOT / top).rglob("*.py"))]
+    paths = [
+        path for top in ("ledger", "pledger", "node", "cli") for path in sorted((ROOT / top).rglob("*.py"))
+    ]
     gc.disable()  # the collector would search half a million new nodes again and again
     try:
         return {path.relative_to(ROOT).as_posix(): ast.parse(path.read_text("utf-8")) for path in paths}

@@ -1,9 +1,9 @@
 """Runs ``pledger`` as Windows would: ``python -m tests.support.windows verify dossier.zip``.
 
-The functions that only POSIX has are removed before pledger is loaded, and `node.system` sees Windows. Open
-files and folders cannot be renamed or deleted, names cannot have signs that NTFS forbids, and a virus scanner
-holds each new file for two tries. ``msvcrt.locking`` works as Microsoft documents. Libraries stay unchanged,
-because they have their own support for Windows.
+The functions that only POSIX has are removed before pledger is loaded, and `pledger.base.system` sees
+Windows. Open files and folders cannot be renamed or deleted, names cannot have signs that NTFS forbids, and a
+virus scanner holds each new file for two tries. ``msvcrt.locking`` works as Microsoft documents. Libraries
+stay unchanged, because they have their own support for Windows.
 """
 
 from __future__ import annotations
@@ -122,7 +122,7 @@ class WindowsDisk:
 
 
 def become_windows() -> None:
-    """Remove the functions that Windows lacks, and load `node.system` as on Windows."""
+    """Remove the functions that Windows lacks, and load `pledger.base.system` as on Windows."""
     windll = SimpleNamespace(kernel32=SimpleNamespace(GetUserDefaultUILanguage=lambda: RUSSIAN_OF_RUSSIA))
     ctypes.windll = windll  # type: ignore[attr-defined]
     multiprocessing.get_all_start_methods = lambda: ["spawn"]
@@ -131,7 +131,7 @@ def become_windows() -> None:
             delattr(module, name)
     sys.modules |= dict.fromkeys(MISSING_MODULES.split())  # type: ignore[arg-type]
     real, sys.platform, sys.modules["msvcrt"] = sys.platform, "win32", Locks()
-    system = importlib.import_module("node.system")
+    system = importlib.import_module("pledger.base.system")
     sys.platform = real
     del sys.modules["msvcrt"]
     system.sys = SimpleNamespace(platform="win32")  # type: ignore[attr-defined]

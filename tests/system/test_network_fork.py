@@ -19,10 +19,10 @@ from typing import Any
 import pytest
 
 from ledger.tlog.proof import TlogProof, parse_proof
-from node.protocol.client import fetch_receipt
-from node.protocol.http_client import HttpClient
-from node.protocol.messages import ProblemAnswer
-from node.protocol.submission import Submission
+from pledger.client.http_client import HttpClient
+from pledger.protocol.messages import ProblemAnswer
+from pledger.protocol.procedures import fetch_receipt
+from pledger.protocol.submission import Submission
 from tests.support.agencies import PASSPHRASE, REPOSITORY, Agency, Nodes, found_agencies, post, wait_for
 from tests.support.network_namespaces import NamespaceNetwork, network_of
 from tests.support.operator_commands import registrar, write_secret

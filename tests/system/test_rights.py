@@ -32,10 +32,12 @@ from ledger.records.record import Record
 from ledger.records.rights import SLIP_DOMAIN
 from ledger.records.slip import share_mark, share_of
 from node.api import routes
-from node.protocol.client import check_receipt, submit
-from node.protocol.http_client import HttpClient
-from node.protocol.messages import ProblemAnswer, ProblemDocument, Procedure, Request, Response
-from node.protocol.signed_request import (
+from node.service.process import Machine
+from node.store.sqlite import SqliteDatabase
+from pledger.client.http_client import HttpClient
+from pledger.protocol.messages import ProblemAnswer, ProblemDocument, Procedure, Request, Response
+from pledger.protocol.procedures import check_receipt, submit
+from pledger.protocol.signed_request import (
     Asker,
     Query,
     ask_check,
@@ -47,8 +49,6 @@ from node.protocol.signed_request import (
     ask_scopes,
     ask_staff,
 )
-from node.service.process import Machine
-from node.store.sqlite import SqliteDatabase
 from tests.support.agencies import Agency, Nodes, found_agencies, mark, post, records_of, wait_for
 from tests.support.family_client import ask_family
 from tests.support.memory_ledger import key, portfolio_of, record, seed

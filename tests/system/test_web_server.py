@@ -13,8 +13,8 @@ from pathlib import Path
 
 import pytest
 
-from node.protocol.messages import Request, Response
 from node.web.page import PAGE_TYPE, page_at
+from pledger.protocol.messages import Request, Response
 from tests.node.api.test_server import http_server
 from tests.support.agencies import REPOSITORY, free_ports, wait_for
 

@@ -1,1 +1,1 @@
-"""Tests of ``cli.commands``."""
+"""Tests of `cli.commands`."""

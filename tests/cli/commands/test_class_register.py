@@ -8,10 +8,10 @@ from pathlib import Path
 
 import pytest
 
-from cli.errors import ListRefused
+from cli.office.moves import doubts_about, move_pupils
 from cli.terminal.options import now
-from cli.web.moves import doubts_about, move_pupils
-from cli.workspace.outbox import Outbox
+from pledger.errors import ListRefused
+from pledger.workspace.outbox import Outbox
 from tests.support.clerks import AWARD_FIELDS, NOTICE, Clerk, colleague_of
 from tests.support.pupil_changes import at_work, leave, move_up, rename
 

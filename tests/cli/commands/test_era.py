@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from node.keyfile import COST_MIN, read_key_file, read_public_keys, write_key_file
+from pledger.base.keyfile import COST_MIN, read_key_file, read_public_keys, write_key_file
 from tests.support.agencies import PASSPHRASE, Nodes, wait_for
 from tests.support.operator_commands import ask, founded, registrar, say
 

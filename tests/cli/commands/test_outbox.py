@@ -18,9 +18,9 @@ from cli.commands import outbox as outbox_command
 from cli.commands.outbox import FIRST_S, LONGEST_S, is_passing, pauses
 from cli.terminal.options import now
 from ledger.errors import Unproven
-from node.protocol import http_exchange
-from node.protocol.messages import ProblemAnswer, ProblemDocument, Request, Response
-from node.protocol.submission import ENTRIES_PATH
+from pledger.client import http_exchange
+from pledger.protocol.messages import ProblemAnswer, ProblemDocument, Request, Response
+from pledger.protocol.submission import ENTRIES_PATH
 from tests.support.agencies import DEADLINE_S, REPOSITORY, Agency, Nodes, wait_for
 from tests.support.clerks import (
     MARK_FIELDS,
@@ -219,7 +219,7 @@ def test_discarding_asks_and_refuses_an_accepted_entry(clerk: Clerk, nodes: Node
 DIES_WHEN_IT_SENDS = f"""
 import os, signal
 from cli.main import main
-from node.protocol import http_exchange
+from pledger.client import http_exchange
 carry = http_exchange.exchange
 def exchange(session, url, request):
     if request.path == "{ENTRIES_PATH}":
@@ -263,7 +263,7 @@ def test_a_node_killed_in_the_middle_of_a_send_loses_and_doubles_nothing(
         return await carry(session, url, request)
 
     monkeypatch.setattr(http_exchange, "exchange", dying)
-    monkeypatch.setattr("cli.workspace.delivery.TOGETHER_MAX", 1)
+    monkeypatch.setattr("pledger.workspace.delivery.TOGETHER_MAX", 1)
     answer = clerk.ask("outbox", "send", code=5)
     assert (answer["recorded"], answer["waiting"]) == (2, 4)
     again = nodes.serve(clerk.agency)

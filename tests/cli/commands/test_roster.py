@@ -12,10 +12,10 @@ from ledger.errors import Unproven
 from ledger.governance.roster import parse_roster
 from ledger.records.record_types import default_schema_json
 from ledger.verify.ledger import verify
-from node.config import load_config
-from node.protocol.http_client import HttpClient
-from node.protocol.sources import HttpSource
-from node.store.rosters import check_following, load_rosters
+from node.directory.config import load_config
+from node.directory.rosters import check_following, load_rosters
+from pledger.client.http_client import HttpClient
+from pledger.dossier.sources import HttpSource
 from tests.ledger.governance import test_roster
 from tests.support.agencies import Agency, Nodes, ServedNode, free_ports, wait_for
 from tests.support.memory_ledger import key

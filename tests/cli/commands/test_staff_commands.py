@@ -16,8 +16,13 @@ from hypothesis import strategies as st
 from cli.commands import staff
 from cli.main import pledger
 from cli.terminal import output
-from cli.workspace.outbox import entry_named
-from cli.workspace.settings import (
+from ledger.errors import LedgerError, Malformed, Unproven
+from ledger.records.credential import proof_in
+from ledger.verify.record_proof import check_record_proof, parse_record_proof
+from pledger.client.http_client import HttpClient
+from pledger.protocol.messages import ProblemDocument
+from pledger.workspace.outbox import entry_named
+from pledger.workspace.settings import (
     Settings,
     connect_workspace,
     format_settings,
@@ -25,11 +30,6 @@ from cli.workspace.settings import (
     open_workspace,
     parse_settings,
 )
-from ledger.errors import LedgerError, Malformed, Unproven
-from ledger.records.credential import proof_in
-from ledger.verify.record_proof import check_record_proof, parse_record_proof
-from node.protocol.http_client import HttpClient
-from node.protocol.messages import ProblemDocument
 from tests.support.agencies import Agency, Nodes
 from tests.support.clerks import MARK_FIELDS, NOTICE_2026, Computer
 from tests.support.list_files import book

@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from cli.workspace import outbox
-from cli.workspace.outbox import Outbox, OutboxEntry
+from pledger.workspace import outbox
+from pledger.workspace.outbox import Outbox, OutboxEntry
 from tests.support.clerks import MARK_FIELDS, RESULTS, Clerk, colleague_of
 from tests.support.pupil_changes import refile
 

@@ -1,1 +1,1 @@
-"""Tests of ``cli.terminal``."""
+"""Tests of `cli.terminal`."""

@@ -16,8 +16,6 @@ from click.testing import CliRunner, Result
 from hypothesis import given
 from hypothesis import strategies as st
 
-from cli.answer import Table
-from cli.errors import CellProblem, ListMalformed, ListRefused, Undone, Usage
 from cli.main import pledger
 from cli.terminal import output
 from cli.terminal.options import ISO_DATE, Group, command, group
@@ -25,7 +23,9 @@ from cli.terminal.output import judge_error, plain
 from cli.terminal.prompts import take_passphrase
 from ledger import errors
 from ledger.rules import violation
-from node.protocol.messages import Obstacle, ProblemAnswer, ProblemDocument, Unreachable
+from pledger.answer import Table
+from pledger.errors import CellProblem, ListMalformed, ListRefused, Undone, Usage
+from pledger.protocol.messages import Obstacle, ProblemAnswer, ProblemDocument, Unreachable
 from tests.support.advised_options import all_commands
 from tests.support.agencies import REPOSITORY
 

@@ -1,1 +1,1 @@
-"""Tests of ``ledger.forks``."""
+"""Tests of `ledger.forks`."""

@@ -1,1 +1,1 @@
-"""Tests of ``ledger.governance``."""
+"""Tests of `ledger.governance`."""

@@ -17,8 +17,8 @@ from ledger.records.entry import Entry
 from ledger.tlog.note import Note, parse_note
 from ledger.verify.ledger import verify
 from ledger.verify.report import Level, Report
-from node.protocol import archive
-from node.protocol.sources import open_path
+from pledger.dossier import archive
+from pledger.dossier.sources import open_path
 from tests.independent_verifier.test_verifier import agreed
 from tests.ledger.governance.test_roster import small_schema
 from tests.simulator.remembered import worked_out_once

@@ -1,1 +1,1 @@
-"""Tests of ``ledger.log``."""
+"""Tests of `ledger.log`."""

@@ -1,1 +1,1 @@
-"""Tests of ``ledger.records``."""
+"""Tests of `ledger.records`."""

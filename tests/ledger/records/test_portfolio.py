@@ -11,12 +11,12 @@ from typing import Any
 
 import pytest
 
+from ledger.errors import Violation
 from ledger.log.leaf import HOUR_MAX
 from ledger.records.portfolio import Portfolio, RecordAuthor, add, judge, order_in_entry
 from ledger.records.record import Basis, Record
 from ledger.records.record_types import RecordSchema, default_schema_json, parse_record_schema
 from ledger.records.vocabulary import Scope
-from ledger.rules import Violation
 from tests.support.attacks import Attack, collector
 from tests.support.memory_ledger import DAY, family, key, record
 

@@ -1,1 +1,1 @@
-"""Tests of ``ledger.tlog``."""
+"""Tests of `ledger.tlog`."""

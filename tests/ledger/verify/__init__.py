@@ -1,1 +1,1 @@
-"""Tests of ``ledger.verify``."""
+"""Tests of `ledger.verify`."""

@@ -21,7 +21,7 @@ from ledger.verify import log as log_reader
 from ledger.verify.fast_path import extend_plain, judge_bundle, split
 from ledger.verify.ledger import verify
 from ledger.verify.log import EntryIndex, LateIndex, LogVerifier
-from node.workers import judging_ahead
+from pledger.base.workers import judging_ahead
 from tests.support.big_log import fill
 from tests.support.memory_ledger import DAY, HOUR, Log, MemorySource, World, seed
 

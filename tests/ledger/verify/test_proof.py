@@ -23,7 +23,7 @@ from ledger.tlog.proof import TlogProof, format_proof, parse_proof
 from ledger.verify.proof import is_proof, verify_proof, verify_with_key
 from ledger.verify.record_proof import make_record_proof
 from ledger.verify.report import Level, Report
-from node.protocol import archive
+from pledger.dossier import archive
 from tests.ledger.verify.test_agency import certified, codes, tree
 from tests.ledger.verify.test_agency import pinned as pinned_branches
 from tests.support import forked_logs

@@ -1,1 +1,1 @@
-"""Tests of ``node.api``."""
+"""Tests of `node.api`."""

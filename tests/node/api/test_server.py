@@ -24,11 +24,11 @@ from node.api import server
 from node.api.listen_address import bind
 from node.api.routes import REQUEST_BYTES_MAX
 from node.api.server import network_of
-from node.protocol.client import BODIES, BODIES_MISSING
-from node.protocol.http_client import HttpClient
-from node.protocol.http_exchange import exchange, open_session
-from node.protocol.messages import Procedure, Request, Response
-from node.protocol.upload import STRANGER_BYTES_MAX, AnnouncedBody, BodyAuthor, parse_announced
+from pledger.client.http_client import HttpClient
+from pledger.client.http_exchange import exchange, open_session
+from pledger.protocol.messages import Procedure, Request, Response
+from pledger.protocol.procedures import BODIES, BODIES_MISSING
+from pledger.protocol.upload import STRANGER_BYTES_MAX, AnnouncedBody, BodyAuthor, parse_announced
 from tests.support.memory_ledger import seed
 from tests.support.procedures import send
 

@@ -1,1 +1,1 @@
-"""Tests of ``node.service``."""
+"""Tests of `node.service`."""

@@ -15,11 +15,11 @@ from pathlib import Path
 import pytest
 
 from node.api.listen_address import url_of
-from node.config import Config, load_config
-from node.protocol.client import fetch_json
-from node.protocol.http_client import HttpClient
-from node.protocol.messages import Request, Response, Unreachable
+from node.directory.config import Config, load_config
 from node.service.process import open_machine
+from pledger.client.http_client import HttpClient
+from pledger.protocol.messages import Request, Response, Unreachable
+from pledger.protocol.procedures import fetch_json
 from tests.support.agencies import found_agencies
 
 

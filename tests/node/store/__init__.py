@@ -1,1 +1,1 @@
-"""Tests of ``node.store``."""
+"""Tests of `node.store`."""

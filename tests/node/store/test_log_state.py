@@ -12,13 +12,13 @@ import pytest
 from ledger.log.leaf import parse_leaf
 from ledger.log.state import head_of
 from ledger.tlog.merkle import leaf_hash
-from node.agency_node import SCHEMAS
-from node.forks.detection import Forks
-from node.forks.witness_rule import Promises
-from node.peers.mirror import ERAS_MAX, Copies
+from node.replicas.forks import Forks
+from node.replicas.mirror import ERAS_MAX, Copies
+from node.service.node import SCHEMAS
 from node.store.log_state import StoredLogs
 from node.store.logs import LogStore, StoredLeaf
 from node.store.sqlite import SqliteDatabase
+from node.witness.promises import Promises
 from tests.support.hostile_trees import alone, line_of
 from tests.support.memory_ledger import Log
 from tests.support.work import Work, steep

@@ -15,11 +15,11 @@ import pytest
 from psycopg.pq import TransactionStatus
 
 from ledger.errors import StoreError
-from node.agency_node import KEY_SCHEMAS, SCHEMAS
-from node.sequencer import lease
-from node.sequencer.lease import Lease
+from node.service.node import KEY_SCHEMAS, SCHEMAS
+from node.store import lease
 from node.store.connect import is_begun, open_database, open_read_only
 from node.store.database import Database, Schema
+from node.store.lease import Lease
 from node.store.postgres import _SETTINGS
 from tests.support.postgres_server import PostgresServer
 

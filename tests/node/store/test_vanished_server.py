@@ -12,7 +12,7 @@ from collections.abc import Iterator
 import pytest
 
 from ledger.errors import StoreError
-from node.sequencer import lease
+from node.store import lease
 from node.store.connect import open_database
 from node.store.postgres import SILENT_MAX_S
 from tests.support.agencies import wait_for

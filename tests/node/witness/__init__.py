@@ -1,1 +1,1 @@
-"""Tests of ``node.witness``."""
+"""Tests of `node.witness`."""

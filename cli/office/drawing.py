@@ -1,0 +1,129 @@
+"""Makes the HTML of pages from Jinja templates. Pages and commands share the catalogue of sentences.
+
+A template contains calls such as `say("Import a list")`, and `tests/texts.py` collects these sentences for
+translation. Templates get plain values and put them into words. They never get a sentence that was written
+for a terminal.
+"""
+
+from __future__ import annotations
+
+import datetime
+import re
+from collections.abc import Mapping
+from functools import cache
+from pathlib import Path
+from typing import Any
+
+import segno
+from jinja2 import Environment, FileSystemLoader, StrictUndefined
+
+from cli.office.answers import in_address
+from ledger.records.slip import DIGITS
+from pledger.i18n import LANGUAGES, current, in_language, say, say_label, say_word, translated
+from pledger.spoken import spoken, text, texts, value_text
+
+_TYPED = re.compile(r"\bpledger [a-z]|(?<![\w-])--[a-z]|\b[0-9a-f]{16}")
+"""Commands, options and long hexadecimal numbers, which only make sense in a terminal."""
+_ASIDE = re.compile(rf" \([^()]*(?:{_TYPED.pattern})[^()]*\)| \((?:[a-z]+_[a-z_]+|court|misfiled)\)")
+"""Parentheses that contain a command or the code of a word."""
+_CODED = re.compile(r"(?:, так как| where) [a-z_]+ (?:=|is) \w+")
+"""A condition with the codes of a field and its value, such as ``where scale = pass_fail``."""
+_ENDS = re.compile(r"(?<=[.;?!]) ")
+"""The space after a sentence or a part of a sentence."""
+FOLDER = Path(__file__).with_name("templates")
+
+
+def draw(template: str, values: Mapping[str, Any]) -> str:
+    """Return a page as HTML, in the current language."""
+    return _templates().get_template(template).render(values)
+
+
+def without_commands(text: str) -> str:
+    """Return a text without the parts that only make sense in a terminal: commands, hashes and codes."""
+    parts = _ENDS.split(_ASIDE.sub("", _CODED.sub("", translated(text))))
+    return " ".join(part for part in parts if not _TYPED.search(part)).rstrip(" ;:,")
+
+
+def field_name(name: str) -> str:
+    """Return the label of a record's field or of a list's column, translated."""
+    if label := text("label", name):
+        return translated(label)
+    return name.replace("_", " ").capitalize()
+
+
+def word(value: object, field: str) -> str:
+    """Return the translated label of a coded value in a field. Without a label return the value."""
+    return translated(texts()["word"].get(field, {}).get(str(value), str(value)))
+
+
+def subject_name(code: str) -> str:
+    """Return the name of a school subject. Records write ``_`` for each space."""
+    return value_text("subject_code", code, {})
+
+
+def mark_text(fields: Mapping[str, Any]) -> str:
+    """Return the mark in a record's ``fields`` as text for a table. "Pass" and "fail" are translated."""
+    value = str(fields["value"])
+    return value if fields["scale"] != "pass_fail" else value_text("value", value, fields)
+
+
+def term_name(term: str) -> str:
+    """Return the title of a term, such as ``quarter 2`` for ``q2``."""
+    number = term[1:]
+    match term[0]:
+        case "q":
+            return say("quarter {number}", number)
+        case "t":
+            return say("term {number}", number)
+        case "h":
+            return say("half-year {number}", number)
+    return say("year")
+
+
+def day(value: str | datetime.date) -> str:
+    """Return a date in the usual form: 12.10.2026 in Russian, 12 Oct 2026 in English."""
+    date = datetime.date.fromisoformat(value) if isinstance(value, str) else value
+    return f"{date:%d.%m.%Y}" if current() == "ru" else f"{date.day} {date:%b %Y}"
+
+
+def grouped(digits: str) -> str:
+    """Return a key or a ledger id in groups of four digits, which are easier to compare with a paper."""
+    return " ".join(digits[start : start + 4] for start in range(0, len(digits), 4))
+
+
+def moment(time_ms: int) -> str:
+    """Return a time for a table: the hour and minute if the time is today, otherwise only the date."""
+    time = datetime.datetime.fromtimestamp(time_ms / 1000).astimezone()
+    today = datetime.datetime.now().astimezone().date()
+    return f"{time:%H:%M}" if time.date() == today else day(time.date())
+
+
+def qr_code(text: str) -> str:
+    """Return a QR code for ``text``, as the address of a picture."""
+    return str(segno.make(text, error="m").svg_data_uri(omitsize=True, border=2))
+
+
+@cache
+def _templates() -> Environment:
+    """Return Jinja's environment with all functions and filters that the templates use."""
+    jinja = Environment(
+        loader=FileSystemLoader(FOLDER),
+        autoescape=True,
+        undefined=StrictUndefined,
+        trim_blocks=True,
+        lstrip_blocks=True,
+    )
+    jinja.globals |= {
+        "say": say,
+        "say_word": say_word,
+        "say_label": say_label,
+        "spoken": spoken,
+        "language": current,
+        "languages": LANGUAGES,
+        "own_digits": DIGITS,
+    }
+    jinja.filters |= {"day": day, "moment": moment, "translated": translated}
+    jinja.filters |= {"in_language": in_language, "qr_code": qr_code, "address": in_address}
+    jinja.filters |= {"subject": subject_name, "mark": mark_text, "term": term_name}
+    jinja.filters |= {"plainly": without_commands, "field": field_name, "word": word, "grouped": grouped}
+    return jinja

@@ -1,0 +1,190 @@
+"""Makes forms from the schema of a kind of record, and puts the values of records into words."""
+
+from __future__ import annotations
+
+import datetime
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, replace
+from functools import cache
+from statistics import mode
+from typing import Any, Literal, TypeAlias
+
+from cli.office.answers import PageRequest
+from cli.office.drawing import day
+from ledger.records.record import Record
+from ledger.records.record_types import (
+    Kind,
+    RecordSchema,
+    default_schema_json,
+    is_withdrawal,
+    parse_record_schema,
+    school_year,
+)
+from pledger.errors import ListRefused
+from pledger.imports.rows import UNIT_FIELD
+from pledger.imports.values import NAMED_FIELDS
+from pledger.spoken import UNTOLD, spoken, texts, value_text
+from pledger.workspace.outbox import OutboxEntry
+
+Sort: TypeAlias = Literal["radio", "select", "date", "number", "text", "file"]
+FIELD = "field-"
+"""Prefix of the names of form fields that belong to a record."""
+RADIOS_MAX = 5
+"""Most choices for radio buttons. More choices are shown as a drop-down list."""
+YEARS = 2
+"""Number of school years that the user can choose from."""
+PROPOSED_MAX = 50
+"""Most earlier values that a text field suggests."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Field:
+    """A field of a form. `Field.name` is the name of the record's field."""
+
+    name: str
+    help: str
+    sort: Sort
+    choices: Sequence[str] = ()
+    proposed: Sequence[str] = ()
+    """Values that were typed here before. They are suggested, because codes are hard to remember."""
+    is_required: bool
+    value: str = ""
+    fault: str = ""
+
+
+def fields_of(
+    kind: Kind, entries: Iterable[OutboxEntry], today: datetime.date, without: Sequence[str] = (UNIT_FIELD,)
+) -> list[Field]:
+    """Return the form fields for a new record of ``kind``, except the fields in ``without``.
+
+    ``entries`` are the signed entries. Their values become suggestions.
+    """
+    signed = (record for stored in entries for record in stored.records if record.kind == kind.name)
+    before = [record.fields for record in signed if not is_withdrawal(record.fields)]
+    return [_field(kind, name, before, today) for name in kind.fields if name not in without]
+
+
+def _field(kind: Kind, name: str, before: Sequence[Mapping[str, Any]], today: datetime.date) -> Field:
+    """Return a single form field. ``before`` are the fields of earlier records of the same kind."""
+    part = kind.schema["properties"][name]
+    earlier = list(
+        dict.fromkeys(value_text(name, fields[name], fields) for fields in reversed(before) if name in fields)
+    )
+    sort, choices = _sort_of(name, part, today)
+    return Field(
+        name=name,
+        help=_help(kind, name) if sort in ("text", "number", "file") else "",
+        sort=sort,
+        choices=choices,
+        proposed=earlier[:PROPOSED_MAX] if sort == "text" else (),
+        is_required=name in kind.required,
+        value=_default_value(name, choices, before),
+    )
+
+
+def _help(kind: Kind, name: str) -> str:
+    """Return the explanation of a field; an empty text if there is none."""
+    return str(texts()["in"].get(kind.name, {}).get(name) or texts()["field"].get(name, ""))
+
+
+def _sort_of(name: str, part: Mapping[str, Any], today: datetime.date) -> tuple[Sort, Sequence[str]]:
+    """Return the type of the form field for a property of the schema, and its choices."""
+    if name == "school_year":
+        days = (today.replace(year=today.year - ago, day=1) for ago in range(YEARS))
+        return "radio", [school_year(day) for day in days]
+    if words := part.get("enum", ()):
+        return ("radio" if len(words) <= RADIOS_MAX else "select"), list(map(str, words))
+    if part.get("format") == "date":
+        return "date", ()
+    if name.endswith("_hash"):
+        return "file", ()
+    return ("number" if part.get("type") == "integer" else "text"), ()
+
+
+def _default_value(name: str, choices: Sequence[str], before: Sequence[Mapping[str, Any]]) -> str:
+    """Return the preset value of a form field: the current school year, or the school's most used scale."""
+    if name == "school_year":
+        return choices[0]
+    return mode(fields[name] for fields in before) if name == "scale" and before else ""
+
+
+def marks_of(kind: Kind, scale: str) -> Sequence[str]:
+    """Return the marks of a scale, the highest first; none if there are too many for a list."""
+    for condition in kind.schema["allOf"]:
+        if scale in condition["if"]["properties"].get("scale", {}).get("enum", ()):
+            return tuple(reversed(condition["then"]["properties"]["value"].get("enum", ())))
+    return ()
+
+
+def typed_in(sent: PageRequest) -> dict[str, str]:
+    """Return the typed values by the names of the record's fields. The value of a file is its SHA-256."""
+    files = {name.removeprefix(FIELD): file.sha256.hex() for name, file in sent.files.items()}
+    return {**sent.under(FIELD), **files}
+
+
+def filled(
+    fields: Iterable[Field], typed: Mapping[str, Any], error: ListRefused | None = None
+) -> list[Field]:
+    """Return the fields with the typed values, and with the errors that belong to each field."""
+    faults = {problem.column: problem.text for problem in error.problems} if error else {}
+    return [
+        _with_value(field, str(typed.get(field.name, field.value)), fault=faults.get(field.name, ""))
+        for field in fields
+    ]
+
+
+def _with_value(field: Field, value: str, fault: str) -> Field:
+    """Return a copy of a form field with a value and an error message.
+
+    An older school year is added to the choices. A file that was chosen before is not required again.
+    """
+    value = value.replace("_", " ") if field.name in NAMED_FIELDS else value
+    is_new = bool(field.choices and value and value not in field.choices)
+    choices = (*field.choices, value) if is_new else field.choices
+    is_required = field.is_required and not (field.sort == "file" and value)
+    return replace(field, value=value, choices=choices, is_required=is_required, fault=fault)
+
+
+def other_faults(fields: Iterable[Field], error: ListRefused) -> list[str]:
+    """Return the errors that belong to no field, but to the record as a whole."""
+    names = {field.name for field in fields}
+    return [problem.text for problem in error.problems if problem.column not in names]
+
+
+def value_said(name: str, fields: Mapping[str, Any]) -> str:
+    """Return the value of a record's field as people read it; "" if the record does not have the field."""
+    value = fields.get(name, "")
+    return day(value) if value and name in _date_fields() else value_text(name, value, fields)
+
+
+@cache
+def _date_fields() -> frozenset[str]:
+    """Return the names of all fields with a date. Some document numbers look like a date, but are not."""
+    kinds = parse_record_schema(default_schema_json()).kinds.values()
+    parts = (part for kind in kinds for part in kind.schema["properties"].items())
+    return frozenset(name for name, part in parts if part.get("format") == "date")
+
+
+def cells_between(old: Record, new: Record) -> dict[str, str]:
+    """Return the fields in which the record ``new`` differs from ``old``, with the new values as texts."""
+    names = dict.fromkeys([*new.fields, *old.fields])
+    return {
+        name: str(new.fields.get(name, "")) for name in names if new.fields.get(name) != old.fields.get(name)
+    }
+
+
+def line_about(record: Record, record_schema: RecordSchema) -> str:
+    """Return the content of a record in a single line, without pseudonyms and hashes."""
+    if record.kind in ("notice", "alias", "family_key", "reply"):
+        return ""
+    untold = {*UNTOLD, *(("stage", "entry_type") if record.kind == "enrolment" else ())}
+    kind = record_schema.kinds.get(record.kind)  # a file of another ledger may have kinds of its own
+    names = record.fields if kind is None else kind.fields
+    shown = [name for name in names if name not in untold and name in record.fields]
+    return ", ".join(_field_text(name, record.fields) for name in shown if not name.endswith("_hash"))
+
+
+def _field_text(name: str, fields: Mapping[str, Any]) -> str:
+    """Return a field's value for a record's one-line summary. A number is preceded by the field's label."""
+    value = value_said(name, fields)
+    return f"{spoken('label', name)} {value}" if isinstance(fields[name], int) else value

@@ -1,0 +1,74 @@
+"""Shows the objections of families beside their records and on the first page."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from cli.office.answers import in_address
+from cli.office.drawing import day, mark_text
+from cli.office.fields import line_about, value_said
+from cli.office.office import WorkspaceView
+from ledger.records.family import RESULTS
+from ledger.records.record import Record
+from pledger.i18n import say
+from pledger.workspace.pupil import Pupil
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class DisputedRecord:
+    """A record that the family calls wrong, in words."""
+
+    page: str
+    """The page on which the user corrects the record or answers the family."""
+    line: str
+    value: str
+    """The result in the record: a mark, a place or a badge. Empty for a record without a result."""
+    right: str
+    """The correct result, according to the family; empty if the family named none."""
+    answered_on: str
+    """The day (ISO) on which the school confirmed the record; empty without an answer."""
+
+    @property
+    def text(self) -> str:
+        """The family's objection, and the school's answer."""
+        text = say("The family says that this is wrong.")
+        if self.right:
+            text = say("The family says: {right} is right, not {value}.", self.right, self.value)
+        if self.answered_on:
+            text += " " + say("The school answered on {day}: it is right.", day(self.answered_on))
+        return text
+
+
+def disputed_record(seen: WorkspaceView, record: Record) -> DisputedRecord | None:
+    """Return a record with the family's objection; None if there is no objection."""
+    objection = seen.disputed.get(record.hash)
+    if objection is None:
+        return None
+    return DisputedRecord(
+        page=f"pupils/{in_address(record.subject)}/record/{in_address(record.hash)}",
+        line=line_about(record, seen.record_schema),
+        value=_result_text(record),
+        right=_result_text(record, objection.right) if objection.right else "",
+        answered_on=seen.answered.get(record.hash, ""),
+    )
+
+
+def unanswered(seen: WorkspaceView) -> list[tuple[Pupil, DisputedRecord]]:
+    """Return the disputed records that the school has neither corrected nor answered, with their pupils."""
+    open_names = seen.disputed.keys() - seen.answered.keys()
+    return [
+        (pupil, disputed)
+        for record in seen.live
+        if record.hash in open_names
+        if (pupil := seen.register.with_pupil(record.subject))
+        if (disputed := disputed_record(seen, record))
+    ]
+
+
+def _result_text(record: Record, other: str | None = None) -> str:
+    """Return the result of a record in words. ``other`` replaces the recorded result."""
+    field = RESULTS.get(record.kind)
+    if field is None:
+        return ""
+    fields = record.fields if other is None else {**record.fields, field: other}
+    return mark_text(fields) if field == "value" else value_said(field, fields)

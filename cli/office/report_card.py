@@ -1,0 +1,78 @@
+"""Makes a pupil's report card: marks by subject and term, days missed, awards."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+
+from cli.office.fields import line_about
+from cli.office.office import Office
+from ledger.records.record import Record
+from pledger.spoken import spoken
+from pledger.workspace.gradebook import DUE, is_term_mark, stay_on
+from pledger.workspace.pupil import Pupil
+
+_UNTOLD = ("enrolment", "transfer", "notice", "family_key", "alias", "reply", "attendance_summary")
+"""Kinds of records that have no line of their own on a report card."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ReportCard:
+    """The signed records about a pupil in a school year."""
+
+    pupil: Pupil
+    class_name: str
+    year: str
+    terms: Sequence[str]
+    marks: Mapping[str, Mapping[str, Record]]
+    """Subject to the marks by term."""
+    missing: frozenset[tuple[str, str]]
+    """Subject and term of each missing mark."""
+    attendance: Mapping[str, Record]
+    """Term to the record on days missed."""
+    others: Sequence[tuple[str, str, Record]]
+    """Awards, courses and exams, each as day (ISO), text and record, in order of time."""
+
+
+def card_of(office: Office, pupil: Pupil, year: str) -> ReportCard:
+    """Return the report card of a pupil for a school year."""
+    seen = office.seen()
+    book = seen.gradebook(year)
+    marks, records = book.marks_of(pupil), book.records_of(pupil)
+    missing = set[tuple[str, str]]()
+    for end in book.term_ends():
+        stay = stay_on(pupil, end.day) if office.today >= end.day - DUE else None
+        found = book.of_class(stay.school_class, end) if stay else None
+        rows = [row for row in found.pupils if row.pupil == pupil] if found else []
+        missing |= {(subject, found.term) for row in rows for subject in row.missing if found}
+    last = stay_on(pupil, book.last_day("year"))
+    usual = book.terms_of(last.school_class) if last else []
+    return ReportCard(
+        pupil=pupil,
+        class_name=last.school_class.name if last else pupil.class_name,
+        year=year,
+        terms=[*dict.fromkeys([*usual, *sorted({term for _, term in marks} - {"year"})]), "year"],
+        marks={
+            subject: {term: record for (name, term), record in marks.items() if name == subject}
+            for subject in book.subjects
+            if any(name == subject for name, _ in (*marks, *missing))
+        },
+        missing=frozenset(missing),
+        attendance={
+            record.fields["term"]: record for record in records if record.kind == "attendance_summary"
+        },
+        others=[
+            (
+                _day_of(record),
+                f"{spoken('title', record.kind)}: {line_about(record, seen.record_schema)}",
+                record,
+            )
+            for record in sorted(records, key=_day_of)
+            if record.kind not in _UNTOLD and not is_term_mark(record)
+        ],
+    )
+
+
+def _day_of(record: Record) -> str:
+    """Return the day (ISO) of the event in a record; "" if the record has no day."""
+    return str(record.fields.get("date") or record.fields.get("completed_on") or "")

@@ -1,1 +1,0 @@
-"""Shows and erases records, and writes down who has read them."""

@@ -1,0 +1,70 @@
+"""Reads and writes the file with the opening of a log or of a later era, which the root key has signed."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from ledger.errors import Malformed, StoreError
+from ledger.governance.events import Card, parse_governance
+from ledger.origin import Origin, parse_origin
+from ledger.records.entry import Entry
+from pledger.base.files import PUBLIC_MODE, disk_errors, read_file, replace_file
+from pledger.protocol.submission import ENTRY_FILE_BYTES_MAX, format_entry_file, parse_entry_file
+
+OPENING_FILE = "opening.entry"
+ERA_FILE = "era.entry"
+"""File where the operator puts the opening of a later era. The file stays there, and is ignored once the era
+is open."""
+
+
+def load_opening(directory: Path) -> Entry:
+    """Read the log's signed first entry, which ``roster finish`` has written into the directory."""
+    path = directory / OPENING_FILE
+    try:
+        raw = path.read_bytes()
+    except OSError as error:
+        raise StoreError(
+            "{path}: {strerror}: run `pledger roster finish` first", path, error.strerror
+        ) from None
+    return parse_entry_file(raw, str(path))
+
+
+def save_opening(directory: Path, entry: Entry) -> None:
+    """Write the log's signed first entry into the agency's directory, for `load_opening`."""
+    replace_file(directory / OPENING_FILE, format_entry_file(entry), mode=PUBLIC_MODE)
+
+
+def load_era_opening(directory: Path, origin: Origin) -> Entry | None:
+    """Read the signed entry that repairs the log; None unless it begins a later era than ``origin``.
+
+    Raise `Malformed` if the file is no opening of this agency's log.
+    """
+    path = directory / ERA_FILE
+    with disk_errors(path):
+        if not path.is_file():
+            return None
+    entry = parse_entry_file(read_file(path, bytes_max=ENTRY_FILE_BYTES_MAX), path.name)
+    named = parse_origin(card_of(entry).origin)
+    if (named.ledger, named.agency) != (origin.ledger, origin.agency):
+        raise Malformed(
+            "{path}: it opens {named}, this node has the log of {agency}", path.name, named, origin.agency
+        )
+    return entry if named.era > origin.era else None
+
+
+def save_era_opening(directory: Path, entry: Entry) -> None:
+    """Write the signed entry that repairs the log into the agency's directory, where the node finds it.
+
+    On return the file is safe on disk.
+    """
+    card_of(entry)
+    replace_file(directory / ERA_FILE, format_entry_file(entry))
+
+
+def card_of(opening: Entry) -> Card:
+    """Return the agency's card (public keys) from a log's first entry; raise `Malformed` without a card."""
+    for body in opening.bodies:
+        record = parse_governance(body)
+        if isinstance(record, Card):
+            return record
+    raise Malformed("an opening must contain the agency's card")

@@ -1,1 +1,0 @@
-"""Finds forks, stores their evidence, and opens new eras."""

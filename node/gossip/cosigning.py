@@ -1,0 +1,406 @@
+"""Gathers cosignatures for the node's own log, and asks all witnesses for the same checkpoint.
+
+The checkpoint for which cosignatures are gathered is *in flight*. The newest published checkpoint takes its
+place when it is certified, after `IN_FLIGHT_MAX_S`, or when an adopt has changed which cosignatures count. If
+a busy log showed a different size to each witness, no checkpoint would reach a quorum. Publishing does not
+wait for cosignatures. All cosignatures are stored, so the work continues after a restart.
+
+Witness programs of other projects answer in different ways: 409 where the specification says 422, with or
+without the content type, and 429, 403 or 404 for a log that they do not know yet. Therefore every answer
+without a cosignature or a size means "later". A witness that fails is asked less often, and does not delay
+the other witnesses.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import re
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from ledger.errors import LedgerError, Malformed, Undecided, Unproven
+from ledger.governance.authorization import AdoptedRosters
+from ledger.origin import witness_key_name
+from ledger.tlog.checkpoint import Checkpoint
+from ledger.tlog.cosignature import cosignature_time
+from ledger.tlog.merkle import prove_consistency
+from ledger.tlog.note import NoteVerifier, SignatureLine, encode_base64, parse_line, parse_note
+from node.gossip.gossip import Gossip
+from node.gossip.pull_schedule import retry_after_s
+from node.replicas.certification import is_good
+from node.witness.pinning import can_certify
+from node.witness.witness import ADD_CHECKPOINT_PATH
+from node.witness.witnessing import Witnessing
+from pledger.base import jsonlog
+from pledger.protocol.environment import Surroundings
+from pledger.protocol.messages import TEXT, Procedure, Request, Response, Unreachable, parse_problem
+
+IN_FLIGHT_MAX_S = 30.0
+"""Longer than a witness needs to fetch missing leaves, and shorter than people wait for a receipt."""
+RETRY_MIN_S, RETRY_MAX_S = 0.5, 60.0
+"""Shortest and longest pause before a failed witness is asked again. The pause doubles with each failure,
+and is shortened at random."""
+LOOK_S = 1.0
+"""Seconds between two attempts while this node may not gather. That can change at any moment, with an
+answer of another node or a correction of the clock."""
+PAUSE_MIN_S = 0.01
+"""Shortest pause of the loop. A shorter pause could be rounded to nothing, and never end."""
+TOLD_AT = 3
+"""Failures in a row before the operator is told. One is normal while a witness fetches new leaves."""
+RETRY_AFTER_MAX_S = 600
+"""Longest pause that a witness can demand."""
+TURNS_MAX = 3
+"""Requests in a row to a witness that names a different size. The second request normally succeeds."""
+DELAY_CHARS_MAX = 200
+"""Most characters of a witness's answer that the status shows."""
+LINES_MAX = 8
+"""Most lines that are read from an answer. A witness sends a line for each of its keys."""
+_SIZE = re.compile(rb"(?:0|[1-9][0-9]{0,18})\n?")
+_SECONDS = re.compile(r"[0-9]{1,9}")
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class PendingCheckpoint:
+    """The checkpoint for which cosignatures are gathered, since a time of the event loop."""
+
+    note: bytes
+    checkpoint: Checkpoint
+    since: float
+
+
+@dataclass(frozen=True, slots=True)
+class OtherSizeAnswer:
+    """The answer of a witness that has cosigned a different size before than this node assumed."""
+
+    size: int
+
+
+@dataclass(frozen=True, slots=True)
+class RetryAnswer:
+    """The answer of a witness that does not cosign now. ``after_s`` is the pause that it asks for."""
+
+    after_s: float
+    reason: str
+
+
+@dataclass(slots=True)
+class _WitnessState:
+    """The state of a witness, according to its answers."""
+
+    old: int | None = None
+    """The size that the witness cosigned last; None if unknown."""
+    done: int = -1
+    """The size for which the witness need not be asked again."""
+    due: float = 0.0
+    failures: int = 0
+    is_busy: bool = False
+    is_silent: bool = False
+    """Whether the last request got no answer at all."""
+
+    def is_due(self, flight: PendingCheckpoint) -> bool:
+        """Return whether the witness still has to be asked for this checkpoint, perhaps after a pause."""
+        return not self.is_busy and self.done < flight.checkpoint.size
+
+
+def add_checkpoint(body: bytes) -> Procedure[Response]:
+    """Send a checkpoint to a witness; return the answer with any status."""
+    return (yield Request(method="POST", path=ADD_CHECKPOINT_PATH, body=body, media_type=TEXT))
+
+
+def format_add_checkpoint(old: int, proof: Sequence[bytes], note: bytes) -> bytes:
+    """Return the request body for a witness that cosigned the size ``old`` last."""
+    lines = [f"old {old}", *map(encode_base64, proof), "", ""]
+    return "\n".join(lines).encode() + note
+
+
+def read_answer(response: Response, old: int) -> list[SignatureLine] | OtherSizeAnswer | RetryAnswer:
+    """Parse a witness's HTTP response into its cosignature lines, the different log size that the witness
+    cosigned last, or a reason to ask again later.
+    """
+    if response.status == 200:
+        return _signature_lines(response.body)
+    if response.status == 409 and _SIZE.fullmatch(response.body) and int(response.body) != old:
+        return OtherSizeAnswer(int(response.body))
+    asked = response.headers.get("Retry-After", "")
+    after_s = min(int(asked), RETRY_AFTER_MAX_S) if _SECONDS.fullmatch(asked) else 0
+    with contextlib.suppress(Malformed):
+        return RetryAnswer(after_s, parse_problem(response).detail)
+    return RetryAnswer(after_s, f"HTTP {response.status}: {response.body[:200].decode(errors='replace')}")
+
+
+def _signature_lines(body: bytes) -> list[SignatureLine]:
+    """Return the signature lines in an answer, and ignore all other lines."""
+    lines = []
+    for text in body.decode(errors="replace").split("\n")[:LINES_MAX]:
+        with contextlib.suppress(Malformed):
+            lines.append(parse_line(text))
+    return lines
+
+
+class CosignatureCollector:
+    """Does the database work for gathering cosignatures on the own log, in the thread of the databases."""
+
+    def __init__(self, witnessing: Witnessing) -> None:
+        """Gather cosignatures for the own log of ``witnessing``."""
+        self._witnessing, self._replicas, self._own = witnessing, witnessing.replicas, witnessing.own
+        self._stores, self._rosters = witnessing.stores, witnessing.rosters
+        self._flight: PendingCheckpoint | None = None
+        self._cosigned = -1
+        self.certified_size = 0
+        """The certified size of the own log when the last cosignature arrived."""
+        self.own_delay: LedgerError | None = None
+        """Why this node could not cosign its own log at the last attempt; None if it could."""
+        self.unpinned: tuple[str, ...] = ()
+        """Agencies whose keys the log must pin before a quorum is possible. Until then nobody is asked."""
+        self.witnesses: tuple[str, ...] = ()
+        """Agencies whose cosignatures can count for the checkpoint in flight."""
+
+    @property
+    def _origin(self) -> str:
+        """The name of the own log."""
+        return str(self._own.origin)
+
+    def choose(self, at: float, now_s: int) -> PendingCheckpoint | None:
+        """Select the own log's checkpoint that witnesses are asked to cosign; None if none can be asked now.
+
+        This node cosigns the checkpoint first, if its witness may do that. ``at`` is the time of the event
+        loop, and ``now_s`` the time for the cosignature.
+        """
+        published = self._replicas.tree.published(self._own.origin)
+        if published is None or not self._replicas.mirrors or self._own.waiting is not None:
+            return None
+        adopted = self._own.sequencer.state.authority.adopted_at(published[1].size)
+        self.witnesses = self._find_witnesses(adopted)
+        adopt = adopted.adopts[-1].adopt
+        self.unpinned = (
+            () if can_certify(adopt) else tuple(name for name, pin in adopt.cards.items() if not pin)
+        )
+        if self.unpinned:
+            return None
+        if self._flight is None or self._is_replaced(self._flight, published[1], at):
+            self._flight = PendingCheckpoint(note=published[0], checkpoint=published[1], since=at)
+        size = self._flight.checkpoint.size
+        if self._cosigned != size:
+            self.own_delay = None
+            try:
+                self._witnessing.witness.cosign_held(self._flight.note, now_s)
+                self._cosigned = size
+            except (Unproven, Undecided) as error:
+                # this witness has cosigned a branch that the log has left, so enough others must cosign first
+                self.own_delay = error
+        return self._flight
+
+    def body(self, flight: PendingCheckpoint, old: int) -> bytes:
+        """Build the request that asks a witness to cosign ``flight``, with a consistency proof from the log
+        size ``old`` that the witness cosigned last.
+
+        The request contains all cosignatures so far. A witness with a new key needs them, because it may
+        cosign only after enough other witnesses.
+        """
+        proof = prove_consistency(self._stores.store.reader(self._origin), old, flight.checkpoint.size)
+        return format_add_checkpoint(old, proof, self._replicas.certification.with_cosignatures(flight.note))
+
+    def last_size(self, agency: str, flight: PendingCheckpoint) -> int:
+        """Return the log size that a witness cosigned last, at most the size that it is asked for now."""
+        sizes = [
+            self._stores.store.last_cosignature(self._origin, key.name, key.key_id)
+            for key in self._witness_keys(agency, flight)
+        ]
+        return min(max(sizes, default=0), flight.checkpoint.size)
+
+    def take(self, agency: str, flight: PendingCheckpoint, lines: Sequence[SignatureLine]) -> int | None:
+        """Store a witness's valid cosignature; return its time in seconds, None if there is none."""
+        note = parse_note(flight.note)
+        good = [
+            line
+            for key in self._witness_keys(agency, flight)
+            for line in lines
+            if (line.name, line.key_id) == (key.name, key.key_id) and is_good(note.text, line, key)
+        ]
+        if not good:
+            return None
+        self._replicas.keep_cosignatures(note, good[:1])
+        self.certified_size = self._stores.store.certified_size(self._origin)
+        return cosignature_time(good[0])
+
+    def _is_replaced(self, flight: PendingCheckpoint, published: Checkpoint, at: float) -> bool:
+        """Return whether to stop gathering cosignatures for ``flight``, and take the newer checkpoint."""
+        size = flight.checkpoint.size
+        if published.size == size:
+            return False
+        authority = self._own.sequencer.state.authority
+        is_certified = self._stores.store.certified_size(self._origin) >= size
+        is_repinned = len(authority.adopted_at(size).adopts) != len(
+            authority.adopted_at(published.size).adopts
+        )
+        return is_certified or is_repinned or at - flight.since >= IN_FLIGHT_MAX_S
+
+    def _find_witnesses(self, adopted: AdoptedRosters) -> tuple[str, ...]:
+        """Return the other agencies in the log's current roster version, and in later versions.
+
+        If the log is not certified under the current version yet, the agencies in earlier versions are
+        included, back to a version under which the log is certified.
+        """
+        lacking, since = self._replicas.certification.lacking_of(self._origin) or (), 1
+        for term in adopted.terms():
+            since = term.roster.version
+            if since not in lacking:
+                break
+        named = {name for roster in self._rosters if roster.version >= since for name in roster.agencies}
+        return tuple(name for name in self._replicas.mirrors if name in named)
+
+    def _witness_keys(self, agency: str, flight: PendingCheckpoint) -> list[NoteVerifier]:
+        """Return an agency's cosigning keys: the key that this log has recorded, and the agency's newest."""
+        name = witness_key_name(self._own.origin.ledger, agency)
+        verifiers = self._replicas.certification.verifiers(parse_note(flight.note).text)
+        return [verifier for verifier in verifiers.values() if verifier.name == name]
+
+
+class Cosigning:
+    """Asks the witnesses in a loop. Each witness has its own pauses."""
+
+    def __init__(self, witnessing: Witnessing, surroundings: Surroundings, gossip: Gossip) -> None:
+        """Prepare the loop. ``gossip`` sends the requests; a `CosignatureCollector` uses the databases."""
+        self._witnessing = witnessing
+        self._gossip = gossip
+        self._around = surroundings
+        self._collector = CosignatureCollector(witnessing)
+        self._peers: dict[str, _WitnessState] = {}
+        self._woken = asyncio.Event()
+        self._told = ""
+
+    def restart(self) -> None:
+        """Forget the state of all witnesses, because the own log is a new log for them after a repair."""
+        self._collector = CosignatureCollector(self._witnessing)
+        self._peers = {}
+
+    def wake(self) -> None:
+        """Wake the loop, because a checkpoint was published or a witness can be asked again."""
+        self._woken.set()
+
+    def heard_from(self, agency: str) -> None:
+        """End the pause of a witness that did not answer, because its node has just sent a request."""
+        peer = self._peers.get(agency)
+        if peer is not None and peer.is_silent:
+            peer.is_silent, peer.due = False, 0.0
+            self.wake()
+
+    async def run(self) -> None:
+        """Gather cosignatures until the task is cancelled."""
+        loop = asyncio.get_running_loop()
+        async with asyncio.TaskGroup() as group:
+            while True:
+                self._woken.clear()
+                flight = await self._choose(loop.time())
+                if flight is not None:
+                    for agency, peer in self._due_witnesses(flight, loop.time()):
+                        peer.is_busy = True
+                        group.create_task(self._ask(agency, peer, flight))
+                # not wait_for: before Python 3.12 it loses a cancellation that comes with the event
+                with contextlib.suppress(TimeoutError):
+                    async with asyncio.timeout(self._pause_s(flight, loop.time())):
+                        await self._woken.wait()
+
+    async def _choose(self, at: float) -> PendingCheckpoint | None:
+        """Select the checkpoint to gather cosignatures for, or None; note why a cosignature is missing."""
+        try:
+            now_s = self._around.now_ms() // 1000
+            flight = await self._around.on_store(self._collector.choose, at, now_s)
+            self._log_once(self._collector.own_delay)
+            for agency in self._collector.unpinned:
+                self._note_delay(
+                    agency, RetryAnswer(0, "no answer has brought its card yet, so it is not pinned")
+                )
+        except LedgerError as error:
+            self._log_once(error)
+            return None
+        return flight
+
+    def _log_once(self, error: LedgerError | None) -> None:
+        """Log the reason why this node does not cosign. The same reason is logged only once in a row."""
+        if error is not None and str(error) != self._told:
+            jsonlog.fault("cosigning.failed", error)
+        self._told = "" if error is None else str(error)
+
+    def _due_witnesses(self, flight: PendingCheckpoint, at: float) -> list[tuple[str, _WitnessState]]:
+        """Return the witnesses to ask now, in the order of the roster."""
+        peers = [(name, self._peers.setdefault(name, _WitnessState())) for name in self._collector.witnesses]
+        return [(name, peer) for name, peer in peers if peer.is_due(flight) and peer.due <= at]
+
+    def _pause_s(self, flight: PendingCheckpoint | None, at: float) -> float:
+        """Return the seconds until the next witness is due, or a newer checkpoint may follow."""
+        if flight is None:
+            return LOOK_S
+        peers = [peer for name, peer in self._peers.items() if name in self._collector.witnesses]
+        ends = [peer.due for peer in peers if peer.is_due(flight)]
+        ends += [flight.since + IN_FLIGHT_MAX_S] if at < flight.since + IN_FLIGHT_MAX_S else []
+        return max(PAUSE_MIN_S, min(ends) - at) if ends else RETRY_MAX_S
+
+    async def _ask(self, agency: str, peer: _WitnessState, flight: PendingCheckpoint) -> None:
+        """Ask a witness to cosign the chosen checkpoint; after a failure, schedule the next attempt."""
+        try:
+            answer = await self._ask_once(agency, peer, flight)
+            peer.is_silent = False
+        except LedgerError as error:
+            answer = RetryAnswer(min(retry_after_s(error), RETRY_AFTER_MAX_S), str(error))
+            peer.is_silent = isinstance(error, Unreachable)
+        peer.is_busy = False
+        self._note_delay(agency, answer)
+        if answer is None:
+            peer.done, peer.failures = flight.checkpoint.size, 0
+        else:
+            peer.failures += 1
+            wait_s = min(RETRY_MAX_S, RETRY_MIN_S * 2 ** min(peer.failures - 1, 10))
+            wait_s = max(answer.after_s, wait_s * (0.5 + self._around.random.random() / 2))
+            peer.due = asyncio.get_running_loop().time() + wait_s
+            size = flight.checkpoint.size
+            if peer.failures == TOLD_AT:
+                jsonlog.event("cosigning.later", agency=agency, size=size, reason=answer.reason[:200])
+        self.wake()
+
+    def _note_delay(self, agency: str, answer: RetryAnswer | None) -> None:
+        """Store since when a witness does not cosign, and its last answer; None ends the delay."""
+        reason = None if answer is None else answer.reason[:DELAY_CHARS_MAX]
+        self._witnessing.note_delay(agency, reason, self._collector.witnesses, self._around.now_ms())
+
+    async def _ask_once(
+        self, agency: str, peer: _WitnessState, flight: PendingCheckpoint
+    ) -> RetryAnswer | None:
+        """Ask a witness to cosign ``flight`` and store the cosignature, retrying if the witness names another
+        old size; return why to ask again later, or None when done.
+        """
+        size = flight.checkpoint.size
+        if peer.old is None:
+            peer.old = await self._around.on_store(self._collector.last_size, agency, flight)
+            if peer.old == size:  # the cosignature came before the start of this node, or from another node
+                return None
+        for _ in range(TURNS_MAX):
+            if peer.old > size:  # a newer checkpoint is cosigned, and the next in flight is newer still
+                return None
+            body = await self._around.on_store(self._collector.body, flight, peer.old)
+            response = await self._gossip.drive(agency, lambda body=body: add_checkpoint(body))  # type: ignore[misc]
+            answer = read_answer(response, peer.old)
+            if isinstance(answer, RetryAnswer):
+                return answer
+            if isinstance(answer, list):
+                return await self._take(agency, peer, flight, answer)
+            peer.old = answer.size
+        return RetryAnswer(0, "it names another size each time")
+
+    async def _take(
+        self, agency: str, peer: _WitnessState, flight: PendingCheckpoint, lines: list[SignatureLine]
+    ) -> RetryAnswer | None:
+        """Store a witness's cosignature from ``lines``, note its clock, and publish a new certified size.
+
+        Return a reason to ask again if no line is valid, else None.
+        """
+        certified_size = self._collector.certified_size
+        stamp_s = await self._around.on_store(self._collector.take, agency, flight, lines)
+        if self._collector.certified_size != certified_size:
+            await self._gossip.publish_heads()  # at once: other nodes wait, and the time reveals nothing
+        if stamp_s is None:
+            return RetryAnswer(0, "its answer has no good cosignature of its own")
+        self._gossip.clocks.hear_stamp(agency, stamp_s)
+        peer.old = flight.checkpoint.size
+        return None

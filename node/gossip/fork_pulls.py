@@ -1,0 +1,202 @@
+"""Fetches the forks of a log from another node, or from the files of a dossier, in the same steps.
+
+If no stored branch contains a checkpoint, this module first finds where the histories part, which takes a
+tile or two on each level of the tree. Then the leaves from there on are fetched. Evidence and unproven notes
+are fetched too, if the node shows any. Everything is checked before it is stored. If a piece of evidence is
+false, the error counts against the node that sent the piece.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable, Sequence
+from contextlib import suppress
+from functools import partial
+from typing import Any
+
+from ledger.errors import Refused, Unproven
+from ledger.log.layout import PIECES_MAX, LogPath, PieceKind, format_tree_path, piece_file
+from ledger.log.state import ChainState
+from ledger.origin import Origin
+from node.replicas.forks import ForkPoint
+from node.replicas.mirror import Mirror, fetch_opening, pull
+from node.replicas.replicas import Replicas
+from node.store.logs import MAIN
+from pledger.base.workers import verify_many
+from pledger.protocol.messages import Procedure
+from pledger.protocol.procedures import (
+    FetchedTiles,
+    MissingTile,
+    fetch_branches,
+    fetch_checkpoint,
+    fetch_cosigned,
+    fetch_file,
+    fetch_tile,
+)
+
+PARTS_MAX = 1024
+"""Most pulls of a branch in a row. The limit for a branch's bytes ends them long before."""
+
+Ask = Callable[[Callable[[], Procedure[Any]]], Awaitable[Any]]
+"""Function that runs a client procedure against the other node, or against the files."""
+OnStore = Callable[..., Awaitable[Any]]
+"""Function that runs another function on the store's thread."""
+
+
+class ForkPulls:
+    """Downloads the evidence and branches of forked logs from other nodes, and stores them on this node."""
+
+    def __init__(self, replicas: Replicas, on_store: OnStore) -> None:
+        """Fetch for ``replicas``. ``on_store`` runs a function on the thread of the databases."""
+        self._replicas = replicas
+        self._on_store = on_store
+
+    async def fetch_branch(self, ask: Ask, origin: Origin, branch: str = "") -> bool:
+        """Download another node's branch of a log, and store its leaves, cosignatures and any fork evidence.
+
+        Return whether a new history or checkpoint was stored.
+
+        Raise an error if the history is false.
+        """
+        fetched = await ask(lambda: fetch_checkpoint(origin, branch))
+        if fetched is None or not fetched[1].size:
+            return False
+        note, claim = fetched
+        met = await self._on_store(self._replicas.forks.compare_checkpoint, note)
+        if met == "known":
+            await self._fetch_cosignatures(ask, origin, branch, note)
+            return False
+        opening = await self._fetch_first_leaf(ask, origin, branch) if met == "foreign" else None
+        try:
+            if opening is not None:
+                parting = await self._on_store(self._replicas.forks.part_by_opening, note, opening)
+            else:
+                parting = await self._find_parting(ask, origin, note, claim.size, branch)
+            is_new = parting is not None and await self._pull(ask, origin, parting, branch, opening)
+        except Unproven:
+            is_new = await self._on_store(self._replicas.forks.leave_unproven, note)
+            if not is_new:
+                raise
+        if is_new:
+            await self._fetch_cosignatures(ask, origin, branch, note)
+        return bool(is_new)
+
+    async def fetch_forks(self, ask: Ask, origin: Origin, names: Sequence[str] | None = None) -> bool:
+        """Download and store another node's fork evidence, unexplained checkpoints and branches of the log
+        ``origin``; return whether any of these was new.
+
+        Without ``names``, ask the node for its branch names, and also store the cosignatures of the
+        checkpoint that the node cosigned last. With ``names``, fetch only these branches and skip that
+        checkpoint.
+        """
+        count = 0
+        for raw in await ask(lambda: fetch_pieces(origin, "evidence")):
+            count += await self._on_store(self._replicas.forks.take_evidence, raw)
+        for raw in await ask(lambda: fetch_pieces(origin, "unproven")):
+            if await self._on_store(self._replicas.forks.compare_checkpoint, raw) == "foreign":
+                raise Unproven("an unproven note of {origin} is not signed by its log key", origin)
+            count += await self._on_store(self._replicas.forks.leave_unproven, raw)
+        for name in await ask(lambda: fetch_branches(origin)) if names is None else names:
+            count += await self.fetch_branch(ask, origin, name)
+        if names is None and (cosigned := await ask(lambda: fetch_cosigned(origin))) is not None:
+            with suppress(Unproven):  # the cosigned branch is not stored here
+                await self._on_store(self._replicas.take_certified, origin, [cosigned])
+        return count > 0
+
+    async def _find_parting(
+        self, ask: Ask, origin: Origin, note: bytes, size: int, branch: str
+    ) -> ForkPoint | None:
+        """Return where a fetched history parts from the stored branches. Fetch the tiles that this needs."""
+        tiles = FetchedTiles(size)
+        while True:
+            try:
+                return await self._on_store(self._replicas.forks.find_parting, note, tiles)  # type: ignore[no-any-return]
+            except MissingTile as missing:
+                tile = missing.tile
+            await ask(lambda tile=tile: fetch_tile(origin, tile, tiles, branch))  # type: ignore[misc]
+
+    async def _fetch_first_leaf(self, ask: Ask, origin: Origin, branch: str) -> bytes:
+        """Return the first leaf of the history that another node shows; raise `Unproven` if there is none."""
+        opening: bytes | None = await ask(lambda: fetch_opening(origin, branch))
+        if opening is None:
+            raise Unproven("a checkpoint of {origin} is shown, and no opening that names its key", origin)
+        return opening
+
+    async def _pull(
+        self, ask: Ask, origin: Origin, parting: ForkPoint, branch: str, opening: bytes | None
+    ) -> bool:
+        """Download and store a branch's leaves from the fork point on, or from the end of the stored part.
+
+        Return whether new leaves were stored.
+        """
+        forks, copies = self._replicas.forks, self._replicas.copies
+        if parting.evidence is None:
+            if parting.parent == MAIN:
+                return branch != MAIN and await self._extend_main(ask, origin, branch)
+            mirror = await self._on_store(copies.branch, origin, parting.parent)
+            return await self._extend_branch(ask, mirror, mirror.take, branch)
+        if parting.start == 0 and opening is None:
+            opening = await self._fetch_first_leaf(ask, origin, branch)
+        state, held_bytes = await self._on_store(forks.start_of, origin, parting, opening)
+        pulled = await ask(lambda: pull(state, held_bytes, branch=branch))
+        if pulled is None:
+            return False
+        mirror = await self._on_store(forks.store_branch, origin, parting, pulled, verify_many)
+        if mirror is None:  # a branch beyond the limits is no news, or the node would ask again at once
+            return False
+        await self._extend_branch(ask, mirror, mirror.take, branch)
+        return True
+
+    async def _extend_main(self, ask: Ask, origin: Origin, branch: str) -> bool:
+        """Continue this node's copy of the main branch with leaves from a branch of another node.
+
+        The main branch of that node is another history, so the node has this main branch as a further branch.
+        """
+        copy = self._replicas.copy_of(origin)
+        if copy is None:  # only this node itself continues its own log
+            return False
+        with suppress(Refused):  # the leaf breaks a rule: it may stand on a branch, not in a copy
+            return await self._extend_branch(ask, copy, partial(self._replicas.take, origin), branch)
+        return False
+
+    async def _extend_branch(self, ask: Ask, mirror: Mirror, take: Callable[..., int], branch: str) -> bool:
+        """Fetch the further leaves of a stored branch; return whether there were any."""
+        new = 0
+        for _ in range(PARTS_MAX):
+            if not await self._on_store(self._replicas.forks.has_room, mirror.origin):
+                break
+            state, held = await self._on_store(_resume_point, mirror)
+            pulled = await ask(lambda state=state, held=held: pull(state, held, branch=branch))  # type: ignore[misc]
+            count = await self._on_store(take, pulled, verify_many) if pulled else 0
+            new += count
+            if not count:
+                break
+        await self._on_store(self._replicas.forks.after_new_leaves, mirror.origin)
+        return new > 0
+
+    async def _fetch_cosignatures(self, ask: Ask, origin: Origin, branch: str, note: bytes) -> None:
+        """Fetch and store the cosignatures on a branch.
+
+        They matter because a new era continues the branch with most of them.
+        """
+        path = format_tree_path(LogPath(origin.agency, origin.era, branch, "checkpoint.certified"))
+        certified = await ask(lambda: fetch_file(path))
+        await self._on_store(
+            self._replicas.take_certified, origin, [note, *([certified] if certified else [])]
+        )
+
+
+def fetch_pieces(origin: Origin, kind: PieceKind) -> Procedure[list[bytes]]:
+    """Fetch another node's fork evidence about a log, or its checkpoints whose leaves are unknown."""
+    pieces: list[bytes] = []
+    for number in range(PIECES_MAX):
+        path = format_tree_path(LogPath(origin.agency, origin.era, "", piece_file(kind, number)))
+        raw = yield from fetch_file(path)
+        if raw is None:
+            break
+        pieces.append(raw)
+    return pieces
+
+
+def _resume_point(mirror: Mirror) -> tuple[ChainState, int]:
+    """Return where a fetch resumes: the copy's state, and the stored bytes of its newest bundle."""
+    return mirror.state, mirror.held_bytes()

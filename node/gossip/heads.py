@@ -1,0 +1,84 @@
+"""Publishes the heads of all logs on this node, and finds news in the heads that other nodes publish."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping, Sequence
+
+from ledger.origin import Origin
+from node.replicas.replicas import Replicas
+from pledger.protocol.heads import HeadListHistory, HeadRow
+
+
+class Heads:
+    """The list of sizes and roots by which nodes find out what the other lacks."""
+
+    def __init__(self, replicas: Replicas, cosigned: Callable[[], Mapping[str, int]]) -> None:
+        """``cosigned`` returns the size that this node has cosigned of each log."""
+        self._replicas, self._cosigned = replicas, cosigned
+        self.head_list = HeadListHistory(replicas.rosters.ledger_id)
+        self._seen_changes = (-1, -1, -1)
+        self.show_head_list()
+
+    def show_head_list(self) -> bool:
+        """Update the published list of each log's size and root; return whether it has changed."""
+        newest = self._replicas.rosters[-1]
+        changes = (self._replicas.stores.database.changes, self._replicas.tree.changes, newest.version)
+        if changes == self._seen_changes:
+            return False
+        self._seen_changes = changes
+        return self.head_list.show(
+            (newest.version, newest.hash), sorted(self._head_rows(), key=lambda row: row.log)
+        )
+
+    def _head_rows(self) -> Iterator[HeadRow]:
+        """Yield size, root, certified size and fork state of each stored log, with few queries."""
+        certified, cosigned, marks = (
+            self._replicas.stores.store.certified_sizes(),
+            self._cosigned(),
+            self._replicas.forks.marks(),
+        )
+        for origin in self._replicas.logs():
+            name, shown = str(origin), self._replicas.tree.published(origin)
+            size, root = (0, b"") if shown is None else (shown[1].size, shown[1].root)
+            yield HeadRow(
+                agency=origin.agency,
+                era=origin.era,
+                size=size,
+                root=root,
+                certified_size=min(size, certified.get(name, 0)),
+                cosigned_size=cosigned.get(name, 0),
+                forks=marks.get(name, 0),
+            )
+
+    def news(self, rows: Sequence[HeadRow]) -> list[HeadRow]:
+        """Filter another node's list of log sizes and roots: keep the logs of which that node has leaves, a
+        history or cosignatures that this node lacks.
+        """
+        return [
+            row
+            for row in rows
+            if row.size and self._is_news(Origin(self._replicas.config.ledger, *row.log), row)
+        ]
+
+    def is_ahead(self, row: HeadRow) -> bool:
+        """Return whether another node has more leaves of a log than this node, or more certified leaves.
+
+        Reads only the memory, because the function is called each time that pulls are scheduled.
+        """
+        origin = Origin(self._replicas.config.ledger, *row.log)
+        mirror, own_row = self._replicas.copy_of(origin), self.head_list.row(row.log)
+        if mirror is None:
+            return self._replicas.lacks(origin)
+        if self._replicas.forks.is_head(origin, row.size, row.root):
+            return False
+        return row.size > mirror.state.size or own_row is None or row.certified_size > own_row.certified_size
+
+    def _is_news(self, origin: Origin, row: HeadRow) -> bool:
+        """Return whether a peer's row shows leaves, a history or a certified size that this node lacks."""
+        if origin != self._replicas.own.origin and self._replicas.copy_of(origin) is None:
+            return self._replicas.lacks(origin)
+        own_row = self.head_list.row(row.log)
+        is_shown = own_row is not None and (own_row.size, own_row.root) == (row.size, row.root)
+        if not is_shown and self._replicas.stores.stored.holding(origin, row.size, row.root) is None:
+            return True
+        return own_row is not None and row.certified_size > own_row.certified_size

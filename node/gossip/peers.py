@@ -1,0 +1,59 @@
+"""The nodes of the other agencies: their addresses and keys, and how the last requests to them failed."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Mapping
+
+from ledger.errors import LedgerError
+from node.directory.config import is_url
+from node.replicas.replicas import Replicas
+from pledger.base import jsonlog
+
+
+class Peers:
+    """How to reach the other nodes. Mappings are replaced, because two threads read them."""
+
+    def __init__(self, replicas: Replicas) -> None:
+        """Read addresses and keys from the cards in ``replicas``."""
+        self._replicas = replicas
+        self.other_answers: Mapping[str, Mapping[str, str]] = {}
+        """For each agency, the addresses where something else than its node answered last."""
+        self.silences: Mapping[str, str] = {}
+        """For each agency that did not say what it holds of this log: the last error."""
+
+    def note_silence(self, agency: str, error: LedgerError) -> None:
+        """Store why an agency did not say what it holds of this log."""
+        self.silences = {**self.silences, agency: str(error)}
+
+    def note_wrong_servers(self, agency: str, others: Mapping[str, str]) -> None:
+        """Store which addresses of an agency were answered by a different server, and log changes."""
+        before = self.other_answers.get(agency, {})
+        if others != before:
+            noted = {**self.other_answers, agency: others}
+            self.other_answers = {name: answers for name, answers in noted.items() if answers}
+        for url, detail in others.items():
+            if before.get(url) != detail:
+                jsonlog.event("address.other", level=logging.WARNING, agency=agency, url=url, detail=detail)
+
+    @property
+    def own_addresses(self) -> tuple[str, ...]:
+        """Addresses of this node: the address in the configuration, then the addresses on the card."""
+        card = self._replicas.own.card
+        return tuple(dict.fromkeys((self._replicas.config.url, *(card.urls if card else ()))))
+
+    def addresses(self, agency: str) -> tuple[str, ...]:
+        """Return the addresses of an agency's node: from the configuration, then from its newest card."""
+        mirror = self._replicas.newest_copy(agency)
+        card = mirror.state.authority.card if mirror else None
+        urls = (*self._replicas.config.peers.get(agency, ()), *(card.card.urls if card else ()))
+        return tuple(dict.fromkeys(filter(is_url, urls)))
+
+    def node_key(self, agency: str) -> bytes | None:
+        """Return the key with which an agency's node signs its requests.
+
+        Return None if the agency's card is not known, or if the newest roster does not name the agency.
+        """
+        mirror = self._replicas.newest_copy(agency)
+        card = mirror.state.authority.card if mirror else None
+        return card.card.node_key if card and agency in self._replicas.rosters[-1].agencies else None

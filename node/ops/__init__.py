@@ -1,1 +1,0 @@
-"""Backups, health checks and metrics."""

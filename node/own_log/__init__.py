@@ -1,0 +1,1 @@
+"""The log that this node writes."""

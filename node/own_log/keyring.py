@@ -1,0 +1,109 @@
+"""Finds the secret key that belongs to the agency's present card. Only the log decides which card that is.
+
+A key file names each secret after its use, such as ``witness``. After a change of keys the file also has
+``witness.3``, with the number of the card that introduces the key. A new secret is in the file before its
+card is signed, and an old secret stays in the file after that. So a node has the right secret, whether its
+log ends before or after the new card. Sealing and desk secrets stay for ever, because data that was sealed to
+them must still be decrypted.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+
+from ledger.crypto import SigningKey
+from ledger.errors import Conflict
+from ledger.governance.events import Card
+from node.own_log.sequencer import SequencerKeys
+from pledger.base.keyfile import SEALING, public_key_of, use_of
+
+
+class Keyring:
+    """The secret keys of a node, by use and public key."""
+
+    def __init__(self, secrets: Mapping[str, bytes]) -> None:
+        """Index ``secrets``, the named secrets of a key file, by use and public key."""
+        self._seeds = {(use_of(name), public_key_of(name, seed)): seed for name, seed in secrets.items()}
+        self._first = secrets
+
+    def holds(self, use: str, public_key: bytes) -> bool:
+        """Return whether the node has the secret of a public key."""
+        return (use, public_key) in self._seeds
+
+    def signer(self, use: str, public_key: bytes) -> SigningKey:
+        """Return the signing key for a public key; raise `Conflict` if the secret is missing."""
+        self._check_held(use, public_key)
+        return SigningKey(self._seeds[use, public_key])
+
+    def signer_under(self, card: Card | None, use: str) -> SigningKey:
+        """Return the signing key for ``use`` (such as "witness") whose public key the agency's card lists.
+
+        Without a card, return the first key for this use.
+        """
+        if card is None:
+            return SigningKey(self._first[use])
+        return self.signer(use, dict(needed_keys(card))[use])
+
+    def sealing_seeds(self, newest: bytes) -> tuple[bytes, ...]:
+        """Return the secrets that decrypt messages to this node, the secret of the key ``newest`` first."""
+        seeds = [(public, seed) for (use, public), seed in self._seeds.items() if use == SEALING]
+        return tuple(seed for _, seed in sorted(seeds, key=lambda pair: pair[0] != newest))
+
+    def lacking(self, card: Card) -> list[str]:
+        """Return the uses (such as "log") of the keys on an agency's card whose secrets this node lacks."""
+        return [use for use, public in needed_keys(card) if not self.holds(use, public)]
+
+    def check_in_force(self, card: Card) -> None:
+        """Raise `Conflict` if the node lacks the secret of a public key on the agency's current card."""
+        for use, public_key in needed_keys(card):
+            self._check_held(use, public_key)
+
+    def _check_held(self, use: str, public_key: bytes) -> None:
+        """Raise `Conflict` if the node lacks the secret of this public key."""
+        if not self.holds(use, public_key):
+            raise Conflict(
+                "the {use} key {public_key}… of the agency's card is not among the node's keys: put the key "
+                "file that has it in keys/node.key and start the node again",
+                use,
+                public_key.hex()[:16],
+            )
+
+    def check_card(self, card: Card) -> None:
+        """Raise `Conflict` if the node lacks the secret of a public key on a new card of the agency.
+
+        After this card the node could write nothing.
+        """
+        if lacking := self.lacking(card):
+            raise Conflict(
+                "card {number} names a new {lacking} key, which this node does not have: start it again, so "
+                "that it reads its key file, then send the card again",
+                card.number,
+                ", ".join(lacking),
+            )
+
+
+def needed_keys(card: Card) -> Iterable[tuple[str, bytes]]:
+    """List the public keys on an agency's card whose secrets the node must have, each with its use, such as
+    "log".
+    """
+    return (
+        ("log", card.log_key),
+        ("witness", card.witness_key),
+        ("node", card.node_key),
+        ("desk", card.desk_keys[0]),
+        (SEALING, card.sealing_key),
+    )
+
+
+def signing_keys(keyring: Keyring, card: Card | None, new: SigningKey) -> SequencerKeys:
+    """Return the keys with which the sequencer signs and decrypts.
+
+    ``card`` is the present card. Without a card, ``new`` is the log key, because the opening will name it.
+    Raise `Conflict` if a secret of the card is missing.
+    """
+    log, sealing = new, b""
+    if card is not None:
+        keyring.check_in_force(card)
+        log, sealing = keyring.signer("log", card.log_key), card.sealing_key
+    seeds = keyring.sealing_seeds(sealing)
+    return SequencerKeys(log=log, sealing_seeds=seeds, check_card=keyring.check_card)

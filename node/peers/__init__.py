@@ -1,1 +1,0 @@
-"""Fetches and checks copies of the other agencies' logs."""

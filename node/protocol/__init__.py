@@ -1,1 +1,0 @@
-"""Messages between nodes, staff tools and auditors, and the HTTP client."""

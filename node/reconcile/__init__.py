@@ -1,0 +1,1 @@
+"""Repairs a forked log by a new era."""

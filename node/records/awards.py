@@ -1,0 +1,200 @@
+"""Signs single records for wallets (`ledger.records.credential`), and publishes which awards are still valid.
+
+An award is signed with the node key, and does not name the pupil. Each award has a random place in a public
+list. A verifier fetches the whole list, so nobody learns which award is being verified. Every day the node
+checks whether the record is still live. If not, the award is revoked and the hash of the record is deleted.
+
+In the list, each place is revoked unless the node knows a valid award there. So if a node is restored from a
+backup, the awards that were signed after the backup are revoked, and the family can ask for new awards.
+"""
+
+from __future__ import annotations
+
+import json
+import uuid
+from collections.abc import Callable
+from dataclasses import dataclass
+from datetime import UTC, datetime, timedelta
+from functools import cache
+from typing import Any
+from urllib.parse import quote, urlsplit
+
+from ledger.crypto import Signer
+from ledger.days import day_of
+from ledger.records import credential
+from ledger.records.access import shown_to_anybody
+from ledger.records.credential import LIST_SIZE, Document
+from ledger.records.record import Record
+from ledger.records.record_types import applied_kind, kept_until
+from node.records.inventories import Inventories
+from node.records.read import RecordAccess
+from node.store.database import Schema
+from node.web.page import text_of
+
+STATUS_PATH = "/award/status/"
+LIST_DAYS = 7
+"""Days for which a status list is valid. A node may be away for so long."""
+_HOURS_A_DAY = 24
+_UNTOLD = ("org_id", "scale", "result_type", "school_year")
+"""Fields that the short text leaves out."""
+
+SCHEMA = Schema(
+    part="awards",
+    steps=(
+        (
+            "CREATE TABLE award (place INTEGER PRIMARY KEY, hour INTEGER NOT NULL, record BLOB UNIQUE)",
+            "CREATE INDEX award_by_hour ON award (hour)",
+        ),
+    ),
+)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Awards:
+    """Signs pupils' records as Open Badges credentials, and publishes the lists of revoked credentials."""
+
+    release: RecordAccess
+    inventories: Inventories
+    signer: Callable[[], Signer]
+    url: str
+    """Address of the node for the public."""
+    stolen_keys: frozenset[bytes]
+    """Stolen node keys, whose signatures prove nothing any more."""
+
+    @property
+    def issuer(self) -> str:
+        """The agency's ``did:web`` identifier as the issuer of Open Badges credentials.
+
+        The name contains the node's address, where verifiers find the keys.
+        """
+        return f"did:web:{quote(urlsplit(self.url).netloc, safe='')}"
+
+    def sign(self, record: Record, language: str, hour: int) -> dict[str, Any] | None:
+        """Sign a record as an Open Badges credential; None if it is not logged or may not be shown to all."""
+        sequencer, proof = self.release.sequencer, self.inventories.proof_of(record)
+        is_shown = record.hash in shown_to_anybody(self.release.portfolio(record.subject))
+        if proof is None or not is_shown or sequencer.signed_by_thief([record]):
+            return None
+        kind = applied_kind(sequencer.record_schema.kinds[record.kind], record.fields)
+        name, description = _name_and_description(record, language)
+        place, today = self._status_index(record.hash), day_of(hour // _HOURS_A_DAY)
+        award, subject, achievement = (
+            uuid.UUID(bytes=self.release.random(16), version=4).urn for _ in range(3)
+        )
+        status = self._list_url(place // LIST_SIZE)
+        document: Document = {
+            "@context": [credential.CONTEXT, credential.BADGE_CONTEXT],
+            "id": award,
+            "type": ["VerifiableCredential", "OpenBadgeCredential"],
+            "name": name,
+            "issuer": {"id": self.issuer, "type": ["Profile"], "name": sequencer.origin.agency},
+            "validFrom": f"{today}T00:00:00Z",
+            "validUntil": f"{kept_until(kind.retention_months, today)}T00:00:00Z",
+            "credentialSubject": {
+                "id": subject,
+                "type": ["AchievementSubject"],
+                "achievement": {
+                    "id": achievement,
+                    "type": ["Achievement"],
+                    "achievementType": "Achievement",
+                    "name": name,
+                    "description": description,
+                    "criteria": {"narrative": kind.explanation[language]},
+                },
+            },
+            "credentialStatus": {
+                "id": f"{status}#{place % LIST_SIZE}",
+                "type": "BitstringStatusListEntry",
+                "statusPurpose": "revocation",
+                "statusListIndex": str(place % LIST_SIZE),
+                "statusListCredential": status,
+            },
+            "evidence": credential.evidence_of(proof),
+        }
+        signed = credential.signed(document, self.issuer, self.signer(), f"{today}T00:00:00Z")
+        return {"file": credential.award_text(signed)}
+
+    def issuer_document(self) -> Document:
+        """Return the document with all node keys that the agency has ever used, except stolen keys."""
+        cards = self.release.sequencer.state.authority.cards
+        keys = dict.fromkeys(key for placed in cards for key in placed.card.desk_keys)
+        return credential.issuer_document(self.issuer, [key for key in keys if key not in self.stolen_keys])
+
+    def status_list(self, number: int, hour: int) -> Document:
+        """Build and sign the revocation list with this number, dated at ``hour`` (since 1970)."""
+        query = "SELECT place FROM award WHERE place >= ? AND place < ? AND record IS NOT NULL"
+        rows = self.release.database.rows(query, (number * LIST_SIZE, (number + 1) * LIST_SIZE))
+        now = datetime.fromtimestamp(hour * 3600, UTC)
+        valid = f"{now:%Y-%m-%dT%H:%M:%SZ}", f"{now + timedelta(days=LIST_DAYS):%Y-%m-%dT%H:%M:%SZ}"
+        in_force = [place % LIST_SIZE for (place,) in rows]
+        document = credential.status_list(self.issuer, self._list_url(number), in_force, valid)
+        return credential.signed(document, self.issuer, self.signer(), valid[0])
+
+    def revoke_outdated(self, hour: int) -> None:
+        """Revoke the signed awards whose records were corrected, withdrawn or erased.
+
+        Each call checks a twenty-fourth of the awards, so that all awards are checked within a day.
+        """
+        database = self.release.database
+        query = "SELECT record FROM award WHERE hour = ? AND record IS NOT NULL"
+        names = [name for (name,) in database.rows(query, (hour % _HOURS_A_DAY,))]
+        if ended := [(name,) for name in names if not self._is_in_force(name)]:
+            with database.transaction():
+                database.write_many("UPDATE award SET record = NULL WHERE record = ?", ended)
+
+    def _is_in_force(self, name: bytes) -> bool:
+        """Return whether a record is neither corrected, withdrawn, erased, nor signed with a stolen key.
+
+        A record also counts as live if its key is missing in an older ``keys.db``.
+        """
+        record = self.release.held(name)
+        if record is None:
+            return self.release.bodies.state(name) != "erased"
+        is_live = name in self.release.portfolio(record.subject).live
+        return is_live and not self.release.sequencer.signed_by_thief([record])
+
+    def _status_index(self, record: bytes) -> int:
+        """Return the index of a record's award in the revocation lists; draw and store it on first use.
+
+        When half of a list is used, a new list begins.
+        """
+        database = self.release.database
+        with database.transaction():
+            while (row := database.row("SELECT place FROM award WHERE record = ?", (record,))) is None:
+                [(count,)] = database.rows("SELECT count(*) FROM award")
+                drawn = int.from_bytes(self.release.random(4)) % LIST_SIZE
+                place = count // (LIST_SIZE // 2) * LIST_SIZE + drawn
+                database.write(
+                    "INSERT INTO award (place, hour, record) VALUES (?, ?, ?) ON CONFLICT (place) DO NOTHING",
+                    (place, drawn % _HOURS_A_DAY, record),
+                )
+        return int(row[0])
+
+    def _list_url(self, number: int) -> str:
+        """Return the public URL of the list of revoked awards with this number."""
+        return f"{self.url.rstrip('/')}{STATUS_PATH}{number + 1}"
+
+
+@cache
+def _titles() -> dict[str, dict[str, str | list[str]]]:
+    """Load the translated titles of kinds, fields and values from ``words.json``."""
+    titles: dict[str, dict[str, str | list[str]]] = json.loads(text_of("words.json"))["titles"]
+    return titles
+
+
+def _name_and_description(record: Record, language: str) -> tuple[str, str]:
+    """Return the name and the description of the award for a record, in a language."""
+
+    def title(sort: str, word: object) -> str:
+        """Return a word in the language of the award."""
+        translation = _titles().get(sort, {}).get(str(word), str(word))
+        if isinstance(translation, list):
+            return translation[language == "ru"]
+        return translation if language == "ru" else str(word)
+
+    texts = {name: title(name, value) for name, value in record.fields.items()}
+    if texts.get("value", "")[:1].isalpha():
+        texts["value"] = f"{record.fields['value']} ({texts['value']})"
+    short = ", ".join(text for name, text in texts.items() if name not in _UNTOLD)
+    long = "; ".join(f"{title('label', name)}: {text}" for name, text in texts.items())
+    return f"{title('kind', record.kind)}: {short}", long

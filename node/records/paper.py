@@ -1,0 +1,253 @@
+"""Answers staff who write for a family: signed forms, new slips, and the end of a slip.
+
+Each request is about a pupil of the asker's school (`ledger.records.paper`). If the rules require a second
+member of staff, the first request waits in the journal until a colleague confirms it, and has no effect
+before. Staff are told why a request is refused; families are not.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import Any
+
+from ledger.days import day_number, day_of
+from ledger.errors import Malformed, Refused, Violation
+from ledger.governance.authorization import Author, judge_author
+from ledger.records.family import RequestedRecord
+from ledger.records.paper import CONFIRM, DAYS_TO_CONFIRM, NUMBER_DIGITS, TAKES_TWO, paper_act, subject_of
+from ledger.records.portfolio import Portfolio, RecordAuthor, judge, portfolio_records
+from ledger.records.record import Record
+from ledger.records.requests import KEY_KIND, PAPER, Envelope, envelope_of, request_value
+from ledger.records.rights import is_coming_of_age_slip, may_confirm, may_speak_for
+from ledger.rules import violation
+from ledger.sentence import Sentence
+from node.own_log.admission import MISFILED_ALIAS, misfiled_chain
+from node.records.families import all_family_keys, is_about_live, key_value, record_of, without_recipient
+from node.records.links import TERMS, Links
+from node.records.read import RecordAccess
+from pledger.protocol.signed_request import SignedRequest
+
+WAITING_MAX = 256
+"""Largest number of requests by a member of staff that wait for a colleague. Each answer about them decrypts
+all of them."""
+_HOURS_A_DAY = 24
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class PaperRequests:
+    """Writes the records that staff sign for a family."""
+
+    release: RecordAccess
+
+    def answer(self, asked: SignedRequest, author: Author, hour: int) -> dict[str, Any]:
+        """Carry out a clerk's request for a family: show an overview, find or confirm a colleague's request,
+        make a certificate's link, or enter a paper form. Return the answer, or raise `Refused`.
+        """
+        match asked.name, dict(asked.arguments):
+            case "family", {"subject": bytes(subject), **rest} if not rest:
+                return self._family_overview(asked, author, subject, hour)
+            case "waiting", {"number": str(number), **rest} if not rest:
+                return self._find_unconfirmed(asked, author, number, hour)
+            case name, {"request": bytes(request), **rest} if name == CONFIRM and not rest:
+                return self._confirm(asked, author, request, hour)
+            case "certificate", {"subject": bytes(subject), "who": bytes(), **rest} if rest.keys() == TERMS:
+                return self._make_certificate_link(asked, author, subject, hour)
+        return self._write_or_queue(asked, None, author, hour)
+
+    def _write_or_queue(
+        self, first: Envelope, second: Envelope | None, author: Author, hour: int
+    ) -> dict[str, Any]:
+        """Write the record that staff request for a family, or queue the request for a second signature.
+
+        On return the data is safe on disk. ``second`` is the colleague's request.
+        """
+        subject = subject_of(first)
+        portfolio = self._portfolio(subject, author, is_clerk=second is None)
+        held = portfolio_records(portfolio)
+        try:
+            act = paper_act(first, held, second)
+        except Malformed as error:
+            raise _refused(Sentence("{problem}", error)) from None
+        if act.kind not in portfolio.record_schema.kinds:
+            raise _refused(Sentence("{kind} is no longer in the record schema", act.kind))
+        if not is_about_live(act, held):
+            raise _refused(Sentence("the record that this is about is no longer live"))
+        random = self.release.random
+        record = record_of(act, subject, portfolio, request_value(first, second), hour, random)
+        records = [record]
+        is_told = any(record.kind == "handover" for record in portfolio.live.values())
+        if is_coming_of_age_slip(record) and not is_told and "handover" in portfolio.record_schema.kinds:
+            # Families do not see the records of their slips. This record tells them the day.
+            day = RequestedRecord("handover", {"date": day_of(hour // _HOURS_A_DAY).isoformat()})
+            records.append(record_of(day, subject, portfolio, None, hour, random))
+        desk = RecordAuthor(office="desk")
+        violations = [
+            breach
+            for new_record in records
+            for breach in judge(portfolio, new_record, desk, day=hour // _HOURS_A_DAY)
+        ]
+        violations += self.release.admission().reuse_violations(record)
+        journal, last_day = self.release.journal, day_number(first.day) + DAYS_TO_CONFIRM
+        is_waiting = [breach.detail for breach in violations] == [TAKES_TWO]
+        if violations and not is_waiting:
+            raise Refused(tuple(violations))
+        if is_waiting and self._count_waiting(first.key, hour) >= WAITING_MAX:
+            text = Sentence(
+                "{most} of your requests wait already: ask a colleague to confirm some first", WAITING_MAX
+            )
+            raise _refused(text)
+        with self.release.database.transaction():
+            if is_waiting:
+                journal.add_unconfirmed(first, last_day)
+                return {"waits": first.id, "until": day_of(last_day).isoformat()}
+            for new_record in records:
+                journal.add_family_record(new_record)
+            journal.expire_unconfirmed(first.id)
+        if record.kind == KEY_KIND:
+            held = portfolio_records(self.release.portfolio(subject))
+            journal.forget_visits(subject, [held.number_of_key(key) for key, _ in held.ended_keys()])
+        return {"record": record.hash}
+
+    def _confirm(self, asked: SignedRequest, author: Author, request: bytes, hour: int) -> dict[str, Any]:
+        """Give the second signature: carry out a colleague's waiting request for a family, or destroy a
+        record that a colleague withdrew as being about the wrong pupil.
+        """
+        waiting = self.release.journal.unconfirmed(hour // _HOURS_A_DAY)
+        first = next((envelope for envelope, _ in waiting if envelope.id == request), None)
+        if first is None:
+            return self._destroy_misfiled(asked, author, request)
+        state = self.release.sequencer.state
+        clerk = judge_author(state.authority, first.key, day=hour // _HOURS_A_DAY, index=state.size)
+        if isinstance(clerk, Violation):  # the colleague's key was revoked since
+            raise Refused((clerk,))
+        self._portfolio(subject_of(first), clerk, is_clerk=True)
+        return self._write_or_queue(first, asked, author, hour)
+
+    def _find_unconfirmed(
+        self, asked: SignedRequest, author: Author, number: str, hour: int
+    ) -> dict[str, Any]:
+        """Look up by number a request, or a wrong pupil's withdrawn record, that awaits confirmation.
+
+        If a colleague made the request, the family learns who saw it.
+        """
+        waiting = self.release.journal.unconfirmed(hour // _HOURS_A_DAY)
+        matches = [(envelope, last) for envelope, last in waiting if envelope.id.hex().startswith(number)]
+        if len(number) >= NUMBER_DIGITS and not matches:
+            withdrawal, wrong = self._find_misfiled(number[:NUMBER_DIGITS], author)
+            return {"misfiled": withdrawal.hash, "subject": withdrawal.subject, "kind": wrong.kind}
+        if len(number) < NUMBER_DIGITS or len(matches) != 1:
+            raise _refused(_NOTHING_WAITS)
+        [(first, last)] = matches
+        portfolio = self._portfolio(subject_of(first), author)
+        if first.key != asked.key:
+            act = paper_act(first, portfolio_records(portfolio).including_ended)
+            value, random = request_value(first), self.release.random
+            record = record_of(act, subject_of(first), portfolio, value, hour, random)
+            self.release.note_confirmed(asked, author, [record], hour)
+        return {"request": [first.raw, first.signature], "until": day_of(last).isoformat()}
+
+    def _count_waiting(self, key: bytes, hour: int) -> int:
+        """Return how many requests of a member of staff wait for a colleague."""
+        return sum(
+            request.key == key for request, _ in self.release.journal.unconfirmed(hour // _HOURS_A_DAY)
+        )
+
+    def _find_misfiled(self, number: str, author: Author) -> tuple[Record, Record]:
+        """Find by number the withdrawal of a record about the wrong pupil; return it and the record."""
+        withdrawal = self.release.admission().found_by(MISFILED_ALIAS + number)
+        if withdrawal is None:
+            raise _refused(_NOTHING_WAITS)
+        ended = self._portfolio(withdrawal.subject, author).ended.get(withdrawal.supersedes or b"")
+        if ended is None or ended[0] is None or ended[1].hash != withdrawal.hash:
+            raise _refused(_NOTHING_WAITS)
+        return withdrawal, ended[0]
+
+    def _destroy_misfiled(self, asked: SignedRequest, author: Author, record_hash: bytes) -> dict[str, Any]:
+        """Destroy a record of the wrong child, which a colleague has withdrawn.
+
+        On return nothing is left on disk.
+        """
+        withdrawal, _ = self._find_misfiled(record_hash.hex()[:NUMBER_DIGITS], author)
+        place = self.release.bodies.find(withdrawal.hash)
+        leaf = None if place is None else self.release.sequencer.leaf_of(place.entry_id)
+        if leaf is None or withdrawal.hash != record_hash:
+            raise _refused(_NOTHING_WAITS)
+        if leaf.header.author == asked.key:
+            raise _refused(Sentence("you withdrew this, so you cannot confirm it: ask a colleague"))
+        if self.release.sequencer.stolen_among([withdrawal]):
+            raise _refused(Sentence("this was withdrawn with a stolen key: nothing is destroyed for it"))
+        self.release.bodies.erase(misfiled_chain(withdrawal, self.release.bodies), is_misfiled=True)
+        return {"record": withdrawal.hash}
+
+    def _family_overview(
+        self, asked: SignedRequest, author: Author, subject: bytes, hour: int
+    ) -> dict[str, Any]:
+        """Return a family's valid requests and access slips to a clerk, and record who asked.
+
+        The recipients of shares are left out if a parent gave the consent with a slip.
+        """
+        portfolio = self._portfolio(subject, author, is_clerk=True)
+        held = portfolio_records(portfolio)
+        acts = [
+            record for record in held.live.values() if record.request is not None and record.kind != KEY_KIND
+        ]
+        keys = all_family_keys(portfolio)
+        self.release.note_confirmed(asked, author, [*acts, *keys], hour)
+        return {
+            "acts": [
+                {
+                    "record": act.hash,
+                    "kind": act.kind,
+                    "fields": act.fields,
+                    "on": envelope_of(act).day.isoformat(),
+                    "asked_by": held.asker_of(act),
+                }
+                | (without_recipient(act) if is_consent_of_slip(act) else {})
+                for act in acts
+            ],
+            "slips": [{"record": key.hash} | key_value(key, held) for key in keys],
+        }
+
+    def _make_certificate_link(
+        self, asked: SignedRequest, author: Author, subject: bytes, hour: int
+    ) -> dict[str, Any]:
+        """Store the link by which anybody can check a printed certificate, and record who asked."""
+        self._portfolio(subject, author, is_clerk=True)
+        records = Links(release=self.release).add(asked, subject, "", hour // _HOURS_A_DAY)
+        if records is None:
+            raise _refused(Sentence("one of these records cannot be shown to others now: reload the page"))
+        self.release.note_confirmed(asked, author, records, hour)
+        return {}
+
+    def _portfolio(self, subject: bytes, author: Author, *, is_clerk: bool = False) -> Portfolio:
+        """Return the portfolio (all records at this school) of the pupil ``subject``, after checking that
+        ``author`` may act for the pupil's family.
+
+        With ``is_clerk``, the author must have the right to write for families. Otherwise the right to
+        confirm is enough. For a portfolio of another school raise `Refused` without reading anything. So the
+        answer does not tell whether the portfolio exists.
+        """
+        scopes = self.release.admission().scopes_of(author)
+        kind = self.release.sequencer.record_schema.kinds.get(KEY_KIND)
+        is_own = (
+            any(kind is not None and may_speak_for(scope, kind, subject) for scope in scopes)
+            if is_clerk
+            else any(may_confirm(scope, subject) for scope in scopes)
+        )
+        if is_own:
+            return self.release.portfolio(subject)
+        text = Sentence("only a clerk of the pupil's school can enter a family's form")
+        raise Refused((violation("record.scope", text),))
+
+
+def is_consent_of_slip(act: Record) -> bool:
+    """Return whether a parent gave a consent with a slip, and not on a form that staff entered."""
+    return act.kind == "consent" and envelope_of(act).name != PAPER
+
+
+_NOTHING_WAITS = Sentence("nothing waits under this number: it was confirmed already, or the week has passed")
+
+
+def _refused(text: str) -> Refused:
+    """Return the error that refuses a request with this reason."""
+    return Refused((violation("record.request", text),))

@@ -1,0 +1,162 @@
+"""Answers staff of other agencies to whom a family shows records.
+
+The family gives a number to the other agency. The number leads to a single consent
+(`ledger.records.slip.share_of`), so a query does not name the child. Records leave the node as fields,
+without hash, salt or pseudonym. So nobody can find the records in a log, or match them with the records of
+another agency.
+
+The other agency may not keep anything. After the end of the consent, all staff who saw records are asked to
+destroy their notes, and the family sees who has not confirmed this. A confirmation before the end does not
+count, because the same person can look again and make new notes.
+
+The answer is None for an unknown number, for a number that was given to another agency, and for a number that
+has ended before. So the asker cannot tell these cases apart.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from ledger.errors import Refused, Violation
+from ledger.governance.authorization import judge_author
+from ledger.governance.events import parse_scope, scope_commitment
+from ledger.log.state import ChainState
+from ledger.records.access import Recipient, shared_with
+from ledger.records.portfolio import Portfolio, consent_fault, portfolio_records
+from ledger.records.record import Record
+from ledger.records.rights import slip_ended_on
+from ledger.records.slip import share_mark
+from ledger.records.vocabulary import Scope
+from node.own_log.admission import SHARE_ALIAS
+from node.records.read import ACCESS, Reader, RecordAccess
+from pledger.protocol.signed_request import Query, SignedRequest
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Shares:
+    """Answers queries about shared records, from the databases of this node."""
+
+    release: RecordAccess
+    state_of: Callable[[str], ChainState | None]
+    """Returns the log of an agency as this node knows it; None for an unknown log."""
+
+    def scopes_of(self, query: Query, key: bytes, day: int) -> list[Scope]:
+        """Return the rights (role, school, kinds) in a query that the asker's agency has granted to ``key``.
+
+        Raises `Refused` for a key without a valid grant on ``day``.
+        """
+        state = self.state_of(query.agency)
+        if state is None:
+            return []
+        author = judge_author(state.authority, key, day=day, index=state.size)
+        if isinstance(author, Violation):
+            raise Refused((author,))
+        granted = {grant.scope for grant in author.grants}
+        return [parse_scope(scope) for scope in query.scopes if scope_commitment(scope) in granted]
+
+    def answer(
+        self, asked: SignedRequest, query: Query, scopes: Sequence[Scope], hour: int
+    ) -> dict[str, Any] | None:
+        """Return the records that a family shares with the asker, or the day on which the consent ended.
+
+        Returns None if the number is of no use to the asker. Staff who saw records may ask whether the
+        consent has ended. Such a question does not count as reading.
+        """
+        consent = self.release.found_by(SHARE_ALIAS + share_mark(query.share))
+        if consent is None or consent.kind != "consent" or not self.release.can_decrypt_all(consent.subject):
+            self.release.count_unknown(hour)
+            return None
+        portfolio, day = self.release.portfolio(consent.subject), hour // 24
+        purpose = consent.fields["purpose"]
+        readers = [Reader(scope=scope, purpose=purpose) for scope in scopes]
+
+        def is_noted(outcome: str, reader: Reader, records: Sequence[Record] = ()) -> bool:
+            """Write the access to the journal; return whether that was possible."""
+            more = {"agency": query.agency, "basis_ref": consent.hash.hex()}
+            access = self.release.access_record(
+                asked, consent.subject, records, reader, hour, outcome, **more
+            )
+            return access is not None and self.release.write_access(
+                asked, portfolio, access, hour, is_counted=True
+            )
+
+        is_over = bool(consent_fault(portfolio, consent.hash, day))
+        is_look = query.word == "query" and not is_over
+        if not is_look and asked.key.hex() in _askers(portfolio, consent, "shown"):
+            if is_over and query.word == "destroyed" and not is_noted("destroyed", readers[0]):
+                return None
+            return {"ended": _ended_on(portfolio, consent) if is_over else ""}
+        if not is_look or query.agency != consent.fields["recipient"]:
+            is_noted("refused", readers[0])
+            return None
+        reader, records = _shared_records(portfolio, consent, readers, day)
+        if not is_noted("shown", reader, records):
+            return None
+        return {
+            "purpose": purpose,
+            "until": consent.fields["valid_until"],
+            "records": [
+                {"kind": record.kind, "period": record.period, "fields": record.fields} for record in records
+            ],
+        }
+
+
+def shares_of(portfolio: Portfolio, day: int) -> Iterator[Mapping[str, Any]]:
+    """Yield each consent that a family ever gave, with the day of its end.
+
+    ``keeping`` lists the staff who still have to destroy their notes.
+    """
+    for consent in portfolio.live.values():
+        if consent.kind == "consent":
+            is_over = bool(consent_fault(portfolio, consent.hash, day))
+            shown = _askers(portfolio, consent, "shown")
+            kept = shown.keys() - _askers(portfolio, consent, "destroyed").keys()
+            yield {
+                "record": consent.hash,
+                "ended": _ended_on(portfolio, consent) if is_over else "",
+                "keeping": sorted(shown[key] for key in kept) if is_over else [],
+            }
+
+
+def _shared_records(
+    portfolio: Portfolio, consent: Record, readers: Sequence[Reader], day: int
+) -> tuple[Reader, list[Record]]:
+    """Return the first of ``readers`` to whom the consent shows any records, with these records.
+
+    If there are no records for any of them, return the first reader and an empty list.
+    """
+    agency = consent.fields["recipient"]
+    for reader in readers:
+        asker = Recipient(agency=agency, role=reader.scope.role, consent=consent.hash, day=day)
+        if records := shared_with(portfolio, asker):
+            return reader, sorted(
+                records.values(), key=lambda record: (record.kind, record.period, record.hash)
+            )
+    return readers[0], []
+
+
+def _askers(portfolio: Portfolio, consent: Record, outcome: str) -> dict[str, list[str]]:
+    """Map the key of each member of staff who asked for records under a family's consent to role and school.
+
+    Only accesses with this ``outcome`` count.
+    """
+    looks = [record.fields for record in portfolio.live.values() if record.kind == ACCESS]
+    return {
+        look["requester"]: [look["role"], look.get("unit", "")]
+        for look in looks
+        if (look["basis_ref"], look["outcome"]) == (consent.hash.hex(), outcome)
+    }
+
+
+def _ended_on(portfolio: Portfolio, consent: Record) -> str:
+    """Return the last day of a consent: its withdrawal, the end of its slip, or its planned end."""
+    withdrawals = (record for record in portfolio.live.values() if record.kind == "consent_withdrawal")
+    days = [
+        str(withdrawal.fields["received_on"])
+        for withdrawal in withdrawals
+        if withdrawal.fields["target"] == consent.hash.hex()
+    ]
+    days.append(slip_ended_on(consent, portfolio_records(portfolio)))
+    return min([*filter(None, days), str(consent.fields["valid_until"])])

@@ -1,0 +1,1 @@
+"""All logs that this node holds."""

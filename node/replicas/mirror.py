@@ -1,0 +1,466 @@
+"""Copies the logs of other agencies: fetches new leaves, checks them by the auditor's rules, and stores them.
+
+A copy is made in these steps: fetch the checkpoint, read the new leaves from the static tree, judge each
+leaf, compare the root, and store leaves and checkpoint in a single transaction. The checks do not depend on
+the sender, and nothing false is stored. If a node shows another history than the stored leaves, its answer is
+refused with an error that says so.
+
+`Copies` has a copy of each era of each other agency, and of the earlier eras of this node's own log. The
+first leaf of a later era names the state that the era keeps. Leaves of the era can be judged only after this
+state.
+"""
+
+from __future__ import annotations
+
+from bisect import insort
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from itertools import islice, zip_longest
+
+from ledger.crypto import VerifyMany
+from ledger.errors import Malformed, Refused, Undecided, Unproven
+from ledger.governance.roster import Roster
+from ledger.log.layout import LogPath, format_tree_path, transition_file
+from ledger.log.leaf import parse_leaf
+from ledger.log.state import ChainState, JudgedLeaf, Seen, extend, reconcile_of
+from ledger.origin import Origin
+from ledger.tlog.checkpoint import Checkpoint, open_checkpoint
+from ledger.tlog.merkle import check_consistency, leaf_hash, root_at
+from ledger.tlog.note import NoteVerifier, keep_lines
+from ledger.tlog.tiles import TILE_WIDTH, Tile, bundles_of
+from ledger.verify import fast_path
+from ledger.verify.fast_path import Judge, extend_plain, split
+from node.directory.rosters import with_rosters
+from node.replicas.certification import check_history, log_key
+from node.store.database import Database
+from node.store.log_state import BranchPrefix, StoredLogs, is_era_cut_off, stored_leaf
+from node.store.logs import MAIN, LogStore, StoredLeaf
+from pledger.base.workers import judge_soon
+from pledger.protocol.messages import Procedure
+from pledger.protocol.procedures import fetch_checkpoint, fetch_consistency, fetch_file, fetch_leaves
+
+PULL_BUNDLES_MAX = 16
+"""Most bundles that are fetched at a time: 4,096 entries, typically 2 MB in memory. A log that is further
+ahead is fetched in parts."""
+PULL_BYTES_MAX = 8 * 1024 * 1024
+"""Number of fetched bytes after which no further bundle is fetched, because the fetched leaves are not judged
+yet."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class PulledLeaves:
+    """A fetched checkpoint, and the fetched leaves from index ``start`` on.
+
+    If there are fewer leaves than the checkpoint covers, ``consistency`` proves that they belong to the same
+    log. If there are several bundles, a thread judges each bundle as soon as it arrives. ``judges`` return
+    the results.
+    """
+
+    note: bytes
+    start: int
+    leaves: tuple[bytes, ...]
+    consistency: tuple[bytes, ...] = ()
+    judges: tuple[Judge, ...] = ()
+
+
+def pull(
+    state: ChainState, held_bytes: int, bundles_max: int | None = None, branch: str = MAIN, start: int = 0
+) -> Procedure[PulledLeaves | None]:
+    """Fetch the new leaves of a log; return None if there are none.
+
+    ``state`` is the state of the stored copy. ``held_bytes`` is the length of the stored part of the newest
+    bundle. ``bundles_max`` limits the number of bundles, and ``branch`` is the branch's name on the other
+    node. With ``start``, the leaves before this index are not fetched either, because they are being stored.
+
+    As soon as the log's key is known, the checkpoint's signature is checked, before the large files are read.
+    `Mirror.take` checks everything else.
+    """
+    origin, stored_size = state.origin, max(state.size, start)
+    fetched = yield from fetch_checkpoint(origin, branch)
+    if fetched is None:
+        return None
+    note, claim = fetched
+    key = log_key(state)
+    if key is not None:
+        open_checkpoint(note, key)
+    if claim.size <= stored_size:
+        return PulledLeaves(note=note, start=stored_size, leaves=()) if key is not None else None
+    leaves: list[bytes] = []
+    size_bytes = 0
+    judges: list[Judge] = []
+    for tile in islice(bundles_of(stored_size, claim.size), bundles_max or PULL_BUNDLES_MAX):
+        skip = max(0, stored_size - tile.index * TILE_WIDTH)
+        new_leaves = yield from fetch_leaves(origin, tile, skip, held_bytes if skip else 0, branch)
+        leaves += new_leaves
+        size_bytes += sum(map(len, new_leaves))
+        if key is None:
+            key = _key_of_opening(state, leaves[0])
+            open_checkpoint(note, key)
+        if claim.size - stored_size > TILE_WIDTH:  # for a single bundle, `take` uses all cores
+            judges.append(judge_soon(new_leaves))
+        if size_bytes > PULL_BYTES_MAX:
+            break
+    end = stored_size + len(leaves)
+    proof = (yield from fetch_consistency(origin, end, claim.size, branch)) if end < claim.size else []
+    return PulledLeaves(
+        note=note, start=stored_size, leaves=tuple(leaves), consistency=tuple(proof), judges=tuple(judges)
+    )
+
+
+def fetch_opening(origin: Origin, branch: str = MAIN) -> Procedure[bytes | None]:
+    """Return the first leaf of a log, or None if the node does not have it. The leaf is not checked."""
+    fetched = yield from fetch_checkpoint(origin, branch)
+    if fetched is None or not fetched[1].size:
+        return None
+    tile = Tile(level=None, index=0, width=min(TILE_WIDTH, fetched[1].size))
+    leaves = yield from fetch_leaves(origin, tile, 0, 0, branch)
+    return leaves[0]
+
+
+def pull_certified(origin: Origin, versions: Sequence[int]) -> Procedure[list[bytes]]:
+    """Fetch a log's checkpoints with a quorum: the first under each roster version, then the newest.
+
+    ``versions`` are the roster versions to ask for. Missing checkpoints are left out, and nothing is checked.
+    `Certification.take` needs the checkpoints in this order.
+    """
+    files = [*map(transition_file, versions), "checkpoint.certified"]
+    notes = []
+    for file in files:
+        path = format_tree_path(LogPath(origin.agency, origin.era, MAIN, file))
+        notes.append((yield from fetch_file(path)))
+    return [note for note in notes if note is not None]
+
+
+def _key_of_opening(state: ChainState, opening: bytes) -> NoteVerifier:
+    """Check a log's first leaf, and return the public key that the leaf names for the log's checkpoints.
+
+    Raise `Refused` or `Unproven` if the leaf is not valid.
+    """
+    opened, [judged] = extend(state, [opening], lambda entry_id: False)
+    key = log_key(opened)
+    if key is None:
+        raise Refused(judged.violations) if judged.violations else Unproven("no opening at index 0")
+    return key
+
+
+class Mirror:
+    """A local copy of a branch of an agency's log. Fetched leaves are checked before they are added."""
+
+    def __init__(
+        self,
+        database: Database,
+        store: LogStore,
+        state: ChainState,
+        *,
+        branch: str = MAIN,
+        before: Seen = lambda entry_id: False,
+    ) -> None:
+        """Continue a copy after ``state``, the state of the stored leaves from `StoredLogs.state`.
+
+        ``before`` tells whether an earlier era has an entry. If ``branch`` is not the main branch, the copy
+        also accepts leaves that break a rule: the log key signed them, but they belong to no log.
+        """
+        self.state = state
+        self.branch = branch
+        self.is_before = before
+        self._database = database
+        self._store = store
+
+    @property
+    def origin(self) -> Origin:
+        """The name (agency and era) of the copied log."""
+        return self.state.origin
+
+    def held_bytes(self) -> int:
+        """Return how many bytes of the newest bundle are stored. The next pull continues after them."""
+        size = self.state.size
+        return self._store.bundle_offset(str(self.origin), size, self.branch) if size else 0
+
+    def take(
+        self, pulled: PulledLeaves, check_signatures: VerifyMany, settle: Callable[[], None] = lambda: None
+    ) -> int:
+        """Judge and store fetched leaves, and return the number of new leaves.
+
+        ``settle`` runs at the start of the transaction, to write more data. Raise `Refused` for an invalid
+        leaf, `Unproven` for a false checkpoint or another history than the stored one, and `Undecided` if
+        something is missing. After an error the store is unchanged.
+        """
+        if pulled.start != self.state.size:
+            return 0  # another pull has stored these leaves already
+        state, leaves = self._extend(pulled, check_signatures)
+        key = log_key(state)
+        if key is None:
+            raise Undecided("{origin} has no opening yet", self.origin)
+        checkpoint, note = open_checkpoint(pulled.note, key)
+        self._check_root(state, checkpoint, pulled.consistency)
+        if leaves:
+            self._store_leaves(leaves, checkpoint, keep_lines(note, key), settle)
+            self.state = state
+        return len(leaves)
+
+    def _extend(
+        self, pulled: PulledLeaves, check_signatures: VerifyMany
+    ) -> tuple[ChainState, list[StoredLeaf]]:
+        """Judge the leaves bundle by bundle; return the new state and the leaves to store.
+
+        If all leaves of a bundle are plain, the result of the fast path is used. Otherwise each leaf is
+        judged.
+        """
+        state, leaves = self.state, list[StoredLeaf]()
+        new: set[bytes] = set()
+        for part, judge in zip_longest(_split_by_bundle(state.size, pulled.leaves), pulled.judges):
+            stretch = judge() if judge else None
+            plain_state = None if stretch is None else self._apply_fast_path(state, stretch, new)
+            if plain_state is not None and stretch is not None:
+                leaves += _plain_leaves(state.size, part, stretch)
+                state = plain_state
+            else:
+                state, judged = self._judge_leaves(state, part, check_signatures, new)
+                leaves += [stored_leaf(*pair) for pair in zip(judged, part, strict=True)]
+            new |= {leaf.entry_id for leaf in leaves[-len(part) :] if leaf.entry_id is not None}
+        return state, leaves
+
+    def _apply_fast_path(
+        self, state: ChainState, stretch: fast_path.PlainLeaves, new: set[bytes]
+    ) -> ChainState | None:
+        """Return the log's state after a bundle of leaves that passed the fast check.
+
+        Return None unless all are surely valid, for example if an entry occurs twice.
+        """
+        ids = split(stretch.entry_ids)
+        is_known = len(set(ids)) < len(ids) or not new.isdisjoint(ids)
+        is_known = is_known or (self.origin.era > 1 and any(map(self.is_before, ids)))
+        if is_known or self._store.has_any(str(self.origin), ids, self.branch):
+            return None
+        return extend_plain(state, stretch)
+
+    def _judge_leaves(
+        self, state: ChainState, raws: Sequence[bytes], check_signatures: VerifyMany, new: set[bytes]
+    ) -> tuple[ChainState, list[JudgedLeaf]]:
+        """Judge leaf by leaf; return the new state and the verdicts.
+
+        Raise `Refused` for rules that a leaf of the main branch breaks, and `Undecided` if something is
+        missing.
+        """
+
+        def is_seen(entry_id: bytes) -> bool:
+            """Return whether an entry was fetched or stored before."""
+            return entry_id in new or self._has_entry(entry_id)
+
+        state, judged = extend(state, raws, is_seen, check_signatures)
+        violations = [violation for leaf in judged for violation in leaf.violations]
+        refusals = [violation for violation in violations if violation.rule.error is not Undecided]
+        if refusals and self.branch == MAIN:
+            raise Refused(tuple(refusals))
+        if len(violations) > len(refusals):
+            raise Undecided(str(next(violation for violation in violations if violation not in refusals)))
+        return state, judged
+
+    def _store_leaves(
+        self, leaves: list[StoredLeaf], checkpoint: Checkpoint, note: bytes, settle: Callable[[], None]
+    ) -> None:
+        """Append checked leaves to the stored copy, in a single transaction.
+
+        If they reach the checkpoint's size, store the checkpoint too, with the log's signature only.
+        """
+        origin = str(self.origin)
+        with self._database.transaction():
+            settle()
+            self._store.append(origin, leaves, self.branch)
+            if leaves[-1].index + 1 == checkpoint.size:
+                self._store.put_checkpoint(origin, note, checkpoint.size, checkpoint.root, branch=self.branch)
+
+    def _check_root(self, state: ChainState, checkpoint: Checkpoint, consistency: tuple[bytes, ...]) -> None:
+        """Raise `Unproven` unless the leaves up to ``state`` and the checkpoint are of the same history."""
+        size, root = state.size, state.tree.root()
+        if checkpoint.size > size:
+            check_consistency(size, checkpoint.size, consistency, root, checkpoint.root)
+            return
+        if checkpoint.size < size:
+            root = root_at(self._store.reader(str(self.origin), self.branch), checkpoint.size)
+        check_history(checkpoint, root)
+
+    def _has_entry(self, entry_id: bytes) -> bool:
+        """Return whether an entry is already in this branch, or in the log from before its last repair."""
+        return (
+            self.is_before(entry_id)
+            or self._store.find_entry(str(self.origin), entry_id, self.branch) is not None
+        )
+
+
+def _split_by_bundle(start: int, raws: Sequence[bytes]) -> Iterator[Sequence[bytes]]:
+    """Split leaves, whose first index is ``start``, into the parts that lie in the same bundle."""
+    end = TILE_WIDTH - start % TILE_WIDTH
+    while raws:
+        yield raws[:end]
+        raws, end = raws[end:], TILE_WIDTH
+
+
+def _plain_leaves(start: int, raws: Sequence[bytes], stretch: fast_path.PlainLeaves) -> Iterator[StoredLeaf]:
+    """Yield the leaves that passed the fast check as rows for the store, with index, hash and entry id."""
+    rows = zip(raws, split(stretch.hashes), split(stretch.entry_ids), strict=True)
+    for index, (raw, hash_, entry_id) in enumerate(rows, start):
+        yield StoredLeaf(index, raw, hash_, entry_id)
+
+
+ERAS_AHEAD_MAX = 8
+"""Largest difference between an era that another node names and the newest stored era. An honest agency opens
+eras one by one."""
+ERAS_MAX = 50
+"""Most copied eras of an agency, without eras that a roster version excludes. An honest agency opens an era
+only in an emergency. Each era makes every question about the log slower."""
+
+
+class Copies:
+    """The stored copies of all logs, by origin."""
+
+    def __init__(self, database: Database, store: LogStore, logs: StoredLogs, ledger: str) -> None:
+        """Begin without copies. `load` adds the copies of an agency."""
+        self._database = database
+        self._store = store
+        self._logs = logs
+        self._ledger = ledger
+        self._mirrors: dict[str, Mirror] = {}
+        """The copies by name of the origin, in the order in which they were added."""
+        self._eras: dict[str, list[Origin]] = {}
+        """The copied eras of each agency, oldest first."""
+        self._cut_off: frozenset[Origin] = frozenset()
+
+    def load(self, agency: str, *, own: Origin | None = None) -> None:
+        """Open a copy for each stored era (part between repairs) of an agency's log, and always for era 1.
+
+        ``own`` is the era in which this node itself writes: it needs no copy.
+        """
+        eras = self._logs.eras(agency)
+        first = Origin(self._ledger, agency)
+        for origin in eras if eras[:1] == [first] else [first, *eras]:
+            if self.of(origin) is None and origin != own:
+                self.keep(self.branch(origin))
+
+    def of(self, origin: Origin) -> Mirror | None:
+        """Return the local copy of the log with this agency and era, or None if there is none."""
+        return self._mirrors.get(str(origin))
+
+    def of_agency(self, agency: str) -> list[Mirror]:
+        """Return the copies of an agency's log, one for each era (part between repairs), oldest first."""
+        return [self._mirrors[str(origin)] for origin in self._eras.get(agency, ())]
+
+    def all(self) -> list[Mirror]:
+        """Return all copies, in the order in which they were added."""
+        return list(self._mirrors.values())
+
+    def states(self) -> dict[str, ChainState]:
+        """Return the state of each copy by name of the origin, in the same order as `all`."""
+        return {name: mirror.state for name, mirror in self._mirrors.items()}
+
+    def newest(self, agency: str) -> Mirror:
+        """Return the copy of an agency's current log: its newest era that no roster version has cut off."""
+        mirrors = self.of_agency(agency)[::-1]
+        return next((mirror for mirror in mirrors if mirror.origin not in self._cut_off), mirrors[-1])
+
+    def note_cut_off(self, rosters: Sequence[Roster]) -> None:
+        """Note which copied logs no longer count, because a roster version ends the agency's log earlier."""
+        ended = {name for roster in rosters for name in roster.ends}
+        eras = (origin for name in ended for origin in self._eras.get(name, ()))
+        self._cut_off = frozenset(origin for origin in eras if self._logs.is_cut_off(origin, rosters))
+
+    def is_within_reach(self, origin: Origin) -> bool:
+        """Return whether the limits on an agency's number of log repairs allow fetching this new era."""
+        eras = self._eras.get(origin.agency, [])
+        newest = eras[-1].era if eras else 1
+        is_room = sum(era not in self._cut_off for era in eras) < ERAS_MAX
+        return is_room and origin.era <= newest + ERAS_AHEAD_MAX
+
+    def branch(self, origin: Origin, name: str = MAIN) -> Mirror:
+        """Return a `Mirror` that continues a stored branch of a log; it is empty for a new log."""
+        state = self._logs.state(origin, name)
+
+        def is_before(entry_id: bytes) -> bool:  # a list for each of n eras would have n² items in all
+            """Return whether an entry is in the log from before its last repair."""
+            below = islice(self._logs.history(origin, name), 1, None)
+            return self._logs.find_entry(below, entry_id) is not None
+
+        return Mirror(self._database, self._store, state, branch=name, before=is_before)
+
+    def new_branch(self, origin: Origin, parent: str, start: int, first: bytes) -> Mirror:
+        """Return a copy for a new branch that leaves the branch ``parent`` at index ``start``.
+
+        ``first`` is the new branch's first own leaf. Raise `Undecided` if the state that the opening keeps is
+        not stored.
+        """
+        name = name_of(first)
+        if start == 0:
+            copy = self.begin(origin, first)
+            return Mirror(self._database, self._store, copy.state, branch=name, before=copy.is_before)
+        state = self._logs.state(origin, parent, start)
+        below = list(self._logs.history(origin, parent))[1:]
+        before = self._logs.seen([BranchPrefix(origin, parent, start), *below])
+        return Mirror(self._database, self._store, state, branch=name, before=before)
+
+    def begin(self, origin: Origin, opening: bytes) -> Mirror:
+        """Return an empty copy for a new or repaired log whose first leaf is ``opening``.
+
+        Raise `Undecided` if the state that the era keeps is not stored, and `Malformed` if the leaf names no
+        state.
+        """
+        if origin.era == 1:
+            return Mirror(self._database, self._store, self._logs.empty(origin))
+        reconcile = reconcile_of(parse_leaf(opening).entry)
+        if reconcile is None:
+            raise Malformed("the first entry of {origin} does not say what it keeps", origin)
+        state = self._logs.open_era(origin, reconcile.kept)
+        before = self._logs.seen(self._logs.below(origin, reconcile.kept))
+        return Mirror(self._database, self._store, state, before=before)
+
+    def begin_within_bounds(self, origin: Origin, opening: bytes, rosters: Sequence[Roster]) -> Mirror:
+        """Return an empty copy as `begin` does, but limit the eras that a thief of an old root key can open.
+
+        If the agency already has `ERAS_MAX` excluded eras, raise `Unproven` for another excluded era.
+        """
+        copy = self.begin(origin, opening)
+        excluded = sum(era in self._cut_off for era in self._eras.get(origin.agency, ()))
+        if excluded >= ERAS_MAX:
+            opened, _ = extend(copy.state, [opening], copy.is_before)
+            if is_era_cut_off(origin, opened.authority.roster, rosters):
+                raise Unproven("{origin}: a roster version ends the log before this era", origin)
+        return copy
+
+    def keep(self, mirror: Mirror) -> None:
+        """Register the copy of a log, unless a copy of that log is registered already."""
+        origin = mirror.origin
+        if self.of(origin) is None:
+            self._mirrors[str(origin)] = mirror
+            insort(self._eras.setdefault(origin.agency, []), origin)
+
+    def use_rosters(self, rosters: Sequence[Roster]) -> None:
+        """Judge leaves by these roster versions from now on."""
+        for mirror in self._mirrors.values():
+            mirror.state = with_rosters(mirror.state, rosters)
+
+
+class NewestCopies(Mapping[str, Mirror]):
+    """The copy of each agency's newest era, by agency. Each access looks for the newest era again."""
+
+    def __init__(self, agencies: Collection[str], copies: Copies) -> None:
+        """Map each of ``agencies`` to its newest copy in ``copies``."""
+        self._agencies = agencies
+        self._copies = copies
+
+    def __getitem__(self, agency: str) -> Mirror:
+        """Return the copy of an agency's current log; raise `KeyError` for an unknown agency."""
+        if agency not in self._agencies:
+            raise KeyError(agency)
+        return self._copies.newest(agency)
+
+    def __iter__(self) -> Iterator[str]:
+        """Iterate over the names of the agencies."""
+        return iter(self._agencies)
+
+    def __len__(self) -> int:
+        """Return the number of agencies."""
+        return len(self._agencies)
+
+
+def name_of(first: bytes) -> str:
+    """Return the name of a fork's branch: the hash (hex) of the first leaf that only this branch has."""
+    return leaf_hash(first).hex()

@@ -1,0 +1,154 @@
+"""Serves the static files of all logs on this node: a `ledger.log.layout.Source` over the databases.
+
+Only leaves below the published checkpoint of a log are shown, in full tiles and in partial tiles of any
+width. The checkpoint of the own log is published at regular times, not after each commit, so that nobody can
+watch a teacher at work. The logs of other agencies are shown as they were fetched last. The file
+``checkpoint`` has only a few cosignatures, so that every tool can read the file. ``checkpoint.certified`` has
+all cosignatures.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from ledger.errors import Malformed, Undecided
+from ledger.log.layout import LogPath, RosterPath, parse_tree_path
+from ledger.log.leaf import parse_leaf
+from ledger.origin import Origin, witness_key_name
+from ledger.tlog.checkpoint import Checkpoint, parse_checkpoint
+from ledger.tlog.note import format_vkey, parse_line, parse_note, verifier_of
+from ledger.tlog.tiles import TILE_WIDTH, Tile
+from node.directory.opening_file import card_of
+from node.replicas.certification import with_lines
+from node.store.evidence import EvidenceStore
+from node.store.logs import LogStore
+
+COSIGNATURES_MAX = 15
+"""Most cosignatures in ``checkpoint``. C2SP readers must accept sixteen signatures, with the log's own."""
+
+
+class StaticTree:
+    """The static files of all logs and rosters, by path."""
+
+    def __init__(
+        self,
+        store: LogStore,
+        evidence: EvidenceStore,
+        ledger: str,
+        rosters: Mapping[int, tuple[bytes, bytes]],
+        *,
+        first: str,
+    ) -> None:
+        """Serve the logs in ``store``. ``rosters`` maps each version to its bytes and its signatures.
+
+        ``first`` is the name of this node's witness, whose cosignature is shown first.
+        """
+        self._first = first
+        self._store = store
+        self._evidence = evidence
+        self._ledger = ledger
+        self._rosters = rosters
+        self._published: dict[str, tuple[bytes, Checkpoint]] = {}
+        self.changes = 0
+        """How often a new checkpoint was published."""
+
+    def publish(self, origin: Origin) -> bool:
+        """Publish the newest checkpoint of a log; return whether it differs from the last one."""
+        note = self._store.newest_checkpoint(str(origin))
+        shown = self._published.get(str(origin))
+        if note is None or (shown is not None and shown[0] == note):
+            return False
+        self._published[str(origin)] = note, parse_checkpoint(parse_note(note).text)
+        self.changes += 1
+        return True
+
+    def add_roster(self, version: int, pair: tuple[bytes, bytes]) -> None:
+        """Publish a new roster version. ``pair`` has the bytes and the signatures."""
+        self._rosters = {**self._rosters, version: pair}
+
+    def published(self, origin: Origin) -> tuple[bytes, Checkpoint] | None:
+        """Return the published checkpoint of a log, as a note and parsed; None if there is none."""
+        return self._published.get(str(origin))
+
+    def read(self, path: str) -> bytes | None:
+        """Return the bytes of the published log or roster file at ``path``; None for an invalid path, or if
+        this node does not have the file (yet).
+
+        Raises `StoreError` if the disk fails. None would then be a false answer to an agency that looks for a
+        copy of its log.
+        """
+        try:
+            parsed = parse_tree_path(path)
+            if isinstance(parsed, RosterPath):
+                pair = self._rosters.get(parsed.version)
+                return None if pair is None else pair[parsed.is_note]
+            return self._read_log(parsed)
+        except (Malformed, Undecided):  # an invalid path, or leaves that this node does not have
+            return None
+
+    def _read_log(self, path: LogPath) -> bytes | None:
+        """Return a log's checkpoint, tile, key or evidence file; None if it is not published."""
+        origin = Origin(self._ledger, path.agency, path.era)
+        if isinstance(path.file, str) and path.file.partition("/")[0] in ("evidence", "unproven"):
+            return self._evidence_file(origin, path.file)
+        shown = self._branch_checkpoint(origin, path.branch) if path.branch else self.published(origin)
+        if shown is None:
+            return None
+        note, checkpoint = shown
+        if isinstance(path.file, Tile):
+            return self._tile(origin, path.file, checkpoint.size, path.branch)
+        if path.file == "checkpoint":
+            return with_lines(note, self._shown_lines(origin, checkpoint.size, path.branch))
+        if path.file == "vkey":
+            return self._vkey(origin, path.branch)
+        return self._certified_file(origin, path.file, checkpoint.size, path.branch)
+
+    def _evidence_file(self, origin: Origin, file: str) -> bytes | None:
+        """Return a numbered file with evidence of a fork, or with a checkpoint whose leaves are unknown."""
+        kind, _, number = file.partition("/")
+        pieces_of = self._evidence.pieces if kind == "evidence" else self._evidence.unproven
+        pieces = pieces_of(str(origin))
+        return pieces[int(number)] if int(number) < len(pieces) else None
+
+    def _branch_checkpoint(self, origin: Origin, branch: str) -> tuple[bytes, Checkpoint] | None:
+        """Return the newest checkpoint of a branch that is not the main one. All its leaves are shown."""
+        note = self._store.newest_checkpoint(str(origin), branch)
+        return None if note is None else (note, parse_checkpoint(parse_note(note).text))
+
+    def _shown_lines(self, origin: Origin, size: int, branch: str) -> list[str]:
+        """Return the cosignature lines to publish with a log's checkpoint of ``size``, at most
+        `COSIGNATURES_MAX`: this node's first, then that of the log's agency, then the rest by name.
+        """
+        names = (self._first, witness_key_name(self._ledger, origin.agency))
+        lines = {line: parse_line(line).name for line in self._store.cosignatures(str(origin), size, branch)}
+        return sorted(lines, key=lambda line: _rank(names, lines[line]))[:COSIGNATURES_MAX]
+
+    def _certified_file(self, origin: Origin, file: str, size: int, branch: str) -> bytes | None:
+        """Return a certified checkpoint; None until the published checkpoint has reached its size."""
+        if file == "checkpoint.certified":
+            note = self._store.certified_checkpoint(str(origin), branch)
+        else:
+            note = self._store.transition(str(origin), int(file.rpartition("/")[2]), branch)
+        is_shown = note is not None and parse_checkpoint(parse_note(note).text).size <= size
+        return note if is_shown else None
+
+    def _tile(self, origin: Origin, tile: Tile, size: int, branch: str) -> bytes | None:
+        """Return the bytes of a log's tile of hashes or bundle of leaves; None if the tile reaches beyond the
+        published ``size``.
+        """
+        end = (tile.index * TILE_WIDTH + tile.width) * TILE_WIDTH ** (tile.level or 0)
+        if end > size:
+            return None
+        if tile.level is None:
+            return self._store.bundle(str(origin), tile.index, tile.width, branch)
+        return self._store.tile(str(origin), tile.level, tile.index, tile.width, branch)
+
+    def _vkey(self, origin: Origin, branch: str) -> bytes:
+        """Return the public key of a log, in the form of a C2SP verifier key."""
+        card = card_of(parse_leaf(self._store.leaf(str(origin), 0, branch)).entry)
+        return f"{format_vkey(verifier_of(str(origin), card.log_key))}\n".encode()
+
+
+def _rank(names: tuple[str, ...], name: str) -> int:
+    """Return the position of a name in ``names``; all other names come after them."""
+    return names.index(name) if name in names else len(names)

@@ -1,1 +1,0 @@
-"""Checks new entries, and appends them to the agency's own log."""

@@ -1,0 +1,1 @@
+"""Files, keys, logging and workers."""

@@ -1,0 +1,231 @@
+"""Writes files that survive a power cut: each file has the old content or the new content, never a mixture.
+
+All files are written by this module. `create_file` never overwrites a file. `replace_file` replaces the
+content in a single step, and `write_stream` does the same for data that is too large for memory. Each
+function writes a new file beside the old file, syncs and renames the new file, and syncs the folder. The new
+file has a random name, so that nobody can prepare a link that leads the content elsewhere. If the process is
+killed before the rename, the new file stays (``.<32 digits>.new``). No program reads this file, and anybody
+may delete it.
+
+Files that root writes get the owner of their folder, so that the node's own user can use them.
+
+An error of the operating system becomes a `StoreError` with the name of the file and advice.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import errno
+import hashlib
+import os
+import tomllib
+from collections.abc import Iterable, Iterator, Mapping
+from pathlib import Path
+from secrets import token_hex
+from typing import Any, BinaryIO
+
+from ledger.errors import Conflict, Malformed, StoreError
+from ledger.sentence import Sentence
+from pledger.base import system
+
+PRIVATE_MODE = 0o600
+"""Mode for keys, the instance record and databases: only the node's own user can read and write."""
+PUBLIC_MODE = 0o644
+"""Mode for files without secrets that are passed on: everybody can read."""
+
+TOML_POINTS_MAX = 30
+"""Largest number of points in a line of TOML. The parser's time grows with the square of the parts of a
+key."""
+
+_ADVICE = {
+    errno.ENOSPC: Sentence("the disk is full: free some space and try again"),
+    errno.EDQUOT: Sentence("the disk quota is used up: free some space and try again"),
+    errno.EROFS: Sentence("the file system is read-only: mount it writable or choose another folder"),
+    errno.EACCES: system.denied_advice(),
+    errno.EPERM: system.denied_advice(),
+    errno.ENOENT: Sentence("there is no such file or folder: check the path"),
+    errno.ENOTDIR: Sentence("a part of the path is not a folder: check the path"),
+    errno.EISDIR: Sentence("this is a folder, a file was expected: check the path"),
+    errno.ELOOP: Sentence("this is a link, but a file was expected: remove it"),
+    errno.EIO: Sentence("the disk reports an error: check the disk before anything else"),
+}
+
+
+@contextlib.contextmanager
+def disk_errors(path: Path) -> Iterator[None]:
+    """Turn each `OSError` inside the block into a `StoreError` that names ``path`` and says what to do."""
+    try:
+        yield
+    except OSError as error:
+        reason = error.strerror or str(error) or type(error).__name__
+        advice = _ADVICE.get(error.errno or 0, Sentence("check the disk and the folder"))
+        raise StoreError("{path}: {reason}; {advice}", path, reason, advice) from error
+
+
+def create_file(path: Path, data: bytes) -> None:
+    """Write a new file, which is safe on disk on return.
+
+    Raise `Conflict` if ``path`` exists, and `StoreError` if the disk fails.
+    """
+    create_files({path: data})
+
+
+def create_files(files: Mapping[Path, bytes], *, mode: int = PRIVATE_MODE) -> None:
+    """Write several new files in the same folder: all files, or none. On return they are safe on disk.
+
+    For each name, first an empty file is created, and then replaced by the complete file. A hard link would
+    need only a single step, but the sticks for recovery keys often have the file system FAT, which has no
+    links. After a crash between the two steps an empty file is left. No reader accepts an empty file as keys.
+    Raise the same errors as `create_file`.
+    """
+    created: list[Path] = []
+    try:
+        for path, data in files.items():
+            with disk_errors(path):
+                take_name(path, mode=mode)
+                created.append(path)
+                _write(path, data, mode)
+        sync_folders(files)
+    except BaseException:
+        for path in created:
+            system.remove(path)
+        raise
+
+
+def take_name(path: Path, *, mode: int = PRIVATE_MODE) -> None:
+    """Reserve a file name by creating an empty file; raise `Conflict` if ``path`` exists, even as a link."""
+    try:
+        with os.fdopen(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, mode), "wb") as file:
+            system.give_to_owner(file.fileno(), path.parent)
+    except FileExistsError:
+        raise Conflict("{path} exists already and is not overwritten: choose another name", path) from None
+
+
+def replace_file(path: Path, data: bytes, *, mode: int = PRIVATE_MODE) -> None:
+    """Replace the content of ``path`` by ``data``, which is safe on disk on return.
+
+    Create the file if it does not exist. Raise `StoreError` if the disk fails.
+    """
+    replace_files({path: data}, mode=mode)
+
+
+def replace_files(files: Mapping[Path, bytes], *, mode: int = PRIVATE_MODE) -> None:
+    """Replace the content of several files, as `replace_file` does.
+
+    After an error some files may have their new content, but no file has a part of it.
+    """
+    for path, data in files.items():
+        with disk_errors(path):
+            _write(path, data, mode)
+    sync_folders(files)
+
+
+@contextlib.contextmanager
+def write_stream(path: Path, *, mode: int = PRIVATE_MODE) -> Iterator[BinaryIO]:
+    """Yield a stream, and replace the content of ``path`` by the written data when the block ends.
+
+    If the block raises, ``path`` stays unchanged.
+    """
+    with disk_errors(path), _new_content(path, mode) as stream:
+        yield stream
+    sync_folders([path])
+
+
+def open_to_append(path: Path) -> BinaryIO:
+    """Open a file for appending, to lock it or to add lines; create the file if it does not exist."""
+    with disk_errors(path):
+        flags = os.O_WRONLY | os.O_CREAT | os.O_APPEND | system.NO_LINK
+        opened = os.open(path, flags, PRIVATE_MODE)
+        system.give_to_owner(opened, path.parent)
+        return os.fdopen(opened, "ab")
+
+
+def make_folder(path: Path, *, mode: int = 0o777) -> None:
+    """Create a folder and its missing parent folders; raise `StoreError` if the disk fails."""
+    if path.is_dir():
+        return
+    if path.parent != path:
+        make_folder(path.parent)
+    with disk_errors(path):
+        path.mkdir(mode=mode, exist_ok=True)
+        system.give_to_owner(path, path.parent)
+
+
+def remove_files(*paths: Path) -> None:
+    """Delete the files that exist; raise `StoreError` if the disk fails.
+
+    On return the deletion is safe on disk.
+    """
+    existing = [path for path in paths if path.exists()]
+    for path in existing:
+        with disk_errors(path):
+            system.remove(path)
+    sync_folders(existing)
+
+
+def sync_folders(paths: Iterable[Path]) -> None:
+    """Sync the folders of these files, so that new, replaced and deleted names survive a power cut."""
+    for folder in {path.parent for path in paths}:
+        with disk_errors(folder):
+            system.sync_folder(folder)
+
+
+def read_file(path: Path, *, bytes_max: int) -> bytes:
+    """Return the content of ``path``.
+
+    Raise `StoreError` if the file cannot be read, or if it has more than ``bytes_max`` bytes.
+    """
+    with disk_errors(path), path.open("rb") as file:
+        data = file.read(bytes_max + 1)
+    if len(data) > bytes_max:
+        raise StoreError(
+            "{path}: larger than {count} bytes, so not the file expected; check the path", path, bytes_max
+        )
+    return data
+
+
+def hash_file(path: Path) -> bytes:
+    """Return the SHA-256 of a file of any size; raise `StoreError` if the file cannot be read."""
+    with disk_errors(path), path.open("rb") as file:
+        return hashlib.file_digest(file, "sha256").digest()
+
+
+def parse_toml(data: bytes) -> dict[str, Any]:
+    """Return the table in ``data``; raise `Malformed` with the problem and the number of the line."""
+    try:
+        text = data.decode("utf-8-sig")
+        for number, line in enumerate(text.split("\n"), 1):
+            if line.count(".") > TOML_POINTS_MAX:
+                raise Malformed(
+                    "more than {count} points in line {number}: break it into several",
+                    TOML_POINTS_MAX,
+                    number,
+                )
+        return tomllib.loads(text)
+    except (ValueError, RecursionError) as error:  # ValueError: also for thousands of digits
+        raise Malformed("not TOML: {problem}", error) from None
+
+
+def _write(path: Path, data: bytes, mode: int) -> None:
+    """Write a file and sync its content. The caller syncs the folder, so that the name is safe too."""
+    with _new_content(path, mode) as stream:
+        stream.write(data)
+
+
+@contextlib.contextmanager
+def _new_content(path: Path, mode: int) -> Iterator[BinaryIO]:
+    """Yield a new file. When the block ends, sync the file and rename it to ``path``."""
+    if path.exists() and not path.is_file():
+        raise StoreError("{path}: a folder, device or pipe, not a file: choose another name", path)
+    scratch = path.with_name(f".{token_hex(16)}.new")
+    descriptor = os.open(scratch, os.O_WRONLY | os.O_CREAT | os.O_EXCL, mode)  # exclusive: follows no link
+    try:
+        with os.fdopen(descriptor, "wb") as stream:
+            system.give_to_owner(descriptor, path.parent)
+            yield stream
+            stream.flush()
+            os.fsync(stream.fileno())
+        system.move(scratch, path)
+    except BaseException:
+        system.remove(scratch)
+        raise

@@ -1,0 +1,147 @@
+"""Checks signatures in parallel: in threads for a batch, in processes or on Dask for the bundles of a log.
+
+libsodium releases the GIL, so threads are enough for signatures (1.8 times faster on two cores). A verifier
+also parses and hashes bundles, which is a tenth of the work. Therefore it forks processes that judge whole
+bundles. The results come back in order, so no verdict depends on the number of cores.
+
+A Dask cluster must belong to the auditor, and be reached over TLS or a trusted network. It would not help to
+check the results again: Dask unpickles everything that scheduler and workers send, so they can run code on
+this machine anyway. If a worker fails, the scheduler gives its work to another worker. Workers need pledger
+installed.
+"""
+
+from __future__ import annotations
+
+import multiprocessing
+from collections.abc import Iterator, Sequence
+from concurrent.futures import Executor, Future, ProcessPoolExecutor, ThreadPoolExecutor
+from contextlib import contextmanager, suppress
+from functools import cache
+from importlib.metadata import version
+from typing import TYPE_CHECKING
+
+from ledger import crypto
+from ledger.errors import Undecided
+from ledger.verify.fast_path import (
+    Judge,
+    JudgeAhead,
+    PlainLeaves,
+    judge_bundle,
+    judge_later,
+    judge_plain_leaves,
+)
+from pledger.base.system import CORES
+from pledger.base.version import PACKAGE, VERSION
+
+CHUNK = 32
+"""Signatures that a thread checks at a time. They take 2 ms, far more than passing them to the thread."""
+
+
+@cache
+def _threads() -> ThreadPoolExecutor:
+    """Return the pool of threads, which is created at the first call."""
+    return ThreadPoolExecutor(CORES, thread_name_prefix="verify")
+
+
+def verify_many(batch: Sequence[crypto.SignedMessage]) -> list[bool]:
+    """Return whether each signature is valid, in order. A `ledger.crypto.VerifyMany` on all cores."""
+    if len(batch) <= CHUNK:
+        return crypto.verify_many(batch)
+    chunks = [batch[start : start + CHUNK] for start in range(0, len(batch), CHUNK)]
+    return [outcome for outcomes in _threads().map(crypto.verify_many, chunks) for outcome in outcomes]
+
+
+def judge_soon(leaves: Sequence[bytes]) -> Judge:
+    """Start judging the leaves of a bundle in a thread; return a function that waits for the result."""
+    return _threads().submit(judge_plain_leaves, leaves).result
+
+
+def _process_pool() -> Executor:
+    """Return a pool of forked processes, or a pool of threads on systems without fork.
+
+    There a new process would have to load the whole program before it can help.
+    """
+    if "fork" not in multiprocessing.get_all_start_methods():
+        return ThreadPoolExecutor(CORES)
+    return ProcessPoolExecutor(CORES, mp_context=multiprocessing.get_context("fork"))
+
+
+@contextmanager
+def judging_ahead() -> Iterator[JudgeAhead]:
+    """Yield a function that checks bundles of leaves in the background, on all cores.
+
+    Its processes start with the first bundle and end with the block.
+
+    Enter the context before any thread is started, because the processes are forks of this process.
+    """
+    if CORES == 1:
+        yield judge_later
+        return
+    with _process_pool() as pool:
+        yield judging_by(pool)
+
+
+def judging_by(executor: Executor) -> JudgeAhead:
+    """Return a function that checks bundles of leaves in the background on ``executor``.
+
+    If a process was killed or the cluster is gone, the result is None, and the full check decides.
+    """
+
+    def judge_ahead(bundle: bytes, width: int) -> Judge:
+        """Pass a bundle to the executor; return a function that waits for the result."""
+        future: Future[PlainLeaves | None] | None = None
+        with suppress(Exception):  # any error: each executor has its own classes
+            future = executor.submit(judge_bundle, bundle, width)
+
+        def judge() -> PlainLeaves | None:
+            """Return the result for the bundle; None after any error."""
+            with suppress(Exception):
+                return future.result() if future else None
+            return None
+
+        return judge
+
+    return judge_ahead
+
+
+if TYPE_CHECKING:
+    from distributed import Client
+
+CONNECT_TIMEOUT_S = 10
+RETRIES = 10
+"""How often a bundle is given to another worker after a failure."""
+
+
+@contextmanager
+def judging_on(address: str) -> Iterator[JudgeAhead]:
+    """Yield a function that checks bundles of leaves on the Dask cluster at ``address``.
+
+    Raises `Undecided` if Dask is not installed, if no scheduler or worker answers, or if a worker
+    lacks this version of the program.
+    """
+    try:
+        from distributed import Client  # takes half a second, and few auditors have Dask
+    except ImportError:
+        raise Undecided(
+            "--dask needs Dask: pip install distributed (or: pipx inject portfolio-ledger distributed)"
+        ) from None
+    try:
+        client = Client(address, timeout=CONNECT_TIMEOUT_S, set_as_default=False)
+    except (OSError, ValueError, TimeoutError) as error:
+        raise Undecided("no Dask scheduler answers at {address}: {reason}", address, error) from None
+    with client:
+        _check_workers(client, address)
+        yield judging_by(client.get_executor(pure=False, retries=RETRIES))
+
+
+def _check_workers(client: Client, address: str) -> None:
+    """Raise `Undecided` if a worker does not have this version of pledger.
+
+    Otherwise the worker would end at its first bundle, without any message.
+    """
+    versions = client.run(version, PACKAGE, on_error="return")
+    if not versions:
+        raise Undecided("the Dask scheduler at {address} has no workers", address)
+    for worker, answer in versions.items():
+        if answer != VERSION:
+            raise Undecided("the worker {worker} has no pledger {version}: install it there", worker, VERSION)

@@ -1,0 +1,1 @@
+"""A ledger as files: reading, writing and publishing."""

@@ -1,0 +1,107 @@
+"""Opens the static tree of a ledger at any address: a dossier, a folder, a node, an object store.
+
+pledger's own client reads ``https://…`` addresses, because it can tell a node from a login page. For all
+other addresses (``s3://bucket/tree``, ``sftp://…``, ``zip://…``) fsspec reads the files, with the package
+that fsspec names for the address.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import re
+from collections.abc import Iterator
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+from ledger.errors import Malformed, Undecided
+from ledger.log.layout import Source
+from pledger.dossier.sources import HttpSource, open_path
+
+if TYPE_CHECKING:
+    from fsspec import AbstractFileSystem
+
+_ADDRESS = re.compile(r"[a-z][a-z0-9+.-]+://")
+
+
+def is_address(place: str) -> bool:
+    """Return whether ``place`` is an address such as ``s3://bucket/tree``, and not a path."""
+    return _ADDRESS.match(place) is not None
+
+
+@contextlib.contextmanager
+def open_source(place: str) -> Iterator[Source]:
+    """Open a ledger's published files in a folder, a ZIP or at a URL, and yield a `Source` for them."""
+    if place.startswith(("http://", "https://")):
+        from pledger.client.http_client import HttpClient  # loading takes 0.2 s, and files do not need it
+
+        with HttpClient(place) as client:
+            yield HttpSource(client)
+    elif is_address(place):
+        yield StoreSource(place)
+    else:
+        yield open_path(Path(place))
+
+
+def open_store(address: str) -> tuple[AbstractFileSystem, str]:
+    """Return the fsspec file system of an address, and the path within the file system.
+
+    Raise `Undecided` if fsspec or the package for this kind of address is missing, or if the address is
+    invalid.
+    """
+    try:
+        import fsspec
+    except ImportError:
+        raise Undecided(
+            "{address} needs fsspec: pip install fsspec (or: pipx inject portfolio-ledger fsspec)", address
+        ) from None
+    try:
+        system, root = fsspec.url_to_fs(address)
+    except (ImportError, ValueError, OSError) as error:
+        raise Undecided("{address} cannot be opened: {reason}", address, error) from None
+    return system, root.rstrip("/")
+
+
+class StoreSource:
+    """A static tree in a file system that fsspec can read."""
+
+    def __init__(self, address: str) -> None:
+        """Open the file system. Files are read only when `read`, `names` or `sizes` is called."""
+        self._address = address
+        self._system, self._root = open_store(address)
+        self._sizes: dict[str, int] | None = None
+
+    def read(self, path: str, offset: int = 0, *, bytes_max: int) -> bytes | None:
+        """Return the bytes of a file from ``offset`` on, as `ledger.log.layout.Source` specifies."""
+        size = self.sizes().get(path)
+        if size is None:
+            return None
+        if size > bytes_max:
+            raise Malformed("larger than the {most} bytes that it can have", bytes_max)
+        try:
+            data: bytes = self._system.cat_file(f"{self._root}/{path}", start=offset, end=None)
+        except FileNotFoundError:  # a partial tile is deleted once the full tile is there
+            return None
+        except Exception as error:  # each kind of store raises its own classes
+            raise self._read_error(error) from None
+        return data
+
+    def names(self) -> list[str] | None:
+        """Return the names of all files, in order."""
+        return sorted(self.sizes())
+
+    def sizes(self) -> dict[str, int]:
+        """Return the size of each file by name. The files are listed once, at the first call."""
+        if self._sizes is None:
+            try:
+                listed: dict[str, Any] = self._system.find(self._root, detail=True)
+            except FileNotFoundError:
+                listed = {}
+            except Exception as error:
+                raise self._read_error(error) from None
+            start = len(self._root) + 1
+            self._sizes = {name[start:]: int(details["size"]) for name, details in listed.items()}
+        return self._sizes
+
+    def _read_error(self, error: Exception) -> Undecided:
+        """Return the error for a file system that cannot be read."""
+        return Undecided("{address} cannot be read: {reason}", self._address, error)

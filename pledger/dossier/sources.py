@@ -1,0 +1,150 @@
+"""Reads a static tree from a directory, a ZIP or a web server: three kinds of `ledger.log.layout.Source`.
+
+Names in a ZIP are never used as paths, and nothing is unpacked to disk. Each file is read only up to the
+largest size of its kind.
+"""
+
+from __future__ import annotations
+
+import os
+import weakref
+from errno import ELOOP, ENOENT, ENOTDIR
+from http import HTTPStatus
+from pathlib import Path
+from stat import S_ISREG
+from typing import TypeVar
+
+from ledger.errors import Malformed, Undecided
+from ledger.log.layout import Source
+from ledger.origin import Origin
+from pledger.client.http_client import HttpClient
+from pledger.dossier import archive
+from pledger.dossier.zip_reader import read_directory, read_member
+from pledger.protocol.messages import OtherAnswer, Procedure
+from pledger.protocol.procedures import fetch_branches, fetch_file
+
+Result = TypeVar("Result")
+
+
+class DirectorySource:
+    """A static tree in a directory."""
+
+    def __init__(self, path: Path) -> None:
+        """Read the tree in the directory ``path``, which holds the directories ``roster`` and ``log``."""
+        self._path = path
+
+    def read(self, path: str, offset: int = 0, *, bytes_max: int) -> bytes | None:
+        """Return a file's bytes as `ledger.log.layout.Source` specifies.
+
+        Refuse links that lead outside the tree.
+        """
+        file = self._path / path
+        try:
+            if not S_ISREG(file.stat().st_mode):  # since Python 3.14 `is_file` hides all errors
+                return None
+            if not file.resolve().is_relative_to(self._path.resolve()):
+                raise Malformed("{path} is a link that leads outside the tree", path)
+            with file.open("rb") as stream:
+                if os.fstat(stream.fileno()).st_size > bytes_max:
+                    raise Malformed("larger than the {most} bytes that it can have", bytes_max)
+                stream.seek(offset)
+                return stream.read(bytes_max)
+        except OSError as error:
+            if error.errno in (ENOENT, ENOTDIR, ELOOP):
+                return None
+            raise Undecided("{path} cannot be read: {strerror}", path, error.strerror) from None
+
+    def names(self) -> list[str] | None:
+        """Return the names of all files, in order."""
+        names = []
+        for folder, _, files in os.walk(self._path):
+            base = Path(folder).relative_to(self._path)
+            names += [(base / file).as_posix() for file in files]
+        return sorted(names)
+
+
+class ZipSource:
+    """A static tree in a ZIP. Each file is unpacked when somebody reads the file."""
+
+    def __init__(self, path: Path) -> None:
+        """Open the ZIP.
+
+        Raise `Malformed` if the file is no ZIP, and `Undecided` if the file cannot be read.
+        """
+        try:
+            self._stream = path.open("rb")
+            weakref.finalize(self, self._stream.close)  # the file stays open as long as the source exists
+            members = read_directory(self._stream)
+        except OSError as error:
+            raise Undecided("{path} cannot be read: {strerror}", path, error.strerror or error) from None
+        except Malformed as error:
+            raise Malformed("{path}: {problem}", path.name, error) from None
+        names = [member.name.decode(errors="surrogateescape") for member in members]
+        self._names, self._members = sorted(names), dict(zip(names, members, strict=True))
+
+    def read(self, path: str, offset: int = 0, *, bytes_max: int) -> bytes | None:
+        """Return a file's bytes as `ledger.log.layout.Source` specifies."""
+        member = self._members.get(path)
+        if member is None:
+            return None
+        if member.size > bytes_max:
+            raise Malformed("says {file_size} bytes, of {most} that it can have", member.size, bytes_max)
+        return read_member(self._stream, member)[offset:]
+
+    def names(self) -> list[str] | None:
+        """Return the names of all files, in order. A name that occurs twice in the ZIP comes twice."""
+        return self._names
+
+
+class HttpSource:
+    """A static tree on a node or any web server."""
+
+    def __init__(self, client: HttpClient) -> None:
+        """Read the tree through ``client``, from a server with ``roster`` and ``log`` in the top folder."""
+        self._client = client
+
+    def read(self, path: str, offset: int = 0, *, bytes_max: int) -> bytes | None:
+        """Return a file's bytes as `ledger.log.layout.Source` specifies.
+
+        Raise `Unreachable` if no answer comes.
+        """
+        data = self._ask(fetch_file(path, offset))
+        if data is not None and len(data) > bytes_max:
+            raise Malformed("{path} has more than {most} bytes", path, bytes_max)
+        return data
+
+    def names(self) -> list[str] | None:
+        """Return None: a web server cannot list files."""
+        return None
+
+    def branches(self, origin: Origin) -> list[str]:
+        """Ask the server for the names of a forked log's branches, without the main branch.
+
+        A plain web server knows no branches.
+        """
+        return self._ask(fetch_branches(origin)) or []
+
+    def _ask(self, procedure: Procedure[Result]) -> Result | None:
+        """Run a procedure and return the result, or None if a plain web server answers "not found" (404)."""
+        try:
+            return self._client.run(procedure)
+        except OtherAnswer as error:
+            if error.status != HTTPStatus.NOT_FOUND:
+                raise
+            return None
+
+
+def branches_in(source: Source, origin: Origin) -> list[str]:
+    """Return the names of a forked log's side branches, as far as ``source`` can list them."""
+    if isinstance(source, HttpSource):
+        return source.branches(origin)
+    return list(archive.listed_branches(source, origin))
+
+
+def open_path(path: Path) -> Source:
+    """Return the source for a directory or ZIP; raise `Undecided` if the path does not exist."""
+    if path.is_dir():
+        return DirectorySource(path)
+    if not path.exists():
+        raise Undecided("{path} does not exist: give a dossier (ZIP), a directory or a URL", path)
+    return ZipSource(path)

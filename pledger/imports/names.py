@@ -1,0 +1,262 @@
+"""Compares names of people, and finds the pupils that a text names.
+
+Two lists can write the same name differently. The comparison ignores spaces, case, ё or е, the kind of
+hyphen, apostrophes, the Unicode form, and Latin or Russian letters that look the same. Either of the two
+names may lack the patronymic.
+"""
+
+from __future__ import annotations
+
+import difflib
+import re
+import unicodedata
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
+from functools import cached_property, lru_cache
+from itertools import combinations
+
+from pledger.imports.cells import look_of
+
+_HYPHEN = re.compile(r"\s*[-\u2010-\u2015\u2212]\s*")
+_APOSTROPHE = re.compile("['’‘`´ʼ]")
+_PARTICLES = frozenset(["оглы", "кызы", "улы", "уулу", "ogly", "kyzy"])
+"""Words after a father's name, as in ``Рауф Эльчин оглы``."""
+_PATRONYMIC = re.compile(rf"\S+(?:ич|вна|чна|ich|vna|chna)|\S+ (?:{'|'.join(sorted(_PARTICLES))})")
+_WORD = re.compile(r"\w+")
+_OWN_WORDS = 2
+"""Number of words in a surname with a first name. Namesakes share these words and can have different
+patronymics."""
+
+
+@lru_cache(maxsize=8192)  # a list of marks repeats each name many times
+def is_called(name: str, written: str) -> bool:
+    """Return whether a name beside a local id can belong to the pupil with this id: ``Сказкина А.`` is
+    enough."""
+    shorter, longer = sorted((words_of(name), words_of(written)), key=len)
+    return all(any(_words_match(word, longer_word) for longer_word in longer) for word in shorter)
+
+
+@lru_cache(maxsize=8192)
+def is_named(name: str, written: str) -> bool:
+    """Return whether a text without a local id names this pupil clearly, and no pupil with another name.
+
+    Surname and first name must be equal, in any order. Either text may lack the patronymic. Initials after or
+    before the surname are enough if they are in order: ``Сказкина А. Б.``, ``А. Сказкина``.
+    """
+    name_words, text_words = words_of(name), words_of(written)
+    initials = [word for word in text_words if len(word) == 1]
+    if len(name_words) == len(text_words) >= _OWN_WORDS and not initials:
+        return name_words == text_words or sorted(map(_look_of, name_words)) == sorted(
+            map(_look_of, text_words)
+        )
+    if initials:
+        name_words = tuple(word for word in name_words if word not in _PARTICLES)
+        rest_of_name = _without(name_words, [word for word in text_words if len(word) > 1])
+        return (
+            rest_of_name is not None
+            and len(rest_of_name) < len(name_words)
+            and name_words[0] not in rest_of_name
+            and len(initials) <= len(rest_of_name)
+            and all(word.startswith(initial) for word, initial in zip(rest_of_name, initials, strict=False))
+            and _is_patronymic(rest_of_name[len(initials) :])
+        )
+    shorter, longer = sorted((name_words, text_words), key=len)
+    rest = _without(longer, shorter)
+    if rest is None or not shorter or (len(shorter) < _OWN_WORDS and rest):
+        return False
+    before = longer[longer.index(rest[0]) - 1] if rest and rest[0] != longer[0] else ""
+    return not rest or bool(before and _is_patronymic(rest) and not _PATRONYMIC.fullmatch(before))
+
+
+@lru_cache(maxsize=32_768)  # all pupils of a large school, and the names of a list
+def words_of(name: str) -> tuple[str, ...]:
+    """Return the words of a name in the form in which names are compared."""
+    return tuple(_WORD.findall(plain_name(name)))
+
+
+def own_words(name: str) -> list[str]:
+    """Return the words of a name that every spelling of it has: usually surname and first name.
+
+    Initials and the patronymic are left out, because lists may omit the patronymic.
+    """
+    words = [word for word in words_of(name) if len(word) > 1]
+    return [word for word in words if not _PATRONYMIC.fullmatch(word)] or words
+
+
+@lru_cache(maxsize=8192)
+def plain_name(name: str) -> str:
+    """Return a name in the form in which names are compared, without invisible characters."""
+    text = unicodedata.normalize("NFKC", name)
+    if not text.isprintable():
+        text = "".join(sign for sign in text if unicodedata.category(sign) != "Cf")
+    return _HYPHEN.sub("-", _APOSTROPHE.sub("", text)).casefold().replace("ё", "е")
+
+
+def _without(words: Sequence[str], others: Iterable[str]) -> list[str] | None:
+    """Return the words that remain after ``others`` are removed; None if ``words`` lacks a word of
+    ``others``."""
+    remaining = list(words)
+    for removed in others:
+        match = next((word for word in remaining if _look_same(word, removed)), None)
+        if match is None:
+            return None
+        remaining.remove(match)
+    return remaining
+
+
+def _is_patronymic(words: Sequence[str]) -> bool:
+    """Return whether the words are a patronymic, or there are no words."""
+    return not words or _PATRONYMIC.fullmatch(" ".join(words)) is not None
+
+
+def _look_same(text: str, other: str) -> bool:
+    """Return whether two texts are equal if look-alike letters count as the same."""
+    return _look_of(text) == _look_of(other)
+
+
+_look_of = lru_cache(maxsize=8192)(look_of)
+"""`look_of` with a cache: the thousands of names of a school have a few hundred different words."""
+
+
+def _words_match(word: str, other: str) -> bool:
+    """Return whether two words of a name are equal, or one word is the initial of the second word."""
+    shorter, longer = sorted((word, other), key=len)
+    return longer.startswith(shorter) if len(shorter) == 1 else _look_same(word, other)
+
+
+NEAR_MAX = 5
+"""Most pupils who are suggested if no pupil has the name."""
+_LIKENESS = 0.75
+"""How similar a pupil's name must be to be suggested, from 0 to 1."""
+_COMMON = 50
+"""If more pupils than this have a word in their names, the word is not used to find similar names."""
+_NAME_CHARS_MAX = 120
+_AROUND = re.compile(r"^\d+[.)]?\s+|\s*\([^)]*\)$")
+"""What lists write before and after a name: ``12. Ким Юлия (8б)``."""
+_LEVEL = re.compile(r"\d+")
+
+
+@dataclass(frozen=True, slots=True)
+class KnownPupil:
+    """A pupil of the class register, with the data by which a list can name a pupil."""
+
+    local_id: str
+    name: str
+    classes: tuple[tuple[str, str], ...] = ()
+    """School year and class, oldest first; the year is "" if it is unknown."""
+    school: str = ""
+    """The code of the school that keeps the pupil's portfolio."""
+    has_left: bool = False
+
+    @property
+    def class_name(self) -> str:
+        """The newest class."""
+        return self.classes[-1][1] if self.classes else ""
+
+    def was_in(self, class_name: str, year: str) -> bool:
+        """Return whether the pupil was in a class in a school year; the class ``8`` stands for all classes of
+        this level.
+
+        For years before the first known year, the number of the class is reduced. Without a year, every class
+        of the pupil counts.
+        """
+        wanted = loose(class_name)
+        names = {loose(name) for _, name in self.classes}
+        if year and names:
+            until_year = [name for known_year, name in self.classes if known_year <= year]
+            names = {loose(until_year[-1] if until_year else _class_before(*self.classes[0], year))}
+        if wanted.isdecimal():
+            return wanted in {level[0] for name in names if (level := _LEVEL.match(name))}
+        return wanted in names
+
+
+def _class_before(year: str, class_name: str, earlier: str) -> str:
+    """Return the name of a class in an earlier school year: 8б of 2026 was 7б in 2025."""
+    years = int(year[:4]) - int(earlier[:4])
+    return _LEVEL.sub(lambda level: str(int(level[0]) - years), class_name, count=1)
+
+
+@lru_cache(maxsize=8192)
+def loose(class_name: str) -> str:
+    """Return the name of a class in the form that is used for comparison: 8б, 8-Б, 8 «Б» and 08Б are
+    equal."""
+    return look_of(re.sub(r"[\W_]+", "", class_name).casefold()).lstrip("0")
+
+
+@dataclass
+class PupilFinder:
+    """Finds pupils of the class register by their names and local ids."""
+
+    pupils: Sequence[KnownPupil]
+    aliases: Mapping[str, str] = field(default_factory=dict)
+    """Second local id to first local id, for children who were enrolled twice."""
+    _found: dict[str, tuple[KnownPupil, ...]] = field(default_factory=dict, repr=False)
+
+    @cached_property
+    def by_id(self) -> Mapping[str, KnownPupil]:
+        """Local id to pupil, with second local ids."""
+        pupils_by_id = {pupil.local_id: pupil for pupil in self.pupils}
+        return pupils_by_id | {
+            second_id: pupils_by_id[first_id]
+            for second_id, first_id in self.aliases.items()
+            if first_id in pupils_by_id
+        }
+
+    @cached_property
+    def classes(self) -> Mapping[str, str]:
+        """The name of each class in the class register, by the name's form for comparison (`loose`)."""
+        return {loose(name): name for pupil in self.pupils for _, name in pupil.classes if name}
+
+    @cached_property
+    def _by_pair(self) -> Mapping[frozenset[str], list[KnownPupil]]:
+        """Pupils by the pairs of words in their names."""
+        pupils_by_pair = dict[frozenset[str], list[KnownPupil]]()
+        for pupil in self.pupils:
+            for pair in _pairs(pupil.name):
+                pupils_by_pair.setdefault(pair, []).append(pupil)
+        return pupils_by_pair
+
+    @cached_property
+    def _by_word(self) -> Mapping[str, list[KnownPupil]]:
+        """Pupils by the words in their names."""
+        pupils_by_word = dict[str, list[KnownPupil]]()
+        for pupil in self.pupils:
+            for word in {_look_of(word) for word in words_of(pupil.name)}:
+                pupils_by_word.setdefault(word, []).append(pupil)
+        return pupils_by_word
+
+    def called(self, text: str) -> tuple[KnownPupil, ...]:
+        """Return all pupils whom a text may name."""
+        pupils = self._found.get(text)
+        if pupils is None:
+            pupils = self._found[text] = tuple(self._search(_AROUND.sub("", text)))
+        return pupils
+
+    def _search(self, name: str) -> Iterable[KnownPupil]:
+        """Look up the pupils with a name, without the cache. A text with digits or no letters is no name."""
+        if len(name) > _NAME_CHARS_MAX or not any(map(str.isalpha, name)) or re.search(r"\d", name):
+            return ()
+        lists = [self._by_pair.get(pair, ()) for pair in _pairs(name)]
+        if not lists:  # one word, perhaps with initials
+            lists = [self._by_word.get(_look_of(word), ()) for word in words_of(name) if len(word) > 1]
+        pupils_by_id = {pupil.local_id: pupil for pupils in lists for pupil in pupils}
+        return (pupil for pupil in pupils_by_id.values() if is_named(pupil.name, name))
+
+    def near(self, name: str) -> list[KnownPupil]:
+        """Return pupils with a similar name: another patronymic or surname, or a typing error."""
+        lists = (self._by_word.get(_look_of(word), ()) for word in words_of(name) if len(word) > 1)
+        pupils_by_name = {
+            plain_name(pupil.name): pupil for pupils in lists if len(pupils) <= _COMMON for pupil in pupils
+        }
+        close_names = difflib.get_close_matches(plain_name(name), pupils_by_name, NEAR_MAX, _LIKENESS)
+        return [pupils_by_name[close_name] for close_name in close_names]
+
+
+def _pairs(name: str) -> list[frozenset[str]]:
+    """Return the pairs of words in a name. If `is_named` accepts two names, they share a pair."""
+    words = [word for word in words_of(name) if len(word) > 1]
+    shared_words = own_words(name)
+    return [
+        frozenset(pair)
+        for pair in combinations(map(_look_of, shared_words if len(shared_words) > 1 else words), 2)
+    ]

@@ -1,0 +1,417 @@
+"""Makes records from the rows of lists and from typed values, as the record schema allows.
+
+Missing fields are filled in: ``org_id`` is the school that keeps the pupil's records, and the kind of record
+gives the school year and the legal basis. All errors of a row are reported together, each with the value and
+the correct form.
+
+Each record names the source: the first half of the file's SHA-256, and the row. The file's name is not used,
+because it may be the name of a child.
+
+The module also finds local ids that a person mistyped or a spreadsheet changed. A Latin ``7a-01`` and a
+Russian ``7а-01`` look the same in a list. A spreadsheet turns ``007`` into ``7``, ``7-01`` into ``07.янв``,
+and a long number into ``2,026E+11``. Each changed id would become another child in the ledger.
+"""
+
+from __future__ import annotations
+
+import datetime
+import re
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from functools import cached_property
+from types import MappingProxyType
+from typing import Any, NamedTuple, overload
+
+from ledger.records.portfolio import expected_period
+from ledger.records.record import SALT_BYTES, Basis, Record, make_record
+from ledger.records.record_types import (
+    Kind,
+    RecordSchema,
+    applied_kind,
+    check_fields,
+    identity_of,
+    school_year,
+)
+from ledger.records.rights import is_kept_by
+from ledger.sentence import Sentence
+from pledger.errors import CellProblem, advice_on
+from pledger.i18n import say
+from pledger.imports.cells import look_of, shown_value
+from pledger.imports.names import plain_name
+from pledger.imports.values import MADE_A_DATE, value_of
+
+LOCAL_ID = "local_id"
+UNIT_FIELD = "org_id"
+"""The school that keeps the pupil's portfolio."""
+_ZEROS = re.compile("(?<![0-9])0+(?=[0-9])")
+_DAY = "(?:0?[1-9]|[12][0-9]|3[01])"
+_YEAR = "(?:19|20)[0-9]{2}"
+_TIME = "[0-9]{1,2}(?::[0-9]{2}){1,2}"
+_DATE = re.compile(
+    rf"(?:{_YEAR}-{_DAY}-{_DAY}|{_DAY}([./]){_DAY}\1(?:{_YEAR}|[0-9]{{2}}))(?:[ T][0:]+)?|{_TIME}"
+)
+_ERROR = re.compile(r"#.*")
+"""``#REF!``, ``#Н/Д``, or a row of # signs if the column is too narrow."""
+_SHORTENED = re.compile(r"[0-9]+(?:[.,][0-9]+)?[EЕ]\+[0-9]+|[0-9][.,][0-9]+[EЕ]-[0-9]+", re.IGNORECASE)
+_ROUNDED = re.compile("[1-9][0-9]{14}0+")
+"""A spreadsheet keeps 15 digits of a number."""
+_BESIDE = re.compile(r"['’‘`](.+)|([0-9]+)[.,]0+|([0-9]+(?:\s+[0-9]+)+|[0-9]{1,3}(?:,[0-9]{3})+)")
+"""What spreadsheets add to an id: an apostrophe, decimals, or spaces and commas between thousands."""
+
+
+class SimilarIds:
+    """Known local ids, searchable by how they look to people and how spreadsheets change them."""
+
+    def __init__(self, known: Iterable[str]) -> None:
+        """Index the ``known`` local ids, the school's own numbers for pupils."""
+        self._known: dict[str, str] = {}
+        for local_id in known:
+            self.add(local_id)
+
+    def add(self, local_id: str) -> None:
+        """Add a known local id."""
+        self._known.setdefault(_ZEROS.sub("", look_of(local_id)), local_id)
+
+    def fault(self, local_id: str) -> str:
+        """Return why a new pupil number looks like a typing or spreadsheet error; "" if it is fine."""
+        if meant := self._known.get(_ZEROS.sub("", look_of(local_id)), ""):
+            return say(
+                Sentence(
+                    "looks like {meant} in the class register or this list: spell it the same way, or use a "
+                    "different number if it is a different child"
+                )
+                if look_of(meant) == look_of(local_id)
+                else Sentence(
+                    "differs from {meant} in the class register or this list by leading zeros, which "
+                    "spreadsheets drop: format the column as text and type {meant}, or use a different "
+                    "number if it is a different child"
+                ),
+                meant=meant,
+            )
+        if _ERROR.fullmatch(local_id):
+            return say(
+                "a spreadsheet error instead of the number: widen the column or correct the formula, and "
+                "save the list again"
+            )
+        if addition := _BESIDE.fullmatch(local_id):
+            return say(
+                "the spreadsheet has added characters to {plain}: format the column as text and type {plain}",
+                "".join(addition[addition.lastindex or 0].replace(",", " ").split()),
+            )
+        if _DATE.fullmatch(local_id) or MADE_A_DATE.fullmatch(local_id):
+            return say(
+                "the spreadsheet has turned a number such as 7-01 into a date: format the column as text, "
+                "and type the numbers again"
+            )
+        if _SHORTENED.fullmatch(local_id) or _ROUNDED.fullmatch(local_id):
+            return say(
+                "the spreadsheet kept only the first digits of this long number: format the column as text, "
+                "and type the numbers again"
+            )
+        return ""
+
+
+NO_FAULTS: Mapping[str, str] = MappingProxyType({})
+
+
+class Row(NamedTuple):
+    """The texts of a record by field, with the pupil's local id. A row comes from a cell of a list, or was
+    typed."""
+
+    number: int
+    """The row in the sheet; 0 if a person typed the values."""
+    cells: Mapping[str, str]
+    faults: Mapping[str, str] = NO_FAULTS
+    """What is wrong with a field, or with the whole row (key ""), for every kind of record."""
+    file: str = ""
+    """The file, with the name of the sheet if the file has several. For typed values: the name that errors
+    show."""
+    cell: str = ""
+    """The cell with the value, such as "M4"."""
+
+    def problem(self, name: str, text: str) -> CellProblem:
+        """Return the error ``text`` about a field of this row."""
+        return CellProblem(
+            file=self.file,
+            row=self.number or None,
+            column=name,
+            value=shown_value(self.cells.get(name, "")),
+            text=text,
+            cell=self.cell,
+        )
+
+
+class Draft(NamedTuple):
+    """A record without salts: they are added last."""
+
+    label: str
+    """Source of the record, as messages show it: ``results.csv row 12``."""
+    row: int | None
+    local_id: str
+    subject: bytes
+    kind: str
+    fields: Mapping[str, Any]
+    period: str
+    act: str
+    identity: bytes
+    source: str | None = None
+    office: str | None = None
+    """Code of the writer's office, if the record goes into a school's portfolio."""
+    proof: bytes | None = None
+    """See `Record.proof`."""
+    file: str = ""
+    cell: str = ""
+    """See `Row`."""
+
+    @property
+    def where(self) -> tuple[str, str]:
+        """Name of the file, and the cell or else the number of the row, for messages."""
+        return self.file, self.cell or str(self.row or "")
+
+
+@dataclass(frozen=True, kw_only=True)
+class WriterContext:
+    """The data that turn a row into a record: record schema, the author's school, its pupils, and today."""
+
+    record_schema: RecordSchema
+    unit: str
+    """Code of the writer's school or office."""
+    is_office: bool = False
+    pseudonyms: Mapping[str, bytes]
+    """Local id to pseudonym, from the class register."""
+    schools: Mapping[str, str] = field(default_factory=dict)
+    """Local id to the code of the school, if another school keeps the pupil's portfolio."""
+    today: datetime.date
+    declined: frozenset[str] = frozenset()
+    """Local ids of pupils whose families allow only records that a law requires."""
+    names: Mapping[str, str] = field(default_factory=dict, repr=False, compare=False)
+    """Local id to the pupil's name, to explain the error if a person types a name instead of a local id."""
+    seen: dict[tuple[Any, ...], _ParsedRow] = field(default_factory=dict, repr=False, compare=False)
+    """The fields of rows that were read before. Most rows of a class list repeat the same few hundred cells.
+    """
+
+    @cached_property
+    def called(self) -> Mapping[str, str]:
+        """The local ids of the pupils with each name, by the name's form for comparison."""
+        ids_by_name: dict[str, str] = {}
+        for local_id, typed in self.names.items():
+            name = plain_name(typed)
+            ids_by_name[name] = f"{ids_by_name[name]}, {local_id}" if name in ids_by_name else local_id
+        return ids_by_name
+
+    @cached_property
+    def similar(self) -> SimilarIds:
+        """An index of the pupils' local ids, which finds ids that look alike."""
+        return SimilarIds(self.pseudonyms)
+
+    def why_unknown(self, local_id: str) -> str:
+        """Return why no pupil has this local id, and what to do."""
+        if not local_id:
+            return say("missing; it must be the pupil's local id")
+        if local_ids := self.called.get(plain_name(local_id)):
+            return say("this is a name; the pupil's local id in the class register is {named}", local_ids)
+        return self.similar.fault(local_id) or say("not in the class register: import the class list first")
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class _ParsedRow:
+    """The fields of a row without the pupil; ``problems`` holds pairs of field and error."""
+
+    fields: dict[str, Any]
+    problems: tuple[tuple[str, str], ...]
+    applied: Kind
+    period: str = ""
+    identity: bytes = b""
+
+
+_ROW_DIGITS = 5
+"""Digits of a row number. Row 9 takes as many bytes as row 10, or the length of a sealed record would show
+who is first in a list."""
+
+
+def draft_row(row: Row, kind: Kind, writer: WriterContext, source: str = "") -> Draft | list[CellProblem]:
+    """Return the draft of a row's record, or all errors of the row.
+
+    ``source`` names the list in the record; the number of the row is added.
+    """
+    if row.faults:
+        return [row.problem(name, text) for name, text in row.faults.items()]
+    local_id = row.cells.get(LOCAL_ID, "")
+    subject, school = writer.pseudonyms.get(local_id), writer.schools.get(local_id, writer.unit)
+    content = _content_of(row, kind, writer, school)
+    problems = [] if subject else [(LOCAL_ID, writer.why_unknown(local_id))]
+    problems += content.problems
+    if subject:
+        problems += [
+            (name, say("{school} keeps this pupil's records: write its code", school))
+            for name in (UNIT_FIELD, "from_org")
+            if content.fields.get(name, school) != school
+        ]
+    if local_id in writer.declined and content.applied.basis != "law":
+        problems.append((LOCAL_ID, f"record.declined: {advice_on('record.declined')}"))
+    if problems or subject is None:
+        return [row.problem(_field_of(path), text) for path, text in problems]
+    return Draft(
+        label=f"{row.file} row {row.number}" if row.number else row.file,
+        row=row.number or None,
+        local_id=local_id,
+        subject=subject,
+        kind=kind.name,
+        fields=content.fields,
+        period=content.period,
+        act=content.applied.act,
+        identity=content.identity,
+        source=f"{source}{row.number:0{_ROW_DIGITS}}" if source else None,
+        office=writer.unit if writer.is_office and not is_kept_by(subject, writer.unit) else None,
+        file=row.file,
+        cell=row.cell,
+    )
+
+
+def draft_rows(
+    rows: Iterable[Row], kind: Kind, writer: WriterContext, digest: bytes
+) -> tuple[list[Draft], list[CellProblem]]:
+    """Return the drafts of a list, and all errors of the list. ``digest`` is the SHA-256 of the file.
+
+    Rows that repeat the same record give a single draft.
+    """
+    drafts, problems = list[Draft](), list[CellProblem]()
+    source = f"list {digest.hex()[:32]} row "
+    for row in rows:
+        draft = draft_row(row, kind, writer, source)
+        if isinstance(draft, Draft):
+            drafts.append(draft)
+        else:
+            problems += draft
+    clashes = _contradictions(drafts, kind)
+    wrong = {problem.where for problem in clashes}
+    first_drafts = dict[tuple[bytes, bytes | int], Draft]()
+    for number, draft in enumerate(drafts):
+        if draft.where not in wrong:
+            first_drafts.setdefault(
+                (draft.subject, draft.identity or number), draft
+            )  # without an identity, each row is a fact
+    return list(first_drafts.values()), [*problems, *clashes]
+
+
+def _contradictions(drafts: Iterable[Draft], kind: Kind) -> list[CellProblem]:
+    """Return an error for each row that gives another value than a second row for the same pupil and fact."""
+    facts = dict[tuple[bytes, bytes], list[Draft]]()
+    for draft in drafts:
+        if draft.identity:
+            facts.setdefault((draft.subject, draft.identity), []).append(draft)
+    return [
+        CellProblem(
+            file=draft.file,
+            row=draft.row,
+            text=Sentence("another row has a different value for the same thing: keep one row"),
+            cell=draft.cell,
+        )
+        for same_fact in facts.values()
+        if len(same_fact) > 1
+        if any(_stated_fields(draft, kind) != _stated_fields(same_fact[0], kind) for draft in same_fact)
+        for draft in same_fact
+    ]
+
+
+def _stated_fields(draft: Draft, kind: Kind) -> dict[str, Any]:
+    """Return a draft's result fields, such as the mark, without key fields such as the subject."""
+    return {name: value for name, value in draft.fields.items() if name not in kind.identity}
+
+
+def _content_of(row: Row, kind: Kind, writer: WriterContext, school: str) -> _ParsedRow:
+    """Parse and check the fields of a row, without the pupil. Results are cached in `WriterContext.seen`."""
+    key = kind.name, school, *((name, text) for name, text in row.cells.items() if name != LOCAL_ID)
+    content = writer.seen.get(key)
+    if content is None:
+        content = writer.seen[key] = _read_content(row, kind, writer, school)
+    return content
+
+
+def _read_content(row: Row, kind: Kind, writer: WriterContext, school: str) -> _ParsedRow:
+    """Turn the texts of a row into fields, and check the fields against the schema."""
+    fields, faults = dict[str, Any](), dict[str, str]()
+    parts = kind.schema["properties"]
+    for name, text in row.cells.items():
+        if name != LOCAL_ID:
+            fields[name], fault = value_of(text, parts.get(name, {}), name)
+            if fault:
+                faults.setdefault(name, fault)
+    if UNIT_FIELD in kind.fields:
+        fields.setdefault(UNIT_FIELD, school)
+    problems = [problem for problem in check_fields(kind, fields) if _field_of(problem[0]) not in faults]
+    problems = [*faults.items(), *problems]
+    applied = applied_kind(kind, fields)
+    if applied.basis == "consent":
+        problems.append(
+            ("", Sentence("{kind} needs a consent in force, which a list cannot name", kind.name))
+        )
+    if problems:
+        return _ParsedRow(fields=fields, problems=tuple(problems), applied=applied)
+    return _ParsedRow(
+        fields=fields,
+        problems=(),
+        applied=applied,
+        period=expected_period(kind, fields) or school_year(writer.today),
+        identity=identity_of(kind, fields),
+    )
+
+
+def _field_of(path: str) -> str:
+    """Return the field at the beginning of a path: ``items`` for ``items[0].name``."""
+    return re.split(r"[.\[]", path, maxsplit=1)[0]
+
+
+RandomBytes = Callable[[int], bytes]
+
+
+class LazyRecords(Sequence[Record]):
+    """The records of ``drafts``. Each record is made on first access, while the node checks earlier
+    records."""
+
+    def __init__(self, drafts: Sequence[Draft], random: RandomBytes) -> None:
+        """Store the drafts, and the source of random salts. No record is made yet."""
+        self._drafts, self._random = drafts, random
+        self._made: list[Record] = []
+
+    def _make_until(self, end: int) -> list[Record]:
+        """Make the records before the index ``end`` that are missing; return all records made so far."""
+        self._made += make_records(self._drafts[len(self._made) : end], self._random)
+        return self._made
+
+    def __len__(self) -> int:
+        """Return the number of records, made or not."""
+        return len(self._drafts)
+
+    @overload
+    def __getitem__(self, place: int) -> Record: ...
+    @overload
+    def __getitem__(self, place: slice) -> list[Record]: ...
+    def __getitem__(self, place: int | slice) -> Record | list[Record]:
+        """Return a record or a slice of records, and make them first if necessary."""
+        places = range(len(self))[place]
+        last = places if isinstance(places, int) else max(places, default=-1)
+        return self._make_until(last + 1)[place]
+
+    def __iter__(self) -> Iterator[Record]:
+        """Make all records, and iterate over them."""
+        return iter(self._make_until(len(self)))
+
+
+def make_records(drafts: Sequence[Draft], random: RandomBytes) -> list[Record]:
+    """Turn drafts into complete records, each with new salts from ``random``."""
+    bases = {act: Basis(act=act) for act in {draft.act for draft in drafts}}
+    return [
+        make_record(
+            subject=draft.subject,
+            kind=draft.kind,
+            period=draft.period,
+            fields=draft.fields,
+            basis=bases[draft.act],
+            salts=((drawn := random(2 * SALT_BYTES))[:SALT_BYTES], drawn[SALT_BYTES:]),
+            source=draft.source,
+            office=draft.office,
+            proof=draft.proof,
+        )
+        for draft in drafts
+    ]

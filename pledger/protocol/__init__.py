@@ -1,0 +1,1 @@
+"""Messages and procedures, without I/O."""

@@ -1,0 +1,111 @@
+"""Defines `Surroundings`: the clock, network, random numbers and store thread that a running node needs.
+
+`node.service.service` uses only this interface. On a real machine `node.service.process` implements it with
+aiohttp and the system clock; in tests a simulation with a seed does.
+
+A `CancelSwitch` lets a thread end the requests of another thread, so that nobody waits for a slow node.
+"""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Awaitable, Callable, Iterator
+from random import Random
+from threading import Lock
+from typing import Protocol, TypeVar
+
+from pledger.protocol.messages import Procedure, Request, Response, Unreachable, check_sender
+
+Result = TypeVar("Result")
+HOUR_MS = 3_600_000
+
+Exchange = Callable[[str, Request], Awaitable[Response]]
+"""Function that sends a request to the node at an address and returns the response; raises `Unreachable` if
+no answer comes."""
+
+
+class Surroundings(Protocol):
+    """Everything outside the program that a running node uses."""
+
+    random: Random
+    """Random numbers for schedules: which node to ask, how long to wait. Never use them for keys, salts or
+    nonces."""
+
+    def now_ms(self) -> int:
+        """Return the milliseconds since 1970 by this node's clock.
+
+        The clock may be wrong, and may go back.
+        """
+        ...
+
+    def elapsed_s(self) -> float:
+        """Return seconds from a clock that never goes back, and that also counts while the machine sleeps."""
+        ...
+
+    async def exchange(self, url: str, request: Request) -> Response:
+        """Send a request to the node at ``url`` and return the response, as `Exchange` specifies."""
+        ...
+
+    async def on_store(self, function: Callable[..., Result], *arguments: object) -> Result:
+        """Run ``function`` on the only thread that may use this node's stores, after all earlier calls."""
+        ...
+
+    async def aside(self, function: Callable[..., Result], *arguments: object) -> Result:
+        """Run a slow ``function`` on another thread, while the node goes on.
+
+        The function must not use the stores.
+        """
+        ...
+
+
+async def drive(exchange: Exchange, url: str, procedure: Procedure[Result]) -> Result:
+    """Run a procedure against a node; return the procedure's result, or raise the procedure's error.
+
+    An answer that did not come from the node counts as no answer: `check_sender` recognises such answers.
+    """
+    try:
+        request = next(procedure)
+        while True:
+            try:
+                response = await exchange(url, request)
+                check_sender(url, request, response)
+            except Unreachable as error:
+                request = procedure.throw(error)
+            else:
+                request = procedure.send(response)
+    except StopIteration as stop:
+        result: Result = stop.value
+        return result
+
+
+class CancelSwitch:
+    """A switch that clients share. After `cut` their requests fail at once."""
+
+    def __init__(self) -> None:
+        """Create a switch that lets requests run until `cut` is called."""
+        self.is_cut = False
+        self._changing = Lock()
+        self._stop: Callable[[], object] | None = None
+
+    def cut(self) -> None:
+        """End the request that waits for an answer, and all later requests: they raise `NoConnection`."""
+        with self._changing:
+            self.is_cut = True
+            if self._stop is not None:
+                self._stop()
+
+    @contextlib.contextmanager
+    def on_cut(self, stop: Callable[[], object]) -> Iterator[None]:
+        """Call ``stop`` if requests are cancelled while the block runs, or at once if they were before.
+
+        ``stop`` runs in the thread that calls `cut`.
+        """
+        with self._changing:
+            self._stop = stop
+            if self.is_cut:
+                stop()
+        try:
+            yield
+        finally:
+            with self._changing:
+                self._stop = None

@@ -1,0 +1,277 @@
+"""Procedures by which staff tools, other nodes and auditors ask a node, without the transport.
+
+Each procedure is a generator that yields a `Request` and receives a `Response`, see
+`pledger.protocol.messages`. No answer is trusted because of its sender: the auditor's verifier checks a
+copied log before the log is stored.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from hashlib import sha256
+from typing import Any
+
+from ledger import codec
+from ledger.errors import Malformed, Unproven
+from ledger.json_reader import parse_json
+from ledger.log import layout
+from ledger.log.layout import LogPath, format_tree_path
+from ledger.log.leaf import Leaf, parse_leaf
+from ledger.origin import Origin
+from ledger.tlog.checkpoint import Checkpoint, parse_checkpoint
+from ledger.tlog.merkle import LEVEL_BITS, prove_consistency
+from ledger.tlog.note import NoteVerifier, parse_note
+from ledger.tlog.proof import TlogProof, check_proof, parse_proof
+from ledger.tlog.tiles import TILE_WIDTH, Tile, decode_bundle, split_tile
+from pledger.protocol.heads import HEAD_LIST_BYTES_MAX, HEADS_PATH, HeadList, decode_head_list
+from pledger.protocol.messages import JSON, MSGPACK, PROBLEM_BYTES_MAX, TEXT, Procedure, Request, check_answer
+from pledger.protocol.submission import ENTRIES_PATH
+
+BRANCHES_PATH = "/v1/branches"
+BRANCHES_LISTED_MAX = 64
+"""Most names that are read from an answer. A node copies at most eight branches."""
+_NAME_BYTES = 32
+NO_SUCH_RANGE = 416
+"""HTTP status of a web server whose file has no bytes from the requested offset on."""
+BODIES, BODIES_MISSING = "Pledger-Bodies", "missing"
+"""Header, and its only value, by which a node says that it cannot open the bodies of some private entries.
+
+A receipt has the header if the bodies of the receipt's entry are lost. The answer with cards has the header
+if the bodies of any entry are lost. The author still has the bodies and can send them again.
+"""
+LACKING_LISTED_MAX = 4096
+"""Most entries in an answer of `fetch_lacking`. The next entries follow when authors have sent the bodies of
+the first entries again."""
+
+
+def fetch_branches(origin: Origin) -> Procedure[list[str]]:
+    """Ask a node for the names of a forked log's branches, without the main branch."""
+    response = yield Request(
+        method="GET", path=f"{BRANCHES_PATH}/{origin.agency}/{origin.era}", media_type=MSGPACK
+    )
+    if response.status == 404:
+        return []
+    check_answer(response)
+    return [name.hex() for name in parse_names(response.body, BRANCHES_LISTED_MAX)]
+
+
+def fetch_lacking() -> Procedure[list[bytes]]:
+    """Ask a node for the ids of the entries whose private content it has lost.
+
+    Their authors then send the bodies again.
+    """
+    response = yield Request(method="GET", path="/v1/lacking", media_type=MSGPACK)
+    check_answer(response)
+    return parse_names(response.body, LACKING_LISTED_MAX)
+
+
+def format_names(names: Iterable[bytes]) -> bytes:
+    """Encode a list of ids or names for an answer. `parse_names` reads the result."""
+    return codec.encode([1, list(names)])
+
+
+def parse_names(raw: bytes, count_max: int) -> list[bytes]:
+    """Return the first ``count_max`` names of an answer; raise `Malformed` if the answer has another form."""
+    match codec.decode(raw, bytes_max=count_max * (_NAME_BYTES + 2) + 16):
+        case [1, [*names]] if all(isinstance(name, bytes) and len(name) == _NAME_BYTES for name in names):
+            return names[:count_max]
+    raise Malformed("a list of names has 32 bytes for each")
+
+
+def submit(submission: bytes) -> Procedure[bytes]:
+    """Send a submission to the node, and return the receipt.
+
+    Raise `ProblemAnswer` if the node refuses. Sending the same submission again does no harm.
+    """
+    response = yield Request(method="POST", path=ENTRIES_PATH, body=submission, media_type=TEXT)
+    check_answer(response)
+    return response.body
+
+
+def fetch_receipt(entry_id: bytes) -> Procedure[bytes]:
+    """Return the receipt of an entry in the node's log.
+
+    Raise `ProblemAnswer` (404) if the log lacks the entry.
+    """
+    receipt, _ = yield from fetch_kept_receipt(entry_id)
+    return receipt
+
+
+def fetch_kept_receipt(entry_id: bytes) -> Procedure[tuple[bytes, bool]]:
+    """Fetch the receipt of an entry, and whether the node has lost the entry's private content.
+
+    Raise as `fetch_receipt`.
+    """
+    response = yield Request(method="GET", path=f"/v1/entries/{entry_id.hex()}", media_type=TEXT)
+    check_answer(response)
+    return response.body, response.headers.get(BODIES) == BODIES_MISSING
+
+
+def fetch_cards() -> Procedure[tuple[bytes, bool]]:
+    """Fetch the entries with the agencies' public keys, and whether the node has lost any private content.
+
+    `ledger.governance.quorum` reads the card entries, `fetch_lacking` names the entries with lost bodies.
+    """
+    response = yield Request(method="GET", path="/v1/cards", media_type=MSGPACK)
+    check_answer(response)
+    return response.body, response.headers.get(BODIES) == BODIES_MISSING
+
+
+def fetch_json(path: str) -> Procedure[dict[str, Any]]:
+    """Return the JSON object at ``path``, such as ``/v1/status``; raise `Malformed` for any other answer."""
+    response = yield Request(method="GET", path=path, media_type=JSON)
+    check_answer(response)
+    value = parse_json(response.body, path)
+    if not isinstance(value, dict):
+        raise Malformed("{path} is not a JSON object", path)
+    return value
+
+
+def fetch_head_list(since: bytes | None, wait_s: int) -> Procedure[HeadList | None]:
+    """Fetch size and root of each log on a node; return None if nothing has changed.
+
+    ``since`` is the digest of the heads that the caller knows; then the answer may have only the changed
+    rows. Without ``since`` the answer has all rows. ``wait_s`` is the time in seconds for which the node may
+    wait for a change. Raise `Malformed` if the answer has another form.
+    """
+    query = f"?since={since.hex()}&wait={wait_s}" if since else ""
+    path = HEADS_PATH + query
+    response = yield Request(
+        method="GET", path=path, answer_bytes_max=HEAD_LIST_BYTES_MAX, media_type=MSGPACK
+    )
+    if response.status == 304 and since is not None:
+        return None
+    check_answer(response)
+    return decode_head_list(response.body)
+
+
+def fetch_file(path: str, offset: int = 0) -> Procedure[bytes | None]:
+    """Return the bytes of a file in the static tree from ``offset`` on, or None if the node lacks the file.
+
+    Raise `Unproven` if the file has fewer than ``offset`` bytes, and `Malformed` if the file is larger than
+    files of its kind can be.
+    """
+    bytes_max = layout.bytes_max(layout.parse_tree_path(path))
+    room = PROBLEM_BYTES_MAX  # a refusal may be larger than a small file
+    response = yield Request(
+        method="GET", path=f"/{path}", offset=offset, answer_bytes_max=max(bytes_max, room)
+    )
+    if response.status == 404:
+        return None
+    if response.status == NO_SUCH_RANGE:
+        raise Unproven("{path} has fewer bytes than the {offset} that are here", path, offset)
+    check_answer(response)
+    if len(response.body) > bytes_max:
+        raise Malformed("{path} is too large", path)
+    is_whole = response.status == 200  # a plain web server may answer a range with the whole file
+    return response.body[offset:] if is_whole else response.body
+
+
+def check_receipt(
+    receipt: bytes, entry_id: bytes, verifier: NoteVerifier
+) -> tuple[TlogProof, Leaf, Checkpoint]:
+    """Check that a receipt proves the entry ``entry_id``; return the receipt's proof, leaf and checkpoint.
+
+    The leaf stands in the ``extra`` line of the receipt. Raise `Malformed` or `Unproven` if the receipt is
+    not valid.
+    """
+    proof = parse_proof(receipt)
+    if proof.extra is None:
+        raise Malformed("the receipt does not carry its leaf")
+    leaf = parse_leaf(proof.extra)
+    if leaf.header.entry_id != entry_id:
+        raise Unproven("the receipt is for another entry")
+    return proof, leaf, check_proof(proof, leaf.hash, verifier)
+
+
+def fetch_checkpoint(origin: Origin, branch: str = "") -> Procedure[tuple[bytes, Checkpoint] | None]:
+    """Return a log's newest checkpoint on the node, as bytes and parsed, or None.
+
+    The signature is not checked.
+    """
+    raw = yield from fetch_file(format_tree_path(LogPath(origin.agency, origin.era, branch, "checkpoint")))
+    return None if raw is None else (raw, parse_checkpoint(parse_note(raw).text))
+
+
+def fetch_cosigned(origin: Origin) -> Procedure[bytes | None]:
+    """Return the last checkpoint of a log that the node's witness cosigned, or None. Nothing is checked."""
+    path = f"/witness/{sha256(str(origin).encode()).hexdigest()}/checkpoint"
+    response = yield Request(method="GET", path=path, answer_bytes_max=PROBLEM_BYTES_MAX, media_type=TEXT)
+    if response.status == 404:
+        return None
+    check_answer(response)
+    return response.body
+
+
+def fetch_leaves(
+    origin: Origin, tile: Tile, held: int, held_bytes: int, branch: str = ""
+) -> Procedure[list[bytes]]:
+    """Download the bundle of leaves ``tile`` from a node, without its first ``held`` leaves.
+
+    Return the new leaves.
+
+    ``held_bytes`` is the length of the first ``held`` leaves in the bundle. Raise `Unproven` if the bundle
+    has no more bytes than that: new leaves make a bundle longer, so the node shows another history.
+    """
+    path = format_tree_path(LogPath(origin.agency, origin.era, branch, tile))
+    raw = yield from fetch_file(path, held_bytes)
+    if raw is None:
+        raise Unproven("{path} is needed for a published checkpoint, but is missing", path)
+    return decode_bundle(raw, tile.width - held)
+
+
+def fetch_consistency(origin: Origin, old: int, new: int, branch: str = "") -> Procedure[list[bytes]]:
+    """Return the RFC 6962 consistency proof from size ``old`` to size ``new``.
+
+    The proof is computed from hash tiles, which are fetched as they are needed. The tiles are not trusted:
+    the caller checks the proof against the root of its own copy and the root in the signed checkpoint.
+    """
+    tiles = FetchedTiles(new)
+    while True:
+        try:
+            return prove_consistency(tiles, old, new)
+        except MissingTile as missing:
+            tile = missing.tile
+        yield from fetch_tile(origin, tile, tiles, branch)
+
+
+def fetch_tile(origin: Origin, tile: Tile, tiles: FetchedTiles, branch: str = "") -> Procedure[None]:
+    """Fetch a hash tile and add it to ``tiles``; raise `Unproven` if the node does not have the tile."""
+    path = format_tree_path(LogPath(origin.agency, origin.era, branch, tile))
+    raw = yield from fetch_file(path)
+    if raw is None:
+        raise Unproven("{path} is needed for a published checkpoint, but is missing", path)
+    tiles.add(tile, raw)
+
+
+class MissingTile(Exception):
+    """Says which tile a proof needs next. `fetch_consistency` fetches the tile and tries again."""
+
+    def __init__(self, tile: Tile) -> None:
+        """Name the tile of hashes that must be fetched."""
+        super().__init__(tile)
+        self.tile = tile
+
+
+class FetchedTiles:
+    """The hash tiles fetched so far, as a `HashReader` for a tree of ``size`` leaves."""
+
+    level_bits = LEVEL_BITS
+
+    def __init__(self, size: int) -> None:
+        """Begin without tiles, for a Merkle tree of ``size`` leaves."""
+        self._size = size
+        self._tiles: dict[Tile, list[bytes]] = {}
+
+    def add(self, tile: Tile, raw: bytes) -> None:
+        """Store the hashes of a fetched tile."""
+        self._tiles[tile] = split_tile(raw, tile.width)
+
+    def hashes(self, level: int, start: int, count: int) -> list[bytes]:
+        """Return ``count`` hashes of a tree level; raise `MissingTile` if their tile was not fetched yet."""
+        index, place = divmod(start, TILE_WIDTH)
+        width = min(TILE_WIDTH, self._size // TILE_WIDTH**level - index * TILE_WIDTH)
+        tile = Tile(level=level, index=index, width=width)
+        if tile not in self._tiles:
+            raise MissingTile(tile)
+        return self._tiles[tile][place : place + count]

@@ -1,0 +1,98 @@
+"""Reads and writes the file that a member of staff gives to a colleague: entries, names and missing marks.
+
+::
+
+    [signed, signature]
+    signed = [1, writer key, reader key, sealed content]
+    content = {made_ms: time, entries: [entry...], pupils: [line...], no_marks: [row...]}
+
+Only the reader can decrypt the file, so it can be sent in any way. Anybody can encrypt a file for a public
+key. Therefore the writer signs the file, and `pledger.workspace.colleagues` accepts only files from keys that
+a person has named.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+
+from ledger import codec, crypto
+from ledger.codec import MapForm
+from ledger.crypto import SigningKey
+from ledger.errors import Malformed, Unproven
+from pledger.workspace.no_marks import Noted
+from pledger.workspace.outbox import FILE_BYTES_MAX, OutboxEntry, StoredState, format_stored, parse_stored
+from pledger.workspace.pupil import Pupil
+
+VERSION = 1
+BYTES_MAX = 2 * FILE_BYTES_MAX
+"""30,000 records need 10 MB."""
+_DOMAIN = b"pledger/colleague-file/v1\x00"
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ColleagueFile:
+    """Content of a file from one member of staff for another."""
+
+    writer: bytes
+    """The staff key that signed the file."""
+    made_ms: int = 0
+    """Time of writing (milliseconds since 1970). An older file can arrive later, and must not restore old
+    names."""
+    entries: tuple[OutboxEntry, ...] = ()
+    pupils: tuple[Pupil, ...] = ()
+    no_marks: Noted = field(default_factory=dict)
+
+
+class _Content(MapForm, frozen=True):
+    made_ms: int
+    entries: list[StoredState]
+    pupils: tuple[Pupil, ...]
+    no_marks: Noted
+
+
+def seal_colleague_file(file: ColleagueFile, writer: SigningKey, reader: bytes) -> bytes:
+    """Sign the file and encrypt it for the key ``reader``; return the bytes."""
+    entries = [format_stored(entry) for entry in file.entries]
+    content = _Content(made_ms=file.made_ms, entries=entries, pupils=file.pupils, no_marks=file.no_marks)
+    sealed = crypto.seal(crypto.sealing_key_of(reader), codec.dump(content))
+    signed = codec.encode([VERSION, writer.public_key, reader, sealed])
+    return codec.encode([signed, writer.sign(_DOMAIN + signed)])
+
+
+def writer_of(data: bytes) -> bytes:
+    """Return the staff key that signed a file; raise `Malformed` or `Unproven` for invalid files."""
+    return _parse_signed(data)[0]
+
+
+def open_colleague_file(data: bytes, reader: SigningKey) -> ColleagueFile:
+    """Decrypt a file and return the content. The entries are not checked yet.
+
+    Raises `Malformed` for invalid bytes, `Unproven` for a file that was changed or is for another reader.
+    """
+    writer, wanted, sealed = _parse_signed(data)
+    if wanted != reader.public_key:
+        raise Unproven("the file is for another key: ask your colleague to save one for yours")
+    plain = crypto.open_sealed(crypto.sealing_seed_of(reader), sealed)
+    content = codec.load(_Content, plain, "a colleague's file")
+    if len({line.pseudonym for line in content.pupils}) != len(content.pupils):
+        raise Malformed("a register names each local id and each pseudonym once")
+    entries = tuple(map(parse_stored, content.entries))
+    return ColleagueFile(
+        writer=writer,
+        made_ms=content.made_ms,
+        entries=entries,
+        pupils=content.pupils,
+        no_marks=content.no_marks,
+    )
+
+
+def _parse_signed(data: bytes) -> tuple[bytes, bytes, bytes]:
+    """Check the signature of a file; return the writer's key, the reader's key and the encrypted content."""
+    value = codec.decode(data, bytes_max=BYTES_MAX)
+    if not codec.is_array(value, bytes, bytes):
+        raise Malformed("this is not a colleague's file")
+    signed = codec.decode(value[0], bytes_max=BYTES_MAX)
+    if not codec.is_array(signed, int, bytes, bytes, bytes) or signed[0] != VERSION:
+        raise Malformed("this is not a colleague's file, or it is from another version of pledger")
+    crypto.check_signature(signed[1], _DOMAIN + value[0], value[1])
+    return signed[1], signed[2], signed[3]

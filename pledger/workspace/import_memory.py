@@ -1,0 +1,93 @@
+"""Remembers the answers to questions about imported files, so that nobody has to answer twice.
+
+The meaning of a word is valid for all files: a subject, a contest, a sport. The meaning of a column is valid
+only for files with exactly the same headers. Questions about terms, school years, days and pupils are asked
+for each file. The memory is encrypted with the staff key, like the outbox, because a header may contain the
+name of a pupil.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import re
+from collections.abc import Mapping
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+
+from ledger.crypto import SigningKey
+from pledger.imports.questions import Answers
+from pledger.imports.reading import Reading
+from pledger.workspace.locked_file import read_locked, write_locked
+
+BYTES_MAX = 4 * 1024 * 1024
+"""Ten thousand words need 1 MB."""
+USED_MAX = 1000
+"""Most values to remember for a field. A sports federation records thousands of contests."""
+_OF_WORDS = ("subject_code", "event_code", "sport_code", "programme_code", "provider", "school")
+"""Fields whose words mean the same in all files, and whose values are proposed again."""
+_OF_COLUMNS = ("column", "subject_code")
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ImportMemory:
+    """The answers to questions about earlier files."""
+
+    words: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
+    """Field to word to meaning."""
+    used: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
+    """Field to the values that were recorded, the newest last."""
+    columns: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
+    """Digest of a file's headers to the answers about the columns."""
+
+    def answers(self, reading: Reading) -> dict[tuple[str, str], str]:
+        """Return the remembered answers about the columns of a file, from files with the same headers."""
+        column_answers = self.columns.get(headers_of(reading), {})
+        return {
+            (name, about): value
+            for key, value in column_answers.items()
+            for name, _, about in (key.partition(" "),)
+        }
+
+    def after(self, reading: Reading, said: Answers) -> ImportMemory:
+        """Return a copy that also remembers the answers and values of a file that was just imported."""
+        words = {name: dict(meanings) for name, meanings in self.words.items()}
+        columns = dict[str, str]()
+        for (name, about), value in said.items():
+            if "!" in about and name in _OF_COLUMNS:
+                columns[f"{name} {about}"] = value
+            elif about and "!" not in about and name in _OF_WORDS:
+                words.setdefault(name, {})[about] = value
+        used = dict(self.used)
+        for name in (*_OF_WORDS, "scale"):
+            new_values = dict.fromkeys(row.cells[name] for row in reading.rows if name in row.cells)
+            used[name] = tuple(dict.fromkeys((*used.get(name, ()), *new_values)))[-USED_MAX:]
+        all_columns = {**self.columns, headers_of(reading): columns} if columns else self.columns
+        return replace(self, words=words, used=used, columns=all_columns)
+
+    def without(self, reading: Reading) -> ImportMemory:
+        """Return a copy that forgets the remembered answers about columns for files with the headers of
+        ``reading``."""
+        name = headers_of(reading)
+        return replace(self, columns={key: said for key, said in self.columns.items() if key != name})
+
+
+def headers_of(reading: Reading) -> str:
+    """Return a digest of all headers in a file. Digits are ignored, so a new date makes no difference."""
+    lines = [
+        re.sub(r"\d+", "0", "\t".join(table.grid.rows[number]))
+        for table in reading.tables
+        for number, role in table.lines.roles.items()
+        if role == "header"
+    ]
+    return hashlib.sha256("\n".join(lines).encode()).hexdigest()
+
+
+def read_import_memory(path: Path, signer: SigningKey) -> ImportMemory:
+    """Decrypt the user's answers to questions about earlier imports; raise `Malformed` or `Unproven` for a
+    damaged file."""
+    return read_locked(path, signer, ImportMemory, bytes_max=BYTES_MAX)
+
+
+def write_import_memory(path: Path, memory: ImportMemory, signer: SigningKey) -> None:
+    """Encrypt the user's answers to questions about imports into the file ``path``, durable on return."""
+    write_locked(path, signer, memory)

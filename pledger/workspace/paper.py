@@ -1,0 +1,215 @@
+"""Sends requests for a family to the node: wishes that the family signed on paper, and new or ended slips.
+
+Most requests take effect only after a second member of staff has confirmed them.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Mapping
+from dataclasses import dataclass
+from datetime import date
+from typing import Any
+
+from ledger.errors import Malformed
+from ledger.records.paper import CONFIRM, NUMBER_DIGITS, subject_of
+from ledger.records.record_types import RecordSchema
+from ledger.records.requests import PAPER, Envelope, parse_envelope
+from ledger.records.slip import draw_digits
+from ledger.records.vocabulary import PURPOSES
+from ledger.sentence import Sentence, joined
+from pledger.errors import Usage
+from pledger.protocol.signed_request import ask_staff
+from pledger.spoken import text
+from pledger.workspace.pupil import Pupil
+from pledger.workspace.session import Session
+from pledger.workspace.sharing import SharingTerms, grouped
+
+REASONS = ("wrong_fact", "wrong_child", "outdated", "unlawful")
+"""The reasons for an objection, copied here so that ``--help`` need not read the record schema."""
+ENDED = {"lost": "decision_changed", "court": "court"}
+"""Why a slip ends: the typed word, and the word in the record."""
+OUTSIDE = tuple(purpose for purpose in PURPOSES if purpose not in ("teaching", "portfolio", "inspection"))
+"""The purposes for which another agency may read records."""
+GIVE = Sentence(
+    "Give this number to the staff of {agency}, and to nobody else: {number}. They type: pledger query "
+    "{number} --at {home}"
+)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class EnteredRequest:
+    """The answer to a request: the hash of the new record, or a number for the colleague who confirms."""
+
+    record: bytes = b""
+    number: str = ""
+    until: str = ""
+    """The last day for the confirmation; empty if there is a record."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class UnconfirmedRequest:
+    """A colleague's request that a second member of staff has to confirm."""
+
+    id: bytes
+    """The hash that the second member signs: of the request, or of the withdrawal of a misfiled record."""
+    subject: bytes
+    wish: Sentence
+    """A sentence about what will be done."""
+    signed_on: str = ""
+    """The day on the family's form; empty without a form."""
+    scan: bytes | None = None
+    """SHA-256 of the scanned form; None without a form."""
+
+
+def enter(session: Session, pupil: Pupil, name: str, **arguments: Any) -> EnteredRequest:
+    """Send a family's request from a paper form (``name``, such as "erase") to the node; raise
+    `ProblemAnswer` if it is refused."""
+    return _parse_answer(_ask(session, name, subject=pupil.pseudonym, **arguments))
+
+
+def countersign(session: Session, waiting: UnconfirmedRequest) -> EnteredRequest:
+    """Confirm a colleague's request as the second member of staff."""
+    return _parse_answer(_ask(session, CONFIRM, request=waiting.id))
+
+
+def find_waiting(session: Session, number: str) -> UnconfirmedRequest:
+    """Fetch a request that a colleague entered and that waits for confirmation, by its number.
+
+    The node could invent a request. Therefore the signature of the colleague is checked. Raises `Malformed`
+    for an invalid answer.
+    """
+    match _ask(session, "waiting", number=number):
+        case {"request": [bytes(raw), bytes(signature)], "until": str(), **rest} if not rest:
+            request = parse_envelope(raw, signature)
+            request.check()
+            _check_kinds(request, session.workspace.record_schema())
+            if request.id.hex().startswith(number):
+                subject, arguments = subject_of(request), request.arguments
+                form = {name: arguments[name] for name in ("signed_on", "scan") if name in arguments}
+                return UnconfirmedRequest(
+                    id=request.id, subject=subject, wish=describe_request(request), **form
+                )
+        case {"misfiled": bytes(withdrawal), "subject": bytes(subject), "kind": str(kind), **rest} if (
+            not rest and kind in session.record_schema.kinds and withdrawal.hex().startswith(number)
+        ):
+            title = Sentence(text("title", kind) or kind)
+            wish = Sentence("Destroy a record that a colleague entered for the wrong child: {kind}", title)
+            return UnconfirmedRequest(id=withdrawal, subject=subject, wish=wish)
+    raise Malformed("the answer about what waits is {request, until} or {misfiled, subject, kind}")
+
+
+def family_of(session: Session, pupil: Pupil) -> dict[str, Any]:
+    """Fetch the requests (``acts``) and access ``slips`` of a pupil's family. The family sees this query."""
+    return _ask(session, "family", subject=pupil.pseudonym)
+
+
+def pupil_of(session: Session, waiting: UnconfirmedRequest) -> Pupil:
+    """Return the pupil whom a colleague's unconfirmed request is about; raise `Usage` if the class register
+    lacks the pupil.
+
+    Nobody should confirm a request without knowing the child.
+    """
+    pupil = session.register.with_pupil(waiting.subject)
+    if pupil is None:
+        raise Usage(
+            "your class register does not say which child this is about. Add the colleague who entered it, "
+            "in pledger office under Settings, Colleagues"
+        )
+    return pupil
+
+
+def erasable(record_schema: RecordSchema) -> list[str]:
+    """Return the kinds of records that a family may have erased, because no law requires them."""
+    return [kind.name for kind in record_schema.kinds.values() if kind.writers and kind.basis != "law"]
+
+
+# Sentences for the person who signs or confirms a request.
+
+
+def consent_text(terms: SharingTerms) -> Sentence:
+    """Return the sentence with which the family agrees to show records to another agency."""
+    return Sentence(
+        "{agency} may see these records until {day}, for {purpose} only: {kinds}",
+        terms.recipient,
+        terms.until,
+        Sentence(text("purpose", terms.purpose) or terms.purpose),
+        joined("; ", [Sentence(text("title", kind) or kind) for kind in terms.kinds]),
+    )
+
+
+def consent_arguments(session: Session, terms: SharingTerms) -> dict[str, Any]:
+    """Build a request to share records with another agency, with a new secret ``number`` for that agency."""
+    number, target = draw_digits(os.urandom), session.workspace.target()
+    return terms.arguments(number, target.ledger_id, target.agency, consent_text(terms)) | {"number": number}
+
+
+def sentences_for_family(
+    session: Session, action: str, arguments: Mapping[str, Any], number: str
+) -> list[Sentence]:
+    """Return the sentences on a family's printed copy of a request. ``number`` is set only for sharing."""
+    values = {"number": grouped(number), "home": session.workspace.settings.agency}
+    more = [Sentence(GIVE, agency=arguments["recipient"], **values)] if number else []
+    return [describe_wish(action, arguments), *more]
+
+
+def describe_request(request: Envelope) -> Sentence:
+    """Return a sentence about a colleague's request, for the second member of staff."""
+    arguments = request.arguments
+    if request.name == PAPER:
+        return describe_wish(arguments["action"], arguments["arguments"])
+    if arguments["scope"] != "full":
+        return Sentence("a further slip for viewing only")
+    if arguments["holder"] == "pupil":
+        return Sentence("a slip for the pupil, who is eighteen; the parents' slips end")
+    return Sentence("a further slip for a parent")
+
+
+def describe_wish(action: str, arguments: Mapping[str, Any]) -> Sentence:
+    """Return the sentence that states a family's request, such as an erasure, for the person who signs."""
+    match action:
+        case "dispute":
+            return Sentence("Mark record {record} as wrong.", arguments["record"].hex()[:8])
+        case "restrict" if arguments["scope"] == "showing":
+            return Sentence("Show the records to nobody outside the school.")
+        case "restrict":
+            return Sentence("Record nothing that no law requires.")
+        case "erase":
+            kinds = joined(", ", [Sentence(text("title", kind) or kind) for kind in arguments["kinds"]])
+            years = arguments["period"] or Sentence("all years")
+            return Sentence(
+                "Hide at once. Destroy after 7 days, once each parent with a slip has asked for it: {kinds} "
+                "({years}).",
+                kinds,
+                years,
+            )
+        case "allow":
+            until = date.fromisoformat(arguments["until"])
+            kept = {name: arguments[name] for name in ("kinds", "recipient", "purpose")}
+            return consent_text(SharingTerms(until=until, **kept))
+    return Sentence("Take back what was asked for as record {record}.", arguments["record"].hex()[:8])
+
+
+def _check_kinds(request: Envelope, record_schema: RecordSchema) -> None:
+    """Raise `Malformed` if a request names an unknown kind of record. A false node can write requests too."""
+    match request.arguments:
+        case {"arguments": {"kinds": list(kinds)}} if not all(
+            isinstance(kind, str) and kind in record_schema.kinds for kind in kinds
+        ):
+            raise Malformed("the node names a kind of record that is not in the record schema")
+
+
+def _ask(session: Session, name: str, **arguments: Any) -> dict[str, Any]:
+    """Sign the staff request ``name`` with its arguments, send it to the agency's node, and return the
+    answer."""
+    return session.ask(lambda asker: ask_staff(name, arguments, asker))
+
+
+def _parse_answer(answer: dict[str, Any]) -> EnteredRequest:
+    """Parse the node's answer: the new record's hash, or a number to confirm; else raise `Malformed`."""
+    match answer:
+        case {"record": bytes(record), **rest} if not rest:
+            return EnteredRequest(record=record)
+        case {"waits": bytes(request), "until": str(until), **rest} if not rest:
+            return EnteredRequest(number=request.hex()[:NUMBER_DIGITS], until=until)
+    raise Malformed("the answer to what staff enter is {record} or {until, waits}")

@@ -1,0 +1,297 @@
+"""Defines a line of the class register: a pupil, and the records that say where the pupil belongs.
+
+Only local id, pseudonym and name are stored directly. School, class, level, leaving and second pseudonyms are
+computed from the live enrolments, transfers and aliases (`Movement`), in the order of their days. A
+correction changes a movement, a withdrawal removes a movement, and the rest stays valid. So no earlier state
+has to be stored. The node says which families want no optional records.
+"""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from collections.abc import Container, Iterable, Mapping, Sequence
+from dataclasses import dataclass, replace
+from functools import lru_cache
+from itertools import takewhile
+from typing import Literal
+
+from ledger.errors import Malformed
+from ledger.records.record import SUBJECT_BYTES
+from pledger.i18n import say_word
+from pledger.imports.cells import clean, look_of
+from pledger.imports.names import is_called, own_words, plain_name
+
+
+def search_pupils(pupils: Iterable[Pupil], typed: str) -> list[Pupil]:
+    """Return the pupils with the typed local id or class, or with all typed words in their names."""
+    wanted = plain_name(clean(typed))
+    return [
+        pupil
+        for pupil in pupils
+        if wanted
+        and (
+            wanted in (plain_name(pupil.local_id), plain_name(pupil.class_name))
+            or all(word in plain_name(pupil.name) for word in wanted.split())
+        )
+    ]
+
+
+def enrolled_by_two(pupils: Mapping[str, Pupil]) -> list[tuple[Pupil, Pupil]]:
+    """Return pairs of pupils who may be one child, because two colleagues have enrolled the child.
+
+    The second pupil got a local id with a suffix when the class registers were merged (`merge_pupils`).
+    """
+    pairs = (
+        (pupils.get(pupil.local_id.rpartition("-")[0]), pupil) for pupil in pupils.values() if pupil.is_here
+    )
+    return [
+        (first, second)
+        for first, second in pairs
+        if first
+        and first.is_here
+        and first.class_name == second.class_name
+        and is_called(first.name, second.name)
+    ]
+
+
+class Namesakes:
+    """Finds pupils by name. Local ids and the order of the words make no difference."""
+
+    def __init__(self, pupils: Iterable[Pupil]) -> None:
+        """Index the pupils by the words of their names."""
+        self._called: dict[str, list[Pupil]] = {}
+        for pupil in pupils:
+            self.add(pupil)
+
+    def add(self, pupil: Pupil) -> None:
+        """Index a pupil under each word of the name, so that later searches by name find the pupil."""
+        for word in _comparable_words(pupil.name):
+            self._called.setdefault(word, []).append(pupil)
+
+    def called(self, name: str) -> list[Pupil]:
+        """Return all pupils who may have the given name."""
+        words = _comparable_words(name)
+        candidates = {pupil.pseudonym: pupil for word in words for pupil in self._called.get(word, ())}
+        shared = Counter(pupil.pseudonym for word in words for pupil in self._called.get(word, ()))
+        return [
+            pupil
+            for pupil in candidates.values()
+            if shared[pupil.pseudonym] >= min(len(words), len(_comparable_words(pupil.name)))
+            and is_called(pupil.name, name)
+        ]
+
+    def of(self, pupil: Pupil) -> list[Pupil]:
+        """Return other pupils who may have the same name as a pupil."""
+        return [namesake for namesake in self.called(pupil.name) if namesake.pseudonym != pupil.pseudonym]
+
+
+@lru_cache(maxsize=8192)  # a school's pupils, each compared with some others
+def _comparable_words(name: str) -> frozenset[str]:
+    """Return the words of a name in a form in which similar letters are equal."""
+    return frozenset(map(look_of, own_words(name)))
+
+
+NAMED_MAX = 10
+"""Largest number of local ids in a message."""
+
+
+def some_of(names: Sequence[str]) -> str:
+    """Join the first few names or local ids for a message, with "…" if there are more."""
+    return ", ".join(names[:NAMED_MAX]) + (", …" if names[NAMED_MAX:] else "")
+
+
+STAGES = (*["preschool"], *["primary"] * 4, *["basic"] * 5, *["secondary"] * 3)
+"""Stage of education by class level, 0 to 12, as in the Federal law on education. Vocational pupils keep
+their stage."""
+VOCATIONAL = "vocational"
+
+
+def stage_of(level: str) -> str:
+    """Return the stage of education for a class level; an empty text for anything else."""
+    return STAGES[int(level)] if level.isdecimal() and int(level) < len(STAGES) else ""
+
+
+TEXT_MAX = 120
+"""Longest name in characters. Ids and class names are shorter."""
+LEVEL = re.compile(r"\d+")
+"""The level at the beginning of a class name, such as ``7`` in ``7а``."""
+_FORMER = re.compile(r" \(\d{4}-\d\d-\d\d\)")
+_Fact = Literal["school", "class", "stage", "level", "since", "left", "alias_of", "slip", "slip_year"]
+_TEXT = re.compile(rf"[^\x00-\x1f\x7f]{{1,{TEXT_MAX}}}")
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Movement:
+    """The facts about a pupil in a live record. For other facts the movement before is valid."""
+
+    record: bytes
+    """Hash of the enrolment, transfer or alias."""
+    facts: Mapping[_Fact, str]
+
+    def __post_init__(self) -> None:
+        """Raise `Malformed` unless each fact is a single line of limited length."""
+        for name, text in self.facts.items():
+            if text:
+                _check_text(name, text)
+
+    @property
+    def day(self) -> str:
+        """The ISO date on which the pupil entered the class or left; an empty text for other facts, such as
+        an alias."""
+        return self.facts.get("since") or self.facts.get("left", "").partition(",")[0]
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Pupil:
+    """A pupil with the school's local id, the pseudonym in the ledger, the name, and the movements."""
+
+    local_id: str
+    pseudonym: bytes
+    name: str
+    movements: tuple[Movement, ...] = ()
+    is_declined: bool = False
+    """Whether the family wants only records that a law requires."""
+
+    def __post_init__(self) -> None:
+        """Raise `Malformed` for an invalid local id, name or pseudonym."""
+        _check_text("local_id", self.local_id)
+        _check_text("name", self.name)
+        if len(self.pseudonym) != SUBJECT_BYTES:
+            raise Malformed("a pseudonym has {count} bytes", SUBJECT_BYTES)
+
+    @property
+    def class_name(self) -> str:
+        """The name of the pupil's class."""
+        return self._fact("class")
+
+    @property
+    def stage(self) -> str:
+        """The stage of education in the newest enrolment."""
+        return self._fact("stage")
+
+    @property
+    def level(self) -> str:
+        """The class level in the newest enrolment."""
+        return self._fact("level")
+
+    @property
+    def school(self) -> str:
+        """The code of the school that keeps the pupil's portfolio."""
+        return self._fact("school")
+
+    @property
+    def enrolment(self) -> Movement | None:
+        """The newest live enrolment; None if there is no live enrolment."""
+        return next((movement for movement in reversed(self.movements) if "level" in movement.facts), None)
+
+    @property
+    def since(self) -> str:
+        """The first day (ISO) in the present class level; an empty text if no record says the day."""
+        enrolments = (movement for movement in reversed(self.movements) if "level" in movement.facts)
+        return next(reversed([movement.day for movement in takewhile(self._is_level, enrolments)]), "")
+
+    @property
+    def left(self) -> str:
+        """Date and manner of leaving; an empty text for a pupil who is still here."""
+        return self._fact("left")
+
+    @property
+    def is_former(self) -> bool:
+        """Whether this is the earlier stay of a pupil who has left and come back (`as_former`).
+
+        The new stay has a new portfolio.
+        """
+        return _FORMER.search(self.local_id) is not None
+
+    def without(self, records: Container[bytes]) -> Pupil:
+        """Return a copy of the pupil without the enrolments, transfers and other facts from ``records``."""
+        return replace(
+            self, movements=tuple(movement for movement in self.movements if movement.record not in records)
+        )
+
+    def as_former(self) -> Pupil:
+        """Return a copy of the pupil that stands for an earlier stay, with the last day in the local id.
+
+        The pupil came back, and the new portfolio has taken the local id.
+        """
+        return replace(self, local_id=f"{self.local_id} ({self.left.partition(',')[0]})")
+
+    @property
+    def alias_of(self) -> str:
+        """The main local id of a child who was enrolled twice; an empty text for all others."""
+        return self._fact("alias_of")
+
+    @property
+    def slip(self) -> str:
+        """The number of the newest slip (the family's printed access code); an empty text if no slip was
+        made."""
+        return self._fact("slip")
+
+    @property
+    def slip_year(self) -> str:
+        """The school year of the newest slip (printed access code). A family can open the slip until the year
+        ends."""
+        return self._fact("slip_year")
+
+    @property
+    def is_enrolled(self) -> bool:
+        """Whether the pupil has a live enrolment. The pupil may still have left since."""
+        return any("class" in movement.facts for movement in self.movements)
+
+    @property
+    def is_here(self) -> bool:
+        """Whether the pupil attends the school now: has not left, and is no duplicate of another pupil."""
+        return not self.left and not self.alias_of
+
+    def class_at(self, level: str) -> str:
+        """Return the name of the pupil's class at another level: ``7а`` becomes ``8а``."""
+        return LEVEL.sub(level, self.class_name, count=1) if LEVEL.match(self.class_name) else level
+
+    def _is_level(self, movement: Movement) -> bool:
+        """Return whether an enrolment has the pupil's present level."""
+        return movement.facts["level"] == self.level
+
+    def _fact(self, name: str) -> str:
+        """Return the newest value of a fact such as "class" or "school" in the pupil's records, or ""."""
+        for movement in reversed(self.movements):
+            if name in movement.facts:
+                return movement.facts[name]
+        return ""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Change:
+    """The change that a record makes in a line of the register after the entry is accepted."""
+
+    record: bytes
+    pupil: Pupil
+    """The pupil of the line. A new line is created from this pupil."""
+    before: Movement | None = None
+    """The movement that the record corrects or withdraws."""
+    after: Movement | None = None
+    """The new movement; None for a withdrawal."""
+
+    def recorded_as(self, record: bytes | None) -> Change:
+        """Return the change with the hash of an earlier record, which states the same fact."""
+        return replace(self, after=replace(self.after, record=record)) if self.after and record else self
+
+    def inverse(self) -> Change:
+        """Return the change that undoes this change."""
+        return replace(self, before=self.after, after=self.before)
+
+    def applied(self, pupil: Pupil) -> Pupil:
+        """Return a copy of the pupil with this change of class or status. A repetition has no effect."""
+        names = {movement.record for movement in (self.before, self.after) if movement}
+        kept = [movement for movement in pupil.movements if movement.record not in names]
+        movements = [*kept, self.after] if self.after else kept
+        return replace(pupil, movements=tuple(sorted(movements, key=lambda movement: movement.day or "9")))
+
+
+def _check_text(what: str, text: str) -> None:
+    """Raise `Malformed` unless the text is a single line of limited length."""
+    if not _TEXT.fullmatch(text):
+        named = say_word("register", what)
+        raise Malformed(
+            "{what} {text} must be one line of 1 to {count} characters", named, repr(text[:40]), TEXT_MAX
+        )

@@ -1,0 +1,183 @@
+"""Shares a family's records with another agency, and asks other agencies for records that families share.
+
+The staff of the other agency type the number that the family gave them, and the child's node shows the
+records. This computer does not keep the records. It keeps only the day and a hash of the number, in
+``queries.json``. So it can ask later whether the family has ended the sharing, and can tell the staff to
+destroy their notes.
+"""
+
+from __future__ import annotations
+
+import datetime
+import hashlib
+import json
+import re
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from typing import Any
+
+from ledger.errors import LedgerError, Malformed
+from ledger.records.slip import share_mark, share_of
+from ledger.sentence import Sentence
+from pledger.base.files import read_file, replace_file
+from pledger.errors import Usage
+from pledger.i18n import current, translated
+from pledger.protocol.signed_request import Query, QueryWord, ask_query, ask_scopes
+from pledger.workspace.session import Session
+
+FILE = "queries.json"
+BYTES_MAX = 1024 * 1024
+_ENDING = 4
+"""Number of last digits that are kept. Staff find them on their notes."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class SharingTerms:
+    """The terms of a family for sharing: kinds of records, recipient, purpose and last day."""
+
+    kinds: Sequence[str]
+    recipient: str
+    purpose: str
+    until: datetime.date
+
+    def arguments(self, number: str, ledger_id: bytes, agency: str, text: Sentence) -> dict[str, Any]:
+        """Build the arguments of the request ``allow``, which lets another agency see the records.
+
+        ``text`` is what the family has read.
+        """
+        return {
+            "kinds": sorted(set(self.kinds)),
+            "recipient": self.recipient,
+            "purpose": self.purpose,
+            "until": self.until.isoformat(),
+            "lang": current(),
+            "text": hashlib.sha256(translated(text).encode()).hexdigest(),
+            "share": share_mark(share_of(number, ledger_id, agency)),
+        }
+
+
+def grouped(number: str) -> str:
+    """Return a number in groups of four digits."""
+    return " ".join(number[at : at + 4] for at in range(0, len(number), 4))
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class AnsweredQuery:
+    """A query whose records were shown to staff here."""
+
+    agency: str
+    """The agency whose node has shown the records."""
+    share: str
+    """The identifier of the share in hex: `share_of` the number."""
+    ending: str
+    """The last digits of the number."""
+    day: str
+    """The day of the query (ISO)."""
+    ended: str = ""
+    """The day on which the family ended the sharing; an empty text until the day is known."""
+
+
+def query(session: Session, number: str, agency: str) -> dict[str, Any]:
+    """Return the records that a family shares under ``number``, or ``{ended}`` if the sharing has ended.
+
+    The query is noted in ``queries.json``. Raises `ProblemAnswer` if the node refuses.
+    """
+    share = share_of(number, session.workspace.ledger_id, agency)
+    answer = _ask(session, agency, share, "query")
+    if "records" in answer:
+        ending = re.sub("[^0-9]", "", number)[-_ENDING:]
+        asked = AnsweredQuery(
+            agency=agency, share=share.hex(), ending=ending, day=session.now().date().isoformat()
+        )
+        _save_queries(
+            session, [*(earlier for earlier in asked_before(session) if earlier.share != asked.share), asked]
+        )
+    return answer
+
+
+def asked_before(session: Session) -> list[AnsweredQuery]:
+    """Read the earlier queries for shared records whose notes staff have not yet reported as destroyed."""
+    path = session.workspace.home / FILE
+    if not path.exists():
+        return []
+    try:
+        return [AnsweredQuery(**row) for row in json.loads(read_file(path, bytes_max=BYTES_MAX))]
+    except (ValueError, TypeError):
+        raise Malformed(
+            "{path}: damaged; delete it, and destroy your notes of other families", path
+        ) from None
+
+
+def look_for_ended(session: Session) -> tuple[list[AnsweredQuery], list[LedgerError]]:
+    """Ask the nodes for each query whether the family has ended the sharing.
+
+    Returns the ended queries, and the errors of nodes that did not answer. An error does not stop the other
+    requests.
+    """
+    queries, faults = asked_before(session), list[LedgerError]()
+    for place, asked in enumerate(queries):
+        if not asked.ended:
+            try:
+                queries[place] = replace(asked, ended=_fetch_end_day(session, asked))
+            except LedgerError as error:
+                faults.append(error)
+    _save_queries(session, queries)
+    return [asked for asked in queries if asked.ended], faults
+
+
+def tell_destroyed(session: Session, ending: str) -> AnsweredQuery:
+    """Report to the node, and so to the family, that all notes from an ended query are destroyed.
+
+    ``ending`` is the number or the last digits. Raises `Usage` if no query fits, or if the sharing has not
+    ended.
+    """
+    digits, ledger_id = re.sub("[^0-9]", "", ending), session.workspace.ledger_id
+    matches = [asked for asked in asked_before(session) if asked.ending == digits[-_ENDING:]]
+    if len(digits) > _ENDING:  # another family's number may end in the same digits
+        matches = [
+            asked for asked in matches if asked.share == share_of(digits, ledger_id, asked.agency).hex()
+        ]
+    if not matches:
+        raise Usage("nothing was shown here by a number that ends in {ending}", ending)
+    for ended in matches:
+        if not _ask(session, ended.agency, bytes.fromhex(ended.share), "destroyed").get("ended"):
+            raise Usage(
+                "the family still shares these records: type this command after the family has ended the "
+                "share"
+            )
+    _save_queries(session, [asked for asked in asked_before(session) if asked not in matches])
+    return matches[0]
+
+
+def only_other_agency(session: Session) -> str:
+    """Return the other agency of the ledger; raise `Usage` with all names if there are several."""
+    cards = session.follow().cards
+    others = sorted(set(cards.newest) - {session.workspace.settings.agency}) if cards else []
+    if len(others) != 1:
+        raise Usage(
+            "say which agency has the child's records, as the family told you: --at and one of {agencies}",
+            ", ".join(others) or "-",
+        )
+    return others[0]
+
+
+def _fetch_end_day(session: Session, asked: AnsweredQuery) -> str:
+    """Return the day on which the family ended the sharing; an empty text if it has not ended."""
+    return str(_ask(session, asked.agency, bytes.fromhex(asked.share), "ended").get("ended", ""))
+
+
+def _ask(session: Session, agency: str, share: bytes, word: QueryWord) -> dict[str, Any]:
+    """Send a query about a family's shared records to another agency's node, with this key's grants; return
+    the answer."""
+    scopes = session.ask(ask_scopes)
+    if not scopes:
+        raise Usage("your agency's node has no grant of yours: ask your registrar")
+    own_agency = session.workspace.settings.agency
+    question = Query(word=word, agency=own_agency, share=share, scopes=scopes)
+    return session.ask_other(agency, lambda asker: ask_query(question, asker))
+
+
+def _save_queries(session: Session, asked: Sequence[AnsweredQuery]) -> None:
+    """Replace the workspace's file of queries for records that families share."""
+    rows = [{name: getattr(query_, name) for name in AnsweredQuery.__slots__} for query_ in asked]
+    replace_file(session.workspace.home / FILE, json.dumps(rows).encode())

@@ -1,0 +1,117 @@
+"""A family's objection reaches the office, and the office's answer reaches the family."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from datetime import UTC, datetime
+from typing import Any
+
+import pytest
+
+from ledger.records.record_types import school_year
+from pledger.protocol.messages import ProblemAnswer
+from tests.support.clerks import RESULTS, Clerk
+from tests.support.family_slips import HeldSlip, slips_of
+from tests.support.office_client import OfficeClient, unlocked_office
+
+pytestmark = pytest.mark.slow
+
+TODAY = datetime.now(UTC).date()
+SAID = "The family says: 4 is right, not 5."
+
+
+@pytest.fixture(autouse=True)
+def _marks_of_this_year(clerk: Clerk) -> None:
+    clerk.type("import", clerk.file("marks.csv", RESULTS.replace("2024/2025", school_year(TODAY))), "--yes")
+
+
+@pytest.fixture
+def slip(clerk: Clerk) -> HeldSlip:
+    """The open slip of Alyona's mother."""
+    return slips_of(clerk, "7a-01")[0].open()
+
+
+@pytest.fixture
+def office(clerk: Clerk, slip: HeldSlip) -> Iterator[OfficeClient]:
+    """The clerk's office, after the mother has said that the 5 is a 4."""
+    slip.ask("dispute", {"record": slip.record("subject_result"), "reason": "wrong_fact", "right": "4"})
+    assert "1 record signed here is disputed" in clerk.type("outbox", "send").stderr
+    assert "is wrong" not in clerk.type("outbox", "send").stderr, "it is told once"
+    with unlocked_office(clerk.home) as office:
+        yield office
+
+
+def mark(slip: HeldSlip) -> dict[str, Any]:
+    """Return the live mark as the family's page gets it."""
+    records = slip.ask("see")["records"]
+    [found] = [
+        record for record in records if record["kind"] == "subject_result" and record["state"] == "live"
+    ]
+    return found
+
+
+def test_a_correction_to_the_named_value_closes_an_objection(
+    clerk: Clerk, office: OfficeClient, slip: HeldSlip
+) -> None:
+    assert SAID in office.get("classes")
+    assert SAID in office.follow("Show")
+    office.press("Correct it: 4")
+    assert "Recorded." in office.press("Sign")
+    assert mark(slip)["disputed"] == 0
+    clerk.type("outbox", "send")
+    assert "The family says" not in office.get("classes")
+
+
+def test_another_correction_closes_no_objection(clerk: Clerk, office: OfficeClient, slip: HeldSlip) -> None:
+    """The objection stands until the family withdraws it."""
+    office.get("classes")
+    office.follow("Show")
+    office.press("Check it", wrong="value", value="3")
+    office.press("Sign")
+    assert mark(slip)["disputed"] == 1
+    clerk.type("outbox", "send")
+    assert "The family says: 4 is right, not 3." in office.get("classes")
+    [act] = [record["record"] for record in slip.ask("see")["records"] if record["kind"] == "objection"]
+    slip.ask("withdraw", {"record": act})
+    assert mark(slip)["disputed"] == 0
+    clerk.type("outbox", "send")
+    assert "The family says" not in office.get("classes")
+
+
+def test_the_family_reads_the_schools_answer(clerk: Clerk, office: OfficeClient, slip: HeldSlip) -> None:
+    """The objection still stands, but the office is not asked again."""
+    office.get("classes")
+    office.follow("Show")
+    office.press("It is right: 5")
+    assert "Recorded." in office.press("Sign")
+    seen = mark(slip)
+    assert (seen["disputed"], seen["answered_on"]) == (1, TODAY.isoformat())
+    assert "The family says" not in office.get("classes")
+    clerk.type("outbox", "send")
+    office.press("Find", typed="Сказкина")
+    assert f"{SAID} The school answered on" in office.text
+
+
+def test_a_family_names_no_value_that_the_record_cannot_have(slip: HeldSlip) -> None:
+    """Otherwise a family could write any text into the log."""
+    target = slip.record("subject_result")
+    for right in ("6", "a text"):
+        with pytest.raises(ProblemAnswer, match="there is no such record"):
+            slip.ask("dispute", {"record": target, "reason": "wrong_fact", "right": right})
+
+
+def test_erased_marks_are_hidden_in_the_office_and_not_called_missing(clerk: Clerk, slip: HeldSlip) -> None:
+    head, *rows = RESULTS.replace("2024/2025", school_year(TODAY)).splitlines()
+    more = [row.replace("q1", term) for term in ("q2", "q3", "q4") for row in rows]
+    more += [row.replace("q1", "year").replace(";term", ";year") for row in rows]
+    clerk.type("import", clerk.file("more.csv", "\n".join([head, *more])), "--yes")
+    client = unlocked_office(clerk.home)
+    client.press("Find", typed="Сказкина")
+    assert "Алгебра" in client.text
+    slip.ask("erase", {"kinds": ["subject_result"], "period": ""})
+    clerk.type("outbox", "send")
+    client.press("Find", typed="Сказкина")
+    assert "Алгебра" not in client.text
+    client.follow("Class 7а")
+    assert "Алгебра" in client.text and "a mark is missing" not in client.text
+    client.close()

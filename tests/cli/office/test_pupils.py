@@ -1,0 +1,283 @@
+"""Pupils on the office's pages: search, records by hand, corrections and moves."""
+
+from __future__ import annotations
+
+import datetime
+import hashlib
+import os
+import time
+from collections.abc import Sequence
+from typing import Any
+
+import pytest
+
+from ledger.records.record import Record
+from pledger.client.http_client import HttpClient
+from pledger.imports.reader import FILE_BYTES_MAX
+from pledger.protocol.messages import ProblemDocument
+from tests.support.clerks import MARK_FIELDS, Computer
+from tests.support.office_client import OfficeClient
+from tests.support.office_pages import (
+    chosen,
+    fill_in,
+    new_record,
+    open_class,
+    open_pupil,
+    press_record,
+    say_what_is_wrong,
+)
+from tests.support.pupil_changes import join, refile
+from tests.support.staff_workspace import PASSPHRASE, ScriptedNode, down, drive
+
+TIHON = "Небывалов Тихон Тридевятович"
+ALENA = "Сказкина Алёна Баюновна"
+AWARD = {"event_code": "VSOSH", "level": "school", "status": "winner", "date": "2026-10-12"}
+TYPED = [f"{name}={text}" for name, text in AWARD.items()]
+"""The same for a command."""
+
+
+def award(office: OfficeClient, name: str = TIHON, **other: str) -> str:
+    """Record an award of a pupil."""
+    new_record(office, name, "contest_award")
+    fill_in(office, AWARD | other)
+    return office.press("Sign")
+
+
+def said(records: Sequence[Record]) -> list[dict[str, Any]]:
+    """Return the content of records without salts and pseudonyms."""
+    return [
+        {name: getattr(pupil, name) for name in ("kind", "period", "fields", "basis", "source")}
+        for pupil in records
+    ]
+
+
+def by_hand(computer: Computer) -> list[Record]:
+    """Return the records that were signed after the class list."""
+    return [record for entry in computer.entries()[1:] for record in entry.records]
+
+
+def test_a_pupil_is_found_by_a_part_of_the_name_which_no_address_has(office: OfficeClient) -> None:
+    """Browsers keep addresses, and send them to other computers."""
+    assert TIHON in open_pupil(office, TIHON)
+    assert "7a-02" not in office.url
+    assert "%D0" not in office.url, "a name in Russian"
+    assert ALENA in office.press("Find", typed="7а")
+    assert "No pupil has this name" in office.press("Find", typed="Кощеев")
+
+
+def test_a_record_by_hand_is_that_of_the_command(computer: Computer, office: OfficeClient) -> None:
+    """The record is shown first, and signed once although the page is sent again."""
+    new_record(office, TIHON, "contest_award")
+    assert "missing" in fill_in(office, AWARD | {"level": ""})
+    assert by_hand(computer) == []
+    assert "Result won" in fill_in(office, AWARD)
+    shown = office.url
+    assert "Recorded." in office.press("Sign")
+    office._go("GET", shown)
+    assert "This was signed before." in office.press("Sign")
+    computer.type("append", "contest_award", "--pupil", "7a-01", *TYPED)
+    page, command = by_hand(computer)
+    assert said([page]) == said([command])
+
+
+def test_the_number_of_a_document_may_look_like_a_day(office: OfficeClient) -> None:
+    award(office, document_no="2026-17-03")
+    award(office, event_code="HIST", document_no="2026-05-12")
+    said = open_pupil(office, TIHON)
+    assert "2026-17-03" in said and "2026-05-12" in said and "12 Oct 2026" in said
+
+
+def test_a_proposal_is_shown_again_after_the_lock(office: OfficeClient) -> None:
+    """Somebody else may have pressed Sign, so the passphrase alone must sign nothing."""
+    new_record(office, TIHON, "contest_award")
+    fill_in(office, AWARD)
+    office.lock()
+    office.press("Sign")
+    assert "nothing was done" in office.press("Open", passphrase=PASSPHRASE)
+    assert "Contest VSOSH" in office.text
+    assert "Recorded." in office.press("Sign")
+
+
+def test_a_form_that_is_changed_and_sent_again_shows_the_change(office: OfficeClient) -> None:
+    new_record(office, TIHON, "contest_award")
+    page = office.html, office.url
+    assert "Result won\n" in fill_in(office, AWARD)
+    office.html, office.url = page
+    assert "Result took part\n" in fill_in(office, AWARD | {"status": "participant"})
+
+
+def test_a_refused_record_is_not_called_signed(office: OfficeClient, node: ScriptedNode) -> None:
+    new_record(office, TIHON, "contest_award")
+    fill_in(office, AWARD)
+    shown = office.url
+    node.answers[:] = [ProblemDocument(status=422, code="record.scope", detail="beyond the grant")]
+    assert "The node refused it." in office.press("Sign")
+    office._go("GET", shown)
+    assert "The node refused it. Nothing was recorded.\nYour rights do not cover this." in office.press(
+        "Sign"
+    )
+
+
+def test_today_is_the_day_at_this_computer(office: OfficeClient, monkeypatch: pytest.MonkeyPatch) -> None:
+    """In Vladivostok the morning is still yesterday in UTC."""
+    hour = datetime.datetime.now(datetime.UTC).hour
+    monkeypatch.setenv("TZ", "East-14" if hour >= 10 else "West+12")  # where it is another day than in UTC
+    time.tzset()
+    open_pupil(office, TIHON)
+    office.follow("A form the family signed")
+    office.follow("Show or record less")
+    assert f'max="{datetime.datetime.now().date()}"' in office.html
+    monkeypatch.undo()
+    time.tzset()
+
+
+def test_a_conflicting_record_becomes_a_correction(computer: Computer, office: OfficeClient) -> None:
+    award(office)
+    new_record(office, TIHON, "contest_award")
+    text = fill_in(office, AWARD | {"status": "prizewinner"})
+    assert "Something else is recorded" in text and "Result won won a prize" in text
+    office.press("Sign")
+    first, second = by_hand(computer)
+    assert second.supersedes == first.hash
+
+
+@pytest.mark.slow
+def test_mistakes_are_mended_as_by_command(computer: Computer, office: OfficeClient) -> None:
+    award(office)
+    say_what_is_wrong(office, "VSOSH", "fields")
+    assert "won took part" in fill_in(office, {"status": "participant"})
+    assert "Recorded." in office.press("Sign")
+    press_record(office, "VSOSH")
+    office.press("Check it", wrong="pupil", other=chosen(office, "Выдумкина Варвара · 7a-03"))
+    assert "Recorded. The record now belongs to Выдумкина Варвара." in office.press("Sign")
+    open_pupil(office, "Выдумкина Варвара")
+    say_what_is_wrong(office, "VSOSH", "record", reason="court")
+    assert "Recorded." in office.press("Sign")
+    page = by_hand(computer)
+    computer.type("append", "contest_award", "--pupil", "7a-01", *TYPED)
+    computer.type("correct", by_hand(computer)[-1].hash.hex(), "status=participant", "--yes")
+    refile(computer, by_hand(computer)[-1].hash.hex(), "7a-03")
+    right = next(pupil for pupil in by_hand(computer)[len(page) :] if pupil.subject == page[-1].subject)
+    computer.type("withdraw", right.hash.hex(), "--reason", "court", "--yes")
+    assert said(page) == said(by_hand(computer)[len(page) :])
+
+
+@pytest.mark.slow
+def test_a_correction_keeps_the_fields_that_its_form_does_not_offer(
+    computer: Computer, office: OfficeClient
+) -> None:
+    mark = ["school_year=2021/2022", *MARK_FIELDS[1:-1], "value=4"]
+    computer.type("append", "subject_result", "--pupil", "7a-02", *mark)
+    project = ["title_code=P1", "role_code=author", "date=2026-10-12", f"evidence_hash={'ab' * 32}"]
+    computer.type("append", "project", "--pupil", "7a-02", *project)
+    open_pupil(office, TIHON)
+    say_what_is_wrong(office, "P1", "fields")
+    fill_in(office, {"role_code": "leader"})
+    office.press("Sign")
+    office.follow("All years")
+    say_what_is_wrong(office, "4", "fields")
+    fill_in(office, {"value": "5"})
+    office.press("Sign")
+    project_now, mark_now = by_hand(computer)[2:]
+    assert project_now.fields == by_hand(computer)[1].fields | {"role_code": "leader"}
+    assert mark_now.fields == by_hand(computer)[0].fields | {"value": "5"}
+    computer.type("withdraw", mark_now.hash.hex(), "--reason", "court", "--yes")
+    assert "marks from 2 to 5" in new_record(office, TIHON, "subject_result")
+
+
+@pytest.mark.slow
+def test_a_large_file_has_its_own_fingerprint(computer: Computer, office: OfficeClient) -> None:
+    """A project's film is larger than any list may be."""
+    film = os.urandom(FILE_BYTES_MAX + 100_000)
+    new_record(office, TIHON, "project")
+    typed = {"field-title_code": "P1", "field-role_code": "author", "field-date": "2026-10-12"}
+    office.press("Check it", {"field-evidence_hash": ("film.mp4", film)}, **typed)
+    office.press("Sign")
+    assert by_hand(computer)[0].fields["evidence_hash"] == hashlib.sha256(film).hexdigest()
+
+
+def test_a_class_moves_up_without_the_pupil_who_repeats_the_year(
+    computer: Computer, office: OfficeClient
+) -> None:
+    open_class(office)
+    assert ALENA in office.follow("Move up 7а")
+    chosen = [value for name, value in office.page.forms[-1].fields if name == "chosen"]
+    text = office.press("Check it", date="2026-11-02", chosen=chosen[:2])
+    assert "7а 8а" in text and "Is that what you want?" in text
+    assert "Recorded." in office.press("Sign")
+    moved = {pupil.local_id: pupil.class_name for pupil in computer.register().pupils.values()}
+    assert sorted(moved[name] for name in ("7a-01", "7a-02", "7a-03")) == ["7а", "8а", "8а"]
+
+
+def test_the_form_of_a_move_keeps_its_ticks_after_a_wrong_date(office: OfficeClient) -> None:
+    open_class(office)
+    office.follow("Move up 7а")
+    ticked = [field for field in office.page.forms[-1].fields if field[0] == "chosen"][:2]
+    text = office.press("Check it", date="2026-09-01", chosen=[value for _, value in ticked])
+    assert "Choose a later day" in text
+    office.press("Change something")
+    assert [field for field in office.page.forms[-1].fields if field[0] == "chosen"] == ticked
+
+
+def test_a_move_is_refused_if_a_pupil_has_left_since_the_page_was_shown(
+    computer: Computer, office: OfficeClient
+) -> None:
+    open_class(office)
+    office.follow("Move up 7а")
+    office.press("Check it", date="2026-12-22")
+    page = office.html, office.url
+    open_pupil(office, TIHON)
+    office.follow("Leaves the school")
+    fill_in(office, {"exit_type": "transferred", "date": "2026-12-12"})
+    office.press("Sign")
+    office.html, office.url = page
+    assert "Nothing was done" in office.press("Sign")
+    assert computer.register().pupils["7a-02"].left
+
+
+def test_a_pupil_has_two_numbers_leaves_and_is_renamed(computer: Computer, office: OfficeClient) -> None:
+    open_pupil(office, TIHON)
+    office.follow("Enrolled twice")
+    office.press("Check it", other=chosen(office, "Тридевятов Иван · 5b-09"))
+    assert "Recorded." in office.press("Sign")
+    assert computer.register().pupils["5b-09"].alias_of == "7a-02"
+    office.follow("Leaves the school")
+    fill_in(office, {"exit_type": "transferred", "date": "2026-12-12"})
+    assert "left 12 Dec 2026" in office.press("Sign")
+    office.follow("Another class or name")
+    assert "Небывалов-Сказкин Тихон" in office.press("Change", name="Небывалов-Сказкин Тихон")
+    pupil = computer.register().pupils["7a-02"]
+    assert (pupil.name, pupil.left) == ("Небывалов-Сказкин Тихон", "2026-12-12, transferred")
+
+
+def test_nothing_is_recorded_under_a_second_number(computer: Computer, office: OfficeClient) -> None:
+    """A fact could be recorded under both local ids."""
+    join(computer, "7a-01", "7a-02", offline=True)
+    new_record(office, TIHON, "contest_award")
+    assert "enrolled twice: see 7a-01" in fill_in(office, AWARD)
+
+
+def test_without_a_network_a_change_waits_and_is_not_called_done(
+    computer: Computer, office: OfficeClient, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(HttpClient, "run", lambda _, procedure: drive(procedure, lambda _: down()))
+    text = award(office)
+    assert "It is kept on this computer" in text and "waits to be sent" in text
+    assert "Recorded." not in text
+
+
+def test_no_page_shows_a_pseudonym_or_a_hash(
+    computer: Computer, office: OfficeClient, node: ScriptedNode
+) -> None:
+    award(office)
+    pages = [office.html]
+    for path in ("classes", "signed"):
+        office.get(path)
+        pages.append(office.html)
+    for link in ("Olympiad or contest: VSOSH", "Enrolled twice", "Another class or name", "7а"):
+        open_pupil(office, TIHON)
+        office.follow(next(label for label in office.page.links if link in label))
+        pages.append(office.html)
+    secrets = [pupil.pseudonym for pupil in computer.register().pupils.values()]
+    secrets += [record.hash for record in computer.records()]
+    assert not [secret for secret in secrets if any(secret.hex()[:8] in page for page in pages)]

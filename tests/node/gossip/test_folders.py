@@ -1,0 +1,196 @@
+"""Agencies without a network: each node publishes into a folder that the other nodes read."""
+
+from __future__ import annotations
+
+import asyncio
+import shutil
+import threading
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from errno import EIO
+from functools import partial
+from pathlib import Path
+from random import Random
+from typing import Any
+
+import pytest
+
+from ledger.verify.ledger import quiet, verify
+from node.gossip.folders import take_forever
+from node.service.node import Node
+from node.service.process import open_machine
+from pledger.dossier.publishing import publish
+from pledger.dossier.sources import DirectorySource
+from pledger.protocol.messages import Request
+from tests.support.agencies import DEADLINE_S, NODE_SECRETS
+from tests.support.forking_nodes import ServedTree
+from tests.support.memory_ledger import World, seed
+from tests.support.virtual_network import Net, Peer, net_of
+
+NAMES = ("centre", "district", "sport")
+
+
+def folder_of(net: Net, name: str) -> Path:
+    return net.base / "stick" / name
+
+
+def read_folders(net: Net) -> None:
+    """Let every agency know the peers by their folders only."""
+    for name, agency in net.agencies.items():
+        agency.set_peers(**{peer: folder_of(net, peer) for peer in net.agencies if peer != name})
+
+
+def put(net: Net, *names: str) -> None:
+    """Publish the tree of each named node into the node's folder."""
+    for name in names:
+        source = ServedTree(net.peers[name])
+        publish(
+            source, net.peers[name].node.rosters.ledger_id, source.branches, str(folder_of(net, name)), quiet
+        )
+
+
+@pytest.fixture
+def apart(tmp_path: Path) -> Iterator[Net]:
+    """Yield three running nodes that cannot reach any peer."""
+    with net_of(tmp_path, *NAMES) as net:
+        read_folders(net)
+        net.blocked = {(sender, receiver) for sender in NAMES for receiver in NAMES}
+        for name in NAMES:
+            net.start(name, on_word=True)
+        net.wait(3)
+        yield net
+
+
+def fill(peer: Peer, *pupils: str) -> None:
+    assert peer.submit(peer.agency.grant()) == 200
+    for number, pupil in enumerate(pupils):
+        assert peer.submit(peer.agency.enrol(pupil, number=number)) == 200
+    peer.net.wait(2)
+
+
+def held(peer: Peer) -> dict[str, int]:
+    return {name: peer.held(name) for name in NAMES}
+
+
+@pytest.mark.slow
+def test_nodes_that_never_meet_certify_each_other_s_logs(apart: Net) -> None:
+    """Leaves, cards, pins and cosignatures all travel in folders."""
+    fill(apart.peers["district"], "anna", "boris")
+    for _ in range(6):
+        put(apart, *NAMES)
+        apart.wait(3)
+    sizes = [held(peer) for peer in apart.peers.values()]
+    assert sizes[0] == sizes[1] == sizes[2] and sizes[0]["district"] >= 4
+    for peer in apart.peers.values():
+        assert all(row.certified_size >= 4 for row in peer.head_list().rows if row.agency == "district")
+    report = verify(DirectorySource(folder_of(apart, "sport")), apart.peers["sport"].node.rosters.ledger_id)
+    assert report.verdict == "verified" and all(log.certified_size for log in report.logs)
+
+
+def test_a_false_log_in_a_folder_is_named_and_the_others_are_taken(apart: Net) -> None:
+    """The false log is taken too once its folder is written anew."""
+    centre, district, sport = apart.peers.values()
+    fill(district, "anna")
+    fill(sport, "vera")
+    put(apart, "district", "sport")
+    [bundle] = (folder_of(apart, "district") / "log/district/1/tile/entries").rglob("000.p/*")
+    data = bundle.read_bytes()
+    bundle.write_bytes(data[:-1] + bytes([data[-1] ^ 1]))
+    apart.wait(3)
+    assert (centre.held("district"), centre.held("sport")) == (0, sport.held("sport"))
+    assert "from a folder" in centre.node.replicas.faults["test/district/1"]
+    fill(district, "boris")
+    put(apart, "district")
+    apart.wait(3)
+    assert centre.held("district") == district.held("district") and not centre.node.replicas.faults
+
+
+@pytest.mark.slow
+def test_planted_files_keep_no_log_in_a_folder_from_being_certified(apart: Net) -> None:
+    district, folder = apart.peers["district"], folder_of(apart, "district")
+    planted = {
+        "log/copy of district/1/checkpoint": b"copied by hand",
+        "log/district/1/evidence/999": b"",
+        "log/centre/1/checkpoint": b"the log of a node that reads this",
+        "log/sport/1/checkpoint": b"-" * 3_000_000,
+        "roster/2.json": b"{}",
+    }
+    fill(district, "anna")
+    for _ in range(4):
+        put(apart, *NAMES)
+        for name, data in planted.items():
+            (folder / name).parent.mkdir(parents=True, exist_ok=True)
+            (folder / name).write_bytes(data)
+        apart.wait(3)
+        shutil.rmtree(folder)
+    [row] = [row for row in district.head_list().rows if row.agency == "district"]
+    assert row.certified_size == district.held("district") > 0
+
+
+def test_a_folder_of_another_ledger_changes_nothing(apart: Net) -> None:
+    before = held(apart.peers["centre"])
+    for name, data in World(("district", "other")).tree().items():
+        path = folder_of(apart, "district") / name
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_bytes(data)
+    apart.wait(3)
+    assert held(apart.peers["centre"]) == before
+
+
+def test_a_folder_that_hangs_delays_no_other(apart: Net, monkeypatch: pytest.MonkeyPatch) -> None:
+    """A network disk hangs while a bundle is read, and the node can still end."""
+    apart.stop("centre")
+    for name in ("district", "sport"):
+        fill(apart.peers[name], "anna")
+    put(apart, "district", "sport")
+    assert apart.peers["sport"].held("district") == 0, "else the centre might never read the hanging folder"
+    config = apart.agencies["centre"].config()
+    secrets = {name: seed(f"centre {name}") for name in NODE_SECRETS}
+    start = partial(Node, config, secrets, Random(1).randbytes, on_word=True, host="machine")
+    hangs, is_mended, read = threading.Event(), threading.Event(), DirectorySource.read
+
+    def read_slowly(source: DirectorySource, path: str, offset: int = 0, *, bytes_max: int) -> bytes | None:
+        if source._path == folder_of(apart, "sport"):
+            hangs.wait(DEADLINE_S)  # the good folder is read only while the bad folder hangs
+        elif "/entries/" in path:
+            hangs.set()
+            is_mended.wait(DEADLINE_S)
+        return read(source, path, offset, bytes_max=bytes_max)
+
+    async def run(thread: ThreadPoolExecutor) -> int:
+        async with open_machine(config, thread) as machine, asyncio.timeout(DEADLINE_S / 2):
+            node = await machine.on_store(start)
+            taking, held = asyncio.create_task(take_forever(node.witnessing, machine)), 0
+            while not held:
+                await asyncio.sleep(0.01)
+                held = await machine.on_store(node.stores.store.size, "test/sport/1")
+            taking.cancel()
+            await machine.on_store(node.close)
+            return held
+
+    monkeypatch.setattr(DirectorySource, "read", read_slowly)
+    with ThreadPoolExecutor(1) as thread:
+        try:
+            held = asyncio.run(run(thread))
+            assert hangs.is_set()
+        finally:
+            is_mended.set()
+    assert held == apart.peers["sport"].held("sport")
+
+
+def test_the_status_names_no_folder_of_this_node(apart: Net, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Everybody can read the status, so the status names only the file within the folder."""
+    centre, opened = apart.peers["centre"], Path.open
+
+    def fail(path: Path, *how: Any, **more: Any) -> Any:
+        if "entries" in path.parts:
+            raise OSError(EIO, "Input/output error")
+        return opened(path, *how, **more)
+
+    monkeypatch.setattr(Path, "open", fail)
+    fill(apart.peers["district"], "anna")
+    put(apart, "district")
+    apart.wait(3)
+    status = apart.run(centre.service.answer(Request(method="GET", path="/v1/status"))).body.decode()
+    assert "log/district/1/tile/entries/000.p/" in status and "Input/output error" in status
+    assert str(apart.base) not in status

@@ -1,0 +1,82 @@
+"""An audit on a Dask cluster gives the same report as on a single machine, even if workers die."""
+
+from __future__ import annotations
+
+import json
+import os
+import signal
+import subprocess
+import sys
+import threading
+from pathlib import Path
+
+import pytest
+from click.testing import CliRunner
+from distributed import LocalCluster
+
+from cli.main import pledger
+from ledger.errors import LedgerError
+from pledger.base.workers import judging_on
+from tests.bench import big_tree
+from tests.support.agencies import REPOSITORY, wait_for
+
+ENTRIES = 20_000
+
+
+def audit(tree: Path, *words: str) -> tuple[int, str]:
+    """Return exit code and JSON of ``pledger verify``."""
+    command = [sys.executable, "-m", "cli.main", "verify", str(tree), "--ledger", big_tree.ledger_id().hex()]
+    done = subprocess.run([*command, "--json", *words], cwd=REPOSITORY, capture_output=True, text=True)
+    return done.returncode, done.stdout
+
+
+@pytest.mark.slow
+@pytest.mark.filterwarnings("ignore")
+def test_workers_die_and_the_report_is_the_same_byte_for_byte(tmp_path: Path) -> None:
+    big_tree.write(tmp_path, ENTRIES)
+    bundle = next(tmp_path.glob("log/*/1/tile/entries/050"))
+    raw = bytearray(bundle.read_bytes())
+    raw[-3] ^= 1
+    bundle.write_bytes(raw)
+    killed = list[int]()
+    with LocalCluster(n_workers=2, threads_per_worker=1, dashboard_address=None) as cluster:
+
+        def kill_at_work() -> None:
+            wait_for(lambda: cluster.scheduler.tasks, "bundles at the workers")
+            for nanny in cluster.workers.values():
+                killed.append(nanny.pid)
+                os.kill(nanny.pid, signal.SIGKILL)
+
+        killer = threading.Thread(target=kill_at_work)
+        killer.start()
+        shared = audit(tmp_path, "--dask", cluster.scheduler_address)
+        killer.join()
+    assert len(killed) == 2
+    assert json.loads(shared[1])["verdict"] == "failed"
+    assert shared == audit(tmp_path)
+
+
+def test_the_help_says_whose_cluster_it_must_be() -> None:
+    """A false worker could pass a forged ledger, and run code on the auditor's computer."""
+    shown = " ".join(CliRunner().invoke(pledger, ["verify", "--help"]).stdout.split())
+    assert "It must be your own" in shown
+
+
+def test_without_a_scheduler_it_says_so(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("pledger.base.workers.CONNECT_TIMEOUT_S", 0.2)
+    with pytest.raises(LedgerError, match="no Dask scheduler answers"), judging_on("tcp://127.0.0.1:1"):
+        pass
+
+
+@pytest.mark.slow
+@pytest.mark.filterwarnings("ignore")
+def test_workers_that_cannot_help_are_named(monkeypatch: pytest.MonkeyPatch) -> None:
+    """A worker without pledger, or with another version, would fail with its first bundle."""
+    with LocalCluster(n_workers=0, dashboard_address=None) as cluster:
+        with pytest.raises(LedgerError, match="has no workers"), judging_on(cluster.scheduler_address):
+            pass
+        cluster.scale(1)
+        cluster.wait_for_workers(1)
+        monkeypatch.setattr("pledger.base.workers.version", lambda _: str(os.getpid()))
+        with pytest.raises(LedgerError, match="has no pledger"), judging_on(cluster.scheduler_address):
+            pass

@@ -1,0 +1,74 @@
+"""Files are written completely or not at all, and never through a planted link."""
+
+from __future__ import annotations
+
+import os
+from pathlib import Path
+
+import pytest
+
+from ledger.errors import Conflict, Malformed, StoreError
+from pledger.base import files
+from pledger.base.files import create_file, open_to_append, parse_toml, replace_file, write_stream
+
+
+@pytest.fixture
+def victim(tmp_path: Path) -> Path:
+    """Return a file of somebody else, to which links are planted."""
+    path = tmp_path / "victim"
+    path.write_bytes(b"theirs")
+    return path
+
+
+def test_no_link_is_written_through(victim: Path, tmp_path: Path) -> None:
+    path = tmp_path / "out"
+    path.symlink_to(victim)
+    with pytest.raises(Conflict):
+        create_file(path, b"ours")
+    with pytest.raises(StoreError, match="this is a link"):
+        open_to_append(path)
+    replace_file(path, b"ours")
+    assert (victim.read_bytes(), path.read_bytes(), path.is_symlink()) == (b"theirs", b"ours", False)
+
+
+def test_nobody_can_foresee_the_name_beside_which_a_file_is_written(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The temporary name differs each time, and an existing file of that name is never opened."""
+    names, rename = [], os.replace
+    monkeypatch.setattr(os, "replace", lambda one, other: (names.append(Path(one).name), rename(one, other)))
+    for _ in range(8):
+        replace_file(tmp_path / "out", b"ours")
+    assert len(set(names)) == 8 and min(map(len, names)) > 32
+    monkeypatch.setattr(files, "token_hex", lambda _: "known")
+    (tmp_path / ".known.new").symlink_to(tmp_path / "elsewhere")
+    with pytest.raises(StoreError):
+        replace_file(tmp_path / "out", b"theirs")
+    assert not (tmp_path / "elsewhere").exists() and (tmp_path / "out").read_bytes() == b"ours"
+
+
+def test_a_stream_that_breaks_off_leaves_what_was_there(tmp_path: Path) -> None:
+    path = tmp_path / "out"
+    replace_file(path, b"old")
+    with pytest.raises(TypeError), write_stream(path) as stream:
+        stream.writelines([b"half", None])  # type: ignore[list-item]
+    assert path.read_bytes() == b"old" and list(tmp_path.iterdir()) == [path]
+    with write_stream(path) as stream:
+        stream.write(b"new")
+    assert path.read_bytes() == b"new" and list(tmp_path.iterdir()) == [path]
+
+
+def test_a_pipe_or_device_is_not_replaced_by_a_file(tmp_path: Path) -> None:
+    """``-o /dev/null`` must not replace the device when root types it."""
+    path = tmp_path / "pipe"
+    os.mkfifo(path)
+    with pytest.raises(StoreError, match="not a file"):
+        replace_file(path, b"ours")
+    assert path.is_fifo()
+
+
+@pytest.mark.parametrize("deep", ["a." * 31 + "b = 1", f"[{'a.' * 31}b]", "x = { " + "a." * 31 + "b = 1 }"])
+def test_tables_within_tables_are_refused_before_toml_is_read(deep: str) -> None:
+    """Python's reader takes quadratic time: 60 KB of nested tables kept the reader busy for minutes."""
+    with pytest.raises(Malformed, match="points in line 2"):
+        parse_toml(f"x = 1\n{deep}\n".encode())

@@ -1,0 +1,45 @@
+"""Judging bundles on all cores gives the same verdicts as a single thread."""
+
+from __future__ import annotations
+
+import multiprocessing
+import os
+import signal
+
+import pytest
+
+from ledger.tlog.tiles import encode_bundle
+from ledger.verify.fast_path import judge_plain_leaves
+from pledger.base import workers
+from tests.ledger.verify.test_fast_path import RAWS
+
+
+def test_bundles_get_the_verdict_of_one_thread() -> None:
+    false = RAWS[-1][:-2] + bytes([RAWS[-1][-2] ^ 1]) + RAWS[-1][-1:]
+    bundles = [RAWS, [*RAWS[:-1], false], RAWS[3:], RAWS[:1]] * 4
+    found = [judge() for judge in [workers.judge_soon(bundle) for bundle in bundles]]
+    assert found == [judge_plain_leaves(bundle) for bundle in bundles]
+    assert [verdict is None for verdict in found[:4]] == [False, True, False, False]
+
+
+def test_where_no_process_forks_threads_judge_bundles(monkeypatch: pytest.MonkeyPatch) -> None:
+    """On Windows a new process would have to load the whole program first."""
+    monkeypatch.setattr(multiprocessing, "get_all_start_methods", lambda: ["spawn"])
+    monkeypatch.setattr(workers, "CORES", 2)
+    with workers.judging_ahead() as judge_ahead:
+        judges = [judge_ahead(encode_bundle(raws), len(raws)) for raws in (RAWS, RAWS[3:])]
+        assert not multiprocessing.active_children()
+        assert [judge() for judge in judges] == [judge_plain_leaves(RAWS), judge_plain_leaves(RAWS[3:])]
+
+
+def test_a_killed_process_changes_no_verdict(monkeypatch: pytest.MonkeyPatch) -> None:
+    """A bundle without an answer goes to the full check."""
+    monkeypatch.setattr(workers, "judge_bundle", _die)
+    monkeypatch.setattr(workers, "CORES", 2)
+    with workers.judging_ahead() as judge_ahead:
+        judges = [judge_ahead(encode_bundle(RAWS), len(RAWS)) for _ in range(3)]
+        assert [judge() for judge in judges] == [None] * 3
+
+
+def _die(*_: object) -> None:
+    os.kill(os.getpid(), signal.SIGKILL)

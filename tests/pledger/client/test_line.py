@@ -1,0 +1,37 @@
+"""Another thread can cancel a request, so that a clerk can go on offline."""
+
+from __future__ import annotations
+
+import socket
+import threading
+import time
+
+import pytest
+
+from pledger.client.http_client import HttpClient
+from pledger.protocol.environment import CancelSwitch
+from pledger.protocol.messages import NoConnection
+from pledger.protocol.procedures import fetch_json
+
+
+def test_a_cut_line_ends_what_waits_and_what_is_asked_later() -> None:
+    """The server has taken the connection, and would have a minute to answer."""
+    line, begun = CancelSwitch(), time.monotonic()
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        url = f"http://127.0.0.1:{server.getsockname()[1]}"
+
+        def cut() -> None:
+            with server.accept()[0] as connection:
+                connection.recv(1)  # the question is under way
+                line.cut()
+
+        thread = threading.Thread(target=cut)
+        thread.start()
+        for _ in range(2):
+            with (
+                HttpClient(url, line=line) as client,
+                pytest.raises(NoConnection, match="chose to work offline"),
+            ):
+                client.run(fetch_json("/v1/status"))
+        thread.join()
+    assert time.monotonic() - begun < 10
