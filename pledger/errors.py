@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
-from ledger.errors import LedgerError, Malformed, Unproven
+from ledger.errors import LedgerError, Malformed, VerificationError
 from ledger.sentence import Sentence
 from pledger.i18n import translated
 
@@ -24,7 +24,7 @@ class Undone(LedgerError):
     """An earlier step is missing: there is no workspace, no connection to a node, or no enrolled pupil."""
 
 
-class TooFewSignatures(Unproven):
+class TooFewSignatures(VerificationError):
     """A roster cannot be installed, because signatures are missing."""
 
 

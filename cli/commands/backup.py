@@ -38,7 +38,7 @@ from cli.terminal.options import (
 )
 from cli.terminal.prompts import check_wanted, take_passphrase
 from ledger.crypto import SigningKey, verify_many
-from ledger.errors import Malformed, StoreError, Unproven
+from ledger.errors import Malformed, StoreError, VerificationError
 from ledger.governance.quorum import parse_card_entries
 from ledger.log.layout import RosterPath
 from ledger.log.layout import read_file as read_tree_file
@@ -310,7 +310,7 @@ def _make_directory(url: str, ledger_id: bytes, root: bytes, directory: Path, li
         raise Usage("{url} has no log of {agency}: name the node of another agency", url, agency)
     opening = parse_leaf(raw).entry
     if opening.header.ledger_id != ledger_id or not all(verify_many([opening.signed_message])):
-        raise Unproven(
+        raise VerificationError(
             "{url} shows a false opening of {agency}: name the node of another agency", url, agency
         )
     [own_url, *_] = cards[agency].card.urls

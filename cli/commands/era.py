@@ -45,7 +45,7 @@ from cli.terminal.options import (
 from cli.terminal.prompts import check_wanted
 from ledger.crypto import SEED_BYTES, SigningKey
 from ledger.days import hour_text
-from ledger.errors import Undecided
+from ledger.errors import MissingData
 from ledger.governance.authorization import PlacedCard
 from ledger.governance.events import KEYS_MAX, REASONS, Card, Reconcile, Revoke, parse_governance
 from ledger.origin import Origin, parse_origin
@@ -245,19 +245,19 @@ def plan_era(
 ) -> repair.PlannedEra:
     """Plan the repair of the agency's log: which entries a new era keeps, moves and rejects.
 
-    With ``make``, also make the new keys and store them in the key files. Raises `Undecided` if the node has
-    nothing of its log, and `Usage` if no reason is known.
+    With ``make``, also make the new keys and store them in the key files. Raises `MissingData` if the node
+    has nothing of its log, and `Usage` if no reason is known.
     """
     with open_promises(config) as promises:
         eras = promises.logs.eras(config.agency)
         if not eras and len(promises.rosters()[-1].agencies) == 1:
-            raise Undecided(
+            raise MissingData(
                 "the log of {agency} is not here, and no other agency has it: restore the newest backup "
                 "(pledger restore)",
                 config.agency,
             )
         if not eras:
-            raise Undecided(
+            raise MissingData(
                 "the log of {agency} is not here: start the node first (pledger node run), so that it "
                 "fetches it back from the other agencies",
                 config.agency,
@@ -267,7 +267,7 @@ def plan_era(
             wish = replace(wish, rotate=tuple(dict.fromkeys((*wish.rotate, "witness"))))
         before = promises.logs.state(newest).authority.card
         if before is None:
-            raise Undecided(
+            raise MissingData(
                 "{own} has no card: start the node first, so that it fetches its log back", newest
             )
         number = repair.next_number(promises.logs, newest)

@@ -16,7 +16,7 @@ import click
 
 from cli.terminal import output
 from cli.terminal.options import ADDRESS, FILE, HEX32, command
-from ledger.errors import Undecided, Unproven
+from ledger.errors import MissingData, VerificationError
 from ledger.governance.roster import Roster, parse_roster
 from ledger.log.layout import (
     PIECES_MAX,
@@ -145,7 +145,7 @@ def _open_sources(urls: Sequence[str], ledger_id: bytes | None) -> Iterator[_Gat
         sources = [stack.enter_context(open_source(url)) for url in urls]
         roster_bytes = read_file(sources[0], RosterPath(1, is_note=False))
         if roster_bytes is None:
-            raise Undecided("{urls} has no roster/1.json: it is not a pledger node", urls[0])
+            raise MissingData("{urls} has no roster/1.json: it is not a pledger node", urls[0])
         roster = parse_roster(roster_bytes)
         versions, _ = read_rosters(sources[0], ledger_id or roster.hash)
         names = dict.fromkeys(
@@ -166,8 +166,8 @@ def _choose_sources(
     """Return for each agency the source that has most of its log.
 
     A later era counts more than a longer log; after that, the source with more branches and evidence wins.
-    Raises `Unproven` if two sources contradict each other. Only the newest era is compared, because the
-    dossier contains earlier forks as evidence.
+    Raises `VerificationError` if two sources contradict each other. Only the newest era is compared, because
+    the dossier contains earlier forks as evidence.
     """
     chosen: dict[str, Source] = {}
     for agency in agencies:
@@ -182,7 +182,7 @@ def _choose_sources(
                 continue
             same_size = seen.setdefault(checkpoint.size, checkpoint)
             if same_size.root != checkpoint.root:
-                raise Unproven(
+                raise VerificationError(
                     "{origin}: two checkpoints of size {size}, with roots {root} and {other_root}: the log "
                     "has forked; export each node separately",
                     checkpoint.origin,

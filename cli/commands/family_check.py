@@ -111,8 +111,8 @@ def judge_saved(
 ) -> list[Conviction]:
     """Check a family's saved ``files`` (by name) against the log; return proofs that the node hid records.
 
-    Raises `Unproven` if a record is not in the log, or if another node signed an inventory. Raises `Usage` if
-    the files are about different children.
+    Raises `VerificationError` if a record is not in the log, or if another node signed an inventory. Raises
+    `Usage` if the files are about different children.
     """
     agencies = {proof.leaf.header.agency for file in files.values() for proof in file.proofs.values()}
     if len(agencies) > 1 or len({file.subject for file in files.values()}) > 1:

@@ -16,7 +16,7 @@ import click
 
 from cli.terminal import output
 from cli.terminal.options import ADDRESS, EXISTING_FILE, FILE, HEX32, command, directory_option, group
-from ledger.errors import Undecided, Unproven
+from ledger.errors import MissingData, VerificationError
 from ledger.forks.evidence import Fork, SuspectKeys, check_evidence, parse_evidence
 from ledger.log.layout import EVIDENCE_BYTES_MAX
 from ledger.origin import Origin, check_name, is_era, parse_origin
@@ -122,7 +122,7 @@ def export(log: str, target: Path, url: str | None, directory: Path) -> None:
     """Write the evidence of one fork into a file that anybody can check without a network."""
     fork = _find_fork(log, _known_forks(url, directory))
     if not fork.evidence:
-        raise Undecided(
+        raise MissingData(
             "{origin}: a checkpoint without its leaves proves nothing: there is no evidence yet", fork.origin
         )
     raw = fork.evidence[0]
@@ -166,13 +166,13 @@ COMMANDS = [
 def suspects_of(keys: str, ledger_id: bytes, origin: Origin) -> SuspectKeys:
     """Return the log keys and root keys that evidence of a fork of ``origin`` can accuse.
 
-    ``keys`` is a node's directory or any source of logs. Raises `Unproven` for another ledger.
+    ``keys`` is a node's directory or any source of logs. Raises `VerificationError` for another ledger.
     """
     if (Path(keys) / FILE_NAME).is_file():
         with open_promises(load_config(Path(keys))) as promises:
             suspects = promises.forks.suspects(origin)
         if suspects.ledger_id != ledger_id:
-            raise Unproven(
+            raise VerificationError(
                 "{keys} belongs to ledger {ledger_id}, not {other_ledger_id}",
                 keys,
                 suspects.ledger_id.hex(),

@@ -35,7 +35,7 @@ from cli.terminal.options import (
 from cli.terminal.prompts import take_passphrase
 from ledger.crypto import SEED_BYTES, SigningKey
 from ledger.days import day_number, day_of
-from ledger.errors import Malformed, Undecided, Unproven
+from ledger.errors import Malformed, MissingData, VerificationError
 from ledger.governance.events import Adopt, Card, Governance, format_governance
 from ledger.governance.roster import (
     RECOVERY_BELOW,
@@ -252,7 +252,7 @@ def _fetch_log_end(first: Origin, versions: Sequence[Roster], place: LogEndQuery
         origin = replace(first, era=place.last_eras.get(first.agency, newest))
         fetched = client.run(fetch_checkpoint(origin))
     if fetched is None:
-        raise Undecided(
+        raise MissingData(
             "{url} has no checkpoint of {origin}: name a node that has one with --head-from",
             place.url,
             origin,
@@ -562,7 +562,7 @@ def _check_may_sign(
 
 
 def _check_ends(roster: Roster, config: Config) -> list[str]:
-    """Compare the ends of logs in a roster with this node's copies; raise `Unproven` if they differ.
+    """Compare the ends of logs in a roster with this node's copies; raise `VerificationError` if they differ.
 
     Returns a remark for each log of which the node has no copy.
     """
@@ -574,7 +574,7 @@ def _check_ends(roster: Roster, config: Config) -> list[str]:
                 f"not compared: {name} ends at size {end.head.size}, of which there is no copy here"
             )
         elif root != end.head.root:
-            raise Unproven(
+            raise VerificationError(
                 "the roster ends {name} at size {size} with root {root}, but the copy here has {other_root}: "
                 "do not sign it, ask its author",
                 name,
@@ -729,20 +729,20 @@ def _check_signatures(before: Roster | None, roster: Roster, signed: bytes) -> N
             check_first(roster, signed)
         else:
             check_next(before, roster, signed)
-    except Unproven as error:
+    except VerificationError as error:
         raise TooFewSignatures("{problem}", error) from None
 
 
 def _merge_signatures(roster: Roster, signatures: Sequence[Path]) -> bytes:
     """Return the signed note of a roster with the signatures from all files, sorted by name.
 
-    Raises `Unproven` if a file signs a different roster.
+    Raises `VerificationError` if a file signs a different roster.
     """
     text, lines = signing_text(roster), set[str]()
     for path in signatures:
         signed = note.parse_note(path.read_bytes())
         if signed.text != text:
-            raise Unproven("{path} is a signature of a different roster", path)
+            raise VerificationError("{path} is a signature of a different roster", path)
         lines |= {note.format_line(line) for line in signed.lines}
     return note.format_note(text, sorted(lines))
 

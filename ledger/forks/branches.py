@@ -18,7 +18,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from typing import Protocol, TypeAlias
 
-from ledger.errors import Undecided
+from ledger.errors import MissingData
 from ledger.origin import Head
 from ledger.tlog.merkle import EMPTY_ROOT, leaf_hash
 
@@ -96,19 +96,21 @@ class Branches:
     def history(self, head: Head) -> History:
         """Return the log states that lead to ``head``: the last kept state of each era, the oldest first.
 
-        An era is the part of a log between two repairs. Raise `Undecided` if a branch on the way is missing.
+        An era is the part of a log between two repairs. Raise `MissingData` if a branch on the way is
+        missing.
         """
         history = [head]
         while head.era > 1:
             branch = self.holding(head)
             if branch is None or branch.kept is None:
-                raise Undecided("the {size} leaves of era {era} are missing", head.size, head.era)
+                raise MissingData("the {size} leaves of era {era} are missing", head.size, head.era)
             head = branch.kept
             history.append(head)
         return tuple(reversed(history))
 
     def contains(self, history: History, head: Head) -> bool:
-        """Return whether ``history`` contains the state ``head``; raise `Undecided` if leaves are missing."""
+        """Return whether ``history`` contains the state ``head``; raise `MissingData` if leaves are
+        missing."""
         place = bisect_left(history, head.era, key=_era)
         if place == len(history) or history[place].era != head.era:
             return head == START
@@ -120,7 +122,7 @@ class Branches:
         first, second = self.history(one), self.history(two)
         return not self.contains(first, two) and not self.contains(second, one)
 
-    def parting(self, one: History, two: History) -> Position | None:
+    def fork_point(self, one: History, two: History) -> Position | None:
         """Return the position where two histories of a log first differ; None if one continues the other."""
         before = Position(1, 0)
         for mine, theirs in zip(one, two, strict=False):
@@ -172,10 +174,10 @@ class Branches:
         return bisect_left(sizes, True, key=lambda size: self._root(one, size) != self._root(two, size))
 
     def _branch(self, head: Head) -> BranchReader:
-        """Return the branch that contains the state ``head``; raise `Undecided` if it is missing."""
+        """Return the branch that contains the state ``head``; raise `MissingData` if it is missing."""
         branch = self.holding(head)
         if branch is None:
-            raise Undecided("the {size} leaves of era {era} are missing", head.size, head.era)
+            raise MissingData("the {size} leaves of era {era} are missing", head.size, head.era)
         return branch
 
     def _root(self, own: Head, size: int) -> bytes:
@@ -190,10 +192,11 @@ class Branches:
         return map(self.all.__getitem__, range(first, end))
 
     def _root_of(self, branch: BranchReader, size: int) -> bytes:
-        """Return the root of the first ``size`` leaves of a branch; raise `Undecided` if it is not known."""
+        """Return the root of the first ``size`` leaves of a branch; raise `MissingData` if it is not
+        known."""
         root = branch.head.root if size == branch.head.size else branch.root_at(size)
         if root is None:
-            raise Undecided("the root of {size} leaves of era {era} is missing", size, branch.head.era)
+            raise MissingData("the root of {size} leaves of era {era} is missing", size, branch.head.era)
         return root
 
 

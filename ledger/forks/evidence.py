@@ -24,7 +24,7 @@ from dataclasses import dataclass
 from typing import Any, Literal, Protocol, TypeAlias
 
 from ledger import codec, crypto
-from ledger.errors import Malformed, Unproven
+from ledger.errors import Malformed, VerificationError
 from ledger.governance.events import Card, parse_governance
 from ledger.log.layout import EVIDENCE_BYTES_MAX
 from ledger.log.leaf import Leaf
@@ -101,8 +101,8 @@ def prove_fork(ours: History, theirs: History, log_key: bytes) -> bytes | None:
     """Build the evidence that a log signed two diverging histories; None if one continues the other.
 
     ``log_key`` must have signed both notes. Needs one or two reads of each tree for each level of tiles.
-    Raise `Unproven` if the hashes of a reader do not give the root of its note. Raise `Malformed` if the
-    evidence would be too large: both logs would need more than 2^40 leaves, and nobody has so many.
+    Raise `VerificationError` if the hashes of a reader do not give the root of its note. Raise `Malformed` if
+    the evidence would be too large: both logs would need more than 2^40 leaves, and nobody has so many.
     """
     sides = [(_without_cosignatures(history.note, log_key), history) for history in (ours, theirs)]
     first, second = sorted(sides, key=lambda side: side[0])
@@ -120,7 +120,9 @@ def prove_fork(ours: History, theirs: History, log_key: bytes) -> bytes | None:
         )
     for claim, history in ((small, left), (large, right)):
         if root_at(history.reader, claim.size) != claim.root:
-            raise Unproven("the hashes do not lead to the root of the checkpoint of size {size}", claim.size)
+            raise VerificationError(
+                "the hashes do not lead to the root of the checkpoint of size {size}", claim.size
+            )
     index = first_difference(left.reader, small.size, right.reader, large.size)
     if index == small.size:
         return None
@@ -170,7 +172,7 @@ def parse_evidence(raw: bytes) -> Fork:
 def check_evidence(raw: bytes, suspects: SuspectKeys) -> Fork:
     """Verify encoded fork evidence against the keys of ``suspects``, and return the proven fork.
 
-    Raise `Malformed` or `Unproven` if ``raw`` proves no fork.
+    Raise `Malformed` or `VerificationError` if ``raw`` proves no fork.
     """
     fork = parse_evidence(raw)
     value = codec.decode(raw, bytes_max=EVIDENCE_BYTES_MAX)
@@ -271,15 +273,16 @@ def _claimed_by_notes(raw: bytes, one: bytes, two: bytes, index: int | None) -> 
 
 
 def _check_signed(one: bytes, two: bytes, origin: Origin, log_keys: Collection[bytes]) -> None:
-    """Raise `Unproven` unless the same log key signed both checkpoints."""
+    """Raise `VerificationError` unless the same log key signed both checkpoints."""
     notes = [parse_note(raw) for raw in (one, two)]
     verifiers = (verifier_of(str(origin), key) for key in log_keys)
     if not any(all(is_signed(note, verifier) for note in notes) for verifier in verifiers):
-        raise Unproven("the two checkpoints are not both signed by one log key of {origin}", origin)
+        raise VerificationError("the two checkpoints are not both signed by one log key of {origin}", origin)
 
 
 def _check_leaves(value: list[Any], index: int) -> None:
-    """Raise `Unproven` unless the histories differ at leaf ``index``, and are equal before this leaf.
+    """Raise `VerificationError` unless the histories differ at leaf ``index``, and are equal before this
+    leaf.
 
     Both leaves lie under the roots of their notes, and the hashes to the left of both paths are equal.
     """
@@ -290,9 +293,9 @@ def _check_leaves(value: list[Any], index: int) -> None:
         check_inclusion(leaf, index, checkpoint.size, path, checkpoint.root)
         lefts.append(_left_siblings(index, checkpoint.size, path))
     if value[5][0] == value[6][0]:
-        raise Unproven("both histories have the same leaf at index {index}", index)
+        raise VerificationError("both histories have the same leaf at index {index}", index)
     if lefts[0] != lefts[1]:
-        raise Unproven("the histories differ before index {index} already", index)
+        raise VerificationError("the histories differ before index {index} already", index)
 
 
 def _read_leaf_side(side: list[Any]) -> tuple[bytes, list[bytes]]:
@@ -337,23 +340,24 @@ def _read_card(side: list[Any]) -> Card:
 
 
 def _check_openings(one: list[Any], two: list[Any], origin: Origin, suspects: SuspectKeys) -> None:
-    """Raise `Unproven` unless a root key signed both first leaves of an era, with different log keys."""
+    """Raise `VerificationError` unless a root key signed both first leaves of an era, with different log
+    keys."""
     cards = [_check_opening(side, origin, suspects) for side in (one, two)]
     if cards[0].log_key == cards[1].log_key:
-        raise Unproven("both openings name one log key: its checkpoints are what could differ")
+        raise VerificationError("both openings name one log key: its checkpoints are what could differ")
 
 
 def _check_opening(side: list[Any], origin: Origin, suspects: SuspectKeys) -> Card:
     """Verify that a root key signed the card in one half of fork evidence, and return the card.
 
-    Raise `Unproven` if the signature or the card's inclusion proof is wrong.
+    Raise `VerificationError` if the signature or the card's inclusion proof is wrong.
     """
     raw, signature, body, place, path = side
     header = parse_header(raw)
     if (header.ledger_id, header.agency) != (suspects.ledger_id, origin.agency) or not header.is_public:
-        raise Unproven("no public entry of this ledger and agency")
+        raise VerificationError("no public entry of this ledger and agency")
     if header.author not in suspects.root_keys:
-        raise Unproven(
+        raise VerificationError(
             "an opening is signed by the agency's root key, not {author}…", header.author.hex()[:16]
         )
     crypto.check_signature(header.author, DOMAIN + raw, signature)

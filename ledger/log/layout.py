@@ -65,7 +65,7 @@ class Source(Protocol):
         """Return the bytes of the file ``path`` from ``offset`` on, or None if the file does not exist.
 
         Raise `Malformed` if there are more than ``bytes_max`` bytes, without reading the rest. Raise
-        `Undecided` if the file cannot be read.
+        `MissingData` if the file cannot be read.
         """
         ...
 

@@ -59,7 +59,7 @@ class Envelope:
         return day_of(self.created_ms // MS_PER_DAY)
 
     def check(self) -> None:
-        """Raise `Unproven` unless ``key`` signed the request."""
+        """Raise `VerificationError` unless ``key`` signed the request."""
         check_signature(self.key, DOMAIN + self.raw, self.signature)
 
 

@@ -24,8 +24,8 @@ _OTHER_DIGIT = re.compile(r"[^\D0-9]")
 Pairs: TypeAlias = tuple[tuple[str, str], ...]
 """Pairs of role and purpose."""
 
-Office: TypeAlias = Literal["root", "registrar", "desk", "staff"]
-"""Office of an agency's key: the roster names ``root``, the card ``registrar`` and ``desk``, a grant
+KeyRole: TypeAlias = Literal["root", "registrar", "desk", "staff"]
+"""Role of an agency's key: the roster names ``root``, the card ``registrar`` and ``desk``, a grant
 ``staff``."""
 
 PURPOSES = (

@@ -16,7 +16,7 @@ import re
 from dataclasses import dataclass
 
 from ledger.crypto import Signer
-from ledger.errors import Malformed, Unproven
+from ledger.errors import Malformed, VerificationError
 from ledger.tlog.merkle import HASH_BYTES, SIZE_MAX
 from ledger.tlog.note import (
     NOTE_BYTES_MAX,
@@ -86,13 +86,14 @@ def open_checkpoint(data: bytes, verifier: NoteVerifier) -> tuple[Checkpoint, No
     """Check the log's signature on a checkpoint; return the checkpoint, and the note with all signatures.
 
     ``data`` is the signed note, ``verifier`` the log's key. Raise `Malformed` if ``data`` is no checkpoint.
-    Raise `Unproven` if the log's signature is missing or bad, or if the origin is not the name of the key.
+    Raise `VerificationError` if the log's signature is missing or bad, or if the origin is not the name of
+    the key.
     """
     note = parse_note(data)
     checkpoint = parse_checkpoint(note.text)
     check_note(note, [verifier])
     if checkpoint.origin != verifier.name:
-        raise Unproven(
+        raise VerificationError(
             "key of {verifier} signed a checkpoint of {origin}",
             repr(verifier.name),
             repr(checkpoint.origin[:80]),

@@ -15,7 +15,7 @@ from contextlib import suppress
 from functools import lru_cache
 
 from ledger.crypto import SIGNATURE_BYTES, Signer, is_signature
-from ledger.errors import Malformed, Unproven
+from ledger.errors import Malformed, VerificationError
 from ledger.tlog.checkpoint import parse_checkpoint
 from ledger.tlog.note import (
     TYPE_COSIGNATURE,
@@ -56,21 +56,23 @@ def cosign(checkpoint_text: str, name: str, signer: Signer, timestamp: int) -> s
 def check_cosignature(checkpoint_text: str, line: SignatureLine, verifier: NoteVerifier) -> int:
     """Check a cosignature, and return the time of signing in seconds since 1970.
 
-    Raise `Unproven` if ``line`` is no good cosignature of the checkpoint by ``verifier``. Raise `Malformed`
-    if the text is no checkpoint, or if ``verifier`` is not the key of a witness. The caller judges whether
-    the time is plausible.
+    Raise `VerificationError` if ``line`` is no good cosignature of the checkpoint by ``verifier``. Raise
+    `Malformed` if the text is no checkpoint, or if ``verifier`` is not the key of a witness. The caller
+    judges whether the time is plausible.
     """
     parse_checkpoint(checkpoint_text)
     if verifier.type != TYPE_COSIGNATURE:
         raise Malformed("key of {verifier} is not a cosigner's", repr(verifier.name))
     if (line.name, line.key_id) != (verifier.name, verifier.key_id):
-        raise Unproven("line of {line} is not by the key {verifier}", repr(line.name), repr(verifier.name))
+        raise VerificationError(
+            "line of {line} is not by the key {verifier}", repr(line.name), repr(verifier.name)
+        )
     timestamp = cosignature_time(line)
     signature = line.signature[TIMESTAMP_BYTES:]
     if not line.is_canonical or len(signature) != SIGNATURE_BYTES or timestamp > TIMESTAMP_MAX:
-        raise Unproven("cosignature of {line} is malformed", repr(line.name))
+        raise VerificationError("cosignature of {line} is malformed", repr(line.name))
     if not _is_signature(verifier.public_key, _message(checkpoint_text, timestamp), signature):
-        raise Unproven("cosignature of {line} is bad", repr(line.name))
+        raise VerificationError("cosignature of {line} is bad", repr(line.name))
     return timestamp
 
 
@@ -90,7 +92,7 @@ def cosigners(note: Note, witnesses: Mapping[KeyName, NoteVerifier]) -> dict[Key
     for line in note.lines:
         witness = witnesses.get((line.name, line.key_id))
         if witness is not None and (line.name, line.key_id) not in signed:
-            with suppress(Unproven):
+            with suppress(VerificationError):
                 check_cosignature(note.text, line, witness)
                 signed[line.name, line.key_id] = witness
     return signed

@@ -26,7 +26,7 @@ from hashlib import sha256
 from typing import TypeAlias
 
 from ledger.crypto import KEY_BYTES, Signer, is_signature
-from ledger.errors import Malformed, Unproven
+from ledger.errors import Malformed, VerificationError
 
 NOTE_BYTES_MAX = 256 * 1024
 """Largest note: enough for a cosignature of some 200 bytes by each agency of the largest roster (1,000)."""
@@ -206,9 +206,9 @@ def parse_note(data: bytes) -> Note:
 def check_note(note: Note, verifiers: Iterable[NoteVerifier]) -> tuple[NoteVerifier, ...]:
     """Check the signatures of type 1 on a note, and return the verifiers that signed, in the note's order.
 
-    Raise `Unproven` if a line of any of the ``verifiers`` is bad, or if none of them signed. All lines are
-    checked, also a second line of the same key. Raise `Malformed` for the key of a witness: cosignatures sign
-    another message.
+    Raise `VerificationError` if a line of any of the ``verifiers`` is bad, or if none of them signed. All
+    lines are checked, also a second line of the same key. Raise `Malformed` for the key of a witness:
+    cosignatures sign another message.
     """
     by_name = _by_name(verifiers)
     signed: dict[KeyName, NoteVerifier] = {}
@@ -218,10 +218,10 @@ def check_note(note: Note, verifiers: Iterable[NoteVerifier]) -> tuple[NoteVerif
         if verifier is None:
             continue
         if not line.is_canonical or not is_signature(verifier.public_key, message, line.signature):
-            raise Unproven("signature of {line} on the note is bad", repr(line.name))
+            raise VerificationError("signature of {line} on the note is bad", repr(line.name))
         signed[line.name, line.key_id] = verifier
     if not signed:
-        raise Unproven("the note bears no signature of a known key")
+        raise VerificationError("the note bears no signature of a known key")
     return tuple(signed.values())
 
 
@@ -229,7 +229,7 @@ def is_signed(note: Note, verifier: NoteVerifier) -> bool:
     """Return whether ``verifier`` signed the note. A bad line of the same key makes the answer False."""
     try:
         check_note(note, [verifier])
-    except Unproven:
+    except VerificationError:
         return False
     return True
 

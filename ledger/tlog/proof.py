@@ -95,8 +95,8 @@ def parse_proof(data: bytes) -> TlogProof:
 def check_proof(proof: TlogProof, leaf_hash: bytes, verifier: NoteVerifier) -> Checkpoint:
     """Check that a log has ``leaf_hash`` at the index of the proof, and return the log's checkpoint.
 
-    ``verifier`` is the log's key. Raise `Unproven` if the signature, the origin or the path of hashes is
-    wrong.
+    ``verifier`` is the log's key. Raise `VerificationError` if the signature, the origin or the path of
+    hashes is wrong.
     """
     checkpoint, _ = open_checkpoint(proof.checkpoint, verifier)
     check_inclusion(leaf_hash, proof.index, checkpoint.size, proof.hashes, checkpoint.root)

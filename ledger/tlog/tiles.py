@@ -14,7 +14,7 @@ import re
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
-from ledger.errors import Malformed, Unproven
+from ledger.errors import Malformed, VerificationError
 from ledger.tlog.merkle import HASH_BYTES, LEVEL_BITS, SIZE_MAX, HashReader, root_of
 
 TILE_WIDTH = 1 << LEVEL_BITS
@@ -141,9 +141,9 @@ def first_difference(ours: HashReader, our_size: int, theirs: HashReader, their_
     """Return the index of the first leaf that differs between two trees.
 
     If the larger tree begins with the smaller tree, return the size of the smaller tree. The search goes from
-    the top level to the leaves, with one read of each tree for each level. Raise `Unproven` if a node is not
-    the hash of its children. The caller has to check that the tiles belong to a signed root: only the root
-    binds the hashes to the right of the last complete tile.
+    the top level to the leaves, with one read of each tree for each level. Raise `VerificationError` if a
+    node is not the hash of its children. The caller has to check that the tiles belong to a signed root: only
+    the root binds the hashes to the right of the last complete tile.
     """
     common = min(our_size, their_size)
     first = 0
@@ -164,13 +164,14 @@ def first_difference(ours: HashReader, our_size: int, theirs: HashReader, their_
 
 
 def _check_children(left: list[bytes], right: list[bytes], parents: tuple[bytes, bytes] | None) -> None:
-    """Raise `Malformed` if the lists differ in length, `Unproven` if they do not hash to the ``parents``."""
+    """Raise `Malformed` if the lists differ in length, `VerificationError` if they do not hash to the
+    ``parents``."""
     if len(left) != len(right):
         raise Malformed(
             "{size} and {other_size} hashes where both trees have the same number", len(left), len(right)
         )
     if parents is not None and (root_of(left), root_of(right)) != parents:
-        raise Unproven("a tile does not hash to its node in the tile above")
+        raise VerificationError("a tile does not hash to its node in the tile above")
 
 
 def _equal_prefix(left: list[bytes], right: list[bytes]) -> int:

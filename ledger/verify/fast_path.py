@@ -160,25 +160,27 @@ def header_of(head: bytes) -> Header | None:
     return None
 
 
-def extend_plain(state: ChainState, stretch: PlainLeaves) -> ChainState | None:
+def extend_plain(state: ChainState, plain_leaves: PlainLeaves) -> ChainState | None:
     """Return the log state after leaves that `judge_bundle` checked, or None if any leaf may be invalid here.
 
     The caller makes sure that the log does not have the entries yet.
     """
     is_moving = state.moving is not None and not state.moving.is_complete
-    is_at_place = (stretch.prev, stretch.ledger_id, stretch.agency) == (
+    is_at_place = (plain_leaves.prev, plain_leaves.ledger_id, plain_leaves.agency) == (
         state.head,
         state.ledger_id,
         state.origin.agency,
     )
     if not is_at_place or not state.size or state.undecided_at is not None or is_moving:
         return None
-    if stretch.hours[0] < state.hour or not all(_may_write(state, *writer) for writer in stretch.writers):
+    if plain_leaves.hours[0] < state.hour or not all(
+        _may_write(state, *writer) for writer in plain_leaves.writers
+    ):
         return None
     tree = state.tree.copy()
-    for hash_ in split(stretch.hashes):
+    for hash_ in split(plain_leaves.hashes):
         tree.append(hash_)
-    return replace(state, tree=tree, head=stretch.hashes[-HASH_BYTES:], hour=stretch.hours[1])
+    return replace(state, tree=tree, head=plain_leaves.hashes[-HASH_BYTES:], hour=plain_leaves.hours[1])
 
 
 def _may_write(state: ChainState, key: bytes, day: int) -> bool:

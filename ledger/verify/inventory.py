@@ -28,7 +28,7 @@ from typing import Literal
 from ledger import codec
 from ledger.crypto import Signer, is_signature
 from ledger.days import day_of
-from ledger.errors import LedgerError, Malformed, Unproven
+from ledger.errors import LedgerError, Malformed, VerificationError
 from ledger.json_reader import parse_json
 from ledger.log.leaf import Leaf, parse_leaf
 from ledger.origin import Place, check_name
@@ -216,7 +216,7 @@ class LogNotes:
 
 
 def check_saved(saved: SavedRecords, desk_keys: Set[bytes], notes: LogNotes) -> None:
-    """Check the proofs and the inventory in a family's file; raise `Unproven` if anything is false.
+    """Check the proofs and the inventory in a family's file; raise `VerificationError` if anything is false.
 
     Each record must stand in the log. A node key must have signed the inventory, and the inventory must be of
     exactly the records in the file.
@@ -224,14 +224,14 @@ def check_saved(saved: SavedRecords, desk_keys: Set[bytes], notes: LogNotes) -> 
     for proof in saved.proofs.values():
         check_record_in_entry(proof)
         if proof.leaf.header.entry_id not in notes.places:
-            raise Unproven("record {hash}… is not in the log", proof.record_hash.hex()[:16])
+            raise VerificationError("record {hash}… is not in the log", proof.record_hash.hex()[:16])
     inventory = saved.inventory
     if inventory is None:
         return
     if not any(is_signature(key, DOMAIN + inventory.raw, inventory.signature) for key in desk_keys):
-        raise Unproven("the inventory is not signed by a desk key of {agency}", inventory.agency)
+        raise VerificationError("the inventory is not signed by a desk key of {agency}", inventory.agency)
     if (inventory.count, inventory.records_root) != (len(saved.hashes), records_root(sorted(saved.hashes))):
-        raise Unproven("the inventory does not match the records in the file")
+        raise VerificationError("the inventory does not match the records in the file")
 
 
 def contradiction(one: SavedRecords, other: SavedRecords) -> set[bytes]:

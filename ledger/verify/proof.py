@@ -11,7 +11,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 
 from ledger.crypto import VerifyMany, is_signature
-from ledger.errors import LedgerError, Malformed, Undecided, Unproven, Violation
+from ledger.errors import LedgerError, Malformed, MissingData, VerificationError, Violation
 from ledger.governance.authorization import SignedCard
 from ledger.log.layout import Source
 from ledger.log.leaf import Leaf, own_violations, parse_leaf
@@ -226,7 +226,9 @@ def _verify_proof_bytes(data: bytes, key: NoteVerifier) -> tuple[Leaf, Checkpoin
     check_none(own_violations(leaf, is_signed=is_signature(*leaf.entry.signed_message)))
     checkpoint = check_proof(proof, leaf.hash, key)
     if parse_origin(checkpoint.origin).agency != leaf.header.agency:
-        raise Unproven("an entry of {agency} in the log {origin}", leaf.header.agency, checkpoint.origin)
+        raise VerificationError(
+            "an entry of {agency} in the log {origin}", leaf.header.agency, checkpoint.origin
+        )
     return leaf, checkpoint, None
 
 
@@ -238,7 +240,7 @@ def _with_log_problems(report: Report, own: AgencyVerifier, shown: JudgedLeaf | 
     of the log.
     """
     problems, warnings = own.problems(), (*report.warnings, *own.warnings())
-    is_decided = all(problem.violation.rule.error is not Undecided for problem in problems)
+    is_decided = all(problem.violation.rule.error is not MissingData for problem in problems)
     if is_decided and shown and shown.leaf and not own.has_entry(shown.leaf.header.entry_id):
         report = with_problem(
             report, "record.proof", Sentence("the entry is in a closed branch: it is not part of the log")

@@ -24,7 +24,7 @@ from typing import Any
 
 from ledger import codec
 from ledger.crypto import check_signature
-from ledger.errors import Malformed, Unproven
+from ledger.errors import Malformed, VerificationError
 from ledger.json_reader import Json
 from ledger.log.leaf import Leaf, parse_leaf
 from ledger.origin import parse_origin
@@ -137,19 +137,19 @@ def parse_record_proof(data: bytes) -> RecordProof:
 def check_record_proof(record_proof: RecordProof, verifier: NoteVerifier) -> Checkpoint:
     """Check a record proof with the log's key, and return the checkpoint under which the record stands.
 
-    Raise `Unproven` with the name of the broken rule. Two things are not checked, because they need the log:
-    whether the author was allowed to write the record, and whether the record was corrected or withdrawn
-    later.
+    Raise `VerificationError` with the name of the broken rule. Two things are not checked, because they need
+    the log: whether the author was allowed to write the record, and whether the record was corrected or
+    withdrawn later.
     """
     header = record_proof.leaf.header
     check_record_in_entry(record_proof)
     try:
         check_signature(*record_proof.leaf.entry.signed_message)
-    except Unproven as error:
-        raise Unproven(str(violation("entry.signature", str(error)))) from None
+    except VerificationError as error:
+        raise VerificationError(str(violation("entry.signature", str(error)))) from None
     try:
         checkpoint = check_proof(record_proof.proof, record_proof.leaf.hash, verifier)
-    except Unproven as error:
+    except VerificationError as error:
         raise _unproven(f"the entry is not in the log that the key belongs to: {error}") from None
     if parse_origin(checkpoint.origin).agency != header.agency:
         raise _unproven(f"an entry of {header.agency} in the log {checkpoint.origin}")
@@ -157,7 +157,8 @@ def check_record_proof(record_proof: RecordProof, verifier: NoteVerifier) -> Che
 
 
 def check_record_in_entry(record_proof: RecordProof) -> None:
-    """Raise `Unproven` unless the proven record is among the records that the entry's author signed."""
+    """Raise `VerificationError` unless the proven record is among the records that the entry's author
+    signed."""
     header = record_proof.leaf.header
     if header.is_public:
         raise _unproven("its entry is public: what it says stands in the log itself")
@@ -169,7 +170,7 @@ def check_record_in_entry(record_proof: RecordProof) -> None:
             record_proof.path,
             header.records_root,
         )
-    except Unproven as error:
+    except VerificationError as error:
         raise _unproven(f"the record is not one of those that the author signed: {error}") from None
 
 
@@ -193,6 +194,6 @@ def _check_hashes(hashes: Sequence[object]) -> None:
         raise Malformed("owner_hash and path are hashes of {wanted} bytes", HASH_BYTES)
 
 
-def _unproven(text: str) -> Unproven:
-    """Build an `Unproven` error for the rule ``record.proof`` with this text."""
-    return Unproven(str(violation("record.proof", text)))
+def _unproven(text: str) -> VerificationError:
+    """Build a `VerificationError` for the rule ``record.proof`` with this text."""
+    return VerificationError(str(violation("record.proof", text)))

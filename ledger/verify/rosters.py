@@ -5,7 +5,7 @@ Code that only needs the roster imports this module, and none of the modules tha
 
 from __future__ import annotations
 
-from ledger.errors import LedgerError, Malformed, Undecided, Violation
+from ledger.errors import LedgerError, Malformed, MissingData, Violation
 from ledger.governance.roster import Roster, check_chain, check_first, check_next, parse_roster, roster_hash
 from ledger.log import layout
 from ledger.log.layout import RosterPath, Source, read_file
@@ -38,7 +38,7 @@ def read_rosters(source: Source, ledger_id: bytes) -> tuple[list[Roster], list[V
             return rosters, [
                 violation("tree.limit", Sentence("roster version {version}: {problem}", version, error))
             ]
-        except Undecided as error:
+        except MissingData as error:
             return rosters, [
                 violation("roster.missing", Sentence("roster version {version}: {problem}", version, error))
             ]

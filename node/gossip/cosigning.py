@@ -19,7 +19,7 @@ import re
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from ledger.errors import LedgerError, Malformed, Undecided, Unproven
+from ledger.errors import LedgerError, Malformed, MissingData, VerificationError
 from ledger.governance.authorization import AdoptedRosters
 from ledger.origin import witness_key_name
 from ledger.tlog.checkpoint import Checkpoint
@@ -186,7 +186,7 @@ class CosignatureCollector:
             try:
                 self._witnessing.witness.cosign_held(self._flight.note, now_s)
                 self._cosigned = size
-            except (Unproven, Undecided) as error:
+            except (VerificationError, MissingData) as error:
                 # this witness has cosigned a branch that the log has left, so enough others must cosign first
                 self.own_delay = error
         return self._flight

@@ -17,7 +17,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any, TypeVar
 
-from ledger.errors import LedgerError, Malformed, StoreError, Undecided, Unproven
+from ledger.errors import LedgerError, Malformed, MissingData, StoreError, VerificationError
 from ledger.log import layout
 from ledger.log.layout import LogPath, RosterPath, Source, read_file
 from ledger.log.state import ChainState
@@ -79,7 +79,7 @@ async def take_logs(witnessing: Witnessing, source: Source, around: Surroundings
     """Fetch all logs, rosters and forks that are new in a folder; return the number of new leaves.
 
     After that this node cosigns the logs of the other agencies. If a log cannot be fetched, the node's status
-    shows the reason. Raises `Unproven` for a folder of another ledger.
+    shows the reason. Raises `VerificationError` for a folder of another ledger.
     """
 
     async def ask(work: Callable[[], Procedure[Any]]) -> Any:
@@ -140,7 +140,7 @@ async def _check_own_log(replicas: Replicas, source: Source, around: Surrounding
         note = await around.aside(_checkpoint, source, replicas.own.origin)
         if note is not None:
             await around.on_store(replicas.check_own_checkpoint, "a folder", note)
-    except (Malformed, Unproven) as error:  # not signed by this node, so it proves nothing
+    except (Malformed, VerificationError) as error:  # not signed by this node, so it proves nothing
         _log_fault(str(replicas.own.origin), str(error))
 
 
@@ -155,7 +155,7 @@ async def _exchange_cosignatures(
     """Store a folder's cosignatures for a log. Then cosign the log, unless it is this node's own log."""
     replicas = witnessing.replicas
     # Errors are ignored, because leaves do not depend on cosignatures.
-    with contextlib.suppress(Malformed, Undecided, Unproven):
+    with contextlib.suppress(Malformed, MissingData, VerificationError):
         note = await around.aside(_checkpoint, source, origin)
         lacking = await around.on_store(replicas.take_certified, origin, [note]) if note is not None else None
         if lacking is not None:

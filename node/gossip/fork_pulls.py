@@ -13,7 +13,7 @@ from contextlib import suppress
 from functools import partial
 from typing import Any
 
-from ledger.errors import Refused, Unproven
+from ledger.errors import Refused, VerificationError
 from ledger.log.layout import PIECES_MAX, LogPath, PieceKind, format_tree_path, piece_file
 from ledger.log.state import ChainState
 from ledger.origin import Origin
@@ -68,12 +68,12 @@ class ForkPulls:
         opening = await self._fetch_first_leaf(ask, origin, branch) if met == "foreign" else None
         try:
             if opening is not None:
-                parting = await self._on_store(self._replicas.forks.part_by_opening, note, opening)
+                fork_point = await self._on_store(self._replicas.forks.part_by_opening, note, opening)
             else:
-                parting = await self._find_parting(ask, origin, note, claim.size, branch)
-            is_new = parting is not None and await self._pull(ask, origin, parting, branch, opening)
-        except Unproven:
-            is_new = await self._on_store(self._replicas.forks.leave_unproven, note)
+                fork_point = await self._find_fork_point(ask, origin, note, claim.size, branch)
+            is_new = fork_point is not None and await self._pull(ask, origin, fork_point, branch, opening)
+        except VerificationError:
+            is_new = await self._on_store(self._replicas.forks.store_unexplained_checkpoint, note)
             if not is_new:
                 raise
         if is_new:
@@ -93,54 +93,57 @@ class ForkPulls:
             count += await self._on_store(self._replicas.forks.take_evidence, raw)
         for raw in await ask(lambda: fetch_pieces(origin, "unproven")):
             if await self._on_store(self._replicas.forks.compare_checkpoint, raw) == "foreign":
-                raise Unproven("an unproven note of {origin} is not signed by its log key", origin)
-            count += await self._on_store(self._replicas.forks.leave_unproven, raw)
+                raise VerificationError("an unproven note of {origin} is not signed by its log key", origin)
+            count += await self._on_store(self._replicas.forks.store_unexplained_checkpoint, raw)
         for name in await ask(lambda: fetch_branches(origin)) if names is None else names:
             count += await self.fetch_branch(ask, origin, name)
         if names is None and (cosigned := await ask(lambda: fetch_cosigned(origin))) is not None:
-            with suppress(Unproven):  # the cosigned branch is not stored here
+            with suppress(VerificationError):  # the cosigned branch is not stored here
                 await self._on_store(self._replicas.take_certified, origin, [cosigned])
         return count > 0
 
-    async def _find_parting(
+    async def _find_fork_point(
         self, ask: Ask, origin: Origin, note: bytes, size: int, branch: str
     ) -> ForkPoint | None:
         """Return where a fetched history parts from the stored branches. Fetch the tiles that this needs."""
         tiles = FetchedTiles(size)
         while True:
             try:
-                return await self._on_store(self._replicas.forks.find_parting, note, tiles)  # type: ignore[no-any-return]
+                return await self._on_store(self._replicas.forks.find_fork_point, note, tiles)  # type: ignore[no-any-return]
             except MissingTile as missing:
                 tile = missing.tile
             await ask(lambda tile=tile: fetch_tile(origin, tile, tiles, branch))  # type: ignore[misc]
 
     async def _fetch_first_leaf(self, ask: Ask, origin: Origin, branch: str) -> bytes:
-        """Return the first leaf of the history that another node shows; raise `Unproven` if there is none."""
+        """Return the first leaf of the history that another node shows; raise `VerificationError` if there is
+        none."""
         opening: bytes | None = await ask(lambda: fetch_opening(origin, branch))
         if opening is None:
-            raise Unproven("a checkpoint of {origin} is shown, and no opening that names its key", origin)
+            raise VerificationError(
+                "a checkpoint of {origin} is shown, and no opening that names its key", origin
+            )
         return opening
 
     async def _pull(
-        self, ask: Ask, origin: Origin, parting: ForkPoint, branch: str, opening: bytes | None
+        self, ask: Ask, origin: Origin, fork_point: ForkPoint, branch: str, opening: bytes | None
     ) -> bool:
         """Download and store a branch's leaves from the fork point on, or from the end of the stored part.
 
         Return whether new leaves were stored.
         """
         forks, copies = self._replicas.forks, self._replicas.copies
-        if parting.evidence is None:
-            if parting.parent == MAIN:
+        if fork_point.evidence is None:
+            if fork_point.parent == MAIN:
                 return branch != MAIN and await self._extend_main(ask, origin, branch)
-            mirror = await self._on_store(copies.branch, origin, parting.parent)
+            mirror = await self._on_store(copies.branch, origin, fork_point.parent)
             return await self._extend_branch(ask, mirror, mirror.take, branch)
-        if parting.start == 0 and opening is None:
+        if fork_point.start == 0 and opening is None:
             opening = await self._fetch_first_leaf(ask, origin, branch)
-        state, held_bytes = await self._on_store(forks.start_of, origin, parting, opening)
+        state, held_bytes = await self._on_store(forks.start_of, origin, fork_point, opening)
         pulled = await ask(lambda: pull(state, held_bytes, branch=branch))
         if pulled is None:
             return False
-        mirror = await self._on_store(forks.store_branch, origin, parting, pulled, verify_many)
+        mirror = await self._on_store(forks.store_branch, origin, fork_point, pulled, verify_many)
         if mirror is None:  # a branch beyond the limits is no news, or the node would ask again at once
             return False
         await self._extend_branch(ask, mirror, mirror.take, branch)

@@ -17,7 +17,15 @@ import contextlib
 from collections.abc import Callable, Coroutine
 from typing import TypeVar
 
-from ledger.errors import Conflict, LedgerError, Malformed, Refused, StoreError, Undecided, Unproven
+from ledger.errors import (
+    Conflict,
+    LedgerError,
+    Malformed,
+    MissingData,
+    Refused,
+    StoreError,
+    VerificationError,
+)
 from ledger.log.layout import RosterPath, format_tree_path
 from ledger.log.state import ChainState
 from ledger.origin import Origin
@@ -288,7 +296,7 @@ class Gossip:
         if answer is None:
             return False
         if answer.ledger_id != self._rosters.ledger_id:
-            raise Unproven("{agency} belongs to another ledger", agency)
+            raise VerificationError("{agency} belongs to another ledger", agency)
         after = merge(before, answer)
         if after.digest == since:  # without news the right answer is 304, after a wait
             raise Malformed("{agency} reports old data as new", agency)
@@ -344,7 +352,7 @@ class Gossip:
             paths = [format_tree_path(RosterPath(version, is_note)) for is_note in (False, True)]
             pair = [await self.drive(agency, lambda path=path: fetch_file(path)) for path in paths]  # type: ignore[misc]
             if None in pair:
-                raise Undecided(
+                raise MissingData(
                     "{agency} does not have the roster version {version} that it names", agency, version
                 )
             try:
@@ -424,7 +432,7 @@ class Gossip:
             if pulled is None:
                 return -1
             new = await self._take_parts(agency, state, pulled, bundles_max, begun)
-        except (Malformed, Refused, Unproven):
+        except (Malformed, Refused, VerificationError):
             # a different history is read from the middle, so its bytes may not even be leaves
             looked = -1 if self._replicas.copy_of(origin) is None else await self._check_fork(agency, origin)
             if looked < 0:

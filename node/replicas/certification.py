@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping
 
-from ledger.errors import Unproven
+from ledger.errors import VerificationError
 from ledger.governance.authorization import PlacedCard, SignedCard
 from ledger.governance.quorum import counting_cards, is_certified, transition_of, witness_verifier
 from ledger.log.state import ChainState
@@ -52,9 +52,10 @@ def log_key(state: ChainState) -> NoteVerifier | None:
 
 
 def check_history(checkpoint: Checkpoint, root: bytes) -> None:
-    """Raise `Unproven` unless the stored leaves, up to the checkpoint's size, have the checkpoint's root."""
+    """Raise `VerificationError` unless the stored leaves, up to the checkpoint's size, have the checkpoint's
+    root."""
     if root != checkpoint.root:
-        raise Unproven(
+        raise VerificationError(
             "{origin}: two histories are signed by its log key: the checkpoint of size {size} has "
             "root {root}, the leaves held give {other_root}",
             checkpoint.origin,
@@ -112,8 +113,8 @@ class Certification:
         """Verify and store the new cosignatures on the signed checkpoint ``raw``, and certify the checkpoint
         if they make a quorum; return whether any was new and valid.
 
-        If some leaves of the checkpoint are not stored yet, store nothing. Raise `Unproven` if the log's key
-        has not signed the checkpoint, or if no stored branch has the checkpoint's root.
+        If some leaves of the checkpoint are not stored yet, store nothing. Raise `VerificationError` if the
+        log's key has not signed the checkpoint, or if no stored branch has the checkpoint's root.
         """
         note = parse_note(raw)
         checkpoint = parse_checkpoint(note.text)
@@ -180,7 +181,7 @@ class Certification:
         return {line.name: (size, cosignature_time(line)) for size, line in lines}
 
     def check_root(self, checkpoint: Checkpoint) -> None:
-        """Raise `Unproven` unless the stored leaves have the checkpoint's root.
+        """Raise `VerificationError` unless the stored leaves have the checkpoint's root.
 
         All leaves up to the checkpoint's size must be stored.
         """
@@ -317,7 +318,7 @@ def is_good(text: str, line: SignatureLine, verifier: NoteVerifier) -> bool:
     """Return whether ``line`` is a valid cosignature by ``verifier`` on the checkpoint ``text``."""
     try:
         check_cosignature(text, line, verifier)
-    except Unproven:
+    except VerificationError:
         return False
     return True
 

@@ -18,7 +18,7 @@ from dataclasses import dataclass
 from itertools import islice, zip_longest
 
 from ledger.crypto import VerifyMany
-from ledger.errors import Malformed, Refused, Undecided, Unproven
+from ledger.errors import Malformed, MissingData, Refused, VerificationError
 from ledger.governance.roster import Roster
 from ledger.log.layout import LogPath, format_tree_path, transition_file
 from ledger.log.leaf import parse_leaf
@@ -134,12 +134,12 @@ def pull_certified(origin: Origin, versions: Sequence[int]) -> Procedure[list[by
 def _key_of_opening(state: ChainState, opening: bytes) -> NoteVerifier:
     """Check a log's first leaf, and return the public key that the leaf names for the log's checkpoints.
 
-    Raise `Refused` or `Unproven` if the leaf is not valid.
+    Raise `Refused` or `VerificationError` if the leaf is not valid.
     """
     opened, [judged] = extend(state, [opening], lambda entry_id: False)
     key = log_key(opened)
     if key is None:
-        raise Refused(judged.violations) if judged.violations else Unproven("no opening at index 0")
+        raise Refused(judged.violations) if judged.violations else VerificationError("no opening at index 0")
     return key
 
 
@@ -182,15 +182,15 @@ class Mirror:
         """Judge and store fetched leaves, and return the number of new leaves.
 
         ``settle`` runs at the start of the transaction, to write more data. Raise `Refused` for an invalid
-        leaf, `Unproven` for a false checkpoint or another history than the stored one, and `Undecided` if
-        something is missing. After an error the store is unchanged.
+        leaf, `VerificationError` for a false checkpoint or another history than the stored one, and
+        `MissingData` if something is missing. After an error the store is unchanged.
         """
         if pulled.start != self.state.size:
             return 0  # another pull has stored these leaves already
         state, leaves = self._extend(pulled, check_signatures)
         key = log_key(state)
         if key is None:
-            raise Undecided("{origin} has no opening yet", self.origin)
+            raise MissingData("{origin} has no opening yet", self.origin)
         checkpoint, note = open_checkpoint(pulled.note, key)
         self._check_root(state, checkpoint, pulled.consistency)
         if leaves:
@@ -209,10 +209,10 @@ class Mirror:
         state, leaves = self.state, list[StoredLeaf]()
         new: set[bytes] = set()
         for part, judge in zip_longest(_split_by_bundle(state.size, pulled.leaves), pulled.judges):
-            stretch = judge() if judge else None
-            plain_state = None if stretch is None else self._apply_fast_path(state, stretch, new)
-            if plain_state is not None and stretch is not None:
-                leaves += _plain_leaves(state.size, part, stretch)
+            plain_leaves = judge() if judge else None
+            plain_state = None if plain_leaves is None else self._apply_fast_path(state, plain_leaves, new)
+            if plain_state is not None and plain_leaves is not None:
+                leaves += _plain_leaves(state.size, part, plain_leaves)
                 state = plain_state
             else:
                 state, judged = self._judge_leaves(state, part, check_signatures, new)
@@ -221,25 +221,25 @@ class Mirror:
         return state, leaves
 
     def _apply_fast_path(
-        self, state: ChainState, stretch: fast_path.PlainLeaves, new: set[bytes]
+        self, state: ChainState, plain_leaves: fast_path.PlainLeaves, new: set[bytes]
     ) -> ChainState | None:
         """Return the log's state after a bundle of leaves that passed the fast check.
 
         Return None unless all are surely valid, for example if an entry occurs twice.
         """
-        ids = split(stretch.entry_ids)
+        ids = split(plain_leaves.entry_ids)
         is_known = len(set(ids)) < len(ids) or not new.isdisjoint(ids)
         is_known = is_known or (self.origin.era > 1 and any(map(self.is_before, ids)))
         if is_known or self._store.has_any(str(self.origin), ids, self.branch):
             return None
-        return extend_plain(state, stretch)
+        return extend_plain(state, plain_leaves)
 
     def _judge_leaves(
         self, state: ChainState, raws: Sequence[bytes], check_signatures: VerifyMany, new: set[bytes]
     ) -> tuple[ChainState, list[JudgedLeaf]]:
         """Judge leaf by leaf; return the new state and the verdicts.
 
-        Raise `Refused` for rules that a leaf of the main branch breaks, and `Undecided` if something is
+        Raise `Refused` for rules that a leaf of the main branch breaks, and `MissingData` if something is
         missing.
         """
 
@@ -249,11 +249,11 @@ class Mirror:
 
         state, judged = extend(state, raws, is_seen, check_signatures)
         violations = [violation for leaf in judged for violation in leaf.violations]
-        refusals = [violation for violation in violations if violation.rule.error is not Undecided]
+        refusals = [violation for violation in violations if violation.rule.error is not MissingData]
         if refusals and self.branch == MAIN:
             raise Refused(tuple(refusals))
         if len(violations) > len(refusals):
-            raise Undecided(str(next(violation for violation in violations if violation not in refusals)))
+            raise MissingData(str(next(violation for violation in violations if violation not in refusals)))
         return state, judged
 
     def _store_leaves(
@@ -271,7 +271,8 @@ class Mirror:
                 self._store.put_checkpoint(origin, note, checkpoint.size, checkpoint.root, branch=self.branch)
 
     def _check_root(self, state: ChainState, checkpoint: Checkpoint, consistency: tuple[bytes, ...]) -> None:
-        """Raise `Unproven` unless the leaves up to ``state`` and the checkpoint are of the same history."""
+        """Raise `VerificationError` unless the leaves up to ``state`` and the checkpoint are of the same
+        history."""
         size, root = state.size, state.tree.root()
         if checkpoint.size > size:
             check_consistency(size, checkpoint.size, consistency, root, checkpoint.root)
@@ -296,9 +297,11 @@ def _split_by_bundle(start: int, raws: Sequence[bytes]) -> Iterator[Sequence[byt
         raws, end = raws[end:], TILE_WIDTH
 
 
-def _plain_leaves(start: int, raws: Sequence[bytes], stretch: fast_path.PlainLeaves) -> Iterator[StoredLeaf]:
+def _plain_leaves(
+    start: int, raws: Sequence[bytes], plain_leaves: fast_path.PlainLeaves
+) -> Iterator[StoredLeaf]:
     """Yield the leaves that passed the fast check as rows for the store, with index, hash and entry id."""
-    rows = zip(raws, split(stretch.hashes), split(stretch.entry_ids), strict=True)
+    rows = zip(raws, split(plain_leaves.hashes), split(plain_leaves.entry_ids), strict=True)
     for index, (raw, hash_, entry_id) in enumerate(rows, start):
         yield StoredLeaf(index, raw, hash_, entry_id)
 
@@ -385,8 +388,8 @@ class Copies:
     def new_branch(self, origin: Origin, parent: str, start: int, first: bytes) -> Mirror:
         """Return a copy for a new branch that leaves the branch ``parent`` at index ``start``.
 
-        ``first`` is the new branch's first own leaf. Raise `Undecided` if the state that the opening keeps is
-        not stored.
+        ``first`` is the new branch's first own leaf. Raise `MissingData` if the state that the opening keeps
+        is not stored.
         """
         name = name_of(first)
         if start == 0:
@@ -400,8 +403,8 @@ class Copies:
     def begin(self, origin: Origin, opening: bytes) -> Mirror:
         """Return an empty copy for a new or repaired log whose first leaf is ``opening``.
 
-        Raise `Undecided` if the state that the era keeps is not stored, and `Malformed` if the leaf names no
-        state.
+        Raise `MissingData` if the state that the era keeps is not stored, and `Malformed` if the leaf names
+        no state.
         """
         if origin.era == 1:
             return Mirror(self._database, self._store, self._logs.empty(origin))
@@ -415,14 +418,15 @@ class Copies:
     def begin_within_bounds(self, origin: Origin, opening: bytes, rosters: Sequence[Roster]) -> Mirror:
         """Return an empty copy as `begin` does, but limit the eras that a thief of an old root key can open.
 
-        If the agency already has `ERAS_MAX` excluded eras, raise `Unproven` for another excluded era.
+        If the agency already has `ERAS_MAX` excluded eras, raise `VerificationError` for another excluded
+        era.
         """
         copy = self.begin(origin, opening)
         excluded = sum(era in self._cut_off for era in self._eras.get(origin.agency, ()))
         if excluded >= ERAS_MAX:
             opened, _ = extend(copy.state, [opening], copy.is_before)
             if is_era_cut_off(origin, opened.authority.roster, rosters):
-                raise Unproven("{origin}: a roster version ends the log before this era", origin)
+                raise VerificationError("{origin}: a roster version ends the log before this era", origin)
         return copy
 
     def keep(self, mirror: Mirror) -> None:

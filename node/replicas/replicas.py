@@ -6,7 +6,7 @@ import contextlib
 from collections.abc import Mapping, Sequence
 
 from ledger.crypto import VerifyMany
-from ledger.errors import LedgerError, Unproven
+from ledger.errors import LedgerError, VerificationError
 from ledger.governance.quorum import OPENINGS_MAX, format_card_entries
 from ledger.governance.roster import Roster
 from ledger.log.state import ChainState
@@ -167,10 +167,10 @@ class Replicas:
         """
         for note in notes:
             if parse_checkpoint(parse_note(note).text).origin != str(origin):
-                raise Unproven("a checkpoint of another log was shown as one of {origin}", origin)
+                raise VerificationError("a checkpoint of another log was shown as one of {origin}", origin)
             try:
                 self.certification.take(note)
-            except Unproven:  # the checkpoint belongs to a history that is not stored
+            except VerificationError:  # the checkpoint belongs to a history that is not stored
                 self.forks.note_checkpoint(note)
                 raise
         return self.certification.lacking_of(str(origin))
@@ -242,8 +242,8 @@ class Replicas:
     def hear(self, agency: str, note: bytes | None) -> None:
         """Check another agency's checkpoint of the own log, and count the agency as having answered.
 
-        ``note`` is a checkpoint, or None if the agency holds nothing. Raise `Unproven` if this log's key did
-        not sign the checkpoint. Then the agency has not answered yet.
+        ``note`` is a checkpoint, or None if the agency holds nothing. Raise `VerificationError` if this log's
+        key did not sign the checkpoint. Then the agency has not answered yet.
         """
         if agency in self.mirrors:
             self.check_own_checkpoint(agency, note)
@@ -252,7 +252,7 @@ class Replicas:
     def check_own_checkpoint(self, who: str, note: bytes | None) -> None:
         """Compare a peer's checkpoint of the own log with the database; stop on a conflict.
 
-        Store its cosignatures. ``who`` names the source. Raise `Unproven` if
+        Store its cosignatures. ``who`` names the source. Raise `VerificationError` if
         this log's key did not sign the checkpoint.
         """
         answer = HeldByPeer(size=0, root=EMPTY_ROOT)

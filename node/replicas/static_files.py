@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from ledger.errors import Malformed, Undecided
+from ledger.errors import Malformed, MissingData
 from ledger.log.layout import LogPath, RosterPath, parse_tree_path
 from ledger.log.leaf import parse_leaf
 from ledger.origin import Origin, witness_key_name
@@ -83,7 +83,7 @@ class StaticTree:
                 pair = self._rosters.get(parsed.version)
                 return None if pair is None else pair[parsed.is_note]
             return self._read_log(parsed)
-        except (Malformed, Undecided):  # an invalid path, or leaves that this node does not have
+        except (Malformed, MissingData):  # an invalid path, or leaves that this node does not have
             return None
 
     def _read_log(self, path: LogPath) -> bytes | None:

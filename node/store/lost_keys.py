@@ -96,10 +96,10 @@ def absent_entries(store: LogStore, logs: StoredLogs, state: ChainState) -> Iter
     """
     *earlier, current = [set(placed.card.registrar_keys) for placed in state.authority.cards] or [set()]
     gone = _desk_keys(state).union(*earlier) - current
-    for stretch in logs.history(state.origin):
-        name = str(stretch.origin)
-        for index in store.without_contents(name, stretch.size, stretch.branch):
-            header = parse_leaf(store.leaf(name, index, stretch.branch)).header
+    for prefix in logs.history(state.origin):
+        name = str(prefix.origin)
+        for index in store.without_contents(name, prefix.size, prefix.branch):
+            header = parse_leaf(store.leaf(name, index, prefix.branch)).header
             if header.author not in gone:
                 yield header.entry_id
 

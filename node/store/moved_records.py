@@ -105,10 +105,10 @@ class MovedRecords:
         place = self._logs.find_entry(history, stored.entry_id)
         if place is None:
             return self._position_if_absent(stored, history)
-        stretch, index = place
-        era, at = stretch.origin.era, replace(stretch, size=index)
-        if 1 <= index <= self._count_moved(stretch):
-            for number, first in enumerate(self._places_on_closed(stretch, stored.entry_id)):
+        prefix, index = place
+        era, at = prefix.origin.era, replace(prefix, size=index)
+        if 1 <= index <= self._count_moved(prefix):
+            for number, first in enumerate(self._places_on_closed(prefix, stored.entry_id)):
                 if first is not None:
                     return _EntryPosition(order=(era, 0, number, first.size), at=at, first=first)
         return _EntryPosition(
@@ -136,11 +136,11 @@ class MovedRecords:
         The entry comes with the first opening that closed its branch. If no opening closed the branch, the
         entry comes last, and only in the complete log.
         """
-        for stretch in reversed(history):
-            for number, first in enumerate(self._places_on_closed(stretch, stored.entry_id)):
+        for prefix in reversed(history):
+            for number, first in enumerate(self._places_on_closed(prefix, stored.entry_id)):
                 if first is not None:
                     return _EntryPosition(
-                        order=(stretch.origin.era, 0, number, first.size), at=None, first=first
+                        order=(prefix.origin.era, 0, number, first.size), at=None, first=first
                     )
         is_whole, last = history[0].origin == self._origin, self._origin.era + 1
         late = self._find_on_any_branch(stored.entry_id, before=self._origin.era) if is_whole else None
@@ -175,9 +175,9 @@ class MovedRecords:
         index = self._store.find_entry(str(at.origin), entry_id, at.branch)
         return replace(at, size=index) if index is not None and index < at.size else None
 
-    def _count_moved(self, stretch: BranchPrefix) -> int:
+    def _count_moved(self, prefix: BranchPrefix) -> int:
         """Return how many entries the repair that began this branch took over from closed branches."""
-        reconcile = self._kept(stretch.origin, stretch.branch)
+        reconcile = self._kept(prefix.origin, prefix.branch)
         return reconcile.moved[0] if reconcile else 0
 
     def _find_author(self, at: BranchPrefix) -> tuple[object, int]:

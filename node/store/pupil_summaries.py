@@ -11,7 +11,7 @@ from collections.abc import Iterator, Mapping, Sequence, Set
 from pathlib import Path
 
 from ledger import crypto
-from ledger.errors import StoreError, Unproven
+from ledger.errors import StoreError, VerificationError
 from node.store.database import Database, batches
 from node.store.datakeys import DataKey, KeyStore
 
@@ -86,7 +86,7 @@ def unlock_each(path: Path | str, locked: Sequence[tuple[bytes, bytes]]) -> list
     """
     try:
         return [crypto.unlock(*key_and_data) for key_and_data in locked]
-    except Unproven:
+    except VerificationError:
         raise StoreError(
             "{path}: a body does not open under its key: the file is damaged; restore a backup "
             "and post the entry again",

@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from functools import cache
 
-from ledger.errors import Undecided
+from ledger.errors import MissingData
 from ledger.forks.branches import Branches
 from ledger.forks.witness_rule import LogFacts, is_given_up, why_not_cosign
 from ledger.governance.roster import LogEnd, Roster
@@ -36,7 +36,7 @@ class Promises:
     def why_not(self, origin: Origin, size: int, root: bytes) -> str | None:
         """Return why this node's earlier cosignatures, a fork or the roster forbid cosigning; else None.
 
-        Raise `Undecided` if a branch that decides the answer is missing.
+        Raise `MissingData` if a branch that decides the answer is missing.
         """
         eras = self.logs.eras(origin.agency)
         rosters = self.rosters()
@@ -92,7 +92,7 @@ class Promises:
         place = Origin(origin.ledger, origin.agency, own.era)
         name = self.logs.holding(place, own.size, own.root)
         if name is None:
-            raise Undecided(
+            raise MissingData(
                 "what was cosigned of {place} at {size} entries is not here any more", place, own.size
             )
         roster = self.logs.state(place, name, own.size).authority.roster

@@ -21,7 +21,7 @@ from importlib.metadata import version
 from typing import TYPE_CHECKING
 
 from ledger import crypto
-from ledger.errors import Undecided
+from ledger.errors import MissingData
 from ledger.verify.fast_path import (
     Judge,
     JudgeAhead,
@@ -116,32 +116,34 @@ RETRIES = 10
 def judging_on(address: str) -> Iterator[JudgeAhead]:
     """Yield a function that checks bundles of leaves on the Dask cluster at ``address``.
 
-    Raises `Undecided` if Dask is not installed, if no scheduler or worker answers, or if a worker
+    Raises `MissingData` if Dask is not installed, if no scheduler or worker answers, or if a worker
     lacks this version of the program.
     """
     try:
         from distributed import Client  # takes half a second, and few auditors have Dask
     except ImportError:
-        raise Undecided(
+        raise MissingData(
             "--dask needs Dask: pip install distributed (or: pipx inject portfolio-ledger distributed)"
         ) from None
     try:
         client = Client(address, timeout=CONNECT_TIMEOUT_S, set_as_default=False)
     except (OSError, ValueError, TimeoutError) as error:
-        raise Undecided("no Dask scheduler answers at {address}: {reason}", address, error) from None
+        raise MissingData("no Dask scheduler answers at {address}: {reason}", address, error) from None
     with client:
         _check_workers(client, address)
         yield judging_by(client.get_executor(pure=False, retries=RETRIES))
 
 
 def _check_workers(client: Client, address: str) -> None:
-    """Raise `Undecided` if a worker does not have this version of pledger.
+    """Raise `MissingData` if a worker does not have this version of pledger.
 
     Otherwise the worker would end at its first bundle, without any message.
     """
     versions = client.run(version, PACKAGE, on_error="return")
     if not versions:
-        raise Undecided("the Dask scheduler at {address} has no workers", address)
+        raise MissingData("the Dask scheduler at {address} has no workers", address)
     for worker, answer in versions.items():
         if answer != VERSION:
-            raise Undecided("the worker {worker} has no pledger {version}: install it there", worker, VERSION)
+            raise MissingData(
+                "the worker {worker} has no pledger {version}: install it there", worker, VERSION
+            )

@@ -13,7 +13,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from ledger.errors import Malformed, Undecided
+from ledger.errors import Malformed, MissingData
 from ledger.log.layout import Source
 from pledger.dossier.sources import HttpSource, open_path
 
@@ -45,19 +45,19 @@ def open_source(place: str) -> Iterator[Source]:
 def open_store(address: str) -> tuple[AbstractFileSystem, str]:
     """Return the fsspec file system of an address, and the path within the file system.
 
-    Raise `Undecided` if fsspec or the package for this kind of address is missing, or if the address is
+    Raise `MissingData` if fsspec or the package for this kind of address is missing, or if the address is
     invalid.
     """
     try:
         import fsspec
     except ImportError:
-        raise Undecided(
+        raise MissingData(
             "{address} needs fsspec: pip install fsspec (or: pipx inject portfolio-ledger fsspec)", address
         ) from None
     try:
         system, root = fsspec.url_to_fs(address)
     except (ImportError, ValueError, OSError) as error:
-        raise Undecided("{address} cannot be opened: {reason}", address, error) from None
+        raise MissingData("{address} cannot be opened: {reason}", address, error) from None
     return system, root.rstrip("/")
 
 
@@ -102,6 +102,6 @@ class StoreSource:
             self._sizes = {name[start:]: int(details["size"]) for name, details in listed.items()}
         return self._sizes
 
-    def _read_error(self, error: Exception) -> Undecided:
+    def _read_error(self, error: Exception) -> MissingData:
         """Return the error for a file system that cannot be read."""
-        return Undecided("{address} cannot be read: {reason}", self._address, error)
+        return MissingData("{address} cannot be read: {reason}", self._address, error)

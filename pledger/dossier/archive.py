@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import replace
 from pathlib import Path
 
-from ledger.errors import Malformed, Undecided
+from ledger.errors import Malformed, MissingData
 from ledger.governance.roster import Roster, parse_roster, shown_eras
 from ledger.log import layout
 from ledger.log.layout import (
@@ -62,12 +62,12 @@ def members_of(
     path.
 
     ``source`` has the files. ``branches`` returns the names of an era's branches; without ``branches`` they
-    come from the list of files in ``source``. Raise `Undecided` if a file is missing that a published
+    come from the list of files in ``source``. Raise `MissingData` if a file is missing that a published
     checkpoint covers. The files are not verified here: the caller verifies the finished dossier.
     """
     first = _read_required(source, RosterPath(1, is_note=False))
     if parse_roster(first).hash != ledger_id:
-        raise Undecided(
+        raise MissingData(
             "this source belongs to ledger {hash}, not {ledger_id}",
             parse_roster(first).hash.hex(),
             ledger_id.hex(),
@@ -195,13 +195,13 @@ def _read(source: Source, path: RosterPath | LogPath) -> bytes | None:
 
 
 def _read_required(source: Source, path: RosterPath | LogPath) -> bytes:
-    """Return the content of a file; raise `Undecided` if ``source`` does not have the file."""
+    """Return the content of a file; raise `MissingData` if ``source`` does not have the file."""
     data = _read(source, path)
     if data is None:
-        raise Undecided("{path} is not there", format_tree_path(path))
+        raise MissingData("{path} is not there", format_tree_path(path))
     return data
 
 
 def _member(source: Source, path: RosterPath | LogPath) -> tuple[str, bytes]:
-    """Return path and content of a file; raise `Undecided` if ``source`` does not have the file."""
+    """Return path and content of a file; raise `MissingData` if ``source`` does not have the file."""
     return format_tree_path(path), _read_required(source, path)

@@ -14,7 +14,7 @@ from pathlib import Path
 from stat import S_ISREG
 from typing import TypeVar
 
-from ledger.errors import Malformed, Undecided
+from ledger.errors import Malformed, MissingData
 from ledger.log.layout import Source
 from ledger.origin import Origin
 from pledger.client.http_client import HttpClient
@@ -52,7 +52,7 @@ class DirectorySource:
         except OSError as error:
             if error.errno in (ENOENT, ENOTDIR, ELOOP):
                 return None
-            raise Undecided("{path} cannot be read: {strerror}", path, error.strerror) from None
+            raise MissingData("{path} cannot be read: {strerror}", path, error.strerror) from None
 
     def names(self) -> list[str] | None:
         """Return the names of all files, in order."""
@@ -69,14 +69,14 @@ class ZipSource:
     def __init__(self, path: Path) -> None:
         """Open the ZIP.
 
-        Raise `Malformed` if the file is no ZIP, and `Undecided` if the file cannot be read.
+        Raise `Malformed` if the file is no ZIP, and `MissingData` if the file cannot be read.
         """
         try:
             self._stream = path.open("rb")
             weakref.finalize(self, self._stream.close)  # the file stays open as long as the source exists
             members = read_directory(self._stream)
         except OSError as error:
-            raise Undecided("{path} cannot be read: {strerror}", path, error.strerror or error) from None
+            raise MissingData("{path} cannot be read: {strerror}", path, error.strerror or error) from None
         except Malformed as error:
             raise Malformed("{path}: {problem}", path.name, error) from None
         names = [member.name.decode(errors="surrogateescape") for member in members]
@@ -142,9 +142,9 @@ def branches_in(source: Source, origin: Origin) -> list[str]:
 
 
 def open_path(path: Path) -> Source:
-    """Return the source for a directory or ZIP; raise `Undecided` if the path does not exist."""
+    """Return the source for a directory or ZIP; raise `MissingData` if the path does not exist."""
     if path.is_dir():
         return DirectorySource(path)
     if not path.exists():
-        raise Undecided("{path} does not exist: give a dossier (ZIP), a directory or a URL", path)
+        raise MissingData("{path} does not exist: give a dossier (ZIP), a directory or a URL", path)
     return ZipSource(path)

@@ -25,7 +25,7 @@ from urllib.parse import parse_qsl
 
 from ledger import codec
 from ledger.codec import Hash, between, typed
-from ledger.errors import Malformed, Unproven
+from ledger.errors import Malformed, VerificationError
 from ledger.origin import ERA_MAX, check_name
 
 HEADS_PATH = "/v1/heads"
@@ -146,15 +146,15 @@ def decode_head_list(data: bytes) -> HeadList:
 def merge(before: HeadList | None, answer: HeadList) -> HeadList:
     """Apply a node's changed rows (size and root of each log) to its known rows; return the full list.
 
-    ``before`` are the heads known before ``answer``, or None. Raise `Unproven` if the merged rows do not have
-    the digest that ``answer`` names.
+    ``before`` are the heads known before ``answer``, or None. Raise `VerificationError` if the merged rows do
+    not have the digest that ``answer`` names.
     """
     if answer.is_whole:
         return answer
     rows = {row.log: row for row in (*(before.rows if before else ()), *answer.rows)}
     merged = tuple(rows[log] for log in sorted(rows))
     if digest_of(answer.roster, merged) != answer.digest:
-        raise Unproven("the changes of a head list do not lead to its digest")
+        raise VerificationError("the changes of a head list do not lead to its digest")
     return replace(answer, is_whole=True, rows=merged)
 
 

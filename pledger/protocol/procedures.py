@@ -12,7 +12,7 @@ from hashlib import sha256
 from typing import Any
 
 from ledger import codec
-from ledger.errors import Malformed, Unproven
+from ledger.errors import Malformed, VerificationError
 from ledger.json_reader import parse_json
 from ledger.log import layout
 from ledger.log.layout import LogPath, format_tree_path
@@ -148,8 +148,8 @@ def fetch_head_list(since: bytes | None, wait_s: int) -> Procedure[HeadList | No
 def fetch_file(path: str, offset: int = 0) -> Procedure[bytes | None]:
     """Return the bytes of a file in the static tree from ``offset`` on, or None if the node lacks the file.
 
-    Raise `Unproven` if the file has fewer than ``offset`` bytes, and `Malformed` if the file is larger than
-    files of its kind can be.
+    Raise `VerificationError` if the file has fewer than ``offset`` bytes, and `Malformed` if the file is
+    larger than files of its kind can be.
     """
     bytes_max = layout.bytes_max(layout.parse_tree_path(path))
     room = PROBLEM_BYTES_MAX  # a refusal may be larger than a small file
@@ -159,7 +159,7 @@ def fetch_file(path: str, offset: int = 0) -> Procedure[bytes | None]:
     if response.status == 404:
         return None
     if response.status == NO_SUCH_RANGE:
-        raise Unproven("{path} has fewer bytes than the {offset} that are here", path, offset)
+        raise VerificationError("{path} has fewer bytes than the {offset} that are here", path, offset)
     check_answer(response)
     if len(response.body) > bytes_max:
         raise Malformed("{path} is too large", path)
@@ -172,15 +172,15 @@ def check_receipt(
 ) -> tuple[TlogProof, Leaf, Checkpoint]:
     """Check that a receipt proves the entry ``entry_id``; return the receipt's proof, leaf and checkpoint.
 
-    The leaf stands in the ``extra`` line of the receipt. Raise `Malformed` or `Unproven` if the receipt is
-    not valid.
+    The leaf stands in the ``extra`` line of the receipt. Raise `Malformed` or `VerificationError` if the
+    receipt is not valid.
     """
     proof = parse_proof(receipt)
     if proof.extra is None:
         raise Malformed("the receipt does not carry its leaf")
     leaf = parse_leaf(proof.extra)
     if leaf.header.entry_id != entry_id:
-        raise Unproven("the receipt is for another entry")
+        raise VerificationError("the receipt is for another entry")
     return proof, leaf, check_proof(proof, leaf.hash, verifier)
 
 
@@ -210,13 +210,13 @@ def fetch_leaves(
 
     Return the new leaves.
 
-    ``held_bytes`` is the length of the first ``held`` leaves in the bundle. Raise `Unproven` if the bundle
-    has no more bytes than that: new leaves make a bundle longer, so the node shows another history.
+    ``held_bytes`` is the length of the first ``held`` leaves in the bundle. Raise `VerificationError` if the
+    bundle has no more bytes than that: new leaves make a bundle longer, so the node shows another history.
     """
     path = format_tree_path(LogPath(origin.agency, origin.era, branch, tile))
     raw = yield from fetch_file(path, held_bytes)
     if raw is None:
-        raise Unproven("{path} is needed for a published checkpoint, but is missing", path)
+        raise VerificationError("{path} is needed for a published checkpoint, but is missing", path)
     return decode_bundle(raw, tile.width - held)
 
 
@@ -236,11 +236,12 @@ def fetch_consistency(origin: Origin, old: int, new: int, branch: str = "") -> P
 
 
 def fetch_tile(origin: Origin, tile: Tile, tiles: FetchedTiles, branch: str = "") -> Procedure[None]:
-    """Fetch a hash tile and add it to ``tiles``; raise `Unproven` if the node does not have the tile."""
+    """Fetch a hash tile and add it to ``tiles``; raise `VerificationError` if the node does not have the
+    tile."""
     path = format_tree_path(LogPath(origin.agency, origin.era, branch, tile))
     raw = yield from fetch_file(path)
     if raw is None:
-        raise Unproven("{path} is needed for a published checkpoint, but is missing", path)
+        raise VerificationError("{path} is needed for a published checkpoint, but is missing", path)
     tiles.add(tile, raw)
 
 

@@ -68,8 +68,8 @@ class AnnouncedBody:
 def parse_announced(value: str, *, ledger_id: bytes, agency: str) -> AnnouncedBody:
     """Verify the signed header of a large upload; return the signer's key and the announced hash of the body.
 
-    Raise `Malformed` if the value has another form, and `Unproven` if the signature is not valid for this
-    ledger and agency.
+    Raise `Malformed` if the value has another form, and `VerificationError` if the signature is not valid for
+    this ledger and agency.
     """
     match = _VALUE.fullmatch(value)
     if match is None:

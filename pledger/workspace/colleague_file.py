@@ -18,7 +18,7 @@ from dataclasses import dataclass, field
 from ledger import codec, crypto
 from ledger.codec import MapForm
 from ledger.crypto import SigningKey
-from ledger.errors import Malformed, Unproven
+from ledger.errors import Malformed, VerificationError
 from pledger.workspace.no_marks import Noted
 from pledger.workspace.outbox import FILE_BYTES_MAX, OutboxEntry, StoredState, format_stored, parse_stored
 from pledger.workspace.pupil import Pupil
@@ -60,18 +60,19 @@ def seal_colleague_file(file: ColleagueFile, writer: SigningKey, reader: bytes) 
 
 
 def writer_of(data: bytes) -> bytes:
-    """Return the staff key that signed a file; raise `Malformed` or `Unproven` for invalid files."""
+    """Return the staff key that signed a file; raise `Malformed` or `VerificationError` for invalid files."""
     return _parse_signed(data)[0]
 
 
 def open_colleague_file(data: bytes, reader: SigningKey) -> ColleagueFile:
     """Decrypt a file and return the content. The entries are not checked yet.
 
-    Raises `Malformed` for invalid bytes, `Unproven` for a file that was changed or is for another reader.
+    Raises `Malformed` for invalid bytes, `VerificationError` for a file that was changed or is for another
+    reader.
     """
     writer, wanted, sealed = _parse_signed(data)
     if wanted != reader.public_key:
-        raise Unproven("the file is for another key: ask your colleague to save one for yours")
+        raise VerificationError("the file is for another key: ask your colleague to save one for yours")
     plain = crypto.open_sealed(crypto.sealing_seed_of(reader), sealed)
     content = codec.load(_Content, plain, "a colleague's file")
     if len({line.pseudonym for line in content.pupils}) != len(content.pupils):

@@ -19,7 +19,7 @@ from pathlib import Path
 
 from ledger import codec
 from ledger.crypto import SigningKey, sealing_key_of
-from ledger.errors import Malformed, StoreError, Unproven
+from ledger.errors import Malformed, StoreError, VerificationError
 from ledger.records.entry import records_root
 from ledger.records.rights import is_kept_by
 from ledger.sentence import Sentence
@@ -113,7 +113,8 @@ class Colleagues:
 
 
 def read_colleagues(home: Path, signer: SigningKey) -> Colleagues:
-    """Return the colleagues from the workspace; raise `Malformed` or `Unproven` for a damaged file."""
+    """Return the colleagues from the workspace; raise `Malformed` or `VerificationError` for a damaged
+    file."""
     return read_locked(home / FILE, signer, Colleagues, bytes_max=BYTES_MAX)
 
 
@@ -269,13 +270,13 @@ def take_file(
 
     The writer must be a colleague, the own key, or the key that a person has ``named``. ``sharing`` are the
     keys that may still change names: from all other writers only entries are accepted, because the agency's
-    log proves them. Raises `Malformed` or `Unproven` for an invalid file, and then changes nothing.
+    log proves them. Raises `Malformed` or `VerificationError` for an invalid file, and then changes nothing.
     """
     writer, home = writer_of(data), session.workspace.home
     colleagues = read_colleagues(home, session.signer)
     colleague, is_own = colleagues.called(writer), writer == session.signer.public_key
     if not (colleague or is_own or writer == named):
-        raise Unproven(
+        raise VerificationError(
             "the file was made by a key that you have not added: type the key of the colleague who made it"
         )
     file = open_colleague_file(
@@ -305,19 +306,20 @@ def take_file(
 
 
 def _check_entry(session: Session, stored: OutboxEntry) -> None:
-    """Raise `Malformed` or `Unproven` unless the agency's log has this entry with exactly these records."""
+    """Raise `Malformed` or `VerificationError` unless the agency's log has this entry with exactly these
+    records."""
     header = stored.submission.entry.header
     if stored.receipt is None or stored.state != "accepted" or stored.submission.private is None:
         raise Malformed("a colleague's entry has a receipt and records")
     if abs(stored.created_ms // (_DAY_S * 1000) - header.created_day) > 1:
-        raise Unproven("a colleague's entry has another day than the agency's log")
+        raise VerificationError("a colleague's entry has another day than the agency's log")
     origin = parse_note(parse_proof(stored.receipt).checkpoint).text.split("\n")[0]
     check_receipt(stored.receipt, header.entry_id, session.workspace.log(origin))
     if records_root(stored.hashes()) != header.records_root:
-        raise Unproven("a colleague's entry has other records than the agency's log")
+        raise VerificationError("a colleague's entry has other records than the agency's log")
     unit = session.workspace.settings.unit
     if not all(is_kept_by(record.subject, unit) or record.office == unit for record in stored.records):
-        raise Unproven("a colleague's entry is from another school")
+        raise VerificationError("a colleague's entry is from another school")
 
 
 def _pupil_digests(pupils: Iterable[Pupil]) -> dict[bytes, bytes]:
@@ -459,7 +461,7 @@ def _take_all(session: Session, folder: Path, sharing: Collection[bytes]) -> int
             data = read_file(path, bytes_max=FILE_BYTES_MAX)
         except StoreError:  # too large, not readable or deleted just now; the next file may be fine
             continue
-        with suppress(Malformed, Unproven):
+        with suppress(Malformed, VerificationError):
             count += take_file(session, data, sharing=sharing).entries
             remove_files(path)
     replace_file(folder / _HERE, b"")

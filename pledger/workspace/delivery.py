@@ -30,10 +30,10 @@ from ledger.records.record_types import is_misfiled
 from ledger.sentence import Sentence
 from pledger.i18n import say
 from pledger.protocol.messages import (
-    Obstacle,
     ProblemAnswer,
     ProblemDocument,
     Procedure,
+    ReportedViolation,
     Response,
     check_answer,
     is_refusal,
@@ -210,27 +210,27 @@ class _AcceptedEntries:
             self._outbox.update(*self._entries)
             self._entries = []
 
-    def apply_known(self, stored: OutboxEntry, equal: Mapping[bytes, Obstacle]) -> None:
+    def apply_known(self, stored: OutboxEntry, equal: Mapping[bytes, ReportedViolation]) -> None:
         """Store the batch, then update the class register for records that the ledger has already."""
         self.flush()
         changes = (change for change in stored.changes if change.record in equal)
         self._settle([change.recorded_as(equal[change.record].existing) for change in changes])
 
 
-def is_repetition(one: Obstacle) -> bool:
+def is_repetition(one: ReportedViolation) -> bool:
     """Return whether a record was refused only because the same fact is recorded already."""
     return one.is_equal is True
 
 
-def equal_records(problem: ProblemDocument, stored: OutboxEntry) -> dict[bytes, Obstacle]:
+def equal_records(problem: ProblemDocument, stored: OutboxEntry) -> dict[bytes, ReportedViolation]:
     """Return the node's reasons by record if it refused only records that it has already; else nothing."""
     hashes = {record.hash for record in stored.records}
     equal = {
-        obstacle.record: obstacle
-        for obstacle in problem.obstacles
-        if obstacle.record in hashes and is_repetition(obstacle)
+        violation.record: violation
+        for violation in problem.violations
+        if violation.record in hashes and is_repetition(violation)
     }
-    return equal if len(equal) == len(problem.obstacles) else {}
+    return equal if len(equal) == len(problem.violations) else {}
 
 
 def _handle_answer(
@@ -285,11 +285,11 @@ def _handle_answer(
 
 
 def reason_of(problem: ProblemDocument) -> str:
-    """Return the reason for a refusal in one line: the first obstacle that is not a repetition."""
-    first = next((obstacle for obstacle in problem.obstacles if not obstacle.is_equal), None)
+    """Return the reason for a refusal in one line: the first violation that is not a repetition."""
+    first = next((violation for violation in problem.violations if not violation.is_equal), None)
     if first is None:
         return _reason_line(problem.code, problem.detail)
-    further = len(problem.obstacles) - 1
+    further = len(problem.violations) - 1
     text = _reason_line(first.code, first.detail)
     return Sentence("{text} (and {others} more)", text, further) if further else text
 

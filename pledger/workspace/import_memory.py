@@ -83,8 +83,8 @@ def headers_of(reading: Reading) -> str:
 
 
 def read_import_memory(path: Path, signer: SigningKey) -> ImportMemory:
-    """Decrypt the user's answers to questions about earlier imports; raise `Malformed` or `Unproven` for a
-    damaged file."""
+    """Decrypt the user's answers to questions about earlier imports; raise `Malformed` or `VerificationError`
+    for a damaged file."""
     return read_locked(path, signer, ImportMemory, bytes_max=BYTES_MAX)
 
 

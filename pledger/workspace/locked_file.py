@@ -8,7 +8,7 @@ from pathlib import Path
 
 from ledger import codec, crypto
 from ledger.crypto import SigningKey
-from ledger.errors import Unproven
+from ledger.errors import VerificationError
 from pledger.base.files import read_file, replace_file
 
 _DOMAIN = b"pledger/locked-file/v1\x00"
@@ -19,14 +19,15 @@ def read_locked(
 ) -> codec.AnyForm:
     """Return the value of the type ``form`` in an encrypted file; ``form()`` if the file does not exist.
 
-    Raises `Malformed` or `Unproven`, with the path, if the file was changed or belongs to another staff key.
+    Raises `Malformed` or `VerificationError`, with the path, if the file was changed or belongs to another
+    staff key.
     """
     if not path.exists():
         return form()
     try:
         return codec.load(form, crypto.unlock(_key(path, signer), read_file(path, bytes_max=bytes_max)), path)
-    except Unproven as error:
-        raise Unproven("{path}: {problem}", path, error) from None
+    except VerificationError as error:
+        raise VerificationError("{path}: {problem}", path, error) from None
 
 
 def write_locked(path: Path, signer: SigningKey, value: object) -> None:

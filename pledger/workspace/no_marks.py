@@ -23,7 +23,7 @@ come."""
 
 
 def read_no_marks(home: Path, signer: SigningKey) -> Noted:
-    """Read which marks will never be given; raise `Malformed` or `Unproven` for a damaged file."""
+    """Read which marks will never be given; raise `Malformed` or `VerificationError` for a damaged file."""
     return read_locked(home / FILE, signer, Noted, bytes_max=BYTES_MAX)
 
 

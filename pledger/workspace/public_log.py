@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
 
-from ledger.errors import Malformed, Undecided, Unproven
+from ledger.errors import Malformed, MissingData, VerificationError
 from ledger.governance.authorization import Authority
 from ledger.governance.events import Card
 from ledger.governance.roster import Roster
@@ -85,12 +85,12 @@ def read_log(
     """Check every leaf and the signed root of an agency's log, and return the log.
 
     Leaves that break a rule are part of the log, but have no effect. If no history of the log is valid,
-    raises `Undecided` if files are missing, else `Unproven` or `Malformed`.
+    raises `MissingData` if files are missing, else `VerificationError` or `Malformed`.
     """
     agencies = open_agencies(source, ledger_id, rosters, verify_many, progress)
     verifier = next((candidate for candidate in agencies if candidate.agency == agency), None)
     if verifier is None:
-        raise Unproven("no known roster names a log {origin}", Origin(rosters[0].ledger, agency))
+        raise VerificationError("no known roster names a log {origin}", Origin(rosters[0].ledger, agency))
     verifier.run()
     newest = verifier.newest()
     if newest is None:
@@ -98,7 +98,7 @@ def read_log(
             problem.violation for problem in verifier.problems() if problem.violation.rule.verdict == "log"
         ]
         if broken[0].rule.name == "log.missing" and all(log.checkpoint is None for log in verifier.logs):
-            raise Undecided(
+            raise MissingData(
                 "the log of {agency} is not here yet: that agency can find out why with `pledger node "
                 "doctor`",
                 agency,

@@ -29,7 +29,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from typing import Literal, TypeAlias
 
-from ledger.errors import LedgerError, Malformed, Unproven
+from ledger.errors import LedgerError, Malformed, VerificationError
 from ledger.governance.events import Card
 from ledger.governance.quorum import (
     EraKeys,
@@ -155,10 +155,13 @@ class Cards:
     """Whether the node asks for bodies that it has lost or cannot decrypt any more."""
 
     def log(self, origin: Origin) -> NoteVerifier:
-        """Return the key that verifies checkpoints of the log ``origin``; raise `Unproven` if unknown."""
+        """Return the key that verifies checkpoints of the log ``origin``; raise `VerificationError` if
+        unknown."""
         era_keys = self.eras.get(str(origin))
         if era_keys is None:
-            raise Unproven("the node shows no card of {agency} by the root key that the roster names", origin)
+            raise VerificationError(
+                "the node shows no card of {agency} by the root key that the roster names", origin
+            )
         return verifier_of(str(origin), era_keys.card.log_key)
 
     def logs_of(self, agency: str) -> tuple[NoteVerifier, ...]:
@@ -216,7 +219,7 @@ def read_cards(rosters: Sequence[Roster], ledger_id: bytes) -> Procedure[Cards]:
 def judge_receipt(receipt: bytes, entry_id: bytes, cards: Cards) -> ProvenPlace:
     """Check a receipt of an entry, and return the entry's place and the cosigners.
 
-    Raises `Unproven` or `Malformed` for a false receipt.
+    Raises `VerificationError` or `Malformed` for a false receipt.
     """
     note = parse_note(parse_proof(receipt).checkpoint)
     origin = parse_origin(note.text.split("\n")[0])
@@ -235,7 +238,8 @@ def judge_receipt(receipt: bytes, entry_id: bytes, cards: Cards) -> ProvenPlace:
 def fetch_place(entry_id: bytes, cards: Cards) -> Procedure[ProvenPlace]:
     """Fetch the newest receipt of an entry from the node, and return what the receipt proves.
 
-    Raises `ProblemAnswer` (404) if the node does not have the entry, and `Unproven` for a false receipt.
+    Raises `ProblemAnswer` (404) if the node does not have the entry, and `VerificationError` for a false
+    receipt.
     """
     return (
         yield from certify_by_repair(
@@ -251,7 +255,7 @@ def certify_by_repair(place: ProvenPlace, cards: Cards) -> Procedure[ProvenPlace
     for later in cards.eras_keeping(place.origin, place.index):
         assert later.opening_id is not None and later.kept is not None
         kept = Checkpoint(origin=str(place.origin), size=later.kept.size, root=later.kept.root)
-        with suppress(ProblemAnswer, Malformed, Unproven):
+        with suppress(ProblemAnswer, Malformed, VerificationError):
             opening = yield from fetch_place(later.opening_id, cards)
             if opening.is_certified and (yield from is_one_history(place.checkpoint, kept)):
                 return replace(_with_cosigners(place, opening.cosigned, cards), is_certified=True)
@@ -277,11 +281,11 @@ def _continues(old: Checkpoint, new: Checkpoint, branch: str) -> Procedure[bool 
     """Return whether the node proves that ``new`` extends ``old`` on a branch; None without a proof."""
     try:
         proof = yield from fetch_consistency(parse_origin(new.origin), old.size, new.size, branch)
-    except (Malformed, Unproven):
+    except (Malformed, VerificationError):
         return None
     try:
         check_consistency(old.size, new.size, proof, old.root, new.root)
-    except Unproven:
+    except VerificationError:
         return False
     return True
 
@@ -387,8 +391,8 @@ def _renew_entry(run: _RenewalRun, stored: OutboxEntry) -> Procedure[None]:
     try:
         place = judge_receipt(receipt, stored.entry_id, run.cards)
         if place.origin.agency != run.target.agency:
-            raise Unproven("it is of the log {origin}", place.checkpoint.origin)
-    except (Malformed, Unproven) as error:
+            raise VerificationError("it is of the log {origin}", place.checkpoint.origin)
+    except (Malformed, VerificationError) as error:
         run.add_finding(stored, "false", str(error))
         return
     if lacks_bodies and not (yield from _send_bodies(run, stored)):
@@ -434,7 +438,7 @@ def _send_again(run: _RenewalRun, stored: OutboxEntry) -> Procedure[None]:
         return
     try:
         check_receipt(receipt, stored.entry_id, run.target.log)
-    except (Malformed, Unproven) as error:
+    except (Malformed, VerificationError) as error:
         run.add_finding(stored, "false", str(error))
         return
     run.store_and_report(accepted(stored, receipt), "sent_again")

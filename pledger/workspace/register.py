@@ -93,7 +93,7 @@ def _add(pupils: dict[str, Pupil], line: Pupil) -> None:
 def read_register(path: Path, signer: SigningKey) -> Register:
     """Return the class register, or an empty register if the file does not exist.
 
-    Raises `Malformed` or `Unproven` if the file was changed or belongs to another staff key.
+    Raises `Malformed` or `VerificationError` if the file was changed or belongs to another staff key.
     """
     register = read_locked(path, signer, Register, bytes_max=FILE_BYTES_MAX)
     if len({*register.pseudonyms().values()}) != len(register.pupils):

@@ -13,7 +13,7 @@ from pledger.errors import CellProblem, ListRefused, advice_on
 from pledger.i18n import headings, say, say_label, translated_under
 from pledger.imports.cells import shown_value
 from pledger.imports.rows import LOCAL_ID, UNIT_FIELD, Draft, Row, draft_row
-from pledger.protocol.messages import Obstacle
+from pledger.protocol.messages import ReportedViolation
 from pledger.workspace.delivery import Delivery, Outcome, is_repetition
 from pledger.workspace.outbox import OutboxEntry
 from pledger.workspace.pupil import Change
@@ -215,30 +215,34 @@ def _refusals(outcome: Outcome, drafts: Mapping[str, Draft]) -> list[CellProblem
     problem, stored = outcome.problem, outcome.stored or outcome.signed
     if problem is None:
         return []
-    obstacles = problem.obstacles or (Obstacle(code=problem.code, detail=problem.detail),)
+    violations = problem.violations or (ReportedViolation(code=problem.code, detail=problem.detail),)
     return [
-        _obstacle_problem(obstacle, stored, drafts) for obstacle in obstacles if not is_repetition(obstacle)
+        _violation_problem(violation, stored, drafts)
+        for violation in violations
+        if not is_repetition(violation)
     ]
 
 
 def _count_known(outcome: Outcome) -> int:
     """Return the number of records that are in the ledger already, including those in refused entries."""
-    repeated = sum(map(is_repetition, outcome.problem.obstacles)) if outcome.problem else 0
+    repeated = sum(map(is_repetition, outcome.problem.violations)) if outcome.problem else 0
     return len(outcome.known) + repeated
 
 
-def _obstacle_problem(obstacle: Obstacle, stored: OutboxEntry, drafts: Mapping[str, Draft]) -> CellProblem:
+def _violation_problem(
+    violation: ReportedViolation, stored: OutboxEntry, drafts: Mapping[str, Draft]
+) -> CellProblem:
     """Return a reason against an entry as a problem, with row and column if the draft is known."""
-    text = f"{obstacle.code}: {translated_under(obstacle.code, obstacle.detail)}"
-    if obstacle.existing is not None:
-        text = say("{text} (recorded as {record})", text, obstacle.existing.hex()[:16])
-    if advice := advice_on(obstacle.code):
+    text = f"{violation.code}: {translated_under(violation.code, violation.detail)}"
+    if violation.existing is not None:
+        text = say("{text} (recorded as {record})", text, violation.existing.hex()[:16])
+    if advice := advice_on(violation.code):
         text += f"; {advice}"
-    label = stored.label_of(obstacle.record) if obstacle.record else ""
+    label = stored.label_of(violation.record) if violation.record else ""
     draft = drafts.get(label)
     if draft is None:
         return CellProblem(file=label or say("entry {entry}", stored.entry_id.hex()[:16]), text=text)
-    return row_problem(draft, obstacle.detail, text)
+    return row_problem(draft, violation.detail, text)
 
 
 def row_problem(draft: Draft, detail: str, text: str) -> CellProblem:

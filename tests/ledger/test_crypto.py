@@ -13,7 +13,7 @@ from nacl.public import PrivateKey
 
 from ledger import crypto
 from ledger.crypto import SigningKey, check_signature, is_signature
-from ledger.errors import Malformed, Unproven
+from ledger.errors import Malformed, VerificationError
 from tests.support import edwards_curve
 from tests.support.damaged_bytes import accepted, extended, flipped, spoiled, truncated
 from tests.support.edwards_curve import (
@@ -62,7 +62,7 @@ def test_no_changed_signature_message_or_key_verifies() -> None:
 
 
 def test_check_signature_raises_unproven() -> None:
-    with pytest.raises(Unproven):
+    with pytest.raises(VerificationError):
         check_signature(SigningKey(SEED).public_key, b"", bytes(64))
 
 
@@ -232,7 +232,7 @@ def test_changed_sealed_bytes_do_not_open() -> None:
     assert accepted(lambda data: crypto.open_sealed(SEED, data), extended(sealed)) == []
     # X25519 ignores the top bit of the sender's key; the message key, made from its bytes, does not.
     assert accepted(lambda data: crypto.open_sealed(SEED, data), flipped(sealed)) == []
-    with pytest.raises(Unproven):
+    with pytest.raises(VerificationError):
         crypto.open_sealed(bytes(32), sealed)
 
 

@@ -19,7 +19,13 @@ from ledger.sentence import Sentence
 from pledger import i18n
 from pledger.errors import CellProblem, ListRefused
 from pledger.i18n import in_language, say, say_label, say_word, translated, translated_under
-from pledger.protocol.messages import Obstacle, ProblemAnswer, ProblemDocument, format_problem, parse_problem
+from pledger.protocol.messages import (
+    ProblemAnswer,
+    ProblemDocument,
+    ReportedViolation,
+    format_problem,
+    parse_problem,
+)
 from pledger.spoken import texts
 from tests.support.advised_options import all_commands
 from tests.support.clerks import NOTICE_2026
@@ -82,14 +88,14 @@ def test_a_single_word_is_translated_by_its_context() -> None:
 def test_a_node_s_refusal_is_read_in_russian() -> None:
     """Sentence and values cross the network apart, beside the English text."""
     detail = Sentence("the family declined; {kind} is not required by law", "contest_award")
-    obstacle = Obstacle(code="record.declined", detail=detail)
+    reported = ReportedViolation(code="record.declined", detail=detail)
     sent = format_problem(
-        ProblemDocument(status=403, code="record.declined", detail=detail, obstacles=(obstacle,))
+        ProblemDocument(status=403, code="record.declined", detail=detail, violations=(reported,))
     )
     assert json.loads(sent.body)["detail"] == "the family declined; contest_award is not required by law"
     heard = parse_problem(sent)
     i18n.use("ru")
-    for text in (heard.detail, heard.obstacles[0].detail):
+    for text in (heard.detail, heard.violations[0].detail):
         assert translated(text) == "семья отказалась; закон не требует записи contest_award"
 
 
@@ -297,8 +303,8 @@ def test_an_error_says_what_to_do_about_each_rule(capsys: pytest.CaptureFixture[
     late = Sentence("{name} {value} lies in the future", "date", "2027-01-01")
     output.fail(Refused((violation("record.date", late),)), as_json=False)
     declined = Sentence("the family declined; {kind} is not required by law", "contest_award")
-    obstacle = Obstacle(code="record.declined", detail=declined)
-    problem = ProblemDocument(status=403, code="record.declined", detail="x", obstacles=(obstacle,))
+    reported = ReportedViolation(code="record.declined", detail=declined)
+    problem = ProblemDocument(status=403, code="record.declined", detail="x", violations=(reported,))
     output.fail(ProblemAnswer(problem), as_json=False)
     notice = violation("record.notice", "no notice to the family was recorded before this record")
     output.fail(ListRefused([CellProblem(file="a.csv", row=2, text=str(notice))]), as_json=False)

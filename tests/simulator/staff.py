@@ -11,7 +11,7 @@ from dataclasses import dataclass, field, replace
 from email.utils import formatdate
 
 from ledger.crypto import sealing_public_key
-from ledger.errors import LedgerError, Unproven
+from ledger.errors import LedgerError, VerificationError
 from ledger.origin import Origin, Place, parse_origin
 from ledger.tlog.checkpoint import parse_checkpoint
 from ledger.tlog.note import NoteVerifier, parse_note, verifier_of
@@ -174,7 +174,7 @@ class AgencyStaff:
     def _keep(self, receipt: bytes, entry_id: bytes) -> None:
         origin = origin_of(receipt)
         if origin not in self.verifiers:
-            raise Unproven(f"a receipt of {origin}, which is not this log")
+            raise VerificationError(f"a receipt of {origin}, which is not this log")
         proof, _, checkpoint = check_receipt(receipt, entry_id, self.verifiers[origin])
         self.receipts.add(entry_id)
         self.trace.note("acknowledged", self.machine, proof.index, checkpoint.size, entry_id.hex()[:8])

@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Iterator
 
-from ledger.errors import Malformed, Unproven
+from ledger.errors import Malformed, VerificationError
 
 
 def truncated(data: bytes) -> Iterator[bytes]:
@@ -35,7 +35,7 @@ def accepted(decode: Callable[[bytes], object], inputs: Iterator[bytes]) -> list
     for data in inputs:
         try:
             values.append(decode(data))
-        except (Malformed, Unproven):
+        except (Malformed, VerificationError):
             continue
     return values
 

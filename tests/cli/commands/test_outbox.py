@@ -17,7 +17,7 @@ import pytest
 from cli.commands import outbox as outbox_command
 from cli.commands.outbox import FIRST_S, LONGEST_S, is_passing, pauses
 from cli.terminal.options import now
-from ledger.errors import Unproven
+from ledger.errors import VerificationError
 from pledger.client import http_exchange
 from pledger.protocol.messages import ProblemAnswer, ProblemDocument, Request, Response
 from pledger.protocol.submission import ENTRIES_PATH
@@ -148,7 +148,7 @@ def test_pauses_double_to_a_bound_with_jitter() -> None:
         (down(), True),
         (ProblemAnswer(ProblemDocument(status=503, code="node.store", detail="")), True),
         (ProblemAnswer(ProblemDocument(status=409, code="record.identity", detail="")), False),
-        (Unproven("a receipt of another log"), False),
+        (VerificationError("a receipt of another log"), False),
     ],
 )
 def test_only_a_missing_or_busy_node_is_tried_again(error: Any, passes: bool) -> None:

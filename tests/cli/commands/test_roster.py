@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from ledger.errors import Unproven
+from ledger.errors import VerificationError
 from ledger.governance.roster import parse_roster
 from ledger.records.record_types import default_schema_json
 from ledger.verify.ledger import verify
@@ -120,7 +120,7 @@ def test_an_id_given_out_again_is_not_taken_from_a_peer() -> None:
     first, second = test_roster.drop(4)
     third = test_roster.roster(test_roster.names(4), follows=second)
     signatures = test_roster.sign(third, test_roster.names(3))
-    with pytest.raises(Unproven, match="reuses the id"):
+    with pytest.raises(VerificationError, match="reuses the id"):
         check_following([first, second], (third.raw, signatures))
 
 

@@ -16,7 +16,7 @@ from hypothesis import strategies as st
 from cli.commands import staff
 from cli.main import pledger
 from cli.terminal import output
-from ledger.errors import LedgerError, Malformed, Unproven
+from ledger.errors import LedgerError, Malformed, VerificationError
 from ledger.records.credential import proof_in
 from ledger.verify.record_proof import check_record_proof, parse_record_proof
 from pledger.client.http_client import HttpClient
@@ -148,7 +148,7 @@ def test_the_roster_of_another_ledger_is_refused_and_nothing_is_connected(tmp_pa
     settings = Settings(ledger_id="ab" * 32, agency=AGENCY, unit=UNIT)
     workspace = make_workspace(tmp_path / "home", settings, PASSPHRASE, randomness())
     world = World()
-    with pytest.raises(Unproven, match=r"roster\.ledger_id"):
+    with pytest.raises(VerificationError, match=r"roster\.ledger_id"):
         connect_workspace(workspace, MemorySource(world.tree()), target(world.logs[AGENCY]), 1)
     assert open_workspace(tmp_path / "home").settings.url == ""
 

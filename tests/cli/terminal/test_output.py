@@ -25,7 +25,7 @@ from ledger import errors
 from ledger.rules import violation
 from pledger.answer import Table
 from pledger.errors import CellProblem, ListMalformed, ListRefused, Undone, Usage
-from pledger.protocol.messages import Obstacle, ProblemAnswer, ProblemDocument, Unreachable
+from pledger.protocol.messages import ProblemAnswer, ProblemDocument, ReportedViolation, Unreachable
 from tests.support.advised_options import all_commands
 from tests.support.agencies import REPOSITORY
 
@@ -37,12 +37,12 @@ def answer(status: int) -> ProblemAnswer:
 
 
 CODES: dict[str, tuple[BaseException, int]] = {
-    "false bytes": (errors.Unproven("signature"), 1),
+    "false bytes": (errors.VerificationError("signature"), 1),
     "malformed": (errors.Malformed("not msgpack"), 2),
     "usage": (Usage("give either"), 2),
     "a step is missing": (Undone("no workspace"), 2),
     "a file that is no list": (ListMalformed([PROBLEM]), 2),
-    "undecided": (errors.Undecided("not in hand"), 3),
+    "undecided": (errors.MissingData("not in hand"), 3),
     "a rule": (errors.Refused((violation("record.date", "future"),)), 4),
     "rows": (ListRefused([PROBLEM]), 4),
     "conflict": (errors.Conflict("exists already"), 4),
@@ -120,7 +120,7 @@ def test_problems_of_a_list_are_shown_with_row_column_and_value() -> None:
 def test_a_node_s_answer_cannot_drive_the_terminal() -> None:
     evil = "\x1b[2J\x1b]0;title\x07ok\r\u202etxt\u2066\x9b31m[bold red]x[/]"
     problem = ProblemDocument(
-        status=422, code=evil, detail=evil, obstacles=(Obstacle(code=evil, detail=evil),)
+        status=422, code=evil, detail=evil, violations=(ReportedViolation(code=evil, detail=evil),)
     )
     result = run(group_raising(ProblemAnswer(problem)), "fail")
     assert not set("\x1b\x07\r\x9b\u202e\u2066") & set(result.stderr)

@@ -11,7 +11,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from ledger import codec
-from ledger.errors import LedgerError, Malformed, Unproven
+from ledger.errors import LedgerError, Malformed, VerificationError
 from ledger.forks import evidence
 from ledger.forks.evidence import SuspectKeys, check_evidence, kept_evidence, parse_evidence
 from ledger.governance.events import KEYS_MAX, URLS_MAX
@@ -167,7 +167,7 @@ def test_an_index_beyond_the_first_difference_is_no_evidence() -> None:
             evidence._leaf_side(history.reader, index, evidence._checkpoint(history.note))
             for history in (one, two)
         ]
-        with pytest.raises(Unproven, match="before index"):
+        with pytest.raises(VerificationError, match="before index"):
             check_evidence(codec.encode([*value[:4], index, *sides]), suspects())
 
 
@@ -177,7 +177,7 @@ def test_the_same_leaf_under_two_roots_is_no_evidence() -> None:
     sides = [
         evidence._leaf_side(history.reader, 3, evidence._checkpoint(history.note)) for history in (one, two)
     ]
-    with pytest.raises(Unproven, match="the same leaf"):
+    with pytest.raises(VerificationError, match="the same leaf"):
         check_evidence(codec.encode([1, "leaf", one.note, two.note, 3, *sides]), suspects())
 
 
@@ -185,10 +185,10 @@ def test_notes_of_another_key_accuse_nobody() -> None:
     notes = [signed(4, bytes([number]) * 32, by="thief") for number in (1, 2)]
     raw = evidence.prove_notes(*notes, key("thief").public_key)
     assert raw is not None
-    with pytest.raises(Unproven, match="log key"):
+    with pytest.raises(VerificationError, match="log key"):
         check_evidence(raw, suspects())
     half = [signed(4, bytes([1]) * 32), signed(4, bytes([2]) * 32, by="thief")]
-    with pytest.raises(Unproven, match="log key"):
+    with pytest.raises(VerificationError, match="log key"):
         check_evidence(codec.encode([1, "size", *sorted(half)]), suspects())
 
 
@@ -222,7 +222,7 @@ def test_a_reader_that_lies_makes_no_evidence() -> None:
     """Hashes of another log under an honest note must not accuse the honest log."""
     honest = side(leaf_hashes(300))
     liar = SignedHistory(side(leaf_hashes(400)).note, MemoryTree(leaf_hashes(400, b"lie")))
-    with pytest.raises(Unproven, match="do not lead"):
+    with pytest.raises(VerificationError, match="do not lead"):
         prove(honest, liar)
 
 
@@ -245,7 +245,7 @@ def test_two_openings_with_two_log_keys_convict_the_root_key() -> None:
     assert (found.kind, found.index, str(found.origin)) == ("opening", 0, ORIGIN)
     check = partial(check_evidence, suspects=suspects(ledger_id=world.ledger_id))
     assert accepted(check, islice(flipped(raw), 0, None, 3)) == []  # each byte in three ways or four
-    with pytest.raises(Unproven, match="this ledger"):
+    with pytest.raises(VerificationError, match="this ledger"):
         check_evidence(raw, suspects())
 
 
@@ -262,7 +262,7 @@ def test_openings_by_another_key_than_the_root_convict_nobody() -> None:
     stolen = parse_leaf(log.leaf(log.entry([log.card(log_key=key("x").public_key), log.adopt()], by="log")))
     raw = evidence.prove_openings(parse_leaf(raws[0]), stolen)
     assert raw is not None
-    with pytest.raises(Unproven, match="root key"):
+    with pytest.raises(VerificationError, match="root key"):
         check_evidence(raw, suspects(ledger_id=world.ledger_id))
 
 
@@ -346,12 +346,12 @@ def test_two_keys_that_signed_once_each_are_not_convicted() -> None:
     """Each era has its own log key, and evidence must convict a single key."""
     notes = sorted([signed(4, bytes([1]) * 32), signed(4, bytes([2]) * 32, by="log 2")])
     both = replace(suspects(), log_keys={LOG_KEY.public_key, key("log 2").public_key})
-    with pytest.raises(Unproven, match="one log key"):
+    with pytest.raises(VerificationError, match="one log key"):
         check_evidence(codec.encode([1, "size", *notes]), both)
 
 
 def test_a_piece_of_two_openings_with_one_log_key_is_refused() -> None:
     world, raws = openings(urls=())
     sides = sorted(evidence._opening_side(parse_leaf(raw)) for raw in raws)
-    with pytest.raises(Unproven, match="one log key"):
+    with pytest.raises(VerificationError, match="one log key"):
         check_evidence(codec.encode([1, "opening", *sides]), suspects(ledger_id=world.ledger_id))

@@ -10,7 +10,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from ledger.crypto import verify_many
-from ledger.errors import Undecided
+from ledger.errors import MissingData
 from ledger.forks.branches import START, Branches
 from ledger.forks.repair import (
     BranchFacts,
@@ -75,11 +75,11 @@ def test_a_certified_branch_is_kept_even_if_another_is_longer() -> None:
     short, long = forked([2, 9], shared=1)
     branches = branches_of([short, long])
     assert choose_kept(branches, BranchFacts()) == MemoryBranch(long).head
-    at_parting = Branches([MemoryBranch(short), MemoryBranch(long)]).head_at(MemoryBranch(short), 4)
-    assert choose_kept(branches, BranchFacts(certified=[at_parting])) == MemoryBranch(short).head
+    at_fork_point = Branches([MemoryBranch(short), MemoryBranch(long)]).head_at(MemoryBranch(short), 4)
+    assert choose_kept(branches, BranchFacts(certified=[at_fork_point])) == MemoryBranch(short).head
 
 
-def test_at_every_parting_the_branch_with_most_last_cosignatures_is_followed() -> None:
+def test_at_every_fork_point_the_branch_with_most_last_cosignatures_is_followed() -> None:
     """A single cosignature outweighs any number of entries."""
     one, two = forked([2, 9], shared=1)
     three = cut(one)
@@ -123,7 +123,7 @@ def test_an_era_can_be_passed_over_and_is_closed_like_a_branch() -> None:
 def test_a_certified_checkpoint_without_its_leaves_decides_nothing() -> None:
     log, other = forked([2, 1])
     later = reopened([log, other])
-    with pytest.raises(Undecided):
+    with pytest.raises(MissingData):
         choose_kept(branches_of([log, other]), BranchFacts(certified=heads(later)))
 
 

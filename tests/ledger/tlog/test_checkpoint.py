@@ -8,7 +8,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from ledger.crypto import SigningKey
-from ledger.errors import Malformed, Unproven
+from ledger.errors import Malformed, VerificationError
 from ledger.tlog.checkpoint import (
     Checkpoint,
     format_checkpoint,
@@ -78,7 +78,7 @@ def test_a_signed_checkpoint_opens(checkpoint: Checkpoint) -> None:
     data = sign_checkpoint(checkpoint, KEY)
     opened, note = open_checkpoint(data, verifier_of(checkpoint.origin, KEY.public_key))
     assert opened == checkpoint and note.text == format_checkpoint(checkpoint)
-    with pytest.raises(Unproven):
+    with pytest.raises(VerificationError):
         open_checkpoint(data, verifier_of(checkpoint.origin, SigningKey(bytes(32)).public_key))
 
 
@@ -118,9 +118,9 @@ def test_other_texts_are_malformed(text: str) -> None:
 def test_a_key_speaks_for_the_log_it_is_named_after_only() -> None:
     foreign = format_checkpoint(Checkpoint(origin="other.example/log/1", size=1, root=bytes(32)))
     data = format_note(foreign, [sign_note(foreign, ORIGIN, KEY)])
-    with pytest.raises(Unproven, match=r"other\.example"):
+    with pytest.raises(VerificationError, match=r"other\.example"):
         open_checkpoint(data, VERIFIER)
-    with pytest.raises(Unproven):
+    with pytest.raises(VerificationError):
         open_checkpoint(sign_checkpoint(SAMPLE, KEY), verifier_of("other.example/log/1", KEY.public_key))
 
 

@@ -7,7 +7,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from ledger.crypto import SigningKey
-from ledger.errors import Malformed, Unproven
+from ledger.errors import Malformed, VerificationError
 from ledger.tlog.checkpoint import Checkpoint, format_checkpoint
 from ledger.tlog.cosignature import check_cosignature, cosign, cosigners
 from ledger.tlog.note import (
@@ -101,7 +101,7 @@ def test_a_time_above_the_bound_is_unproven() -> None:
     for timestamp in (2**63, 2**64 - 1):
         message = f"cosignature/v1\ntime {timestamp}\n{TEXT}".encode()
         payload = timestamp.to_bytes(8) + KEY.sign(message)
-        with pytest.raises(Unproven):
+        with pytest.raises(VerificationError):
             check_cosignature(
                 TEXT, SignatureLine(name=NAME, key_id=VERIFIER.key_id, signature=payload), VERIFIER
             )
@@ -118,20 +118,20 @@ def test_a_line_of_another_key_is_unproven() -> None:
     other = verifier_of(NAME, SigningKey(bytes(32)).public_key, TYPE_COSIGNATURE)
     renamed = verifier_of("other.example/witness", KEY.public_key, TYPE_COSIGNATURE)
     for verifier in (other, renamed):
-        with pytest.raises(Unproven):
+        with pytest.raises(VerificationError):
             check_cosignature(TEXT, line, verifier)
         stolen = SignatureLine(name=verifier.name, key_id=verifier.key_id, signature=line.signature)
         if verifier is other:
-            with pytest.raises(Unproven):
+            with pytest.raises(VerificationError):
                 check_cosignature(TEXT, stolen, verifier)
 
 
 def test_a_log_signature_is_no_cosignature() -> None:
     plain = parse_line(sign_note(TEXT, NAME, KEY))
-    with pytest.raises(Unproven):
+    with pytest.raises(VerificationError):
         check_cosignature(TEXT, plain, VERIFIER)
     disguised = SignatureLine(name=NAME, key_id=VERIFIER.key_id, signature=TIME.to_bytes(8) + plain.signature)
-    with pytest.raises(Unproven):
+    with pytest.raises(VerificationError):
         check_cosignature(TEXT, disguised, VERIFIER)
     with pytest.raises(Malformed):
         check_cosignature(TEXT, plain, verifier_of(NAME, KEY.public_key))
@@ -142,7 +142,7 @@ def test_loose_bits_are_a_bad_cosignature() -> None:
     loose = LINE[:-3] + chr(ord(LINE[-3]) + 1) + "=="
     line = parse_line(loose)
     assert line.signature == parse_line(LINE).signature and line != parse_line(LINE)
-    with pytest.raises(Unproven):
+    with pytest.raises(VerificationError):
         check_cosignature(TEXT, line, VERIFIER)
 
 

@@ -8,7 +8,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from ledger.errors import Malformed, Unproven
+from ledger.errors import Malformed, VerificationError
 from ledger.tlog import merkle
 from ledger.tlog.checkpoint import parse_hash
 from ledger.tlog.merkle import (
@@ -161,7 +161,7 @@ def _spoiled_proofs(proof: list[bytes], wrong: list[bytes]) -> Iterator[list[byt
 def _refused(check: Callable[..., None], *arguments: object) -> bool:
     try:
         check(*arguments)
-    except Unproven:
+    except VerificationError:
         return True
     return False
 
@@ -219,14 +219,14 @@ def test_hashes_of_another_length_prove_nothing() -> None:
 def test_equal_sizes_need_equal_roots_and_no_proof() -> None:
     check_consistency(5, 5, [], ROOTS[5], ROOTS[5])
     for proof, root in (([], ROOTS[6]), ([ROOTS[5]], ROOTS[5]), ([bytes(32)], ROOTS[5])):
-        with pytest.raises(Unproven):
+        with pytest.raises(VerificationError):
             check_consistency(5, 5, proof, ROOTS[5], root)
 
 
 @pytest.mark.parametrize("new", [0, 1, 8])
 def test_consistency_from_nothing_is_always_refused(new: int) -> None:
     for proof in ([], [ROOTS[new]]):
-        with pytest.raises(Unproven):
+        with pytest.raises(VerificationError):
             check_consistency(0, new, proof, ROOTS[0], ROOTS[new])
     assert prove_consistency(MemoryTree(LEAVES), 0, new) == []
 
@@ -236,7 +236,7 @@ def test_a_node_is_no_leaf() -> None:
     left, right = (merkle.node_hash(*LEAVES[at : at + 2]) for at in (0, 2))
     assert root_of([left, right]) == ROOTS[4]  # the caller alone says what is a leaf *hash*
     assert merkle.leaf_hash(LEAVES[0] + LEAVES[1]) != left
-    with pytest.raises(Unproven):
+    with pytest.raises(VerificationError):
         check_inclusion(left, 0, 4, [right], ROOTS[4])
 
 

@@ -8,7 +8,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from ledger.crypto import SigningKey
-from ledger.errors import Malformed, Unproven
+from ledger.errors import Malformed, VerificationError
 from ledger.tlog import note
 from ledger.tlog.note import (
     Note,
@@ -129,7 +129,7 @@ def test_every_change_of_a_note_is_seen_by_its_reader() -> None:
         assert isinstance(changed, Note)
         try:
             signers = check_note(changed, [PETER, ENOCH])
-        except Unproven:
+        except VerificationError:
             continue
         assert changed.text == GO_TEXT and len(signers) == 1, "one line was cut, or is now of an unknown key"
 
@@ -168,7 +168,7 @@ def test_the_text_ends_at_the_last_empty_line() -> None:
     )
     read = parse_note(nested)
     assert read.text == GO_NOTE.decode()
-    with pytest.raises(Unproven):
+    with pytest.raises(VerificationError):
         check_note(read, [PETER])
 
 
@@ -183,7 +183,7 @@ def test_no_known_signature_is_unproven() -> None:
     read = parse_note(format_note(GO_TEXT, [OTHER_LINE]))
     renamed = verifier_of("other.examples", SigningKey(b"o" * 32).public_key)
     for verifiers in ([PETER], [], [renamed]):
-        with pytest.raises(Unproven):
+        with pytest.raises(VerificationError):
             check_note(read, verifiers)
 
 
@@ -204,7 +204,7 @@ def _bad(line: str) -> str:
     ids=["alone", "beside a good one", "before its good one", "after its good one"],
 )
 def test_one_bad_line_of_a_known_key_rejects_the_note(lines: list[str]) -> None:
-    with pytest.raises(Unproven):
+    with pytest.raises(VerificationError):
         check_note(parse_note(format_note(GO_TEXT, lines)), [PETER, ENOCH])
 
 
@@ -215,7 +215,7 @@ def test_a_signature_of_another_length_is_bad(length: int) -> None:
             parse_line(f"— PeterNeumann {encode_base64(PETER.key_id)}")
         return
     line = format_line(SignatureLine(name=PETER.name, key_id=PETER.key_id, signature=bytes(length)))
-    with pytest.raises(Unproven):
+    with pytest.raises(VerificationError):
         check_note(parse_note(format_note(GO_TEXT, [line])), [PETER])
 
 
@@ -226,7 +226,7 @@ def test_loose_bits_in_a_signature_are_a_bad_signature() -> None:
     data = f"{GO_TEXT}\n{loose}\n{ENOCH_LINE}\n".encode()
     read = parse_note(data)
     assert read.lines[0] != parse_line(PETER_LINE)
-    with pytest.raises(Unproven):
+    with pytest.raises(VerificationError):
         check_note(read, [PETER, ENOCH])
     assert check_note(read, [ENOCH]) == (ENOCH,), "under an unknown key it is ignored"
     with pytest.raises(Malformed):

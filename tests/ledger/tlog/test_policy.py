@@ -8,7 +8,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from ledger.errors import Malformed, Unproven
+from ledger.errors import Malformed, VerificationError
 from ledger.tlog.checkpoint import Checkpoint, format_checkpoint
 from ledger.tlog.cosignature import cosign
 from ledger.tlog.merkle import EMPTY_ROOT
@@ -49,14 +49,14 @@ def test_a_quorum_counts_each_witness_once(quorum: str, cosigned: str, is_met: b
     if is_met:
         check_quorum(parsed, note)
     else:
-        with pytest.raises(Unproven):
+        with pytest.raises(VerificationError):
             check_quorum(parsed, note)
 
 
 def test_groups_nest() -> None:
     parsed = parse_policy(policy("group two any a b", "group top all two c", "quorum top"))
     check_quorum(parsed, parse_note(checkpoint("b", "c")))
-    with pytest.raises(Unproven):
+    with pytest.raises(VerificationError):
         check_quorum(parsed, parse_note(checkpoint("a", "b")))
 
 

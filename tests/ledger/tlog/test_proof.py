@@ -9,7 +9,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from ledger.crypto import SigningKey
-from ledger.errors import Malformed, Unproven
+from ledger.errors import Malformed, VerificationError
 from ledger.tlog import merkle, proof
 from ledger.tlog.checkpoint import Checkpoint, sign_checkpoint
 from ledger.tlog.note import encode_base64, parse_vkey, verifier_of
@@ -69,11 +69,11 @@ def _check(data: bytes) -> Checkpoint:
 def test_a_proof_of_another_leaf_key_or_origin_is_unproven() -> None:
     read = parse_proof(PUBLISHED)
     for leaf in (merkle.leaf_hash(b"six"), bytes(32), b"", FIVE[:-1], FIVE + b"\x00"):
-        with pytest.raises(Unproven):
+        with pytest.raises(VerificationError):
             check_proof(read, leaf, LOG_KEY)
-    with pytest.raises(Unproven):
+    with pytest.raises(VerificationError):
         check_proof(read, FIVE, VERIFIER)
-    with pytest.raises(Unproven):
+    with pytest.raises(VerificationError):
         check_proof(read, FIVE, verifier_of("example.com/log/other", LOG_KEY.public_key))
 
 
@@ -81,7 +81,7 @@ def test_extra_data_proves_nothing_by_itself() -> None:
     forged = TlogProof(extra=b"a better mark", index=0, hashes=(), checkpoint=NOTE)
     assert check_proof(forged, FIVE, VERIFIER).size == 1
     assert forged.extra is not None
-    with pytest.raises(Unproven):
+    with pytest.raises(VerificationError):
         check_proof(forged, merkle.leaf_hash(forged.extra), VERIFIER)
 
 

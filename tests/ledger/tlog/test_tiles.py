@@ -7,7 +7,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from ledger.errors import Malformed, Unproven
+from ledger.errors import Malformed, VerificationError
 from ledger.tlog import merkle, tiles
 from ledger.tlog.tiles import (
     INDEX_MAX,
@@ -236,14 +236,14 @@ def test_the_first_difference_is_the_first(at: int, our_size: int, their_size: i
 def test_tiles_that_do_not_fit_together_are_unproven() -> None:
     theirs = MemoryTree(LEAVES)
     theirs.levels[1][3] = bytes(32)
-    with pytest.raises(Unproven):
+    with pytest.raises(VerificationError):
         first_difference(OURS, 60_000, theirs, 60_000)
     for level, node in ((0, 65_000), (1, 255)):
         theirs = _forked(65_000, 66_000)
         theirs.levels[level][node] = bytes(32)
-        with pytest.raises(Unproven):
+        with pytest.raises(VerificationError):
             first_difference(OURS, 66_000, theirs, 66_000)
-        with pytest.raises(Unproven):
+        with pytest.raises(VerificationError):
             first_difference(theirs, 66_000, OURS, 66_000)
 
 

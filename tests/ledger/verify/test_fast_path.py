@@ -43,8 +43,8 @@ BEFORE = extend(LOG.first, LOG.leaves[:OPENED], lambda _: False)[0]
 
 def quick(state: ChainState, raws: list[bytes]) -> ChainState | None:
     """Return the state after the leaves by the fast path, or None if the fast path declines."""
-    stretch = judge_bundle(encode_bundle(raws), len(raws))
-    return None if stretch is None else extend_plain(state, stretch)
+    plain_leaves = judge_bundle(encode_bundle(raws), len(raws))
+    return None if plain_leaves is None else extend_plain(state, plain_leaves)
 
 
 def same(one: ChainState, other: ChainState) -> bool:
@@ -54,13 +54,17 @@ def same(one: ChainState, other: ChainState) -> bool:
 
 
 def test_plain_leaves_go_the_quick_way() -> None:
-    stretch = judge_bundle(encode_bundle(RAWS), len(RAWS))
+    plain_leaves = judge_bundle(encode_bundle(RAWS), len(RAWS))
     state, judged = extend(BEFORE, RAWS, lambda _: False)
-    assert stretch is not None
-    assert split(stretch.hashes) == [verdict.hash for verdict in judged]
-    assert split(stretch.entry_ids) == [verdict.leaf.header.entry_id for verdict in judged if verdict.leaf]
-    assert stretch.records == sum(verdict.leaf.header.records_count for verdict in judged if verdict.leaf)
-    after = extend_plain(BEFORE, stretch)
+    assert plain_leaves is not None
+    assert split(plain_leaves.hashes) == [verdict.hash for verdict in judged]
+    assert split(plain_leaves.entry_ids) == [
+        verdict.leaf.header.entry_id for verdict in judged if verdict.leaf
+    ]
+    assert plain_leaves.records == sum(
+        verdict.leaf.header.records_count for verdict in judged if verdict.leaf
+    )
+    after = extend_plain(BEFORE, plain_leaves)
     assert after is not None and same(after, state) and not same(after, BEFORE)
 
 

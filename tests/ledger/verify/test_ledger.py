@@ -18,7 +18,7 @@ from typing import Any
 import pytest
 
 from ledger.crypto import verify_many
-from ledger.errors import Malformed, Undecided
+from ledger.errors import Malformed, MissingData
 from ledger.governance.events import Revoke
 from ledger.governance.roster import LogEnd
 from ledger.origin import Head, Place
@@ -244,7 +244,7 @@ class UnreadableFileSource(MemorySource):
 def test_files_too_large_or_unreadable_are_named(path: str) -> None:
     report = verify(UnreadableFileSource(TREE, path, Malformed("too large")), WORLD.ledger_id)
     assert report.verdict == "failed" and "tree.limit" in codes(report)
-    report = verify(UnreadableFileSource(TREE, path, Undecided("cannot be read")), WORLD.ledger_id)
+    report = verify(UnreadableFileSource(TREE, path, MissingData("cannot be read")), WORLD.ledger_id)
     assert report.verdict == "incomplete"
 
 
@@ -645,7 +645,7 @@ def test_a_bundle_whose_first_answer_is_lost_is_asked_for_again() -> None:
     class Flaky(MemorySource):
         def read(self, path: str, offset: int = 0, *, bytes_max: int) -> bytes | None:
             if path.endswith("entries/001") and next(lost, None):
-                raise Undecided("no answer")
+                raise MissingData("no answer")
             return super().read(path, offset, bytes_max=bytes_max)
 
     report = verify(Flaky(LONG_TREE), LONG.ledger_id)

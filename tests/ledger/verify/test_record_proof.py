@@ -9,7 +9,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from ledger import codec
-from ledger.errors import LedgerError, Malformed, Unproven
+from ledger.errors import LedgerError, Malformed, VerificationError
 from ledger.log.leaf import make_leaf, parse_leaf
 from ledger.records.entry import PrivateBodies
 from ledger.tlog import merkle
@@ -84,7 +84,7 @@ def test_no_changed_byte_is_taken_for_the_same_fact() -> None:
     for data in list(spoiled(DATA))[::5]:
         try:
             record_proof = check(data)
-        except (Malformed, Unproven):
+        except (Malformed, VerificationError):
             continue
         assert (record_proof.shown_part, record_proof.leaf) == (
             parse_record_proof(DATA).shown_part,
@@ -121,20 +121,20 @@ FORGERIES = {
 
 @pytest.mark.parametrize("changes", FORGERIES.values(), ids=FORGERIES)
 def test_a_forged_part_is_refused_by_the_rule_of_proofs(changes: dict[str, object]) -> None:
-    with pytest.raises(Unproven, match=r"record\.proof"):
+    with pytest.raises(VerificationError, match=r"record\.proof"):
         check(rewritten(**changes))
 
 
 def test_a_node_of_the_record_tree_cannot_be_shown_as_a_record() -> None:
     """Inner nodes and records are hashed apart, so a path one level short proves nothing."""
     hashes = BODIES.hashes
-    with pytest.raises((Malformed, Unproven)):
+    with pytest.raises((Malformed, VerificationError)):
         check(rewritten(shown=merkle.node_hash(*hashes[:2]), path=[], position=0))
 
 
 @pytest.mark.parametrize("agency", ["sport", "centre"])
 def test_a_proof_does_not_pass_under_another_logs_key(agency: str) -> None:
-    with pytest.raises(Unproven, match=r"record\.proof"):
+    with pytest.raises(VerificationError, match=r"record\.proof"):
         check(DATA, verifier(World().logs[agency]))
 
 
@@ -143,7 +143,7 @@ def test_an_entry_meant_for_another_agency_is_refused_in_this_log() -> None:
     foreign = World().logs["sport"].private(RECORDS)
     log.append(log.leaf(foreign))
     data = make_record_proof(parse_proof(receipt(log, 2)), RECORDS[0], BODIES.hashes)
-    with pytest.raises(Unproven, match=r"record\.proof.*an entry of sport"):
+    with pytest.raises(VerificationError, match=r"record\.proof.*an entry of sport"):
         check(data, verifier(log))
 
 
@@ -153,7 +153,7 @@ def test_an_entry_that_its_author_did_not_sign_is_refused() -> None:
     forged = replace(entry, signature=bytes(64))
     log.append(make_leaf(forged, prev=log.state.head, received_hour=HOUR).raw)
     data = make_record_proof(parse_proof(receipt(log, 2)), RECORDS[0], BODIES.hashes)
-    with pytest.raises(Unproven, match=r"entry\.signature"):
+    with pytest.raises(VerificationError, match=r"entry\.signature"):
         check(data, verifier(log))
 
 
@@ -162,7 +162,7 @@ def test_a_public_entry_has_no_record_proof() -> None:
     proof = parse_proof(receipt(LOG, 1))
     extra = codec.decode(parse_proof(DATA).extra or b"") | {"leaf": grant.raw}
     data = format_proof(replace(proof, extra=codec.encode(extra)))
-    with pytest.raises(Unproven, match=r"record\.proof.*public"):
+    with pytest.raises(VerificationError, match=r"record\.proof.*public"):
         check(data)
 
 

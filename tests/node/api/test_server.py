@@ -19,7 +19,7 @@ import pytest
 from aiohttp import StreamReader
 
 from ledger.crypto import SigningKey
-from ledger.errors import Unproven
+from ledger.errors import VerificationError
 from node.api import server
 from node.api.listen_address import bind
 from node.api.routes import REQUEST_BYTES_MAX
@@ -48,7 +48,7 @@ async def _echo(request: Request) -> Response:
 def _find_author(header: str) -> AnnouncedBody:
     announced = parse_announced(header, ledger_id=CLERK.ledger_id, agency=CLERK.agency)
     if announced.key != CLERK.signer.public_key:
-        raise Unproven("this key writes nothing here")
+        raise VerificationError("this key writes nothing here")
     return announced
 
 

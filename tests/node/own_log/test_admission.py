@@ -348,9 +348,9 @@ def test_a_list_imported_by_a_colleague_is_refused_record_by_record(local: Local
     own = {record.hash: record.kind for record in again.private.records}  # type: ignore[union-attr]
     existing = {record.kind: record.hash for record in first}
     found = {
-        (own[obstacle.record], obstacle.existing, obstacle.is_equal)
-        for obstacle in problem.obstacles
-        if obstacle.record
+        (own[violation.record], violation.existing, violation.is_equal)
+        for violation in problem.violations
+        if violation.record
     }
     assert found == {(kind, existing[kind], True) for kind in own.values()}
     [look] = local.node.records.requests.release.journal.pending()
@@ -361,8 +361,8 @@ def test_other_content_for_a_fact_that_stands_is_told_apart(local: LocalAgency) 
     """``is_equal`` is false, so that the clerk corrects the mark instead of dropping the row."""
     other = local.agency.entry([mark("anna", number=1, value="3")], by="colleague")
     [response] = local.post(local.agency.seal(other))
-    [obstacle] = parse_problem(response).obstacles
-    assert (obstacle.code, obstacle.is_equal) == ("record.identity", False)
+    [violation] = parse_problem(response).violations
+    assert (violation.code, violation.is_equal) == ("record.identity", False)
 
 
 def test_of_two_clerks_at_once_one_wins(local: LocalAgency) -> None:
@@ -371,8 +371,8 @@ def test_of_two_clerks_at_once_one_wins(local: LocalAgency) -> None:
     theirs = agency.entry([mark("anna", "physics", number=1)], by="colleague")
     won, lost = local.post(agency.seal(mine), agency.seal(theirs))
     assert (won.status, lost.status) == (200, 409)
-    [obstacle] = parse_problem(lost).obstacles
-    assert obstacle.existing == mine.private.records[0].hash  # type: ignore[union-attr]
+    [violation] = parse_problem(lost).violations
+    assert violation.existing == mine.private.records[0].hash  # type: ignore[union-attr]
 
 
 @pytest.mark.slow

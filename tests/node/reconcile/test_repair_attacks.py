@@ -270,7 +270,7 @@ def test_a_thief_of_a_dead_key_floods_nobody(net: Net) -> None:
         piece = prove_notes(*notes, LOG_KEY.public_key)
         for peer in net.peers.values():
             peer.node.replicas.forks.note_checkpoint(notes[0])
-            peer.node.replicas.forks.leave_unproven(notes[1])
+            peer.node.replicas.forks.store_unexplained_checkpoint(notes[1])
             assert piece is not None
             peer.node.replicas.forks.take_evidence(piece)
     for peer in net.peers.values():

@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 from ledger import crypto
-from ledger.errors import StoreError, Unproven
+from ledger.errors import StoreError, VerificationError
 from ledger.records.record import Record, make_record
 from node.service.node import ERASURES_FILE, WRAPPING_KEYS_FILE
 from node.store import records
@@ -80,7 +80,7 @@ def opened_by(data: Path, keys: Path) -> Iterator[bytes]:
 def tried(keys: list[bytes], sealed: bytes) -> Iterator[bytes]:
     """Yield the plain bytes for each key that opens ``sealed``."""
     for key in keys:
-        with contextlib.suppress(Unproven, ValueError):
+        with contextlib.suppress(VerificationError, ValueError):
             yield crypto.unlock(key, sealed)
 
 

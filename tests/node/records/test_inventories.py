@@ -15,7 +15,7 @@ from hypothesis import HealthCheck, Phase, given, settings
 from hypothesis import strategies as st
 
 from cli.commands.family_check import judge_saved
-from ledger.errors import LedgerError, Malformed, Unproven
+from ledger.errors import LedgerError, Malformed, VerificationError
 from ledger.records.record import Record, parse_record
 from ledger.tlog.proof import parse_proof
 from ledger.verify.inventory import Conviction, LogNotes, SavedRecords, hidden_records, parse_saved
@@ -154,7 +154,7 @@ def test_no_honest_node_is_framed(school: School, parent: Parent) -> None:
     ):
         changed = json.loads(json.dumps(held))
         change(changed)
-        with pytest.raises(Unproven, match="inventory"):
+        with pytest.raises(VerificationError, match="inventory"):
             judge(school, json.dumps(changed).encode())
     for change in (
         lambda file: file["proofs"][0].__setitem__(2, file["proofs"][1][2]),

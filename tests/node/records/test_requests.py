@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from ledger import codec, crypto
-from ledger.errors import LedgerError, Malformed, Unproven
+from ledger.errors import LedgerError, Malformed, VerificationError
 from ledger.records.record import Record
 from node.api import routes
 from pledger.client.http_client import HttpClient
@@ -174,8 +174,8 @@ def test_a_clerk_elsewhere_hears_the_same_of_a_known_child_and_of_an_unknown(
         assert (verdict.word, verdict.rule) == ("refused", "record.scope")
         entry = local.agency.entry([asked], by="stranger", number=70)
         [answer] = local.submit(entry)
-        [obstacle] = parse_problem(answer).obstacles
-        heard.append((verdict, replace(obstacle, record=None)))
+        [violation] = parse_problem(answer).violations
+        heard.append((verdict, replace(violation, record=None)))
     assert heard[0] == heard[1] and "school-1" not in str(heard)
 
 
@@ -318,7 +318,7 @@ def test_an_answer_is_opened_by_the_asker_only(local: LocalAgency) -> None:
     person = local.person()
     answer = person.post(person.sign(Read(record=ANNA[2].hash)))
     assert b"math" not in answer.body and ANNA[2].shown_part not in answer.body
-    with pytest.raises(Unproven):
+    with pytest.raises(VerificationError):
         crypto.open_sealed(crypto.sealing_seed_of(local.person("coach").signer), answer.body)
     assert ANNA[2].shown_part in crypto.open_sealed(crypto.sealing_seed_of(person.signer), answer.body)
 
@@ -338,7 +338,7 @@ def test_an_answer_forged_by_somebody_in_between_is_not_believed(local: LocalAge
         body = crypto.seal(crypto.sealing_key_of(person.signer.public_key), plain)
         procedure = ask_check([mark("anna", "physics")], person.asker())
         next(procedure)
-        with pytest.raises(Unproven, match="another request"):
+        with pytest.raises(VerificationError, match="another request"):
             procedure.send(Response(status=200, body=body))
 
 
@@ -351,7 +351,7 @@ def test_an_honest_answer_with_another_record_is_not_believed(local: LocalAgency
         [1, parse_request(opened).id, {"parts": [ANNA[1].owner_part, ANNA[1].shown_part]}, b""]
     )
     body = crypto.seal(crypto.sealing_key_of(person.signer.public_key), plain)
-    with pytest.raises(Unproven, match="a different record"):
+    with pytest.raises(VerificationError, match="a different record"):
         procedure.send(Response(status=200, body=body))
 
 

@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from ledger.errors import LedgerError, Unproven
+from ledger.errors import LedgerError, VerificationError
 from ledger.governance.quorum import is_certified, is_certified_by_cards, parse_card_entries
 from ledger.governance.roster import quorum_of
 from ledger.origin import Origin
@@ -67,7 +67,7 @@ def newest(made: WitnessNodes) -> bytes:
 def test_a_checkpoint_of_another_log_is_not_taken_as_one_of_this(three: WitnessNodes) -> None:
     """Otherwise a true checkpoint of a log would be held against another log."""
     sport = three.nodes["sport"]
-    with pytest.raises(Unproven, match="of another log"):
+    with pytest.raises(VerificationError, match="of another log"):
         sport.replicas.take_certified(three.agencies["centre"].origin, [newest(three)])
     sport.replicas.take_certified(three.agencies["district"].origin, [newest(three)])
 
@@ -125,7 +125,7 @@ def test_witnesses_above_the_quorum_that_sign_two_histories_split_nobody_who_hol
     forged = sign_checkpoint(Checkpoint(origin=ORIGIN, size=2, root=b"\1" * 32), key("district log"))
     quorum = forged + b"".join(line(forged, name) for name in FOUR)
     for node in four.nodes.values():
-        with pytest.raises(Unproven, match="two histories"):
+        with pytest.raises(VerificationError, match="two histories"):
             node.replicas.certification.take(quorum)
         assert (
             node.stores.store.certified_size(ORIGIN) == 0 and node.stores.store.cosignatures(ORIGIN, 2) == []
@@ -179,7 +179,7 @@ def test_unasked_no_other_history_and_no_older_checkpoint_is_cosigned(three: Wit
     with node.stores.database.transaction():
         node.stores.database.write("DROP TRIGGER cosigned_never_back")
         node.stores.database.write("UPDATE cosigned SET root = ? WHERE origin = ?", (bytes(32), ORIGIN))
-    with pytest.raises(Unproven, match="not part of the leaves"):
+    with pytest.raises(VerificationError, match="not part of the leaves"):
         node.witnessing.witness.cosign_held(newest(three), NOW_S)
     assert node.witnessing.witness.latest(ORIGIN).size == latest.size
 
@@ -281,7 +281,7 @@ def test_cosignatures_on_leaves_not_held_wait(three: WitnessNodes) -> None:
 
 def test_a_note_that_its_log_did_not_sign_is_refused(three: WitnessNodes) -> None:
     forged = sign_checkpoint(parse_checkpoint(parse_note(newest(three)).text), key("thief"))
-    with pytest.raises(Unproven):
+    with pytest.raises(VerificationError):
         three.nodes["centre"].replicas.certification.take(forged + line(forged, "sport"))
 
 
@@ -290,7 +290,7 @@ def test_a_relay_that_changes_a_root_does_not_make_its_log_a_forked_one(three: W
     checkpoint = parse_checkpoint(parse_note(newest(three)).text)
     changed = format_checkpoint(replace(checkpoint, root=bytes(32))).encode()
     _, _, lines = newest(three).rpartition(b"\n\n")
-    with pytest.raises(Unproven, match="signature"):
+    with pytest.raises(VerificationError, match="signature"):
         three.nodes["centre"].replicas.certification.take(changed + b"\n" + lines)
 
 

@@ -452,7 +452,9 @@ def test_the_head_list_changes_when_one_unproven_note_replaces_another(net: Net)
         with peer.node.stores.database.transaction():
             forks.evidence.explain(name, 9, seed("a"))
         checkpoint = Checkpoint(origin=name, size=9, root=seed(word))
-        assert net.run(peer.on_store(forks.leave_unproven, sign_checkpoint(checkpoint, LOG_KEY)))
+        assert net.run(
+            peer.on_store(forks.store_unexplained_checkpoint, sign_checkpoint(checkpoint, LOG_KEY))
+        )
         assert forks.count(FIRST) == 1
         net.run(peer.on_store(peer.node.heads.show_head_list))
         marks.append(peer.node.heads.head_list.row((OWNER, 1)).forks)

@@ -14,7 +14,7 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 from ledger import crypto
-from ledger.errors import LedgerError, Malformed, Unproven
+from ledger.errors import LedgerError, Malformed, VerificationError
 from ledger.log.layout import bytes_max, parse_tree_path
 from ledger.origin import Origin
 from ledger.tlog.checkpoint import Checkpoint, sign_checkpoint
@@ -137,7 +137,7 @@ def test_a_checkpoint_of_another_key_costs_one_file(copy: MirrorCopy) -> None:
     """Once the log's key is known, nothing larger is read for a note that the key did not sign."""
     copy.ask(peer_of(grown(3)))
     liar = _with(grown(7), checkpoint=_signed(grown(7), by="sport log"))
-    with pytest.raises(Unproven):
+    with pytest.raises(VerificationError):
         copy.ask(liar)
     assert [request.path.rpartition("/")[2] for request in liar.asked] == ["checkpoint"]
 
@@ -346,7 +346,7 @@ def test_two_histories_of_one_size_are_named(copy: MirrorCopy) -> None:
     """Both roots stand in the message, because they are the evidence of a fork."""
     held, other = grown(3), grown(3, name="other")
     copy.ask(peer_of(held))
-    with pytest.raises(Unproven) as caught:
+    with pytest.raises(VerificationError) as caught:
         copy.ask(peer_of(other))
     assert held.state.tree.root().hex() in str(caught.value)
     assert other.state.tree.root().hex() in str(caught.value)
@@ -438,5 +438,5 @@ def test_a_bundle_that_ends_before_what_is_held_is_of_another_history() -> None:
     """The other branch of a fork may be shorter in bytes, so a web server answers 416."""
     procedure = fetch_leaves(ORIGIN, Tile(level=None, index=0, width=6), 5, 1982)
     assert next(procedure).offset == 1982
-    with pytest.raises(Unproven, match="fewer bytes"):
+    with pytest.raises(VerificationError, match="fewer bytes"):
         procedure.send(Response(status=416))

@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from ledger import codec
-from ledger.errors import Conflict, Malformed, StoreError, Undecided
+from ledger.errors import Conflict, Malformed, MissingData, StoreError
 from ledger.log.leaf import parse_leaf
 from ledger.tlog import merkle, tiles
 from node.store import logs
@@ -231,7 +231,7 @@ def test_what_is_not_held_is_undecided(store: OpenStore) -> None:
         lambda: log.hashes(LOG, 0, -1, 2),
         lambda: log.hashes(LOG, 0, 5, -1),
     ):
-        with pytest.raises(Undecided):
+        with pytest.raises(MissingData):
             ask()
 
 
@@ -355,7 +355,7 @@ def test_a_branch_shares_what_lies_before_it_and_keeps_its_own(store: OpenStore)
 
 
 def test_an_entry_of_one_branch_is_not_found_in_the_other(store: OpenStore) -> None:
-    """Look-ups see what lies below the parting and the branch's own, nothing else."""
+    """Look-ups see what lies below the fork point and the branch's own, nothing else."""
     append(store, [make_leaf(index, governance=True) for index in range(10)])
     with store.transaction():
         store.log.open_branch(LOG, "f0", start=6)
@@ -386,13 +386,13 @@ def test_a_branch_may_part_from_a_branch(store: OpenStore) -> None:
 def test_a_branch_needs_a_place_to_part_from(store: OpenStore) -> None:
     append(store, make_leaves(0, 3))
     for name, parent, start, error in (
-        ("x", "", 4, Undecided),
-        ("x", "", -1, Undecided),
-        ("x", "nowhere", 1, Undecided),
+        ("x", "", 4, MissingData),
+        ("x", "", -1, MissingData),
+        ("x", "nowhere", 1, MissingData),
         ("", "", 1, Conflict),
     ):
         with pytest.raises(error), store.transaction():
             store.log.open_branch(LOG, name, parent=parent, start=start)
-    with pytest.raises(Undecided), store.transaction():
+    with pytest.raises(MissingData), store.transaction():
         store.log.append(LOG, make_leaves(0, 1), "never opened")
     assert store.log.branches(LOG) == [""]

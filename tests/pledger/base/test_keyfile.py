@@ -17,7 +17,7 @@ from typing import Any
 import pytest
 
 from ledger import crypto
-from ledger.errors import Conflict, LedgerError, Malformed, StoreError, Unproven
+from ledger.errors import Conflict, LedgerError, Malformed, StoreError, VerificationError
 from pledger.base import keyfile
 from pledger.base.keyfile import Cost, read_key_file, read_passphrase, read_public_keys, write_key_file
 
@@ -82,7 +82,7 @@ def test_no_secret_stands_in_the_file(tmp_path: Path) -> None:
 @pytest.mark.parametrize("wrong", ["верная лошадь, батаре", PASSPHRASE + " ", PASSPHRASE.upper(), "x"])
 def test_a_wrong_passphrase_is_named_as_such(tmp_path: Path, wrong: str) -> None:
     write(tmp_path / "node.keys")
-    with pytest.raises(Unproven, match="passphrase does not open it"):
+    with pytest.raises(VerificationError, match="passphrase does not open it"):
         read_key_file(tmp_path / "node.keys", wrong)
 
 
@@ -194,7 +194,7 @@ def test_a_forger_who_mends_the_check_is_found_out(tmp_path: Path) -> None:
             locked[40] ^= 1
             value["locked"] = base64.b64encode(bytes(locked)).decode()
         rewrite(path, value)
-        with pytest.raises(Unproven):
+        with pytest.raises(VerificationError):
             read_key_file(path, PASSPHRASE)
 
 

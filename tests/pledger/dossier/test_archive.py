@@ -15,7 +15,7 @@ from pathlib import Path
 import pytest
 
 from cli.commands.verify import _judge_source
-from ledger.errors import LedgerError, Malformed, Undecided
+from ledger.errors import LedgerError, Malformed, MissingData
 from ledger.governance.roster import parse_roster, roster_hash
 from ledger.tlog.checkpoint import Checkpoint, sign_checkpoint
 from ledger.tlog.tiles import decode_bundle, encode_bundle
@@ -276,7 +276,7 @@ def test_members_that_lie_in_each_other_are_refused(archive: bytes, tmp_path: Pa
 
 
 @pytest.mark.slow
-def test_noise_in_place_of_any_stretch_is_never_another_error(
+def test_noise_in_place_of_any_range_is_never_another_error(
     world: World, archive: bytes, tmp_path: Path
 ) -> None:
     chance, path = random.Random(7), tmp_path / "d.zip"
@@ -320,7 +320,7 @@ def test_a_folder_that_is_a_link_outside_is_not_followed(world: World, tmp_path:
 def test_a_file_that_may_not_be_read_is_undecided(tmp_path: Path) -> None:
     (tmp_path / "roster" / "1.json").mkdir(parents=True)
     assert DirectorySource(tmp_path).read("roster/1.json", bytes_max=10) is None
-    with pytest.raises(Undecided):
+    with pytest.raises(MissingData):
         DirectorySource(tmp_path).read("x" * 300, bytes_max=10)
 
 
@@ -330,12 +330,12 @@ def test_a_dossier_appears_whole_or_not_at_all(world: World, archive: bytes, tmp
 
     def broken() -> Iterator[tuple[str, bytes]]:
         yield from list(members_of(MemorySource(world.tree()), world.ledger_id))[:3]
-        raise Undecided("the node went away")
+        raise MissingData("the node went away")
 
     for before in (None, b"older"):
         if before is not None:
             path.write_bytes(before)
-        with pytest.raises(Undecided):
+        with pytest.raises(MissingData):
             write(path, broken())
         assert [path.name for path in tmp_path.iterdir()] == ([] if before is None else ["dossier.zip"])
     write(path, members_of(MemorySource(world.tree()), world.ledger_id))

@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 
 from ledger import codec
-from ledger.errors import LedgerError, Malformed, Unproven
+from ledger.errors import LedgerError, Malformed, VerificationError
 from ledger.governance.events import CARDS_MAX
 from pledger.protocol.heads import (
     DIGESTS_REMEMBERED,
@@ -128,9 +128,9 @@ def test_changes_that_lead_elsewhere_are_refused() -> None:
         replace(honest, rows=(*honest.rows, row("c"))),
         replace(honest, roster=(2, b"s" * 32)),
     ):
-        with pytest.raises(Unproven):
+        with pytest.raises(VerificationError):
             merge(before, forged)
-    with pytest.raises(Unproven):
+    with pytest.raises(VerificationError):
         merge(None, replace(honest, rows=honest.rows[:1]))
 
 

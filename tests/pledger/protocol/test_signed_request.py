@@ -10,7 +10,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from ledger import codec
-from ledger.errors import LedgerError, Malformed, Unproven
+from ledger.errors import LedgerError, Malformed, VerificationError
 from ledger.records.entry import DOMAIN as ENTRY_DOMAIN
 from ledger.records.record import blank
 from pledger.protocol.signed_request import (
@@ -81,14 +81,14 @@ def test_two_nonces_make_two_ids() -> None:
 
 @pytest.mark.parametrize("changes", [{"ledger_id": seed("other")}, {"agency": "sport"}])
 def test_a_request_for_another_ledger_or_agency_is_good_nowhere_else(changes: dict[str, Any]) -> None:
-    with pytest.raises(Unproven, match="another ledger or agency"):
+    with pytest.raises(VerificationError, match="another ledger or agency"):
         check_request(made(**changes), **HEAD)  # type: ignore[arg-type]
 
 
 @pytest.mark.parametrize(("signer", "domain"), [("thief", DOMAIN), ("clerk", ENTRY_DOMAIN)])
 def test_a_signature_of_another_key_or_for_an_entry_does_not_hold(signer: str, domain: bytes) -> None:
     request = replace(made(), signature=key(signer).sign(domain + made().raw))
-    with pytest.raises(Unproven):
+    with pytest.raises(VerificationError):
         check_request(request, **HEAD)  # type: ignore[arg-type]
 
 

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from ledger.errors import Unproven
+from ledger.errors import VerificationError
 from ledger.records.record import Record
 from pledger.workspace.gradebook import ClassMarks, Gradebook, NoMark, SchoolClass, by_level
 from pledger.workspace.no_marks import note_no_marks, read_no_marks, without_mark
@@ -209,5 +209,5 @@ def test_the_newest_note_on_a_mark_counts_and_is_kept_encrypted(tmp_path: Path) 
     assert without_mark(read_no_marks(tmp_path, key("clerk"))) == {other}
     [path] = tmp_path.iterdir()
     assert b"algebra" not in path.read_bytes()
-    with pytest.raises(Unproven):
+    with pytest.raises(VerificationError):
         read_no_marks(tmp_path, key("visitor"))

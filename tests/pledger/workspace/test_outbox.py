@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from ledger.errors import Conflict, LedgerError, StoreError, Unproven
+from ledger.errors import Conflict, LedgerError, StoreError, VerificationError
 from ledger.records.entry import RECORDS_MAX
 from ledger.records.record import Record
 from pledger.errors import Usage
@@ -100,7 +100,7 @@ def test_nothing_of_a_pupil_can_be_read_from_the_disk_without_the_staff_key(send
     canaries = (b"subject_result", b"school-1", stored.records[0].subject, b"list.csv")
     assert not any(canary in data for canary in canaries)
     assert path.stat().st_mode & 0o077 == 0
-    with pytest.raises(Unproven, match="another staff key"):
+    with pytest.raises(VerificationError, match="another staff key"):
         Outbox(sender.folder, key("stranger"), sender.random).entries()
 
 
@@ -110,11 +110,11 @@ def test_a_changed_file_is_never_read_as_an_entry(sender: Sender) -> None:
     data = path.read_bytes()
     for spoiled in [*list(flipped(data))[::101], *list(truncated(data))[1::101]]:
         path.write_bytes(spoiled)
-        with pytest.raises(Unproven, match=stored.entry_id.hex()[:16]):
+        with pytest.raises(VerificationError, match=stored.entry_id.hex()[:16]):
             sender.outbox.entries()
     path.unlink()
     path.with_name("0" * 64 + ".sealed").write_bytes(data)
-    with pytest.raises(Unproven, match="does not match the file's name"):
+    with pytest.raises(VerificationError, match="does not match the file's name"):
         sender.outbox.entries()
 
 
@@ -125,7 +125,7 @@ def test_the_records_of_one_entry_are_not_taken_for_those_of_another(sender: Sen
     first, second = path.read_bytes(), other.read_bytes()
     end = 20 + int.from_bytes(first[16:20])
     path.write_bytes(first[:end] + second[20 + int.from_bytes(second[16:20]) :])
-    with pytest.raises(Unproven, match=path.name):
+    with pytest.raises(VerificationError, match=path.name):
         sender.outbox.entries()
 
 
@@ -368,7 +368,7 @@ def test_records_that_a_colleague_records_during_the_second_signing_are_dropped_
 def test_one_conflict_refuses_the_whole_entry_and_nothing_is_signed_again(sender: Sender) -> None:
     [stored] = sender.sign(4)
     equal, other = repetition([stored.records[0].hash]), conflict(stored.records[1].hash)
-    both = replace(equal, obstacles=(*equal.obstacles, *other.obstacles))
+    both = replace(equal, violations=(*equal.violations, *other.violations))
     delivery, node = sender.send(both)
     [outcome] = delivery.outcomes
     assert outcome.problem is not None
@@ -380,7 +380,7 @@ def test_one_conflict_refuses_the_whole_entry_and_nothing_is_signed_again(sender
 
 
 def test_a_node_cannot_make_us_drop_a_record_that_it_did_not_name(sender: Sender) -> None:
-    """An obstacle about a foreign record, or about no record, is an ordinary refusal."""
+    """A violation about a foreign record, or about no record, is an ordinary refusal."""
     for problem in (
         repetition([seed("not ours")]),
         ProblemDocument(status=409, code="record.identity", detail="equal"),
@@ -396,8 +396,8 @@ def test_only_the_entry_s_own_receipt_under_the_log_key_is_taken(sender: Sender)
     impostor = World().logs["sport"]
     impostor.append(impostor.leaf(stored.submission.entry))
     for body, error in (
-        (receipt(sender.log, 1), Unproven),
-        (receipt(impostor, 2), Unproven),
+        (receipt(sender.log, 1), VerificationError),
+        (receipt(impostor, 2), VerificationError),
         (b"<html>welcome</html>", LedgerError),
     ):
         delivery, _ = sender.send(Response(status=200, body=body))

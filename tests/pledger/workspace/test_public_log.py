@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from cli.commands.registrar_directory import scope_for
-from ledger.errors import LedgerError, Malformed, Undecided, Unproven
+from ledger.errors import LedgerError, Malformed, MissingData, VerificationError
 from ledger.origin import Place
 from ledger.records.vocabulary import Scope
 from ledger.verify.rosters import read_checked_rosters
@@ -46,23 +46,23 @@ BUNDLE = f"{BASE}/tile/entries/000.p/2"
 ATTACKS: dict[str, tuple[dict[str, bytes], type[LedgerError]]] = {
     "the roster of another ledger": (
         changed("roster/1.json", World(("a", "b", "c")).roster.raw),
-        Unproven,
+        VerificationError,
     ),
-    "a roster without signatures": (changed("roster/1.note", None), Undecided),
-    "no roster": (changed("roster/1.json", None), Undecided),
+    "a roster without signatures": (changed("roster/1.note", None), MissingData),
+    "no roster": (changed("roster/1.json", None), MissingData),
     "the log of another agency": (
         {
             **WORLD.tree(),
             **{path.replace("sport", AGENCY): data for path, data in WORLD.logs["sport"].files().items()},
         },
-        Unproven,
+        VerificationError,
     ),
     "a checkpoint of another agency": (
         changed(f"{BASE}/checkpoint", WORLD.logs["sport"].checkpoint()),
-        Unproven,
+        VerificationError,
     ),
-    "no checkpoint": (changed(f"{BASE}/checkpoint", None), Undecided),
-    "no entries": (changed(BUNDLE, None), Undecided),
+    "no checkpoint": (changed(f"{BASE}/checkpoint", None), MissingData),
+    "no entries": (changed(BUNDLE, None), MissingData),
     "entries cut short": (changed(BUNDLE, WORLD.tree()[BUNDLE][:-1]), Malformed),
     "a byte of the last leaf flipped": (
         changed(BUNDLE, WORLD.tree()[BUNDLE][:-1] + bytes([WORLD.tree()[BUNDLE][-1] ^ 1])),
@@ -80,7 +80,7 @@ def test_a_lying_node_is_not_connected_to(files: dict[str, bytes], error: type[L
 
 def test_a_node_that_has_not_opened_its_log_says_where_to_look() -> None:
     files = {path: data for path, data in WORLD.tree().items() if not path.startswith(BASE)}
-    with pytest.raises(Undecided, match="node doctor"):
+    with pytest.raises(MissingData, match="node doctor"):
         read(files)
 
 
@@ -88,7 +88,7 @@ def test_a_log_opened_by_another_root_key_is_refused() -> None:
     log = World(opened=False).logs[AGENCY]
     opening = log.entry([log.card(log_key=key("impostor").public_key), log.adopt()], by="registrar")
     log.append(log.leaf(opening))
-    with pytest.raises(Unproven, match="no valid opening"):
+    with pytest.raises(VerificationError, match="no valid opening"):
         read({**WORLD.tree(), **log.files()})
 
 

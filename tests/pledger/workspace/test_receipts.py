@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from ledger import codec
-from ledger.errors import Malformed, StoreError, Unproven
+from ledger.errors import Malformed, StoreError, VerificationError
 from ledger.governance.quorum import format_card_entries
 from ledger.log.leaf import parse_leaf
 from ledger.records.entry import Entry
@@ -97,7 +97,7 @@ def renewing(outbox: Outbox, at: Target, world: World) -> Procedure[Renewal]:
     """Look after entries with the cards that the node shows, as `pledger.workspace.session` does."""
     try:
         cards = yield from read_cards([world.roster], world.ledger_id)
-    except (ProblemAnswer, Unreachable, Malformed, Unproven):
+    except (ProblemAnswer, Unreachable, Malformed, VerificationError):
         cards = None
     return (yield from renew(outbox, at, cards))
 

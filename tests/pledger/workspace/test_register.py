@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from ledger.errors import Conflict, Malformed, StoreError, Unproven
+from ledger.errors import Conflict, Malformed, StoreError, VerificationError
 from pledger.workspace.pupil import Change, Movement, Pupil
 from pledger.workspace.register import Register, read_register, write_register
 from tests.support.damaged_bytes import extended, flipped, truncated
@@ -63,7 +63,7 @@ def test_another_key_s_register_is_not_opened(tmp_path: Path) -> None:
     """A foreign register could give a child's marks to another child."""
     path = tmp_path / "register.sealed"
     write_register(path, register(), STRANGER)
-    with pytest.raises(Unproven):
+    with pytest.raises(VerificationError):
         read_register(path, CLERK)
 
 
@@ -73,7 +73,7 @@ def test_no_changed_byte_is_read(tmp_path: Path) -> None:
     data = path.read_bytes()
     for spoiled in (*truncated(data), *extended(data), *list(flipped(data))[::7]):
         path.write_bytes(spoiled)
-        with pytest.raises((Malformed, Unproven)):
+        with pytest.raises((Malformed, VerificationError)):
             read_register(path, CLERK)
 
 
