@@ -71,27 +71,27 @@ class Relay:
 
     def __init__(self, port: int, target: int) -> None:
         """Listen at ``port`` and forward to ``target``, both on the loopback interface."""
-        self.is_cut = False
+        self.is_cancelled = False
         self._target, self._open = target, set[socket.socket]()
         self._server = socket.create_server(("127.0.0.1", port))
         threading.Thread(target=self._accept, daemon=True).start()
 
     def cut(self) -> None:
         """Break all connections, and refuse new connections."""
-        self.is_cut = True
+        self.is_cancelled = True
         for connection in list(self._open):
             with contextlib.suppress(OSError):
                 connection.shutdown(socket.SHUT_RDWR)
 
     def mend(self) -> None:
         """Pass on again."""
-        self.is_cut = False
+        self.is_cancelled = False
 
     def _accept(self) -> None:
         while True:
             near, _ = self._server.accept()
             try:
-                if self.is_cut:
+                if self.is_cancelled:
                     raise ConnectionError
                 far = socket.create_connection(("127.0.0.1", self._target), timeout=5)
                 far.settimeout(None)

@@ -52,7 +52,7 @@ from node.api.listen_address import bind
 from node.directory.config import FILE_NAME, format_config, load_config
 from node.directory.opening_file import save_era_opening, save_opening
 from node.directory.rosters import ROSTER_DIRECTORY, save_roster
-from node.replicas.mirror import fetch_opening
+from node.replicas.replica import fetch_opening
 from pledger.base import system
 from pledger.base.files import create_file, disk_errors, make_folder
 from pledger.base.keyfile import is_passphrase_of

@@ -55,9 +55,9 @@ from node.directory.opening_file import card_of, save_era_opening
 from node.directory.rosters import load_rosters
 from node.own_log.keyring import needed_keys
 from node.reconcile import repair
-from node.service.health import open_promises
+from node.service.health import open_cosignature_history
 from node.service.node import NODE_KEY_FILE
-from node.witness.promises import Promises
+from node.witness.cosignature_history import CosignatureHistory
 from pledger.answer import Part, Table
 from pledger.base.files import PUBLIC_MODE, read_file, replace_file
 from pledger.base.keyfile import SEALING, public_key_of, read_public_keys, use_of
@@ -248,9 +248,9 @@ def plan_era(
     With ``make``, also make the new keys and store them in the key files. Raises `MissingData` if the node
     has nothing of its log, and `Usage` if no reason is known.
     """
-    with open_promises(config) as promises:
-        eras = promises.logs.eras(config.agency)
-        if not eras and len(promises.rosters()[-1].agencies) == 1:
+    with open_cosignature_history(config) as cosignature_history:
+        eras = cosignature_history.logs.eras(config.agency)
+        if not eras and len(cosignature_history.rosters()[-1].agencies) == 1:
             raise MissingData(
                 "the log of {agency} is not here, and no other agency has it: restore the newest backup "
                 "(pledger restore)",
@@ -262,15 +262,15 @@ def plan_era(
                 "fetches it back from the other agencies",
                 config.agency,
             )
-        newest, reason = eras[-1], _repair_reason(promises, eras, wish)
+        newest, reason = eras[-1], _repair_reason(cosignature_history, eras, wish)
         if reason in _TWO_WITNESSES:
             wish = replace(wish, rotate=tuple(dict.fromkeys((*wish.rotate, "witness"))))
-        before = promises.logs.state(newest).authority.card
+        before = cosignature_history.logs.state(newest).authority.card
         if before is None:
             raise MissingData(
                 "{own} has no card: start the node first, so that it fetches its log back", newest
             )
-        number = repair.next_number(promises.logs, newest)
+        number = repair.next_number(cosignature_history.logs, newest)
         made = (
             _make_era_keys(config, before, wish, passphrase_file, number) if make else _placeholder_keys(wish)
         )
@@ -280,7 +280,7 @@ def plan_era(
             card=_card_changes(before.card, made),
             revokes=tuple(Revoke(key=key, suspect_from=None) for key in wish.revoke),
         )
-        return repair.plan(promises, newest, int(now().timestamp()) // SECONDS_IN_HOUR, changes)
+        return repair.plan(cosignature_history, newest, int(now().timestamp()) // SECONDS_IN_HOUR, changes)
 
 
 def describe_plan(foreseen: repair.PlannedEra) -> list[Part]:
@@ -336,8 +336,8 @@ def check_can_open(config: Config, entry: Entry) -> Origin:
             config.ledger,
             config.agency,
         )
-    with open_promises(config) as promises:
-        newest = max((origin.era for origin in promises.logs.eras(config.agency)), default=0)
+    with open_cosignature_history(config) as cosignature_history:
+        newest = max((origin.era for origin in cosignature_history.logs.eras(config.agency)), default=0)
     if origin.era <= newest:
         raise Usage(
             "era {newest} of {agency} is here already: this opening of era {era} is old",
@@ -381,11 +381,11 @@ def confirm_and_sign(
     return entry, describe_plan(foreseen) if yes else []
 
 
-def _repair_reason(promises: Promises, eras: Sequence[Origin], wish: EraDecision) -> str:
+def _repair_reason(cosignature_history: CosignatureHistory, eras: Sequence[Origin], wish: EraDecision) -> str:
     """Return why the log is repaired: the operator's reason, or a known fork; else raise `Usage`."""
     if wish.reason_code is not None:
         return wish.reason_code
-    if promises.forks.is_forked(eras[-1]):
+    if cosignature_history.forks.is_forked(eras[-1]):
         return FORK
     raise Usage(
         "no fork of {eras} is known here: give the reason with --reason ({reasons})",

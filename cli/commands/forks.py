@@ -25,8 +25,8 @@ from ledger.verify.rosters import read_checked_rosters
 from node.directory.config import FILE_NAME, load_config
 from node.gossip.fork_pulls import fetch_pieces
 from node.reconcile.repair import branches_of
-from node.service.health import open_promises
-from node.witness.promises import Promises
+from node.service.health import open_cosignature_history
+from node.witness.cosignature_history import CosignatureHistory
 from pledger.answer import Part, Table
 from pledger.base.files import PUBLIC_MODE, read_file, replace_file
 from pledger.base.workers import verify_many
@@ -169,8 +169,8 @@ def suspects_of(keys: str, ledger_id: bytes, origin: Origin) -> SuspectKeys:
     ``keys`` is a node's directory or any source of logs. Raises `VerificationError` for another ledger.
     """
     if (Path(keys) / FILE_NAME).is_file():
-        with open_promises(load_config(Path(keys))) as promises:
-            suspects = promises.forks.suspects(origin)
+        with open_cosignature_history(load_config(Path(keys))) as cosignature_history:
+            suspects = cosignature_history.forks.suspects(origin)
         if suspects.ledger_id != ledger_id:
             raise VerificationError(
                 "{keys} belongs to ledger {ledger_id}, not {other_ledger_id}",
@@ -204,9 +204,13 @@ def _known_forks(url: str | None, directory: Path) -> list[ForkReport]:
     if url is not None:
         with HttpClient(url) as client:
             return list(_reported_forks(client))
-    with open_promises(load_config(directory)) as promises:
-        origins = map(parse_origin, promises.store.origins())
-        return [_stored_forks(promises, origin) for origin in origins if promises.forks.count(origin)]
+    with open_cosignature_history(load_config(directory)) as cosignature_history:
+        origins = map(parse_origin, cosignature_history.store.origins())
+        return [
+            _stored_forks(cosignature_history, origin)
+            for origin in origins
+            if cosignature_history.forks.count(origin)
+        ]
 
 
 def _reported_forks(client: HttpClient) -> Iterator[ForkReport]:
@@ -229,17 +233,17 @@ def _reported_forks(client: HttpClient) -> Iterator[ForkReport]:
             )
 
 
-def _stored_forks(promises: Promises, origin: Origin) -> ForkReport:
+def _stored_forks(cosignature_history: CosignatureHistory, origin: Origin) -> ForkReport:
     """Build the report on a log's forks (evidence, branches, repaired or not) from a node's databases."""
-    newest = max(promises.logs.eras(origin.agency), key=lambda held: held.era, default=origin)
-    evidence, name = promises.forks.evidence, str(origin)
-    branches = [part.value for part in branches_of(promises, newest) if part.era == origin.era]
+    newest = max(cosignature_history.logs.eras(origin.agency), key=lambda held: held.era, default=origin)
+    evidence, name = cosignature_history.forks.evidence, str(origin)
+    branches = [part.value for part in branches_of(cosignature_history, newest) if part.era == origin.era]
     return ForkReport(
         origin=origin,
         evidence=evidence.pieces(name),
         unproven=len(evidence.unproven(name)),
         branches=branches,
-        contested_from=promises.forks.contested_from(origin),
+        contested_from=cosignature_history.forks.contested_from(origin),
         newest=newest,
         is_open=newest == origin or "open" in {branch["status"] for branch in branches},
     )

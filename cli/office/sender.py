@@ -70,7 +70,7 @@ class OutboxSender:
                 raise stopped
             office.fault = None
         except (Unreachable, ProblemAnswer):
-            if not shown.line.is_cut:
+            if not shown.line.is_cancelled:
                 office.note_contact(is_there=False)
         except Conflict:  # a command has locked the workspace, and will send the entries
             pass

@@ -104,7 +104,7 @@ class Worker:
 
     def cancel_background(self) -> None:
         """Cancel the requests of the background job, so that no user has to wait for the job."""
-        self._aside.line.cut()
+        self._aside.line.cancel()
 
     def close(self) -> None:
         """Wait until the running work has ended. New work cannot begin after that."""

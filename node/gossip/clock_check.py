@@ -43,7 +43,7 @@ class Clocks:
         self._confirmed = -math.inf
         """The last confirmed time, minus the counter at that moment."""
 
-    def hear(self, agency: str, now_s: int) -> None:
+    def observe_time(self, agency: str, now_s: int) -> None:
         """Note the time that an agency's clock shows now, in seconds since 1970.
 
         Earlier time stamps of the agency are forgotten: the clock may have been corrected since.
@@ -51,7 +51,7 @@ class Clocks:
         self._offsets[agency] = now_s - self._counter()
         self._passed.pop(agency, None)
 
-    def hear_stamp(self, agency: str, stamp_s: int) -> None:
+    def observe_stamp(self, agency: str, stamp_s: int) -> None:
         """Note the time stamp of an agency's cosignature, in seconds since 1970.
 
         The cosignature may be old. So the stamp only shows that the agency's clock is at least as late.

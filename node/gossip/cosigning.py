@@ -1,7 +1,7 @@
 """Gathers cosignatures for the node's own log, and asks all witnesses for the same checkpoint.
 
-The checkpoint for which cosignatures are gathered is *in flight*. The newest published checkpoint takes its
-place when it is certified, after `IN_FLIGHT_MAX_S`, or when an adopt has changed which cosignatures count. If
+The checkpoint for which cosignatures are gathered is *pending*. The newest published checkpoint takes its
+place when it is certified, after `PENDING_MAX_S`, or when an adopt has changed which cosignatures count. If
 a busy log showed a different size to each witness, no checkpoint would reach a quorum. Publishing does not
 wait for cosignatures. All cosignatures are stored, so the work continues after a restart.
 
@@ -33,10 +33,10 @@ from node.witness.pinning import can_certify
 from node.witness.witness import ADD_CHECKPOINT_PATH
 from node.witness.witnessing import Witnessing
 from pledger.base import jsonlog
-from pledger.protocol.environment import Surroundings
+from pledger.protocol.environment import Environment
 from pledger.protocol.messages import TEXT, Procedure, Request, Response, Unreachable, parse_problem
 
-IN_FLIGHT_MAX_S = 30.0
+PENDING_MAX_S = 30.0
 """Longer than a witness needs to fetch missing leaves, and shorter than people wait for a receipt."""
 RETRY_MIN_S, RETRY_MAX_S = 0.5, 60.0
 """Shortest and longest pause before a failed witness is asked again. The pause doubles with each failure,
@@ -98,9 +98,9 @@ class _WitnessState:
     is_silent: bool = False
     """Whether the last request got no answer at all."""
 
-    def is_due(self, flight: PendingCheckpoint) -> bool:
+    def is_due(self, pending: PendingCheckpoint) -> bool:
         """Return whether the witness still has to be asked for this checkpoint, perhaps after a pause."""
-        return not self.is_busy and self.done < flight.checkpoint.size
+        return not self.is_busy and self.done < pending.checkpoint.size
 
 
 def add_checkpoint(body: bytes) -> Procedure[Response]:
@@ -145,7 +145,7 @@ class CosignatureCollector:
         """Gather cosignatures for the own log of ``witnessing``."""
         self._witnessing, self._replicas, self._own = witnessing, witnessing.replicas, witnessing.own
         self._stores, self._rosters = witnessing.stores, witnessing.rosters
-        self._flight: PendingCheckpoint | None = None
+        self._pending_checkpoint: PendingCheckpoint | None = None
         self._cosigned = -1
         self.certified_size = 0
         """The certified size of the own log when the last cosignature arrived."""
@@ -154,7 +154,7 @@ class CosignatureCollector:
         self.unpinned: tuple[str, ...] = ()
         """Agencies whose keys the log must pin before a quorum is possible. Until then nobody is asked."""
         self.witnesses: tuple[str, ...] = ()
-        """Agencies whose cosignatures can count for the checkpoint in flight."""
+        """Agencies whose cosignatures can count for the pending checkpoint."""
 
     @property
     def _origin(self) -> str:
@@ -167,8 +167,8 @@ class CosignatureCollector:
         This node cosigns the checkpoint first, if its witness may do that. ``at`` is the time of the event
         loop, and ``now_s`` the time for the cosignature.
         """
-        published = self._replicas.tree.published(self._own.origin)
-        if published is None or not self._replicas.mirrors or self._own.waiting is not None:
+        published = self._replicas.published.checkpoint(self._own.origin)
+        if published is None or not self._replicas.newest or self._own.waiting is not None:
             return None
         adopted = self._own.sequencer.state.authority.adopted_at(published[1].size)
         self.witnesses = self._find_witnesses(adopted)
@@ -178,63 +178,65 @@ class CosignatureCollector:
         )
         if self.unpinned:
             return None
-        if self._flight is None or self._is_replaced(self._flight, published[1], at):
-            self._flight = PendingCheckpoint(note=published[0], checkpoint=published[1], since=at)
-        size = self._flight.checkpoint.size
+        if self._pending_checkpoint is None or self._is_replaced(self._pending_checkpoint, published[1], at):
+            self._pending_checkpoint = PendingCheckpoint(note=published[0], checkpoint=published[1], since=at)
+        size = self._pending_checkpoint.checkpoint.size
         if self._cosigned != size:
             self.own_delay = None
             try:
-                self._witnessing.witness.cosign_held(self._flight.note, now_s)
+                self._witnessing.witness.cosign_held(self._pending_checkpoint.note, now_s)
                 self._cosigned = size
             except (VerificationError, MissingData) as error:
                 # this witness has cosigned a branch that the log has left, so enough others must cosign first
                 self.own_delay = error
-        return self._flight
+        return self._pending_checkpoint
 
-    def body(self, flight: PendingCheckpoint, old: int) -> bytes:
-        """Build the request that asks a witness to cosign ``flight``, with a consistency proof from the log
+    def body(self, pending: PendingCheckpoint, old: int) -> bytes:
+        """Build the request that asks a witness to cosign ``pending``, with a consistency proof from the log
         size ``old`` that the witness cosigned last.
 
         The request contains all cosignatures so far. A witness with a new key needs them, because it may
         cosign only after enough other witnesses.
         """
-        proof = prove_consistency(self._stores.store.reader(self._origin), old, flight.checkpoint.size)
-        return format_add_checkpoint(old, proof, self._replicas.certification.with_cosignatures(flight.note))
+        proof = prove_consistency(self._stores.leaves.reader(self._origin), old, pending.checkpoint.size)
+        return format_add_checkpoint(old, proof, self._replicas.certification.with_cosignatures(pending.note))
 
-    def last_size(self, agency: str, flight: PendingCheckpoint) -> int:
+    def last_size(self, agency: str, pending: PendingCheckpoint) -> int:
         """Return the log size that a witness cosigned last, at most the size that it is asked for now."""
         sizes = [
-            self._stores.store.last_cosignature(self._origin, key.name, key.key_id)
-            for key in self._witness_keys(agency, flight)
+            self._stores.leaves.last_cosignature(self._origin, key.name, key.key_id)
+            for key in self._witness_keys(agency, pending)
         ]
-        return min(max(sizes, default=0), flight.checkpoint.size)
+        return min(max(sizes, default=0), pending.checkpoint.size)
 
-    def take(self, agency: str, flight: PendingCheckpoint, lines: Sequence[SignatureLine]) -> int | None:
+    def add_cosignature(
+        self, agency: str, pending: PendingCheckpoint, lines: Sequence[SignatureLine]
+    ) -> int | None:
         """Store a witness's valid cosignature; return its time in seconds, None if there is none."""
-        note = parse_note(flight.note)
+        note = parse_note(pending.note)
         good = [
             line
-            for key in self._witness_keys(agency, flight)
+            for key in self._witness_keys(agency, pending)
             for line in lines
             if (line.name, line.key_id) == (key.name, key.key_id) and is_good(note.text, line, key)
         ]
         if not good:
             return None
-        self._replicas.keep_cosignatures(note, good[:1])
-        self.certified_size = self._stores.store.certified_size(self._origin)
+        self._replicas.store_cosignatures(note, good[:1])
+        self.certified_size = self._stores.leaves.certified_size(self._origin)
         return cosignature_time(good[0])
 
-    def _is_replaced(self, flight: PendingCheckpoint, published: Checkpoint, at: float) -> bool:
-        """Return whether to stop gathering cosignatures for ``flight``, and take the newer checkpoint."""
-        size = flight.checkpoint.size
+    def _is_replaced(self, pending: PendingCheckpoint, published: Checkpoint, at: float) -> bool:
+        """Return whether to stop gathering cosignatures for ``pending``, and take the newer checkpoint."""
+        size = pending.checkpoint.size
         if published.size == size:
             return False
         authority = self._own.sequencer.state.authority
-        is_certified = self._stores.store.certified_size(self._origin) >= size
+        is_certified = self._stores.leaves.certified_size(self._origin) >= size
         is_repinned = len(authority.adopted_at(size).adopts) != len(
             authority.adopted_at(published.size).adopts
         )
-        return is_certified or is_repinned or at - flight.since >= IN_FLIGHT_MAX_S
+        return is_certified or is_repinned or at - pending.since >= PENDING_MAX_S
 
     def _find_witnesses(self, adopted: AdoptedRosters) -> tuple[str, ...]:
         """Return the other agencies in the log's current roster version, and in later versions.
@@ -242,29 +244,29 @@ class CosignatureCollector:
         If the log is not certified under the current version yet, the agencies in earlier versions are
         included, back to a version under which the log is certified.
         """
-        lacking, since = self._replicas.certification.lacking_of(self._origin) or (), 1
+        missing, since = self._replicas.certification.missing_transitions(self._origin) or (), 1
         for term in adopted.terms():
             since = term.roster.version
-            if since not in lacking:
+            if since not in missing:
                 break
         named = {name for roster in self._rosters if roster.version >= since for name in roster.agencies}
-        return tuple(name for name in self._replicas.mirrors if name in named)
+        return tuple(name for name in self._replicas.newest if name in named)
 
-    def _witness_keys(self, agency: str, flight: PendingCheckpoint) -> list[NoteVerifier]:
+    def _witness_keys(self, agency: str, pending: PendingCheckpoint) -> list[NoteVerifier]:
         """Return an agency's cosigning keys: the key that this log has recorded, and the agency's newest."""
         name = witness_key_name(self._own.origin.ledger, agency)
-        verifiers = self._replicas.certification.verifiers(parse_note(flight.note).text)
+        verifiers = self._replicas.certification.verifiers(parse_note(pending.note).text)
         return [verifier for verifier in verifiers.values() if verifier.name == name]
 
 
 class Cosigning:
     """Asks the witnesses in a loop. Each witness has its own pauses."""
 
-    def __init__(self, witnessing: Witnessing, surroundings: Surroundings, gossip: Gossip) -> None:
+    def __init__(self, witnessing: Witnessing, env: Environment, gossip: Gossip) -> None:
         """Prepare the loop. ``gossip`` sends the requests; a `CosignatureCollector` uses the databases."""
         self._witnessing = witnessing
         self._gossip = gossip
-        self._around = surroundings
+        self._env = env
         self._collector = CosignatureCollector(witnessing)
         self._peers: dict[str, _WitnessState] = {}
         self._woken = asyncio.Event()
@@ -292,21 +294,21 @@ class Cosigning:
         async with asyncio.TaskGroup() as group:
             while True:
                 self._woken.clear()
-                flight = await self._choose(loop.time())
-                if flight is not None:
-                    for agency, peer in self._due_witnesses(flight, loop.time()):
+                pending = await self._choose(loop.time())
+                if pending is not None:
+                    for agency, peer in self._due_witnesses(pending, loop.time()):
                         peer.is_busy = True
-                        group.create_task(self._ask(agency, peer, flight))
+                        group.create_task(self._ask(agency, peer, pending))
                 # not wait_for: before Python 3.12 it loses a cancellation that comes with the event
                 with contextlib.suppress(TimeoutError):
-                    async with asyncio.timeout(self._pause_s(flight, loop.time())):
+                    async with asyncio.timeout(self._pause_s(pending, loop.time())):
                         await self._woken.wait()
 
     async def _choose(self, at: float) -> PendingCheckpoint | None:
         """Select the checkpoint to gather cosignatures for, or None; note why a cosignature is missing."""
         try:
-            now_s = self._around.now_ms() // 1000
-            flight = await self._around.on_store(self._collector.choose, at, now_s)
+            now_s = self._env.now_ms() // 1000
+            pending = await self._env.run_in_db_thread(self._collector.choose, at, now_s)
             self._log_once(self._collector.own_delay)
             for agency in self._collector.unpinned:
                 self._note_delay(
@@ -315,7 +317,7 @@ class Cosigning:
         except LedgerError as error:
             self._log_once(error)
             return None
-        return flight
+        return pending
 
     def _log_once(self, error: LedgerError | None) -> None:
         """Log the reason why this node does not cosign. The same reason is logged only once in a row."""
@@ -323,24 +325,24 @@ class Cosigning:
             jsonlog.fault("cosigning.failed", error)
         self._told = "" if error is None else str(error)
 
-    def _due_witnesses(self, flight: PendingCheckpoint, at: float) -> list[tuple[str, _WitnessState]]:
+    def _due_witnesses(self, pending: PendingCheckpoint, at: float) -> list[tuple[str, _WitnessState]]:
         """Return the witnesses to ask now, in the order of the roster."""
         peers = [(name, self._peers.setdefault(name, _WitnessState())) for name in self._collector.witnesses]
-        return [(name, peer) for name, peer in peers if peer.is_due(flight) and peer.due <= at]
+        return [(name, peer) for name, peer in peers if peer.is_due(pending) and peer.due <= at]
 
-    def _pause_s(self, flight: PendingCheckpoint | None, at: float) -> float:
+    def _pause_s(self, pending: PendingCheckpoint | None, at: float) -> float:
         """Return the seconds until the next witness is due, or a newer checkpoint may follow."""
-        if flight is None:
+        if pending is None:
             return LOOK_S
         peers = [peer for name, peer in self._peers.items() if name in self._collector.witnesses]
-        ends = [peer.due for peer in peers if peer.is_due(flight)]
-        ends += [flight.since + IN_FLIGHT_MAX_S] if at < flight.since + IN_FLIGHT_MAX_S else []
+        ends = [peer.due for peer in peers if peer.is_due(pending)]
+        ends += [pending.since + PENDING_MAX_S] if at < pending.since + PENDING_MAX_S else []
         return max(PAUSE_MIN_S, min(ends) - at) if ends else RETRY_MAX_S
 
-    async def _ask(self, agency: str, peer: _WitnessState, flight: PendingCheckpoint) -> None:
+    async def _ask(self, agency: str, peer: _WitnessState, pending: PendingCheckpoint) -> None:
         """Ask a witness to cosign the chosen checkpoint; after a failure, schedule the next attempt."""
         try:
-            answer = await self._ask_once(agency, peer, flight)
+            answer = await self._ask_once(agency, peer, pending)
             peer.is_silent = False
         except LedgerError as error:
             answer = RetryAnswer(min(retry_after_s(error), RETRY_AFTER_MAX_S), str(error))
@@ -348,13 +350,13 @@ class Cosigning:
         peer.is_busy = False
         self._note_delay(agency, answer)
         if answer is None:
-            peer.done, peer.failures = flight.checkpoint.size, 0
+            peer.done, peer.failures = pending.checkpoint.size, 0
         else:
             peer.failures += 1
             wait_s = min(RETRY_MAX_S, RETRY_MIN_S * 2 ** min(peer.failures - 1, 10))
-            wait_s = max(answer.after_s, wait_s * (0.5 + self._around.random.random() / 2))
+            wait_s = max(answer.after_s, wait_s * (0.5 + self._env.random.random() / 2))
             peer.due = asyncio.get_running_loop().time() + wait_s
-            size = flight.checkpoint.size
+            size = pending.checkpoint.size
             if peer.failures == TOLD_AT:
                 jsonlog.event("cosigning.later", agency=agency, size=size, reason=answer.reason[:200])
         self.wake()
@@ -362,45 +364,45 @@ class Cosigning:
     def _note_delay(self, agency: str, answer: RetryAnswer | None) -> None:
         """Store since when a witness does not cosign, and its last answer; None ends the delay."""
         reason = None if answer is None else answer.reason[:DELAY_CHARS_MAX]
-        self._witnessing.note_delay(agency, reason, self._collector.witnesses, self._around.now_ms())
+        self._witnessing.note_delay(agency, reason, self._collector.witnesses, self._env.now_ms())
 
     async def _ask_once(
-        self, agency: str, peer: _WitnessState, flight: PendingCheckpoint
+        self, agency: str, peer: _WitnessState, pending: PendingCheckpoint
     ) -> RetryAnswer | None:
-        """Ask a witness to cosign ``flight`` and store the cosignature, retrying if the witness names another
-        old size; return why to ask again later, or None when done.
+        """Ask a witness to cosign ``pending`` and store the cosignature, retrying if the witness names
+        another old size; return why to ask again later, or None when done.
         """
-        size = flight.checkpoint.size
+        size = pending.checkpoint.size
         if peer.old is None:
-            peer.old = await self._around.on_store(self._collector.last_size, agency, flight)
+            peer.old = await self._env.run_in_db_thread(self._collector.last_size, agency, pending)
             if peer.old == size:  # the cosignature came before the start of this node, or from another node
                 return None
         for _ in range(TURNS_MAX):
-            if peer.old > size:  # a newer checkpoint is cosigned, and the next in flight is newer still
+            if peer.old > size:  # a newer checkpoint is cosigned, and the next pending one is newer still
                 return None
-            body = await self._around.on_store(self._collector.body, flight, peer.old)
+            body = await self._env.run_in_db_thread(self._collector.body, pending, peer.old)
             response = await self._gossip.drive(agency, lambda body=body: add_checkpoint(body))  # type: ignore[misc]
             answer = read_answer(response, peer.old)
             if isinstance(answer, RetryAnswer):
                 return answer
             if isinstance(answer, list):
-                return await self._take(agency, peer, flight, answer)
+                return await self._add_cosignature(agency, peer, pending, answer)
             peer.old = answer.size
         return RetryAnswer(0, "it names another size each time")
 
-    async def _take(
-        self, agency: str, peer: _WitnessState, flight: PendingCheckpoint, lines: list[SignatureLine]
+    async def _add_cosignature(
+        self, agency: str, peer: _WitnessState, pending: PendingCheckpoint, lines: list[SignatureLine]
     ) -> RetryAnswer | None:
         """Store a witness's cosignature from ``lines``, note its clock, and publish a new certified size.
 
         Return a reason to ask again if no line is valid, else None.
         """
         certified_size = self._collector.certified_size
-        stamp_s = await self._around.on_store(self._collector.take, agency, flight, lines)
+        stamp_s = await self._env.run_in_db_thread(self._collector.add_cosignature, agency, pending, lines)
         if self._collector.certified_size != certified_size:
             await self._gossip.publish_heads()  # at once: other nodes wait, and the time reveals nothing
         if stamp_s is None:
             return RetryAnswer(0, "its answer has no good cosignature of its own")
-        self._gossip.clocks.hear_stamp(agency, stamp_s)
-        peer.old = flight.checkpoint.size
+        self._gossip.clocks.observe_stamp(agency, stamp_s)
+        peer.old = pending.checkpoint.size
         return None

@@ -18,7 +18,7 @@ from ledger.log.layout import PIECES_MAX, LogPath, PieceKind, format_tree_path, 
 from ledger.log.state import ChainState
 from ledger.origin import Origin
 from node.replicas.forks import ForkPoint
-from node.replicas.mirror import Mirror, fetch_opening, pull
+from node.replicas.replica import Replica, fetch_opening, pull
 from node.replicas.replicas import Replicas
 from node.store.logs import MAIN
 from pledger.base.workers import verify_many
@@ -38,17 +38,17 @@ PARTS_MAX = 1024
 
 Ask = Callable[[Callable[[], Procedure[Any]]], Awaitable[Any]]
 """Function that runs a client procedure against the other node, or against the files."""
-OnStore = Callable[..., Awaitable[Any]]
+RunInDbThread = Callable[..., Awaitable[Any]]
 """Function that runs another function on the store's thread."""
 
 
 class ForkPulls:
     """Downloads the evidence and branches of forked logs from other nodes, and stores them on this node."""
 
-    def __init__(self, replicas: Replicas, on_store: OnStore) -> None:
-        """Fetch for ``replicas``. ``on_store`` runs a function on the thread of the databases."""
+    def __init__(self, replicas: Replicas, run_in_db_thread: RunInDbThread) -> None:
+        """Fetch for ``replicas``. ``run_in_db_thread`` runs a function on the thread of the databases."""
         self._replicas = replicas
-        self._on_store = on_store
+        self._run_in_db_thread = run_in_db_thread
 
     async def fetch_branch(self, ask: Ask, origin: Origin, branch: str = "") -> bool:
         """Download another node's branch of a log, and store its leaves, cosignatures and any fork evidence.
@@ -61,19 +61,19 @@ class ForkPulls:
         if fetched is None or not fetched[1].size:
             return False
         note, claim = fetched
-        met = await self._on_store(self._replicas.forks.compare_checkpoint, note)
+        met = await self._run_in_db_thread(self._replicas.forks.compare_checkpoint, note)
         if met == "known":
             await self._fetch_cosignatures(ask, origin, branch, note)
             return False
         opening = await self._fetch_first_leaf(ask, origin, branch) if met == "foreign" else None
         try:
             if opening is not None:
-                fork_point = await self._on_store(self._replicas.forks.part_by_opening, note, opening)
+                fork_point = await self._run_in_db_thread(self._replicas.forks.part_by_opening, note, opening)
             else:
                 fork_point = await self._find_fork_point(ask, origin, note, claim.size, branch)
             is_new = fork_point is not None and await self._pull(ask, origin, fork_point, branch, opening)
         except VerificationError:
-            is_new = await self._on_store(self._replicas.forks.store_unexplained_checkpoint, note)
+            is_new = await self._run_in_db_thread(self._replicas.forks.store_unexplained_checkpoint, note)
             if not is_new:
                 raise
         if is_new:
@@ -90,16 +90,16 @@ class ForkPulls:
         """
         count = 0
         for raw in await ask(lambda: fetch_pieces(origin, "evidence")):
-            count += await self._on_store(self._replicas.forks.take_evidence, raw)
+            count += await self._run_in_db_thread(self._replicas.forks.add_evidence, raw)
         for raw in await ask(lambda: fetch_pieces(origin, "unproven")):
-            if await self._on_store(self._replicas.forks.compare_checkpoint, raw) == "foreign":
+            if await self._run_in_db_thread(self._replicas.forks.compare_checkpoint, raw) == "foreign":
                 raise VerificationError("an unproven note of {origin} is not signed by its log key", origin)
-            count += await self._on_store(self._replicas.forks.store_unexplained_checkpoint, raw)
+            count += await self._run_in_db_thread(self._replicas.forks.store_unexplained_checkpoint, raw)
         for name in await ask(lambda: fetch_branches(origin)) if names is None else names:
             count += await self.fetch_branch(ask, origin, name)
         if names is None and (cosigned := await ask(lambda: fetch_cosigned(origin))) is not None:
             with suppress(VerificationError):  # the cosigned branch is not stored here
-                await self._on_store(self._replicas.take_certified, origin, [cosigned])
+                await self._run_in_db_thread(self._replicas.add_cosigned, origin, [cosigned])
         return count > 0
 
     async def _find_fork_point(
@@ -109,7 +109,7 @@ class ForkPulls:
         tiles = FetchedTiles(size)
         while True:
             try:
-                return await self._on_store(self._replicas.forks.find_fork_point, note, tiles)  # type: ignore[no-any-return]
+                return await self._run_in_db_thread(self._replicas.forks.find_fork_point, note, tiles)  # type: ignore[no-any-return]
             except MissingTile as missing:
                 tile = missing.tile
             await ask(lambda tile=tile: fetch_tile(origin, tile, tiles, branch))  # type: ignore[misc]
@@ -131,22 +131,22 @@ class ForkPulls:
 
         Return whether new leaves were stored.
         """
-        forks, copies = self._replicas.forks, self._replicas.copies
+        forks, copies = self._replicas.forks, self._replicas.index
         if fork_point.evidence is None:
             if fork_point.parent == MAIN:
                 return branch != MAIN and await self._extend_main(ask, origin, branch)
-            mirror = await self._on_store(copies.branch, origin, fork_point.parent)
-            return await self._extend_branch(ask, mirror, mirror.take, branch)
+            replica = await self._run_in_db_thread(copies.branch, origin, fork_point.parent)
+            return await self._extend_branch(ask, replica, replica.append_leaves, branch)
         if fork_point.start == 0 and opening is None:
             opening = await self._fetch_first_leaf(ask, origin, branch)
-        state, held_bytes = await self._on_store(forks.start_of, origin, fork_point, opening)
+        state, held_bytes = await self._run_in_db_thread(forks.start_of, origin, fork_point, opening)
         pulled = await ask(lambda: pull(state, held_bytes, branch=branch))
         if pulled is None:
             return False
-        mirror = await self._on_store(forks.store_branch, origin, fork_point, pulled, verify_many)
-        if mirror is None:  # a branch beyond the limits is no news, or the node would ask again at once
+        replica = await self._run_in_db_thread(forks.store_branch, origin, fork_point, pulled, verify_many)
+        if replica is None:  # a branch beyond the limits is no news, or the node would ask again at once
             return False
-        await self._extend_branch(ask, mirror, mirror.take, branch)
+        await self._extend_branch(ask, replica, replica.append_leaves, branch)
         return True
 
     async def _extend_main(self, ask: Ask, origin: Origin, branch: str) -> bool:
@@ -154,26 +154,28 @@ class ForkPulls:
 
         The main branch of that node is another history, so the node has this main branch as a further branch.
         """
-        copy = self._replicas.copy_of(origin)
+        copy = self._replicas.replica_of(origin)
         if copy is None:  # only this node itself continues its own log
             return False
         with suppress(Refused):  # the leaf breaks a rule: it may stand on a branch, not in a copy
-            return await self._extend_branch(ask, copy, partial(self._replicas.take, origin), branch)
+            return await self._extend_branch(ask, copy, partial(self._replicas.append_leaves, origin), branch)
         return False
 
-    async def _extend_branch(self, ask: Ask, mirror: Mirror, take: Callable[..., int], branch: str) -> bool:
+    async def _extend_branch(
+        self, ask: Ask, replica: Replica, append_leaves: Callable[..., int], branch: str
+    ) -> bool:
         """Fetch the further leaves of a stored branch; return whether there were any."""
         new = 0
         for _ in range(PARTS_MAX):
-            if not await self._on_store(self._replicas.forks.has_room, mirror.origin):
+            if not await self._run_in_db_thread(self._replicas.forks.has_room, replica.origin):
                 break
-            state, held = await self._on_store(_resume_point, mirror)
+            state, held = await self._run_in_db_thread(_resume_point, replica)
             pulled = await ask(lambda state=state, held=held: pull(state, held, branch=branch))  # type: ignore[misc]
-            count = await self._on_store(take, pulled, verify_many) if pulled else 0
+            count = await self._run_in_db_thread(append_leaves, pulled, verify_many) if pulled else 0
             new += count
             if not count:
                 break
-        await self._on_store(self._replicas.forks.after_new_leaves, mirror.origin)
+        await self._run_in_db_thread(self._replicas.forks.after_new_leaves, replica.origin)
         return new > 0
 
     async def _fetch_cosignatures(self, ask: Ask, origin: Origin, branch: str, note: bytes) -> None:
@@ -183,8 +185,8 @@ class ForkPulls:
         """
         path = format_tree_path(LogPath(origin.agency, origin.era, branch, "checkpoint.certified"))
         certified = await ask(lambda: fetch_file(path))
-        await self._on_store(
-            self._replicas.take_certified, origin, [note, *([certified] if certified else [])]
+        await self._run_in_db_thread(
+            self._replicas.add_cosigned, origin, [note, *([certified] if certified else [])]
         )
 
 
@@ -200,6 +202,6 @@ def fetch_pieces(origin: Origin, kind: PieceKind) -> Procedure[list[bytes]]:
     return pieces
 
 
-def _resume_point(mirror: Mirror) -> tuple[ChainState, int]:
+def _resume_point(replica: Replica) -> tuple[ChainState, int]:
     """Return where a fetch resumes: the copy's state, and the stored bytes of its newest bundle."""
-    return mirror.state, mirror.held_bytes()
+    return replica.state, replica.held_bytes()

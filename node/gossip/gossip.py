@@ -33,13 +33,13 @@ from node.gossip.clock_check import Clocks
 from node.gossip.fork_pulls import ForkPulls
 from node.gossip.heads import Heads
 from node.gossip.peers import Peers
-from node.gossip.pull_schedule import PAUSE_MAX_S, Backoff, Pair, Pulls, jitter, retry_after_s
+from node.gossip.pull_schedule import PAUSE_MAX_S, Backoff, PeerAndLog, Pulls, jitter, retry_after_s
 from node.rate_limits import Rate, TokenBuckets
-from node.replicas.mirror import Mirror, PulledLeaves, fetch_opening, pull, pull_certified
+from node.replicas.replica import PulledLeaves, Replica, fetch_opening, pull, pull_certified
 from node.replicas.replicas import Replicas
 from pledger.base import jsonlog
 from pledger.base.workers import verify_many
-from pledger.protocol.environment import Surroundings, drive
+from pledger.protocol.environment import Environment, drive
 from pledger.protocol.heads import WAIT_MAX_S, HeadList, HeadRow, merge, parse_query
 from pledger.protocol.messages import MSGPACK, OtherAnswer, Procedure, Request, Response, Unreachable
 from pledger.protocol.procedures import fetch_checkpoint, fetch_file, fetch_head_list
@@ -61,7 +61,7 @@ ANSWER_TIMEOUT_S = 20.0
 ROSTERS_AT_ONCE = 16
 """Most roster versions that are fetched in a row. A ledger has a new version every few years."""
 POLLS = Rate(per_second=2.0, burst=8.0)
-"""Limit for answers from an agency in each `mirror_interval_s`, even if the agency always has news."""
+"""Limit for answers from an agency in each `pull_interval_s`, even if the agency always has news."""
 WAKES = Rate(per_second=5.0, burst=20.0)
 """Limit for pulls of a log by `Gossip.fetch`. A busy agency shows a checkpoint after each quorum."""
 FETCH_S = 2.0
@@ -81,7 +81,7 @@ Choose = Callable[[str | None], str | None]
 class Gossip:
     """Polls the other nodes for new leaves, cosignatures, forks and rosters, and answers their polls."""
 
-    def __init__(self, replicas: Replicas, heads: Heads, others: Peers, surroundings: Surroundings) -> None:
+    def __init__(self, replicas: Replicas, heads: Heads, others: Peers, env: Environment) -> None:
         """Prepare the exchange. Nothing runs before `loops`."""
         self._replicas, self._heads, self._others = replicas, heads, others
         self._own, self._config, self._rosters, self._stores = (
@@ -90,18 +90,18 @@ class Gossip:
             replicas.rosters,
             replicas.stores,
         )
-        self._around = surroundings
-        self._interval_s = replicas.config.mirror_interval_s
+        self._env = env
+        self._interval_s = replicas.config.pull_interval_s
         base_s = min(1.0, self._interval_s)
-        self.peers: Backoff[str] = Backoff(surroundings.random, base_s=base_s, pause_max_s=PEER_PAUSE_MAX_S)
-        pairs: Backoff[Pair] = Backoff(surroundings.random, base_s=base_s, pause_max_s=PAUSE_MAX_S)
+        self.peers: Backoff[str] = Backoff(env.random, base_s=base_s, pause_max_s=PEER_PAUSE_MAX_S)
+        pairs: Backoff[PeerAndLog] = Backoff(env.random, base_s=base_s, pause_max_s=PAUSE_MAX_S)
         self._pairs = pairs
-        self.pulls = Pulls(self._take, heads.is_ahead, self.peers, pairs)
-        self.clocks = Clocks(surroundings.elapsed_s)
+        self.pulls = Pulls(self._pull, heads.is_ahead, self.peers, pairs)
+        self.clocks = Clocks(env.elapsed_s)
         self._watched: dict[str, None] = {}
         self._known: dict[str, HeadList] = {}
-        self._fork_pulls = ForkPulls(replicas, surroundings.on_store)
-        self._forks_seen: dict[Pair, int] = {}
+        self._fork_pulls = ForkPulls(replicas, env.run_in_db_thread)
+        self._forks_seen: dict[PeerAndLog, int] = {}
         """`HeadRow.fork_mark` of a log at an agency, from the last time that the forks were fetched."""
         self._silent: dict[str, bool] = {}
         """Whether an agency gave no answer at its last failure. False means a wrong answer."""
@@ -139,7 +139,7 @@ class Gossip:
             for url in self._others.addresses(agency):
                 try:
                     return await drive(
-                        lambda url, request: self._around.exchange(url, self._signed(agency, request)),
+                        lambda url, request: self._env.exchange(url, self._signed(agency, request)),
                         url,
                         procedure(),
                     )
@@ -158,7 +158,7 @@ class Gossip:
         """
         is_asked = self._awaited.get(origin)
         if is_asked is None:
-            is_held = self._replicas.copy_of(origin) is not None or self._replicas.lacks(origin)
+            is_held = self._replicas.replica_of(origin) is not None or self._replicas.is_missing(origin)
             if not is_held or self._wakes.spend(origin, 1, _now()):
                 return False
             self._pairs.clear((origin.agency, origin))
@@ -175,7 +175,7 @@ class Gossip:
         """Ask an agency's node for its time, which is compared with the clock of this node."""
         head_list = await self.drive(agency, lambda: fetch_head_list(None, 0))
         assert head_list is not None, "only who names a digest hears that nothing is new"
-        self.clocks.hear(agency, head_list.now_s)
+        self.clocks.observe_time(agency, head_list.now_s)
 
     def fail(self, agency: str, error: LedgerError) -> None:
         """Back off from an agency after an error, and note whether it gave no answer at all."""
@@ -194,7 +194,7 @@ class Gossip:
 
     async def publish_heads(self) -> None:
         """Update the published size and root of each log. If they have changed, answer the waiting polls."""
-        if await self._around.on_store(self._heads.show_head_list):
+        if await self._env.run_in_db_thread(self._heads.show_head_list):
             self._changed.set()
             self._changed = asyncio.Event()
 
@@ -206,11 +206,11 @@ class Gossip:
         since, wait_s = parse_query(query)
         await self.publish_heads()
         changed = self._changed
-        body = await self._around.on_store(self._heads.head_list.answer, since, self._now_s())
+        body = await self._env.run_in_db_thread(self._heads.head_list.answer, since, self._now_s())
         is_free = asker is not None and self._polling.get(asker, 0) < POLLS_OF_PEER_MAX
         if body is None and wait_s and asker is not None and is_free and not self._is_ending:
             await self._wait_for(changed, asker, wait_s)
-            body = await self._around.on_store(self._heads.head_list.answer, since, self._now_s())
+            body = await self._env.run_in_db_thread(self._heads.head_list.answer, since, self._now_s())
         if body is None:
             return Response(status=304, headers={"Cache-Control": "no-store"})
         headers = {"Cache-Control": "no-store"}
@@ -233,7 +233,7 @@ class Gossip:
         while True:
             agency = choose(None)
             if agency is None:
-                await asyncio.sleep(jitter(self._around.random, self._interval_s))
+                await asyncio.sleep(jitter(self._env.random, self._interval_s))
                 continue
             self._watched[agency] = None
             try:
@@ -244,7 +244,7 @@ class Gossip:
     def _choose_random(self, chosen: str | None) -> str | None:
         """Return the agency that is watched already, otherwise a random free agency; None if none is free."""
         free = [] if chosen else [name for name in self._rosters.others if self._is_free(name)]
-        return self._around.random.choice(free) if free else chosen
+        return self._env.random.choice(free) if free else chosen
 
     def _choose_neighbour(self, chosen: str | None) -> str | None:
         """Return the next agency after this one in the roster that can be polled now, wrapping around.
@@ -264,7 +264,7 @@ class Gossip:
 
     async def _watch(self, agency: str, choose: Choose) -> None:
         """Poll an agency until its time is over, a request fails, or ``choose`` selects another agency."""
-        end = _now() + jitter(self._around.random, REDRAW_S)
+        end = _now() + jitter(self._env.random, REDRAW_S)
         while (left := end - _now()) > 0 and agency in self._rosters.others and choose(agency) == agency:
             await asyncio.sleep(self._polls.spend(agency, 1, _now()))
             is_known = agency in self._known
@@ -280,7 +280,7 @@ class Gossip:
             if is_known:  # a first answer proves little, and a liar's pauses would stay short
                 self.peers.clear(agency)
             if not is_news and _now() - asked_at < wait_s / 2:  # the agency does not let polls wait
-                await asyncio.sleep(jitter(self._around.random, self._interval_s))
+                await asyncio.sleep(jitter(self._env.random, self._interval_s))
 
     async def _poll(self, agency: str, wait_s: int) -> bool:
         """Ask an agency for size and root of its logs, and schedule fetches; return whether any changed."""
@@ -300,7 +300,7 @@ class Gossip:
         after = merge(before, answer)
         if after.digest == since:  # without news the right answer is 304, after a wait
             raise Malformed("{agency} reports old data as new", agency)
-        self.clocks.hear(agency, after.now_s)
+        self.clocks.observe_time(agency, after.now_s)
         # if the known heads were forgotten meanwhile, all heads are checked again
         known_rows = set(before.rows if before and agency in self._known else ())
         self._known[agency] = after
@@ -310,7 +310,7 @@ class Gossip:
 
     async def _follow_rows(self, agency: str, rows: list[HeadRow]) -> None:
         """Schedule or drop fetches of logs, according to the sizes and roots that an agency newly shows."""
-        news = set(await self._around.on_store(self._heads.news, rows))
+        news = set(await self._env.run_in_db_thread(self._heads.news, rows))
         for row in rows:
             origin = Origin(self._config.ledger, *row.log)
             if row in news and origin == self._own.origin and self._own.gate.stopped is None:
@@ -340,7 +340,7 @@ class Gossip:
             fetched = await self.drive(agency, lambda: fetch_checkpoint(self._own.origin))
             if fetched is None:
                 return
-            await self._around.on_store(self._replicas.hear, agency, fetched[0])
+            await self._env.run_in_db_thread(self._replicas.check_peer_checkpoint, agency, fetched[0])
             if self._own.gate.stopped is not None:
                 jsonlog.event("sequencing.ends", reason=self._own.gate.stopped)
                 self._known.clear()  # now this log can be pulled from the agencies that have it
@@ -356,7 +356,7 @@ class Gossip:
                     "{agency} does not have the roster version {version} that it names", agency, version
                 )
             try:
-                is_new = await self._around.on_store(self._take_roster, version, (pair[0], pair[1]))
+                is_new = await self._env.run_in_db_thread(self._add_roster, version, (pair[0], pair[1]))
             except (StoreError, Conflict) as error:  # an error of this node, not of the agency
                 jsonlog.fault("roster.failed", error, version=version)
                 return
@@ -365,26 +365,26 @@ class Gossip:
                 self._known.clear()  # new agencies, and leaves under the new version, count now
                 self.pulls.retry()
 
-    def _take_roster(self, version: int, pair: tuple[bytes, bytes]) -> bool:
+    def _add_roster(self, version: int, pair: tuple[bytes, bytes]) -> bool:
         """Store a roster version; return False if the node has the version already."""
         if version <= self._rosters[-1].version:  # another agency was faster
             return False
-        self._replicas.take_roster(pair)
+        self._replicas.add_roster(pair)
         return True
 
     async def _ask_owners_forever(self) -> None:
         """Ask every agency for its own log, in random order, again and again."""
         while True:
             names = list(self._rosters.others)
-            self._around.random.shuffle(names)
+            self._env.random.shuffle(names)
             for name in names:
-                await asyncio.sleep(jitter(self._around.random, OWNERS_ROUND_S / len(names)))
+                await asyncio.sleep(jitter(self._env.random, OWNERS_ROUND_S / len(names)))
                 if self._others.addresses(name):
-                    self.pulls.send(name, self._replicas.mirrors[name].origin)
+                    self.pulls.send(name, self._replicas.newest[name].origin)
             if not names:
                 await asyncio.sleep(OWNERS_ROUND_S)
 
-    async def _take(self, agency: str, origin: Origin, bundles_max: int) -> int:
+    async def _pull(self, agency: str, origin: Origin, bundles_max: int) -> int:
         """Download and store a log's new leaves and forks from an agency, and publish the new sizes.
 
         Return the number of new leaves, -1 if the agency lacks the log.
@@ -392,56 +392,58 @@ class Gossip:
         start = _now()
         try:
             try:
-                new = await self._take_leaves(agency, origin, bundles_max)
+                new = await self._pull_leaves(agency, origin, bundles_max)
             finally:  # also after an error, because evidence may explain the error
-                await self._take_forks(agency, origin)
+                await self._pull_forks(agency, origin)
         except Unreachable:
             raise
         except LedgerError as error:
-            self._replicas.set_fault(origin, f"from {agency}: {error}")
+            self._replicas.set_pull_error(origin, f"from {agency}: {error}")
             raise
         finally:
             if agency == origin.agency and origin in self._awaited and not self.pulls.is_sent(agency, origin):
                 self._awaited.pop(origin).set()
         if new > 0:
             self.pulled = self.pulled[0] + 1, self.pulled[1] + _now() - start
-            size = await self._around.on_store(self._stores.store.size, str(origin))
-            jsonlog.event("mirror.took", origin=str(origin), leaves=new, size=size)
+            size = await self._env.run_in_db_thread(self._stores.leaves.size, str(origin))
+            jsonlog.event("replica.extended", origin=str(origin), leaves=new, size=size)
             for watched in self._watched:  # their evidence may need the new leaves
                 if (row := self._row_of(watched, origin)) and self._has_other_forks(watched, origin, row):
                     self._ask_about_fork(watched, origin)
         await self.publish_heads()
         return new
 
-    async def _take_leaves(self, agency: str, origin: Origin, bundles_max: int) -> int:
+    async def _pull_leaves(self, agency: str, origin: Origin, bundles_max: int) -> int:
         """Pull the leaves that follow this node's copy; return their number.
 
         If the leaves do not fit the copy, check whether there is a fork.
         """
-        begun = await self._begin_copy(agency, origin)
-        mirror = self._replicas.copy_of(origin) or begun
-        if mirror is None:
+        begun = await self._begin_replica(agency, origin)
+        replica = self._replicas.replica_of(origin) or begun
+        if replica is None:
             return await self._check_own_fork(agency, origin)
-        state, held_bytes = await self._around.on_store(lambda: (mirror.state, mirror.held_bytes()))
+        state, held_bytes = await self._env.run_in_db_thread(lambda: (replica.state, replica.held_bytes()))
         try:
             if self._is_only_certified(agency, origin, state):
-                await self._take_certified(agency, origin)
-                self._replicas.set_fault(origin, None)
+                await self._pull_cosigned(agency, origin)
+                self._replicas.set_pull_error(origin, None)
                 return 0
             pulled = await self.drive(agency, lambda: pull(state, held_bytes, bundles_max))
             if pulled is None:
                 return -1
-            new = await self._take_parts(agency, state, pulled, bundles_max, begun)
+            new = await self._pull_parts(agency, state, pulled, bundles_max, begun)
         except (Malformed, Refused, VerificationError):
             # a different history is read from the middle, so its bytes may not even be leaves
-            looked = -1 if self._replicas.copy_of(origin) is None else await self._check_fork(agency, origin)
+            looked = (
+                -1 if self._replicas.replica_of(origin) is None else await self._check_fork(agency, origin)
+            )
             if looked < 0:
                 raise
             return looked
         return new
 
-    async def _take_parts(
-        self, agency: str, state: ChainState, pulled: PulledLeaves, bundles_max: int, begun: Mirror | None
+    async def _pull_parts(
+        self, agency: str, state: ChainState, pulled: PulledLeaves, bundles_max: int, begun: Replica | None
     ) -> int:
         """Store a fetched part of a log, and the parts after it; return the number of new leaves.
 
@@ -461,7 +463,9 @@ class Gossip:
             goes_on = pulled.consistency and state.size and _now() < end
             ahead = asyncio.create_task(pull_after(pulled)) if goes_on else None
             try:
-                took = await self._around.on_store(self._replicas.take, origin, pulled, verify_many, begun)
+                took = await self._env.run_in_db_thread(
+                    self._replicas.append_leaves, origin, pulled, verify_many, begun
+                )
                 following = await ahead if ahead and took else None
             finally:
                 if ahead:
@@ -470,26 +474,26 @@ class Gossip:
             if following is None or not following.leaves:
                 break
             pulled = following
-        await self._take_certified(agency, origin, pulled.note)
+        await self._pull_cosigned(agency, origin, pulled.note)
         if new and pulled.consistency:
             self.pulls.send(agency, origin)  # for the next part of the log
         return new
 
-    async def _begin_copy(self, agency: str, origin: Origin) -> Mirror | None:
+    async def _begin_replica(self, agency: str, origin: Origin) -> Replica | None:
         """Fetch the first leaf of a repaired log that this node lacks; return an empty copy, or None."""
-        if not self._replicas.lacks(origin):
+        if not self._replicas.is_missing(origin):
             return None
         opening = await self.drive(agency, lambda: fetch_opening(origin))
         if opening is None:
             return None
-        return await self._around.on_store(self._replicas.begin_copy, origin, opening)
+        return await self._env.run_in_db_thread(self._replicas.begin_replica, origin, opening)
 
     async def _check_fork(self, agency: str, origin: Origin) -> int:
         """Fetch a history that differs from the copy; return 1 for a new fork, 0 for a known one, else -1."""
         if await self._fork_pulls.fetch_branch(lambda work: self.drive(agency, work), origin):
             jsonlog.event("fork.found", origin=str(origin), agency=agency)
             return 1
-        return 0 if await self._around.on_store(self._replicas.forks.is_forked, origin) else -1
+        return 0 if await self._env.run_in_db_thread(self._replicas.forks.is_forked, origin) else -1
 
     async def _check_own_fork(self, agency: str, origin: Origin) -> int:
         """Check another node's copy of this node's own log for a fork; return the result of `_check_fork`.
@@ -506,17 +510,17 @@ class Gossip:
 
         Without any leaves of the log it cannot, and attackers could show thousands of invented forks.
         """
-        copy = self._replicas.copy_of(origin)
+        copy = self._replicas.replica_of(origin)
         return origin == self._own.origin or (copy is not None and copy.state.size > 0)
 
     def _has_other_forks(self, agency: str, origin: Origin, row: HeadRow) -> bool:
         """Return whether an agency shows different evidence or branches than at the last fetch."""
         return row.fork_mark != self._forks_seen.get((agency, origin), 0)
 
-    async def _take_forks(self, agency: str, origin: Origin) -> None:
+    async def _pull_forks(self, agency: str, origin: Origin) -> None:
         """Fetch the evidence and branches of a log from an agency, if they have changed."""
         row = self._row_of(agency, origin)
-        copy = self._replicas.copy_of(origin)
+        copy = self._replicas.replica_of(origin)
         if row is None or not self._has_other_forks(agency, origin, row) or not self._has_leaves(origin):
             return
         if pause_s := self._exchanges.spend((agency, origin), 1, _now()):
@@ -524,7 +528,7 @@ class Gossip:
             return
         if await self._fork_pulls.fetch_forks(lambda work: self.drive(agency, work), origin):
             jsonlog.event("fork.took", origin=str(origin), agency=agency)
-        is_held = await self._around.on_store(self._stores.stored.holding, origin, row.size, row.root)
+        is_held = await self._env.run_in_db_thread(self._stores.histories.holding, origin, row.size, row.root)
         if copy is None or is_held is not None:
             self._forks_seen[agency, origin] = row.fork_mark  # else a branch may need missing leaves
 
@@ -535,12 +539,12 @@ class Gossip:
             return False
         return self._may_have_more_certified(agency, origin)
 
-    async def _take_certified(self, agency: str, origin: Origin, *notes: bytes) -> None:
+    async def _pull_cosigned(self, agency: str, origin: Origin, *notes: bytes) -> None:
         """Store the cosignatures on pulled checkpoints, and fetch those that a quorum still needs."""
-        lacking = await self._around.on_store(self._replicas.take_certified, origin, notes)
-        if lacking or (lacking is not None and self._may_have_more_certified(agency, origin)):
-            fetched = await self.drive(agency, lambda: pull_certified(origin, lacking))
-            await self._around.on_store(self._replicas.take_certified, origin, fetched)
+        missing = await self._env.run_in_db_thread(self._replicas.add_cosigned, origin, notes)
+        if missing or (missing is not None and self._may_have_more_certified(agency, origin)):
+            fetched = await self.drive(agency, lambda: pull_certified(origin, missing))
+            await self._env.run_in_db_thread(self._replicas.add_cosigned, origin, fetched)
 
     def _may_have_more_certified(self, agency: str, origin: Origin) -> bool:
         """Return whether an agency may have more certified leaves of a log than this node.
@@ -581,7 +585,7 @@ class Gossip:
 
     def _now_s(self) -> int:
         """Return the time in seconds since 1970."""
-        return max(0, self._around.now_ms() // 1000)
+        return max(0, self._env.now_ms() // 1000)
 
 
 def _now() -> float:

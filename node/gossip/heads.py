@@ -22,7 +22,7 @@ class Heads:
     def show_head_list(self) -> bool:
         """Update the published list of each log's size and root; return whether it has changed."""
         newest = self._replicas.rosters[-1]
-        changes = (self._replicas.stores.database.changes, self._replicas.tree.changes, newest.version)
+        changes = (self._replicas.stores.database.changes, self._replicas.published.changes, newest.version)
         if changes == self._seen_changes:
             return False
         self._seen_changes = changes
@@ -33,12 +33,12 @@ class Heads:
     def _head_rows(self) -> Iterator[HeadRow]:
         """Yield size, root, certified size and fork state of each stored log, with few queries."""
         certified, cosigned, marks = (
-            self._replicas.stores.store.certified_sizes(),
+            self._replicas.stores.leaves.certified_sizes(),
             self._cosigned(),
             self._replicas.forks.marks(),
         )
         for origin in self._replicas.logs():
-            name, shown = str(origin), self._replicas.tree.published(origin)
+            name, shown = str(origin), self._replicas.published.checkpoint(origin)
             size, root = (0, b"") if shown is None else (shown[1].size, shown[1].root)
             yield HeadRow(
                 agency=origin.agency,
@@ -66,19 +66,19 @@ class Heads:
         Reads only the memory, because the function is called each time that pulls are scheduled.
         """
         origin = Origin(self._replicas.config.ledger, *row.log)
-        mirror, own_row = self._replicas.copy_of(origin), self.head_list.row(row.log)
-        if mirror is None:
-            return self._replicas.lacks(origin)
+        replica, own_row = self._replicas.replica_of(origin), self.head_list.row(row.log)
+        if replica is None:
+            return self._replicas.is_missing(origin)
         if self._replicas.forks.is_head(origin, row.size, row.root):
             return False
-        return row.size > mirror.state.size or own_row is None or row.certified_size > own_row.certified_size
+        return row.size > replica.state.size or own_row is None or row.certified_size > own_row.certified_size
 
     def _is_news(self, origin: Origin, row: HeadRow) -> bool:
         """Return whether a peer's row shows leaves, a history or a certified size that this node lacks."""
-        if origin != self._replicas.own.origin and self._replicas.copy_of(origin) is None:
-            return self._replicas.lacks(origin)
+        if origin != self._replicas.own.origin and self._replicas.replica_of(origin) is None:
+            return self._replicas.is_missing(origin)
         own_row = self.head_list.row(row.log)
         is_shown = own_row is not None and (own_row.size, own_row.root) == (row.size, row.root)
-        if not is_shown and self._replicas.stores.stored.holding(origin, row.size, row.root) is None:
+        if not is_shown and self._replicas.stores.histories.holding(origin, row.size, row.root) is None:
             return True
         return own_row is not None and row.certified_size > own_row.certified_size

@@ -17,21 +17,21 @@ class Peers:
     def __init__(self, replicas: Replicas) -> None:
         """Read addresses and keys from the cards in ``replicas``."""
         self._replicas = replicas
-        self.other_answers: Mapping[str, Mapping[str, str]] = {}
+        self.wrong_servers: Mapping[str, Mapping[str, str]] = {}
         """For each agency, the addresses where something else than its node answered last."""
-        self.silences: Mapping[str, str] = {}
+        self.peer_errors: Mapping[str, str] = {}
         """For each agency that did not say what it holds of this log: the last error."""
 
-    def note_silence(self, agency: str, error: LedgerError) -> None:
+    def note_error(self, agency: str, error: LedgerError) -> None:
         """Store why an agency did not say what it holds of this log."""
-        self.silences = {**self.silences, agency: str(error)}
+        self.peer_errors = {**self.peer_errors, agency: str(error)}
 
     def note_wrong_servers(self, agency: str, others: Mapping[str, str]) -> None:
         """Store which addresses of an agency were answered by a different server, and log changes."""
-        before = self.other_answers.get(agency, {})
+        before = self.wrong_servers.get(agency, {})
         if others != before:
-            noted = {**self.other_answers, agency: others}
-            self.other_answers = {name: answers for name, answers in noted.items() if answers}
+            noted = {**self.wrong_servers, agency: others}
+            self.wrong_servers = {name: answers for name, answers in noted.items() if answers}
         for url, detail in others.items():
             if before.get(url) != detail:
                 jsonlog.event("address.other", level=logging.WARNING, agency=agency, url=url, detail=detail)
@@ -44,8 +44,8 @@ class Peers:
 
     def addresses(self, agency: str) -> tuple[str, ...]:
         """Return the addresses of an agency's node: from the configuration, then from its newest card."""
-        mirror = self._replicas.newest_copy(agency)
-        card = mirror.state.authority.card if mirror else None
+        replica = self._replicas.newest_replica(agency)
+        card = replica.state.authority.card if replica else None
         urls = (*self._replicas.config.peers.get(agency, ()), *(card.card.urls if card else ()))
         return tuple(dict.fromkeys(filter(is_url, urls)))
 
@@ -54,6 +54,6 @@ class Peers:
 
         Return None if the agency's card is not known, or if the newest roster does not name the agency.
         """
-        mirror = self._replicas.newest_copy(agency)
-        card = mirror.state.authority.card if mirror else None
+        replica = self._replicas.newest_replica(agency)
+        card = replica.state.authority.card if replica else None
         return card.card.node_key if card and agency in self._replicas.rosters[-1].agencies else None

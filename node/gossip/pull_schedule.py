@@ -27,7 +27,7 @@ from typing import Generic, TypeVar
 
 from ledger.errors import LedgerError
 from ledger.origin import Origin
-from node.replicas.mirror import PULL_BUNDLES_MAX
+from node.replicas.replica import PULL_BUNDLES_MAX
 from pledger.base import jsonlog
 from pledger.protocol.heads import HeadRow
 from pledger.protocol.messages import OtherAnswer, ProblemAnswer, ProblemDocument, Unreachable
@@ -96,9 +96,9 @@ PULL_TIMEOUT_S = 90.0
 PAUSE_MAX_S = 600.0
 """Longest pause in seconds before an agency is asked for the same log again."""
 
-Pair = tuple[str, Origin]
+PeerAndLog = tuple[str, Origin]
 """An agency, and the log for which the agency is asked."""
-Take = Callable[[str, Origin, int], Awaitable[int]]
+Pull = Callable[[str, Origin, int], Awaitable[int]]
 """Function that fetches at most so many bundles of a log from an agency. It returns the number of new leaves,
 or -1 if the agency does not have the log."""
 
@@ -115,21 +115,21 @@ class Pulls:
     """The pulls of a node: claims, errands, and running pulls."""
 
     def __init__(
-        self, take: Take, is_news: Callable[[HeadRow], bool], peers: Backoff[str], pairs: Backoff[Pair]
+        self, pull: Pull, is_news: Callable[[HeadRow], bool], peers: Backoff[str], pairs: Backoff[PeerAndLog]
     ) -> None:
-        """Begin with nothing to fetch. ``take`` fetches a log from an agency.
+        """Begin with nothing to fetch. ``pull`` fetches a log from an agency.
 
         ``is_news`` returns whether a row of heads is still ahead of the stored copy. ``peers`` counts the
         failures of each agency, ``pairs`` the failures of each agency with each log.
         """
-        self._take = take
+        self._pull_log = pull
         self._is_news = is_news
         self._peers = peers
         self._pairs = pairs
         self._claims: dict[Origin, dict[str, HeadRow]] = {}
-        self._errands: dict[Pair, bool] = {}
+        self._errands: dict[PeerAndLog, bool] = {}
         """The errands that have not started, and whether each is repeated if the agency does not answer."""
-        self._running: dict[Pair, _RunningPull] = {}
+        self._running: dict[PeerAndLog, _RunningPull] = {}
         self._stirred = asyncio.Event()
         self._defect: BaseException | None = None
 
@@ -203,7 +203,7 @@ class Pulls:
             of_peer[pair[0]] += 1
         return max(0.01, min(later) - now) if later else None
 
-    def _wanted(self) -> list[Pair]:
+    def _wanted(self) -> list[PeerAndLog]:
         """Return the (agency, log) pairs to fetch: explicit requests first, then those that show news.
 
         Claims with few failures come first, so dishonest agencies come last.
@@ -212,7 +212,7 @@ class Pulls:
         claimed.sort(key=self._pairs.failures)
         return list(dict.fromkeys((*self._errands, *claimed)))
 
-    def _still_wants(self, pair: Pair) -> bool:
+    def _still_wants(self, pair: PeerAndLog) -> bool:
         """Return whether a scheduled fetch is still needed; drop it if the local copy has caught up.
 
         This is checked only when there is a free place: with 89 growing logs most claims wait.
@@ -226,7 +226,7 @@ class Pulls:
             del self._claims[origin]
         return pair in self._errands
 
-    def _may_start_at(self, pair: Pair, now: float) -> float | None:
+    def _may_start_at(self, pair: PeerAndLog, now: float) -> float | None:
         """Return the time at which a pull may start, or None if another pull has to end first."""
         agency, origin = pair
         if pair in self._running:
@@ -239,14 +239,14 @@ class Pulls:
             at = max(at, max(of_log) + HEDGE_S)
         return at
 
-    async def _pull(self, pair: Pair, *, until_answered: bool) -> None:
+    async def _pull(self, pair: PeerAndLog, *, until_answered: bool) -> None:
         """Fetch a log from an agency, and note success or failure."""
         agency, origin = pair
         claim = self._claims.get(origin, {}).get(agency)
         bundles = 1 if self._pairs.failures(pair) else PULL_BUNDLES_MAX
         try:
             async with asyncio.timeout(PULL_TIMEOUT_S):
-                new = await self._take(agency, origin, bundles)
+                new = await self._pull_log(agency, origin, bundles)
         except TimeoutError:
             too_slow = Unreachable(
                 "{agency} did not send {origin} within {seconds} s", agency, origin, f"{PULL_TIMEOUT_S:.0f}"
@@ -262,13 +262,13 @@ class Pulls:
             else:  # the agency does not have the leaves that its heads name
                 self._pairs.fail(pair, _now())
 
-    def _end(self, pair: Pair, task: asyncio.Task[None]) -> None:
+    def _end(self, pair: PeerAndLog, task: asyncio.Task[None]) -> None:
         """Remove a finished pull. Keep its exception, if there is one, for `run`."""
         self._running.pop(pair, None)
         self._defect = self._defect or (None if task.cancelled() else task.exception())
         self._stirred.set()
 
-    def _fail(self, pair: Pair, error: LedgerError, *, until_answered: bool) -> None:
+    def _fail(self, pair: PeerAndLog, error: LedgerError, *, until_answered: bool) -> None:
         """Note a failed pull. Only the first failure in a row is written to the log file."""
         agency, origin = pair
         if self._pairs.failures(pair) == 0:

@@ -49,7 +49,7 @@ class Keyring:
         seeds = [(public, seed) for (use, public), seed in self._seeds.items() if use == SEALING]
         return tuple(seed for _, seed in sorted(seeds, key=lambda pair: pair[0] != newest))
 
-    def lacking(self, card: Card) -> list[str]:
+    def missing_keys(self, card: Card) -> list[str]:
         """Return the uses (such as "log") of the keys on an agency's card whose secrets this node lacks."""
         return [use for use, public in needed_keys(card) if not self.holds(use, public)]
 
@@ -73,12 +73,12 @@ class Keyring:
 
         After this card the node could write nothing.
         """
-        if lacking := self.lacking(card):
+        if missing := self.missing_keys(card):
             raise Conflict(
                 "card {number} names a new {lacking} key, which this node does not have: start it again, so "
                 "that it reads its key file, then send the card again",
                 card.number,
-                ", ".join(lacking),
+                ", ".join(missing),
             )
 
 

@@ -53,7 +53,7 @@ SCHEMA = Schema(
 class Awards:
     """Signs pupils' records as Open Badges credentials, and publishes the lists of revoked credentials."""
 
-    release: RecordAccess
+    access: RecordAccess
     inventories: Inventories
     signer: Callable[[], Signer]
     url: str
@@ -71,15 +71,15 @@ class Awards:
 
     def sign(self, record: Record, language: str, hour: int) -> dict[str, Any] | None:
         """Sign a record as an Open Badges credential; None if it is not logged or may not be shown to all."""
-        sequencer, proof = self.release.sequencer, self.inventories.proof_of(record)
-        is_shown = record.hash in shown_to_anybody(self.release.portfolio(record.subject))
+        sequencer, proof = self.access.sequencer, self.inventories.proof_of(record)
+        is_shown = record.hash in shown_to_anybody(self.access.portfolio(record.subject))
         if proof is None or not is_shown or sequencer.signed_by_thief([record]):
             return None
         kind = applied_kind(sequencer.record_schema.kinds[record.kind], record.fields)
         name, description = _name_and_description(record, language)
         place, today = self._status_index(record.hash), day_of(hour // _HOURS_A_DAY)
         award, subject, achievement = (
-            uuid.UUID(bytes=self.release.random(16), version=4).urn for _ in range(3)
+            uuid.UUID(bytes=self.access.random(16), version=4).urn for _ in range(3)
         )
         status = self._list_url(place // LIST_SIZE)
         document: Document = {
@@ -116,14 +116,14 @@ class Awards:
 
     def issuer_document(self) -> Document:
         """Return the document with all node keys that the agency has ever used, except stolen keys."""
-        cards = self.release.sequencer.state.authority.cards
+        cards = self.access.sequencer.state.authority.cards
         keys = dict.fromkeys(key for placed in cards for key in placed.card.desk_keys)
         return credential.issuer_document(self.issuer, [key for key in keys if key not in self.stolen_keys])
 
     def status_list(self, number: int, hour: int) -> Document:
         """Build and sign the revocation list with this number, dated at ``hour`` (since 1970)."""
         query = "SELECT place FROM award WHERE place >= ? AND place < ? AND record IS NOT NULL"
-        rows = self.release.database.rows(query, (number * LIST_SIZE, (number + 1) * LIST_SIZE))
+        rows = self.access.database.rows(query, (number * LIST_SIZE, (number + 1) * LIST_SIZE))
         now = datetime.fromtimestamp(hour * 3600, UTC)
         valid = f"{now:%Y-%m-%dT%H:%M:%SZ}", f"{now + timedelta(days=LIST_DAYS):%Y-%m-%dT%H:%M:%SZ}"
         in_force = [place % LIST_SIZE for (place,) in rows]
@@ -135,7 +135,7 @@ class Awards:
 
         Each call checks a twenty-fourth of the awards, so that all awards are checked within a day.
         """
-        database = self.release.database
+        database = self.access.database
         query = "SELECT record FROM award WHERE hour = ? AND record IS NOT NULL"
         names = [name for (name,) in database.rows(query, (hour % _HOURS_A_DAY,))]
         if ended := [(name,) for name in names if not self._is_in_force(name)]:
@@ -147,22 +147,22 @@ class Awards:
 
         A record also counts as live if its key is missing in an older ``keys.db``.
         """
-        record = self.release.held(name)
+        record = self.access.held(name)
         if record is None:
-            return self.release.bodies.state(name) != "erased"
-        is_live = name in self.release.portfolio(record.subject).live
-        return is_live and not self.release.sequencer.signed_by_thief([record])
+            return self.access.bodies.state(name) != "erased"
+        is_live = name in self.access.portfolio(record.subject).live
+        return is_live and not self.access.sequencer.signed_by_thief([record])
 
     def _status_index(self, record: bytes) -> int:
         """Return the index of a record's award in the revocation lists; draw and store it on first use.
 
         When half of a list is used, a new list begins.
         """
-        database = self.release.database
+        database = self.access.database
         with database.transaction():
             while (row := database.row("SELECT place FROM award WHERE record = ?", (record,))) is None:
                 [(count,)] = database.rows("SELECT count(*) FROM award")
-                drawn = int.from_bytes(self.release.random(4)) % LIST_SIZE
+                drawn = int.from_bytes(self.access.random(4)) % LIST_SIZE
                 place = count // (LIST_SIZE // 2) * LIST_SIZE + drawn
                 database.write(
                     "INSERT INTO award (place, hour, record) VALUES (?, ?, ?) ON CONFLICT (place) DO NOTHING",

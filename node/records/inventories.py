@@ -32,9 +32,9 @@ from pledger.protocol.signed_request import SignedRequest
 class Inventories:
     """Signs inventories, and remembers the inventories that were signed since the node started."""
 
-    def __init__(self, release: RecordAccess, desk: Callable[[], Signer]) -> None:
+    def __init__(self, access: RecordAccess, desk: Callable[[], Signer]) -> None:
         """Note the log's state at the start. ``desk`` returns the key that signs the inventories."""
-        self._release = release
+        self._access = access
         self._desk = desk
         self._first = self._at = self._head()
         self._said: dict[bytes, bytes] = {}
@@ -48,9 +48,9 @@ class Inventories:
         The inventory is an empty list if the node must not sign now. ``is_shown`` says whether the asker may
         see a record. Hidden records are returned as a hash only, because the inventory covers them too.
         """
-        self._release.sequencer.report_commit()
+        self._access.sequencer.report_commit()
         proofs = list(self._proofs(subject))
-        is_today = self._release.sequencer.state.hour // 24 == day
+        is_today = self._access.sequencer.state.hour // 24 == day
         signed = (
             self._sign_inventory(asked, subject, [record.hash for record, _ in proofs]) if is_today else []
         )
@@ -62,7 +62,7 @@ class Inventories:
 
     def _head(self) -> tuple[int, bytes]:
         """Return the size and the root of the log."""
-        tree = self._release.sequencer.state.tree
+        tree = self._access.sequencer.state.tree
         return tree.size, tree.root()
 
     def _sign_inventory(self, asked: SignedRequest, subject: bytes, hashes: list[bytes]) -> list[bytes]:
@@ -70,8 +70,8 @@ class Inventories:
         head = self._head()
         if head != self._at:
             self._at, self._said = head, {}
-        tag = self._release.data_keys.subject_tag(subject)
-        if head == self._first or not self._release.bodies.can_decrypt_all(tag):
+        tag = self._access.data_keys.subject_tag(subject)
+        if head == self._first or not self._access.bodies.can_decrypt_all(tag):
             return []
         inventory = sign_inventory(
             self._desk(),
@@ -86,17 +86,17 @@ class Inventories:
 
     def proof_of(self, record: Record) -> bytes | None:
         """Return the proof for outsiders that a record is in this log; None if the log lacks the record."""
-        place = self._release.bodies.find(record.hash)
-        receipt = None if place is None else self._release.sequencer.receipt(place.entry_id)
+        place = self._access.bodies.find(record.hash)
+        receipt = None if place is None else self._access.sequencer.receipt(place.entry_id)
         if place is None or receipt is None:
             return None
         return make_record_proof(parse_proof(receipt), record, self._hashes(place.entry_id))
 
     def _proofs(self, subject: bytes) -> Iterator[tuple[Record, bytes]]:
         """Yield the child's records in the log with their proofs, in the order of the log."""
-        bodies, sequencer = self._release.bodies, self._release.sequencer
+        bodies, sequencer = self._access.bodies, self._access.sequencer
         entries: dict[bytes, tuple[bytes | None, list[bytes]]] = {}
-        for body in bodies.bodies_of(self._release.data_keys.subject_tag(subject)):
+        for body in bodies.bodies_of(self._access.data_keys.subject_tag(subject)):
             record = parse_record(body.owner, body.shown)
             place = bodies.find(record.hash)
             if record.subject != subject or place is None:  # two children can have the same tag
@@ -109,7 +109,7 @@ class Inventories:
 
     def _hashes(self, entry_id: bytes) -> list[bytes]:
         """Return the hashes of all records in an entry, including padding."""
-        bodies = self._release.bodies
+        bodies = self._access.bodies
         real = [name for _, name in bodies.records_of(entry_id)]
         seed = bodies.padding_seed(entry_id) or b""
         return list(PrivateBodies(padding_seed=seed, records=(), gone=real).hashes)

@@ -37,7 +37,7 @@ _HOURS_A_DAY = 24
 class PaperRequests:
     """Writes the records that staff sign for a family."""
 
-    release: RecordAccess
+    access: RecordAccess
 
     def answer(self, asked: SignedRequest, author: Author, hour: int) -> dict[str, Any]:
         """Carry out a clerk's request for a family: show an overview, find or confirm a colleague's request,
@@ -72,7 +72,7 @@ class PaperRequests:
             raise _refused(Sentence("{kind} is no longer in the record schema", act.kind))
         if not is_about_live(act, held):
             raise _refused(Sentence("the record that this is about is no longer live"))
-        random = self.release.random
+        random = self.access.random
         record = record_of(act, subject, portfolio, request_value(first, second), hour, random)
         records = [record]
         is_told = any(record.kind == "handover" for record in portfolio.live.values())
@@ -86,8 +86,8 @@ class PaperRequests:
             for new_record in records
             for breach in judge(portfolio, new_record, desk, day=hour // _HOURS_A_DAY)
         ]
-        violations += self.release.admission().reuse_violations(record)
-        journal, last_day = self.release.journal, day_number(first.day) + DAYS_TO_CONFIRM
+        violations += self.access.admission().reuse_violations(record)
+        journal, last_day = self.access.journal, day_number(first.day) + DAYS_TO_CONFIRM
         is_waiting = [breach.detail for breach in violations] == [TAKES_TWO]
         if violations and not is_waiting:
             raise Refused(tuple(violations))
@@ -96,7 +96,7 @@ class PaperRequests:
                 "{most} of your requests wait already: ask a colleague to confirm some first", WAITING_MAX
             )
             raise _refused(text)
-        with self.release.database.transaction():
+        with self.access.database.transaction():
             if is_waiting:
                 journal.add_unconfirmed(first, last_day)
                 return {"waits": first.id, "until": day_of(last_day).isoformat()}
@@ -104,7 +104,7 @@ class PaperRequests:
                 journal.add_family_record(new_record)
             journal.expire_unconfirmed(first.id)
         if record.kind == KEY_KIND:
-            held = portfolio_records(self.release.portfolio(subject))
+            held = portfolio_records(self.access.portfolio(subject))
             journal.forget_visits(subject, [held.number_of_key(key) for key, _ in held.ended_keys()])
         return {"record": record.hash}
 
@@ -112,11 +112,11 @@ class PaperRequests:
         """Give the second signature: carry out a colleague's waiting request for a family, or destroy a
         record that a colleague withdrew as being about the wrong pupil.
         """
-        waiting = self.release.journal.unconfirmed(hour // _HOURS_A_DAY)
+        waiting = self.access.journal.unconfirmed(hour // _HOURS_A_DAY)
         first = next((envelope for envelope, _ in waiting if envelope.id == request), None)
         if first is None:
             return self._destroy_misfiled(asked, author, request)
-        state = self.release.sequencer.state
+        state = self.access.sequencer.state
         clerk = judge_author(state.authority, first.key, day=hour // _HOURS_A_DAY, index=state.size)
         if isinstance(clerk, Violation):  # the colleague's key was revoked since
             raise Refused((clerk,))
@@ -130,7 +130,7 @@ class PaperRequests:
 
         If a colleague made the request, the family learns who saw it.
         """
-        waiting = self.release.journal.unconfirmed(hour // _HOURS_A_DAY)
+        waiting = self.access.journal.unconfirmed(hour // _HOURS_A_DAY)
         matches = [(envelope, last) for envelope, last in waiting if envelope.id.hex().startswith(number)]
         if len(number) >= NUMBER_DIGITS and not matches:
             withdrawal, wrong = self._find_misfiled(number[:NUMBER_DIGITS], author)
@@ -141,20 +141,18 @@ class PaperRequests:
         portfolio = self._portfolio(subject_of(first), author)
         if first.key != asked.key:
             act = paper_act(first, portfolio_records(portfolio).including_ended)
-            value, random = request_value(first), self.release.random
+            value, random = request_value(first), self.access.random
             record = record_of(act, subject_of(first), portfolio, value, hour, random)
-            self.release.note_confirmed(asked, author, [record], hour)
+            self.access.note_confirmed(asked, author, [record], hour)
         return {"request": [first.raw, first.signature], "until": day_of(last).isoformat()}
 
     def _count_waiting(self, key: bytes, hour: int) -> int:
         """Return how many requests of a member of staff wait for a colleague."""
-        return sum(
-            request.key == key for request, _ in self.release.journal.unconfirmed(hour // _HOURS_A_DAY)
-        )
+        return sum(request.key == key for request, _ in self.access.journal.unconfirmed(hour // _HOURS_A_DAY))
 
     def _find_misfiled(self, number: str, author: Author) -> tuple[Record, Record]:
         """Find by number the withdrawal of a record about the wrong pupil; return it and the record."""
-        withdrawal = self.release.admission().found_by(MISFILED_ALIAS + number)
+        withdrawal = self.access.admission().found_by(MISFILED_ALIAS + number)
         if withdrawal is None:
             raise _refused(_NOTHING_WAITS)
         ended = self._portfolio(withdrawal.subject, author).ended.get(withdrawal.supersedes or b"")
@@ -168,15 +166,15 @@ class PaperRequests:
         On return nothing is left on disk.
         """
         withdrawal, _ = self._find_misfiled(record_hash.hex()[:NUMBER_DIGITS], author)
-        place = self.release.bodies.find(withdrawal.hash)
-        leaf = None if place is None else self.release.sequencer.leaf_of(place.entry_id)
+        place = self.access.bodies.find(withdrawal.hash)
+        leaf = None if place is None else self.access.sequencer.leaf_of(place.entry_id)
         if leaf is None or withdrawal.hash != record_hash:
             raise _refused(_NOTHING_WAITS)
         if leaf.header.author == asked.key:
             raise _refused(Sentence("you withdrew this, so you cannot confirm it: ask a colleague"))
-        if self.release.sequencer.stolen_among([withdrawal]):
+        if self.access.sequencer.stolen_among([withdrawal]):
             raise _refused(Sentence("this was withdrawn with a stolen key: nothing is destroyed for it"))
-        self.release.bodies.erase(misfiled_chain(withdrawal, self.release.bodies), is_misfiled=True)
+        self.access.bodies.erase(misfiled_chain(withdrawal, self.access.bodies), is_misfiled=True)
         return {"record": withdrawal.hash}
 
     def _family_overview(
@@ -192,7 +190,7 @@ class PaperRequests:
             record for record in held.live.values() if record.request is not None and record.kind != KEY_KIND
         ]
         keys = all_family_keys(portfolio)
-        self.release.note_confirmed(asked, author, [*acts, *keys], hour)
+        self.access.note_confirmed(asked, author, [*acts, *keys], hour)
         return {
             "acts": [
                 {
@@ -213,10 +211,10 @@ class PaperRequests:
     ) -> dict[str, Any]:
         """Store the link by which anybody can check a printed certificate, and record who asked."""
         self._portfolio(subject, author, is_clerk=True)
-        records = Links(release=self.release).add(asked, subject, "", hour // _HOURS_A_DAY)
+        records = Links(access=self.access).add(asked, subject, "", hour // _HOURS_A_DAY)
         if records is None:
             raise _refused(Sentence("one of these records cannot be shown to others now: reload the page"))
-        self.release.note_confirmed(asked, author, records, hour)
+        self.access.note_confirmed(asked, author, records, hour)
         return {}
 
     def _portfolio(self, subject: bytes, author: Author, *, is_clerk: bool = False) -> Portfolio:
@@ -227,15 +225,15 @@ class PaperRequests:
         confirm is enough. For a portfolio of another school raise `Refused` without reading anything. So the
         answer does not tell whether the portfolio exists.
         """
-        scopes = self.release.admission().scopes_of(author)
-        kind = self.release.sequencer.record_schema.kinds.get(KEY_KIND)
+        scopes = self.access.admission().scopes_of(author)
+        kind = self.access.sequencer.record_schema.kinds.get(KEY_KIND)
         is_own = (
             any(kind is not None and may_speak_for(scope, kind, subject) for scope in scopes)
             if is_clerk
             else any(may_confirm(scope, subject) for scope in scopes)
         )
         if is_own:
-            return self.release.portfolio(subject)
+            return self.access.portfolio(subject)
         text = Sentence("only a clerk of the pupil's school can enter a family's form")
         raise Refused((violation("record.scope", text),))
 

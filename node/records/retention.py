@@ -26,23 +26,23 @@ AT_ONCE_MAX = 10_000
 class Retention:
     """Destroys the expired records of a node."""
 
-    release: RecordAccess
+    access: RecordAccess
 
     def destroy_due(self, day: int) -> int:
         """Destroy the records whose last day is before ``day`` (days since 1970); return their number."""
         doomed = list[bytes]()
         progress = list[tuple[str, int, int]]()
-        for months, kinds in sorted(_kinds_by_months(self.release.sequencer.record_schema).items()):
+        for months, kinds in sorted(_kinds_by_months(self.access.sequencer.record_schema).items()):
             # the disk must not show which kinds are kept, so the name is a hash
             name = sha256(f"{months} {' '.join(kinds)}".encode()).hexdigest()
-            place, done = self.release.bodies.retention(name) or (0, day)
+            place, done = self.access.bodies.retention(name) or (0, day)
             until = min(day, done + 1)
             place, expired, is_done = self._find_expired(months, place, until)
             doomed += expired
             progress.append((name, place, until if is_done else done))
         if doomed:
-            self.release.bodies.erase(doomed)
-        self.release.bodies.note_retention(progress)
+            self.access.bodies.erase(doomed)
+        self.access.bodies.note_retention(progress)
         return len(doomed)
 
     def _find_expired(self, months: int, place: int, day: int) -> tuple[int, list[bytes], bool]:
@@ -52,12 +52,12 @@ class Retention:
         whether the search has reached the end.
         """
         doomed, looked_at = list[bytes](), 0
-        for position, entry_id in self.release.bodies.entries_from(place):
-            leaf = self.release.sequencer.leaf_of(entry_id)
+        for position, entry_id in self.access.bodies.entries_from(place):
+            leaf = self.access.sequencer.leaf_of(entry_id)
             if leaf is not None:  # without a leaf the entry is on a branch that the log does not have
                 if day_number(kept_until(months, day_of(leaf.day))) >= day:
                     return position, doomed, True
-                records = self.release.bodies.records_of(entry_id)
+                records = self.access.bodies.records_of(entry_id)
                 doomed += [
                     record_hash for _, record_hash in records if self._retention_months(record_hash) == months
                 ]
@@ -69,8 +69,8 @@ class Retention:
 
     def _retention_months(self, record_hash: bytes) -> int:
         """Return for how many months a record is kept; 0 for a destroyed record or an unknown kind."""
-        record = self.release.held(record_hash)
-        kind = None if record is None else self.release.sequencer.record_schema.kinds.get(record.kind)
+        record = self.access.held(record_hash)
+        kind = None if record is None else self.access.sequencer.record_schema.kinds.get(record.kind)
         return 0 if record is None or kind is None else applied_kind(kind, record.fields).retention_months
 
 

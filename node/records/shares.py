@@ -38,7 +38,7 @@ from pledger.protocol.signed_request import Query, SignedRequest
 class Shares:
     """Answers queries about shared records, from the databases of this node."""
 
-    release: RecordAccess
+    access: RecordAccess
     state_of: Callable[[str], ChainState | None]
     """Returns the log of an agency as this node knows it; None for an unknown log."""
 
@@ -64,21 +64,19 @@ class Shares:
         Returns None if the number is of no use to the asker. Staff who saw records may ask whether the
         consent has ended. Such a question does not count as reading.
         """
-        consent = self.release.found_by(SHARE_ALIAS + share_mark(query.share))
-        if consent is None or consent.kind != "consent" or not self.release.can_decrypt_all(consent.subject):
-            self.release.count_unknown(hour)
+        consent = self.access.found_by(SHARE_ALIAS + share_mark(query.share))
+        if consent is None or consent.kind != "consent" or not self.access.can_decrypt_all(consent.subject):
+            self.access.count_unknown(hour)
             return None
-        portfolio, day = self.release.portfolio(consent.subject), hour // 24
+        portfolio, day = self.access.portfolio(consent.subject), hour // 24
         purpose = consent.fields["purpose"]
         readers = [Reader(scope=scope, purpose=purpose) for scope in scopes]
 
         def is_noted(outcome: str, reader: Reader, records: Sequence[Record] = ()) -> bool:
             """Write the access to the journal; return whether that was possible."""
             more = {"agency": query.agency, "basis_ref": consent.hash.hex()}
-            access = self.release.access_record(
-                asked, consent.subject, records, reader, hour, outcome, **more
-            )
-            return access is not None and self.release.write_access(
+            access = self.access.access_record(asked, consent.subject, records, reader, hour, outcome, **more)
+            return access is not None and self.access.write_access(
                 asked, portfolio, access, hour, is_counted=True
             )
 

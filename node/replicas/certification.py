@@ -109,7 +109,7 @@ class Certification:
             self._branch_cards[origin, branch] = size_and_cards
         return size_and_cards[1]
 
-    def take(self, raw: bytes) -> bool:
+    def add_cosigned(self, raw: bytes) -> bool:
         """Verify and store the new cosignatures on the signed checkpoint ``raw``, and certify the checkpoint
         if they make a quorum; return whether any was new and valid.
 
@@ -144,7 +144,7 @@ class Certification:
                 self._keep(note, valid_lines, branch)
         return bool(valid_lines)
 
-    def keep(self, note: Note, lines: Iterable[SignatureLine]) -> None:
+    def store_cosignatures(self, note: Note, lines: Iterable[SignatureLine]) -> None:
         """Store valid cosignature lines on a checkpoint of a main branch.
 
         If enough witnesses have cosigned the checkpoint, store it as certified. Call this inside a
@@ -164,7 +164,7 @@ class Certification:
             )
         self._certify(checkpoint, note, branch)
 
-    def add_cosignatures(self, note: Note) -> Note:
+    def complete(self, note: Note) -> Note:
         """Return a parsed checkpoint with its own signature lines and all stored cosignatures on it."""
         checkpoint = parse_checkpoint(note.text)
         kept = map(parse_line, self._store.cosignatures(checkpoint.origin, checkpoint.size))
@@ -214,7 +214,7 @@ class Certification:
         ]
         return {(verifier.name, verifier.key_id): verifier for verifier in verifiers}
 
-    def lacking_of(self, origin: str) -> list[int] | None:
+    def missing_transitions(self, origin: str) -> list[int] | None:
         """Return the roster versions under which a log's first certified checkpoint is missing, oldest first.
 
         Return None if none is missing and the log's newest checkpoint is certified too.
@@ -222,9 +222,9 @@ class Certification:
         state, newest = self.states()[origin], self._store.newest_checkpoint(origin)
         later = list(state.authority.adopted_at(state.size).terms())[:-1]
         kept = self._transitions(origin, MAIN) if later else {}
-        lacking = [term.roster.version for term in reversed(later) if term.roster.version not in kept]
+        missing = [term.roster.version for term in reversed(later) if term.roster.version not in kept]
         size = parse_checkpoint(parse_note(newest).text).size if newest else 0
-        return lacking if lacking or self._store.certified_size(origin) < size else None
+        return missing if missing or self._store.certified_size(origin) < size else None
 
     def _branch_of(self, checkpoint: Checkpoint) -> str | None:
         """Return the branch that contains a checkpoint, or None."""

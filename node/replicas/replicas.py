@@ -14,13 +14,13 @@ from ledger.origin import Origin, witness_key_name
 from ledger.tlog.checkpoint import open_checkpoint, parse_checkpoint
 from ledger.tlog.merkle import EMPTY_ROOT
 from ledger.tlog.note import Note, SignatureLine, parse_note
-from node.directory.rosters import Pair, ended_size, with_rosters
+from node.directory.rosters import SignedRoster, ended_size, with_rosters
 from node.own_log.gate import Cause
 from node.own_log.own_log import HeldByPeer, OwnLog
 from node.replicas.certification import Certification
 from node.replicas.forks import Forks
-from node.replicas.mirror import Copies, Mirror, NewestCopies, PulledLeaves
-from node.replicas.static_files import StaticTree
+from node.replicas.published import PublishedFiles
+from node.replicas.replica import NewestReplicas, PulledLeaves, Replica, ReplicaIndex
 from node.store import lease
 
 
@@ -30,34 +30,34 @@ class Replicas:
     def __init__(self, own: OwnLog) -> None:
         """Open the stored copies and forks, and publish the newest checkpoint of every log."""
         self.own, self.config, self.rosters, self.stores = own, own.config, own.rosters, own.stores
-        database, store, stored = own.stores.database, own.stores.store, own.stores.stored
-        self.faults: dict[str, str] = {}
-        self._own_copy: Mirror | None = None
+        database, store, stored = own.stores.database, own.stores.leaves, own.stores.histories
+        self.pull_errors: dict[str, str] = {}
+        self._own_replica: Replica | None = None
         """Copy of the own log, fetched back from the others after the own log has stopped."""
-        self.copies = Copies(database, store, stored, self.config.ledger)
-        self.forks = Forks(database, store, stored, self.copies, lambda: self.rosters)
+        self.index = ReplicaIndex(database, store, stored, self.config.ledger)
+        self.forks = Forks(database, store, stored, self.index, lambda: self.rosters)
         self.certification = Certification(database, store, stored, self.states)
-        self.copies.load(self.config.agency, own=own.origin)
-        self._open_mirrors()
+        self.index.load(self.config.agency, own=own.origin)
+        self._open_replicas()
         self.forks.load()
         self.forks.on_change = self.stop_if_forked
         self.stop_if_forked(own.origin)
         first = witness_key_name(self.config.ledger, self.config.agency)
-        self.tree = StaticTree(
+        self.published = PublishedFiles(
             store, self.forks.evidence, self.config.ledger, self.rosters.pairs, first=first
         )
         self.publish()
-        for mirror in self.copies.all():
-            self.tree.publish(mirror.origin)
+        for replica in self.index.all():
+            self.published.publish(replica.origin)
 
     def follow_era(self, before: Origin) -> None:
         """Treat the own era ``before`` as a copy from now on, and publish the era that follows it."""
-        self._own_copy = None
-        self.copies.load(self.config.agency, own=self.own.origin)
-        self.tree.publish(before)
+        self._own_replica = None
+        self.index.load(self.config.agency, own=self.own.origin)
+        self.published.publish(before)
         self.publish()
 
-    def _open_mirrors(self) -> None:
+    def _open_replicas(self) -> None:
         """Open a copy of the log of each agency that any roster version names, except this agency.
 
         Logs of agencies that have left the ledger are still served.
@@ -65,55 +65,55 @@ class Replicas:
         agencies = dict.fromkeys(name for roster in self.rosters for name in roster.agencies)
         agencies.pop(self.config.agency, None)
         for name in agencies:
-            self.copies.load(name)
-        self.copies.note_cut_off(self.rosters)
-        self.mirrors: Mapping[str, Mirror] = NewestCopies(agencies, self.copies)
+            self.index.load(name)
+        self.index.note_cut_off(self.rosters)
+        self.newest: Mapping[str, Replica] = NewestReplicas(agencies, self.index)
         """The copy of the newest era of each agency except this agency."""
 
-    def newest_copy(self, agency: str) -> Mirror | None:
+    def newest_replica(self, agency: str) -> Replica | None:
         """Return the copy of another agency's current log; None for this agency and for unknown agencies."""
-        is_other = agency != self.config.agency and self.copies.of_agency(agency)
-        return self.copies.newest(agency) if is_other else None
+        is_other = agency != self.config.agency and self.index.of_agency(agency)
+        return self.index.newest(agency) if is_other else None
 
     def state_of(self, agency: str) -> ChainState | None:
         """Return the state of an agency's log; None if the newest roster does not name the agency."""
         if agency == self.config.agency:
             return self.own.sequencer.state
-        mirror = self.newest_copy(agency) if agency in self.rosters.others else None
-        return mirror.state if mirror else None
+        replica = self.newest_replica(agency) if agency in self.rosters.others else None
+        return replica.state if replica else None
 
     def logs(self) -> list[Origin]:
         """Return the names (agency and era) of all stored logs, the own log first."""
-        return [self.own.origin, *(mirror.origin for mirror in self.copies.all())]
+        return [self.own.origin, *(replica.origin for replica in self.index.all())]
 
     def states(self) -> dict[str, ChainState]:
         """Return each stored log's current state (size, root, who may write) by name, the own log first."""
-        own = self._own_copy.state if self._own_copy else self.own.sequencer.state
-        return {str(own.origin): own} | self.copies.states()
+        own = self._own_replica.state if self._own_replica else self.own.sequencer.state
+        return {str(own.origin): own} | self.index.states()
 
-    def copy_of(self, origin: Origin) -> Mirror | None:
+    def replica_of(self, origin: Origin) -> Replica | None:
         """Return the copy that a pull of this log fills, or None if the log is not copied.
 
         The node copies the own log only if this node can never write in the present era again. The log of an
         agency that has left is copied up to the end.
         """
         if origin != self.own.origin:
-            copy = self.copies.of(origin)
+            copy = self.index.of(origin)
             is_wanted = origin.agency in self.rosters[-1].agencies or (
                 copy is not None and copy.state.size < ended_size(self.rosters, origin)
             )
             return copy if is_wanted else None
-        if self._own_copy is None and self.own.gate.stopped is not None:
-            self._own_copy = Mirror(
+        if self._own_replica is None and self.own.gate.stopped is not None:
+            self._own_replica = Replica(
                 self.stores.database,
-                self.stores.store,
+                self.stores.leaves,
                 self.own.sequencer.state,
                 before=self.own.sequencer.is_before,
             )
-            self.own.fetched_back = self._own_copy.state.size
-        return self._own_copy
+            self.own.fetched_back = self._own_replica.state.size
+        return self._own_replica
 
-    def lacks(self, origin: Origin) -> bool:
+    def is_missing(self, origin: Origin) -> bool:
         """Return whether a repaired log is not copied here yet, and should be fetched.
 
         Only agencies in the newest roster count. The number of eras for each agency is limited.
@@ -121,93 +121,93 @@ class Replicas:
         is_own = origin.agency == self.config.agency
         if origin.agency not in self.rosters[-1].agencies or (is_own and origin.era <= self.own.origin.era):
             return False
-        return self.copies.of(origin) is None and self.copies.is_within_reach(origin)
+        return self.index.of(origin) is None and self.index.is_within_reach(origin)
 
-    def begin_copy(self, origin: Origin, opening: bytes) -> Mirror:
-        """Return the copy of a repaired log, given its first leaf ``opening``; see `Copies.begin`."""
-        copy = self.copies.of(origin)
-        return copy or self.copies.begin_within_bounds(origin, opening, self.rosters)
+    def begin_replica(self, origin: Origin, opening: bytes) -> Replica:
+        """Return the copy of a repaired log, given its first leaf ``opening``; see `ReplicaIndex.begin`."""
+        copy = self.index.of(origin)
+        return copy or self.index.begin_within_bounds(origin, opening, self.rosters)
 
-    def take(
-        self, origin: Origin, pulled: PulledLeaves, check_signatures: VerifyMany, begun: Mirror | None = None
+    def append_leaves(
+        self, origin: Origin, pulled: PulledLeaves, check_signatures: VerifyMany, begun: Replica | None = None
     ) -> int:
         """Store and publish the fetched leaves of a log; return the number of new leaves.
 
         ``begun`` is the copy of an era of which nothing is stored yet. Raise the same errors as
-        `Mirror.take`.
+        `Replica.append_leaves`.
         """
-        mirror = self.copy_of(origin) or begun
-        if mirror is None:
+        replica = self.replica_of(origin) or begun
+        if replica is None:
             return 0
-        if mirror is begun:  # a new roster version may have arrived since
-            mirror.state = with_rosters(mirror.state, self.rosters)
+        if replica is begun:  # a new roster version may have arrived since
+            replica.state = with_rosters(replica.state, self.rosters)
         if origin.agency == self.config.agency and pulled.leaves:
-            lease.store_refusal(
+            lease.store_stop_reason(
                 self.stores.database, self.own.gate.stopped or "it was fetched back from others", origin.era
             )
-        new = mirror.take(pulled, check_signatures)
-        if mirror is self._own_copy:
-            self.own.fetched_back = mirror.state.size
-        if new and mirror is begun:
-            self.copies.keep(mirror)
-            self.copies.note_cut_off(self.rosters)
+        new = replica.append_leaves(pulled, check_signatures)
+        if replica is self._own_replica:
+            self.own.fetched_back = replica.state.size
+        if new and replica is begun:
+            self.index.register(replica)
+            self.index.note_cut_off(self.rosters)
             self.stop_if_forked(origin)
-        self.set_fault(origin, None)
+        self.set_pull_error(origin, None)
         if new:
             if self.forks.evidence.unproven(str(origin)):
                 self.forks.after_new_leaves(origin)
-            self.tree.publish(origin)
+            self.published.publish(origin)
         return new
 
-    def take_certified(self, origin: Origin, notes: Sequence[bytes]) -> list[int] | None:
+    def add_cosigned(self, origin: Origin, notes: Sequence[bytes]) -> list[int] | None:
         """Store the cosignatures on checkpoints of a stored log; return what its certification still lacks.
 
-        Return the same as `Certification.lacking_of`: the roster versions whose transition is missing, or
-        None.
+        Return the same as `Certification.missing_transitions`: the roster versions whose transition is
+        missing, or None.
         """
         for note in notes:
             if parse_checkpoint(parse_note(note).text).origin != str(origin):
                 raise VerificationError("a checkpoint of another log was shown as one of {origin}", origin)
             try:
-                self.certification.take(note)
+                self.certification.add_cosigned(note)
             except VerificationError:  # the checkpoint belongs to a history that is not stored
                 self.forks.note_checkpoint(note)
                 raise
-        return self.certification.lacking_of(str(origin))
+        return self.certification.missing_transitions(str(origin))
 
-    def keep_cosignatures(self, note: Note, lines: Sequence[SignatureLine]) -> None:
-        """Store valid cosignatures on a checkpoint of the own log; see `Certification.keep`."""
+    def store_cosignatures(self, note: Note, lines: Sequence[SignatureLine]) -> None:
+        """Store valid cosignatures on a checkpoint of the own log; see `Certification.store_cosignatures`."""
         with self.stores.database.transaction():
-            self.certification.keep(note, lines)
+            self.certification.store_cosignatures(note, lines)
 
-    def take_roster(self, pair: Pair) -> Roster:
+    def add_roster(self, pair: SignedRoster) -> Roster:
         """Store and use the next roster version; return the roster.
 
         On return the version is safe on disk. If the version is refused, raise the error and change nothing.
         """
         roster = self.rosters.add(pair)
-        self.tree.add_roster(roster.version, pair)
+        self.published.add_roster(roster.version, pair)
         self.own.sequencer.state = with_rosters(self.own.sequencer.state, self.rosters)
-        self.copies.use_rosters(self.rosters)
-        if self._own_copy is not None:
-            self._own_copy.state = with_rosters(self._own_copy.state, self.rosters)
-        self._open_mirrors()
+        self.index.use_rosters(self.rosters)
+        if self._own_replica is not None:
+            self._own_replica.state = with_rosters(self._own_replica.state, self.rosters)
+        self._open_replicas()
         return roster
 
-    def set_fault(self, origin: Origin, text: str | None) -> None:
+    def set_pull_error(self, origin: Origin, text: str | None) -> None:
         """Note for the status why copying a log has failed; None clears the note."""
         if text is None:
-            self.faults.pop(str(origin), None)
+            self.pull_errors.pop(str(origin), None)
         else:
-            self.faults[str(origin)] = self.config.without_folders(text)
+            self.pull_errors[str(origin)] = self.config.without_folders(text)
 
     def publish(self) -> bool:
         """Publish the newest checkpoint of the own log; return whether the checkpoint is new.
 
-        Before that, the state of the log is written into the instance record.
+        Before that, the state of the log is written into the rollback guard.
         """
         self.own.sequencer.report_commit()
-        return self.tree.publish(self.own.origin)
+        return self.published.publish(self.own.origin)
 
     def card_entries(self) -> bytes:
         """Return a file of the entries with agencies' public keys (cards), which readers need for receipts.
@@ -225,7 +225,7 @@ class Replicas:
             for placed in state.authority.cards
             if placed.hash in wanted
         }
-        leaves = (self.stores.stored.leaf(*place) for place in places.values())
+        leaves = (self.stores.histories.leaf(*place) for place in places.values())
         return format_card_entries(leaf.entry for leaf in leaves if leaf is not None)
 
     def stop_if_forked(self, origin: Origin) -> None:
@@ -235,17 +235,19 @@ class Replicas:
         if origin.era <= self.own.origin.era:
             cause = Cause.FORKED if self.forks.is_forked(self.own.origin) else Cause.RESTORED
             self.own.gate.stop(cause, self.forks.reason_to_stop(self.own.origin))
-        elif self.stores.store.size(str(origin)) and not self.stores.stored.is_cut_off(origin, self.rosters):
+        elif self.stores.leaves.size(str(origin)) and not self.stores.histories.is_cut_off(
+            origin, self.rosters
+        ):
             reason = f"{origin} is about, a later era of this log: this database was restored or rebuilt"
             self.own.gate.stop(Cause.RESTORED, reason)
 
-    def hear(self, agency: str, note: bytes | None) -> None:
+    def check_peer_checkpoint(self, agency: str, note: bytes | None) -> None:
         """Check another agency's checkpoint of the own log, and count the agency as having answered.
 
         ``note`` is a checkpoint, or None if the agency holds nothing. Raise `VerificationError` if this log's
         key did not sign the checkpoint. Then the agency has not answered yet.
         """
-        if agency in self.mirrors:
+        if agency in self.newest:
             self.check_own_checkpoint(agency, note)
             self.own.gate.heard(agency)
 
@@ -264,4 +266,4 @@ class Replicas:
         self.own.compare(who, answer)
         if note is not None:
             with contextlib.suppress(LedgerError):  # another history: the gate is closed already
-                self.certification.take(note)
+                self.certification.add_cosigned(note)

@@ -29,7 +29,7 @@ from ledger.sentence import Sentence
 from pledger.base import system
 
 PRIVATE_MODE = 0o600
-"""Mode for keys, the instance record and databases: only the node's own user can read and write."""
+"""Mode for keys, the rollback guard and databases: only the node's own user can read and write."""
 PUBLIC_MODE = 0o644
 """Mode for files without secrets that are passed on: everybody can read."""
 

@@ -1,4 +1,4 @@
-"""Defines `Surroundings`: the clock, network, random numbers and store thread that a running node needs.
+"""Defines `Environment`: the clock, network, random numbers and store thread that a running node needs.
 
 `node.service.service` uses only this interface. On a real machine `node.service.process` implements it with
 aiohttp and the system clock; in tests a simulation with a seed does.
@@ -24,7 +24,7 @@ Exchange = Callable[[str, Request], Awaitable[Response]]
 no answer comes."""
 
 
-class Surroundings(Protocol):
+class Environment(Protocol):
     """Everything outside the program that a running node uses."""
 
     random: Random
@@ -46,11 +46,11 @@ class Surroundings(Protocol):
         """Send a request to the node at ``url`` and return the response, as `Exchange` specifies."""
         ...
 
-    async def on_store(self, function: Callable[..., Result], *arguments: object) -> Result:
+    async def run_in_db_thread(self, function: Callable[..., Result], *arguments: object) -> Result:
         """Run ``function`` on the only thread that may use this node's stores, after all earlier calls."""
         ...
 
-    async def aside(self, function: Callable[..., Result], *arguments: object) -> Result:
+    async def run_in_thread(self, function: Callable[..., Result], *arguments: object) -> Result:
         """Run a slow ``function`` on another thread, while the node goes on.
 
         The function must not use the stores.
@@ -79,30 +79,30 @@ async def drive(exchange: Exchange, url: str, procedure: Procedure[Result]) -> R
 
 
 class CancelSwitch:
-    """A switch that clients share. After `cut` their requests fail at once."""
+    """A switch that clients share. After `cancel` their requests fail at once."""
 
     def __init__(self) -> None:
-        """Create a switch that lets requests run until `cut` is called."""
-        self.is_cut = False
+        """Create a switch that lets requests run until `cancel` is called."""
+        self.is_cancelled = False
         self._changing = Lock()
         self._stop: Callable[[], object] | None = None
 
-    def cut(self) -> None:
+    def cancel(self) -> None:
         """End the request that waits for an answer, and all later requests: they raise `NoConnection`."""
         with self._changing:
-            self.is_cut = True
+            self.is_cancelled = True
             if self._stop is not None:
                 self._stop()
 
     @contextlib.contextmanager
-    def on_cut(self, stop: Callable[[], object]) -> Iterator[None]:
+    def on_cancel(self, stop: Callable[[], object]) -> Iterator[None]:
         """Call ``stop`` if requests are cancelled while the block runs, or at once if they were before.
 
-        ``stop`` runs in the thread that calls `cut`.
+        ``stop`` runs in the thread that calls `cancel`.
         """
         with self._changing:
             self._stop = stop
-            if self.is_cut:
+            if self.is_cancelled:
                 stop()
         try:
             yield

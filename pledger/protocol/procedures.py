@@ -39,8 +39,8 @@ BODIES, BODIES_MISSING = "Pledger-Bodies", "missing"
 A receipt has the header if the bodies of the receipt's entry are lost. The answer with cards has the header
 if the bodies of any entry are lost. The author still has the bodies and can send them again.
 """
-LACKING_LISTED_MAX = 4096
-"""Most entries in an answer of `fetch_lacking`. The next entries follow when authors have sent the bodies of
+MISSING_LISTED_MAX = 4096
+"""Most entries in an answer of `fetch_missing`. The next entries follow when authors have sent the bodies of
 the first entries again."""
 
 
@@ -55,14 +55,14 @@ def fetch_branches(origin: Origin) -> Procedure[list[str]]:
     return [name.hex() for name in parse_names(response.body, BRANCHES_LISTED_MAX)]
 
 
-def fetch_lacking() -> Procedure[list[bytes]]:
+def fetch_missing() -> Procedure[list[bytes]]:
     """Ask a node for the ids of the entries whose private content it has lost.
 
     Their authors then send the bodies again.
     """
-    response = yield Request(method="GET", path="/v1/lacking", media_type=MSGPACK)
+    response = yield Request(method="GET", path="/v1/missing", media_type=MSGPACK)
     check_answer(response)
-    return parse_names(response.body, LACKING_LISTED_MAX)
+    return parse_names(response.body, MISSING_LISTED_MAX)
 
 
 def format_names(names: Iterable[bytes]) -> bytes:
@@ -110,7 +110,7 @@ def fetch_kept_receipt(entry_id: bytes) -> Procedure[tuple[bytes, bool]]:
 def fetch_cards() -> Procedure[tuple[bytes, bool]]:
     """Fetch the entries with the agencies' public keys, and whether the node has lost any private content.
 
-    `ledger.governance.quorum` reads the card entries, `fetch_lacking` names the entries with lost bodies.
+    `ledger.governance.quorum` reads the card entries, `fetch_missing` names the entries with lost bodies.
     """
     response = yield Request(method="GET", path="/v1/cards", media_type=MSGPACK)
     check_answer(response)

@@ -54,7 +54,7 @@ from pledger.protocol.procedures import (
     fetch_cards,
     fetch_consistency,
     fetch_kept_receipt,
-    fetch_lacking,
+    fetch_missing,
     fetch_receipt,
     submit,
 )
@@ -151,7 +151,7 @@ class Cards:
     """Agency to the newest card."""
     eras: Mapping[str, EraKeys]
     """Origin to the keys of an era, including the earlier eras of the node's own agency."""
-    lacks_bodies: bool = False
+    is_missing_bodies: bool = False
     """Whether the node asks for bodies that it has lost or cannot decrypt any more."""
 
     def log(self, origin: Origin) -> NoteVerifier:
@@ -206,13 +206,13 @@ class Cards:
 
 def read_cards(rosters: Sequence[Roster], ledger_id: bytes) -> Procedure[Cards]:
     """Fetch the agencies' cards of keys from a node, and check them with all known ``rosters``."""
-    raw, lacks_bodies = yield from fetch_cards()
+    raw, is_missing_bodies = yield from fetch_cards()
     newest = parse_card_entries(raw, rosters[-1], ledger_id)
     return Cards(
         roster=rosters[-1],
         newest={name: entry.card for name, entry in newest.items()},
         eras=parse_era_keys(raw, rosters, ledger_id),
-        lacks_bodies=lacks_bodies,
+        is_missing_bodies=is_missing_bodies,
     )
 
 
@@ -367,8 +367,8 @@ def renew(
         return Renewal()  # the node shows older keys than the workspace has
     run = _RenewalRun(outbox=outbox, target=target, cards=cards, settle=settle)
     try:
-        if cards.lacks_bodies:
-            for stored in outbox.accepted_among((yield from fetch_lacking())):
+        if cards.is_missing_bodies:
+            for stored in outbox.accepted_among((yield from fetch_missing())):
                 yield from _send_bodies(run, stored)
         if len(cards.roster.agencies) > 1:
             for stored in outbox.uncertified():
@@ -382,7 +382,7 @@ def _renew_entry(run: _RenewalRun, stored: OutboxEntry) -> Procedure[None]:
     """Fetch and check an entry's newest receipt, and store it if it proves more. Resend what the node has
     lost."""
     try:
-        receipt, lacks_bodies = yield from fetch_kept_receipt(stored.entry_id)
+        receipt, is_missing_bodies = yield from fetch_kept_receipt(stored.entry_id)
     except ProblemAnswer as answer:
         if answer.problem.code != UNKNOWN:
             raise
@@ -395,7 +395,7 @@ def _renew_entry(run: _RenewalRun, stored: OutboxEntry) -> Procedure[None]:
     except (Malformed, VerificationError) as error:
         run.add_finding(stored, "false", str(error))
         return
-    if lacks_bodies and not (yield from _send_bodies(run, stored)):
+    if is_missing_bodies and not (yield from _send_bodies(run, stored)):
         return
     yield from _store_if_better(run, stored, (yield from certify_by_repair(place, run.cards)))
 

@@ -36,7 +36,7 @@ GRANTS_OF_ENTRY = 16
 
 def prepare(scratch: Path, size: Size) -> None:
     """Found the agency."""
-    found_agencies(scratch, publish_interval_s=1.0, mirror_interval_s=1.0)
+    found_agencies(scratch, publish_interval_s=1.0, pull_interval_s=1.0)
 
 
 def works(scratch: Path, size: Size) -> Iterator[Measurement]:

@@ -24,7 +24,7 @@ from pledger.protocol.procedures import fetch_head_list
 from tests.bench.measuring import Measurement, Size, processor_s
 from tests.support.agencies import Agency, Nodes, RunningNode, found_agencies, post, wait_for
 
-INTERVALS = {"publish_interval_s": 1.0, "mirror_interval_s": 1.0}
+INTERVALS = {"publish_interval_s": 1.0, "pull_interval_s": 1.0}
 APPENDS: dict[Size, int] = {"quick": 3, "full": 20}
 AGENCIES: dict[Size, int] = {"quick": 7, "full": 89}
 REST_S: dict[Size, float] = {"quick": 30.0, "full": 300.0}

@@ -46,7 +46,7 @@ async def _serve(config: Config, stop: asyncio.Event) -> None:
         bind(config.host, config.port) as listening,
         ThreadPoolExecutor(1, thread_name_prefix=config.agency) as thread,
     ):
-        node = await loop.run_in_executor(thread, lambda: open_node(config, PASSPHRASE, on_word=False))
+        node = await loop.run_in_executor(thread, lambda: open_node(config, PASSPHRASE, is_vouched=False))
         async with _session_at(config.host) as session:
             service = Service(node, Machine(config, session, session, thread), lambda: None)
             runner = await server.start_server(

@@ -47,7 +47,7 @@ def config_of(agency: Agency, names: Iterable[str], interval_s: float) -> str:
         listen="127.0.0.1:0",
         peers={name: [f"{SCHEME}{name}"] for name in names if name != agency.name},
     )
-    return text.replace("mirror_interval_s = 1.0", f"mirror_interval_s = {interval_s}")
+    return text.replace("pull_interval_s = 1.0", f"pull_interval_s = {interval_s}")
 
 
 def copy_directory(agency: Agency, directory: Path) -> Config:

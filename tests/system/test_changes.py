@@ -1,7 +1,7 @@
 """Tests that a node and an auditor give the same verdicts when keys and rosters change.
 
 Each change is a world whose log has valid and invalid leaves before and after the change. The log is judged
-in many splits into batches, as a mirror does, and cut at every size, as an auditor does.
+in many splits into batches, as a replica does, and cut at every size, as an auditor does.
 """
 
 from __future__ import annotations
@@ -219,7 +219,7 @@ def splits(count: int) -> Iterator[list[int]]:
 
 @pytest.mark.parametrize("change", CHANGES)
 @worked_out_once()
-def test_a_mirror_finds_the_same_however_it_gets_the_leaves(change: Callable[[], ChangedWorld]) -> None:
+def test_a_replica_finds_the_same_however_it_gets_the_leaves(change: Callable[[], ChangedWorld]) -> None:
     """Each leaf has the verdict that the change gives it, in any split into batches."""
     made = change()
     log, start = made.log, open_log(made.world.ledger_id, made.log.origin, made.world.rosters)
@@ -240,7 +240,7 @@ def test_a_mirror_finds_the_same_however_it_gets_the_leaves(change: Callable[[],
 
 @pytest.mark.parametrize("change", CHANGES)
 @worked_out_once()
-def test_an_auditor_finds_at_every_size_what_the_mirror_found(change: Callable[[], ChangedWorld]) -> None:
+def test_an_auditor_finds_at_every_size_what_the_replica_found(change: Callable[[], ChangedWorld]) -> None:
     """A dossier of the first leaves names each invalid leaf, unless the leaf is behind the log's end."""
     made = change()
     whole, base = made.world.tree(), f"{made.log.origin.path}/"

@@ -178,7 +178,7 @@ class SchoolDistrict:
     def look(self, recipient: str, nodes: Nodes) -> None:
         """Let a clerk of another agency read the records that a parent shares."""
         home = self.agencies[recipient]
-        nodes.serve(home, on_word=True)
+        nodes.serve(home, is_vouched=True)
         accept(home, home.grant("clerk"))
         number = NUMBERS[RECIPIENTS.index(recipient)]
         share = share_of(number, self.agency.world.ledger_id, "district")
@@ -213,7 +213,7 @@ def live_records(parent: Caller) -> set[bytes]:
 def found_town(folder: Path, nodes: Nodes) -> SchoolDistrict:
     town = SchoolDistrict(found_agencies(folder, ("district", *RECIPIENTS)))
     agency = town.agency
-    nodes.serve(agency, on_word=True)
+    nodes.serve(agency, is_vouched=True)
     accept(agency, *(agency.grant(name, unit=school) for name, school in STAFF.items()))
     assert town.staff("anna7").post(records_of("kim", school=OLD)) is None
     return town

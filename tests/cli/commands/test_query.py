@@ -41,7 +41,7 @@ def region(tmp_path: Path, nodes: Nodes) -> SharingParties:
     school.enrol()
     school.type("import", school.file("marks.csv", RESULTS), "--yes")
     made = SharingParties(school, sport, slips_of(school, "7a-01")[0].open())
-    wait_for(made.knows_the_grant, "the district to mirror the grant of sport")
+    wait_for(made.knows_the_grant, "the district to replicate the grant of sport")
     return made
 
 

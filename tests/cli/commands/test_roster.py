@@ -47,7 +47,7 @@ def versions(agency: Agency) -> list[int]:
 
 
 @pytest.mark.slow
-def test_an_agency_joins_founds_its_log_under_the_new_version_and_is_mirrored(
+def test_an_agency_joins_founds_its_log_under_the_new_version_and_is_replicated(
     tmp_path: Path, nodes: Nodes
 ) -> None:
     made = founded(tmp_path, NAMES)
@@ -73,7 +73,7 @@ def test_an_agency_joins_founds_its_log_under_the_new_version_and_is_mirrored(
         finish(roster, signatures, agency, f"--peer=north={north.url}")
         assert load_config(agency.directory).peers["north"] == (north.url,)
         assert len(load_config(agency.directory).peers) == 3
-    running = [nodes.serve(agency, on_word=True) for agency in (*made.values(), north)]
+    running = [nodes.serve(agency, is_vouched=True) for agency in (*made.values(), north)]
 
     def sizes(node: ServedNode) -> list[int]:
         return [log["size"] for log in node.status()["logs"]]

@@ -775,7 +775,7 @@ def never(entry_id: bytes) -> bool:
 @pytest.mark.slow
 @worked_out_once()
 def test_however_the_leaves_are_cut_the_verdicts_are_the_same() -> None:
-    """A mirror gets leaves singly and an auditor in bundles; both must reach the same verdicts."""
+    """A replica gets leaves singly and an auditor in bundles; both must reach the same verdicts."""
     log = district()
     leaves = list(log.leaves)
     for case in ATTACKS:

@@ -53,7 +53,7 @@ def held(agency: Agency) -> list[tuple[str, int]]:
         assert node.own.gate.stopped is None
         subjects = {name: records_of(name)[0].subject for name in ("anna", "boris", "vera")}
         tags = {
-            name: node.records.requests.release.data_keys.subject_tag(subject)
+            name: node.records.requests.access.data_keys.subject_tag(subject)
             for name, subject in subjects.items()
         }
         found = [(name, len(node.stores.bodies.bodies_of(tag))) for name, tag in tags.items()]
@@ -109,7 +109,7 @@ def test_a_node_that_runs_or_ran_elsewhere_is_not_copied(agency: Agency, postgre
     stores = postgres.new_database(), postgres.new_database()
     with bind("127.0.0.1", agency.port), pytest.raises(StoreError, match="may be running already"):
         copy_stores(agency.config(), *stores, lambda *_: None)
-    agency.log_path.with_suffix(".instance").unlink()
+    agency.log_path.with_suffix(".signed").unlink()
     with pytest.raises(StoreError, match="not where the node last ran"):
         copy_stores(agency.config(), *stores, lambda *_: None)
 

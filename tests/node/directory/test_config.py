@@ -36,7 +36,7 @@ def refused(raw: bytes) -> str:
 def test_what_is_left_out_has_its_default() -> None:
     config = parse_config(toml(), Path("/srv/district-7"))
     assert (config.host, config.port, config.data) == ("127.0.0.1", 8700, Path("/srv/district-7/data"))
-    assert (config.publish_interval_s, config.mirror_interval_s, config.peers) == (1.0, 1.0, {})
+    assert (config.publish_interval_s, config.pull_interval_s, config.peers) == (1.0, 1.0, {})
 
 
 def test_databases_on_a_server_come_in_pairs_and_without_a_password() -> None:
@@ -58,7 +58,7 @@ def test_databases_on_a_server_come_in_pairs_and_without_a_password() -> None:
     [
         ("lisen", "listen"),
         ("Listen", "listen"),
-        ("mirror_intervall_s", "mirror_interval_s"),
+        ("pull_intervall_s", "pull_interval_s"),
         ("peer", "peers"),
     ],
 )
@@ -105,8 +105,8 @@ def test_all_errors_are_told_at_once() -> None:
         {"publish_interval_s": "inf"},
         {"publish_interval_s": "true"},
         {"publish_interval_s": '"1"'},
-        {"mirror_interval_s": "-1"},
-        {"mirror_interval_s": "3601"},
+        {"pull_interval_s": "-1"},
+        {"pull_interval_s": "3601"},
         {"peers": "[]"},
         {"peers": '{sport = "http://10.0.0.8"}'},
         {"peers": "{sport = []}"},

@@ -24,7 +24,7 @@ def test_a_clock_hours_off_is_told_by_enough_others() -> None:
     clocks = Clocks(lambda: 50.0)
     for name in "123":
         assert clocks.reason_to_wait(NOW * 1000, names, HOUR) is None
-        clocks.hear(name, NOW + 3 * ASTRAY_S)
+        clocks.observe_time(name, NOW + 3 * ASTRAY_S)
     reason = clocks.reason_to_wait(NOW * 1000, names, HOUR)
     assert reason is not None and "1 by 6 hours (they are ahead), 2 by" in reason
     assert clocks.reason_to_wait((NOW + 3 * ASTRAY_S) * 1000, names, HOUR) is None
@@ -33,12 +33,12 @@ def test_a_clock_hours_off_is_told_by_enough_others() -> None:
 def test_one_wrong_clock_of_three_stops_only_itself() -> None:
     names = ["a", "b", "c"]
     right, wrong = Clocks(lambda: 0.0), Clocks(lambda: 0.0)
-    right.hear("c", NOW - 2 * ASTRAY_S)
+    right.observe_time("c", NOW - 2 * ASTRAY_S)
     assert right.reason_to_wait(NOW * 1000, names, HOUR) is None, "the only one heard"
-    right.hear("b", NOW)
+    right.observe_time("b", NOW)
     assert right.reason_to_wait(NOW * 1000, names, HOUR) is None
-    wrong.hear("a", NOW)
-    wrong.hear("b", NOW)
+    wrong.observe_time("a", NOW)
+    wrong.observe_time("b", NOW)
     assert wrong.reason_to_wait((NOW - 2 * ASTRAY_S) * 1000, names, HOUR - 4) is not None
 
 
@@ -54,11 +54,11 @@ def test_the_stamp_of_a_cosignature_is_a_time_that_its_clock_has_passed() -> Non
     now_ms, names = 1_700_000_000_000, ["a", "b", "c", "me"]
     clocks = Clocks(lambda: 0.0)
     for name in "abc":
-        clocks.hear_stamp(name, now_ms // 1000 - 10 * 3600)
+        clocks.observe_stamp(name, now_ms // 1000 - 10 * 3600)
     assert clocks.reason_to_wait(now_ms, names, 0) is None
     for name in "ab":
-        clocks.hear_stamp(name, now_ms // 1000 + ASTRAY_S + 60)
-        clocks.hear_stamp(name, now_ms // 1000 - 10 * 3600)
+        clocks.observe_stamp(name, now_ms // 1000 + ASTRAY_S + 60)
+        clocks.observe_stamp(name, now_ms // 1000 - 10 * 3600)
     reason = clocks.reason_to_wait(now_ms, names, 0)
     assert reason is not None and "a by 2 hours (they are ahead), b by" in reason
     assert clocks.reason_to_wait(now_ms + ASTRAY_S * 1000, names, 0) is None
@@ -67,10 +67,10 @@ def test_the_stamp_of_a_cosignature_is_a_time_that_its_clock_has_passed() -> Non
 def test_clocks_that_stamped_ahead_and_were_set_right_stop_nobody() -> None:
     clocks = Clocks(lambda: 0.0)
     for name in "ab":
-        clocks.hear_stamp(name, NOW + 2 * ASTRAY_S)
+        clocks.observe_stamp(name, NOW + 2 * ASTRAY_S)
     assert clocks.reason_to_wait(NOW * 1000, ["a", "b", "me"], 0) is not None
     for name in "ab":
-        clocks.hear(name, NOW)
+        clocks.observe_time(name, NOW)
     assert clocks.reason_to_wait(NOW * 1000, ["a", "b", "me"], 0) is None
 
 
@@ -80,7 +80,7 @@ DAY_S = 86_400
 @pytest.fixture
 def lone(tmp_path: Path) -> Iterator[Net]:
     """Yield a single agency with a grant for the clerk."""
-    with net_of(tmp_path, "district", publish_interval_s=60, mirror_interval_s=60) as net:
+    with net_of(tmp_path, "district", publish_interval_s=60, pull_interval_s=60) as net:
         district = net.start("district")
         net.wait_for(lambda: district.held("district"), 60)
         assert _send(district, district.agency.grant()).status == 200

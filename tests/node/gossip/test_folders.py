@@ -16,7 +16,7 @@ from typing import Any
 import pytest
 
 from ledger.verify.ledger import quiet, verify
-from node.gossip.folders import take_forever
+from node.gossip.folders import pull_forever
 from node.service.node import Node
 from node.service.process import open_machine
 from pledger.dossier.publishing import publish
@@ -56,7 +56,7 @@ def apart(tmp_path: Path) -> Iterator[Net]:
         read_folders(net)
         net.blocked = {(sender, receiver) for sender in NAMES for receiver in NAMES}
         for name in NAMES:
-            net.start(name, on_word=True)
+            net.start(name, is_vouched=True)
         net.wait(3)
         yield net
 
@@ -98,11 +98,11 @@ def test_a_false_log_in_a_folder_is_named_and_the_others_are_taken(apart: Net) -
     bundle.write_bytes(data[:-1] + bytes([data[-1] ^ 1]))
     apart.wait(3)
     assert (centre.held("district"), centre.held("sport")) == (0, sport.held("sport"))
-    assert "from a folder" in centre.node.replicas.faults["test/district/1"]
+    assert "from a folder" in centre.node.replicas.pull_errors["test/district/1"]
     fill(district, "boris")
     put(apart, "district")
     apart.wait(3)
-    assert centre.held("district") == district.held("district") and not centre.node.replicas.faults
+    assert centre.held("district") == district.held("district") and not centre.node.replicas.pull_errors
 
 
 @pytest.mark.slow
@@ -146,7 +146,7 @@ def test_a_folder_that_hangs_delays_no_other(apart: Net, monkeypatch: pytest.Mon
     assert apart.peers["sport"].held("district") == 0, "else the centre might never read the hanging folder"
     config = apart.agencies["centre"].config()
     secrets = {name: seed(f"centre {name}") for name in NODE_SECRETS}
-    start = partial(Node, config, secrets, Random(1).randbytes, on_word=True, host="machine")
+    start = partial(Node, config, secrets, Random(1).randbytes, is_vouched=True, host="machine")
     hangs, is_mended, read = threading.Event(), threading.Event(), DirectorySource.read
 
     def read_slowly(source: DirectorySource, path: str, offset: int = 0, *, bytes_max: int) -> bytes | None:
@@ -159,13 +159,13 @@ def test_a_folder_that_hangs_delays_no_other(apart: Net, monkeypatch: pytest.Mon
 
     async def run(thread: ThreadPoolExecutor) -> int:
         async with open_machine(config, thread) as machine, asyncio.timeout(DEADLINE_S / 2):
-            node = await machine.on_store(start)
-            taking, held = asyncio.create_task(take_forever(node.witnessing, machine)), 0
+            node = await machine.run_in_db_thread(start)
+            taking, held = asyncio.create_task(pull_forever(node.witnessing, machine)), 0
             while not held:
                 await asyncio.sleep(0.01)
-                held = await machine.on_store(node.stores.store.size, "test/sport/1")
+                held = await machine.run_in_db_thread(node.stores.leaves.size, "test/sport/1")
             taking.cancel()
-            await machine.on_store(node.close)
+            await machine.run_in_db_thread(node.close)
             return held
 
     monkeypatch.setattr(DirectorySource, "read", read_slowly)

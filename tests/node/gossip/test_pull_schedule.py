@@ -9,7 +9,7 @@ from random import Random
 import pytest
 
 from ledger.origin import Origin
-from node.gossip.pull_schedule import Backoff, Pair, Pulls
+from node.gossip.pull_schedule import Backoff, PeerAndLog, Pulls
 from pledger.protocol.heads import HeadRow
 from pledger.protocol.messages import Unreachable
 from tests.support.virtual_loop import VirtualLoop
@@ -30,7 +30,7 @@ def test_whoever_was_just_asked_for_is_asked_again_at_once(is_sent: bool) -> Non
 
     async def play() -> None:
         peers: Backoff[str] = Backoff(Random(1), base_s=10.0, pause_max_s=60.0)
-        pairs: Backoff[Pair] = Backoff(Random(1), base_s=10.0, pause_max_s=60.0)
+        pairs: Backoff[PeerAndLog] = Backoff(Random(1), base_s=10.0, pause_max_s=60.0)
         pulls = Pulls(take, lambda row: True, peers, pairs)
         running = asyncio.create_task(pulls.run())
         pulls.claim("district", LOG, HeadRow(agency="district", era=1, size=3, root=bytes(32)))
@@ -65,7 +65,7 @@ def test_a_fetch_of_a_fork_is_repeated_until_the_agency_answers(until_answered: 
 
     async def play() -> None:
         peers: Backoff[str] = Backoff(Random(1), base_s=1.0, pause_max_s=60.0)
-        pairs: Backoff[Pair] = Backoff(Random(1), base_s=1.0, pause_max_s=60.0)
+        pairs: Backoff[PeerAndLog] = Backoff(Random(1), base_s=1.0, pause_max_s=60.0)
         pulls = Pulls(take, lambda row: True, peers, pairs)
         pulls.send("district", LOG, until_answered=until_answered)
         pulls.send("district", LOG)

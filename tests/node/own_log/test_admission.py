@@ -332,9 +332,11 @@ def test_posting_a_grant_again_restores_its_scope(local: LocalAgency) -> None:
     [refused] = local.post(agency.seal(agency.enrol("boris")))
     assert parse_problem(refused).code == "record.scope"
     grant = agency.grant("clerk")
-    assert local.node.own.sequencer.lacks_bodies(grant.entry.header.entry_id), "so that its registrar is told"
+    assert local.node.own.sequencer.is_missing_bodies(grant.entry.header.entry_id), (
+        "so that its registrar is told"
+    )
     local.take(grant)
-    assert not local.node.own.sequencer.lacks_bodies(grant.entry.header.entry_id)
+    assert not local.node.own.sequencer.is_missing_bodies(grant.entry.header.entry_id)
     local.take(agency.enrol("boris"))
 
 
@@ -353,7 +355,7 @@ def test_a_list_imported_by_a_colleague_is_refused_record_by_record(local: Local
         if violation.record
     }
     assert found == {(kind, existing[kind], True) for kind in own.values()}
-    [look] = local.node.records.requests.release.journal.pending()
+    [look] = local.node.records.requests.access.journal.pending()
     assert (look.fields["outcome"], look.fields["kinds"]) == ("confirmed", sorted(existing))
 
 
@@ -516,16 +518,16 @@ def test_a_submission_of_the_full_4096_records_is_taken(local: LocalAgency) -> N
 def test_what_the_instance_record_has_not_seen_does_not_leave_the_node(
     local: LocalAgency, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """If the instance record cannot be written, the node gives no receipt and publishes nothing."""
+    """If the rollback guard cannot be written, the node gives no receipt and publishes nothing."""
 
     def full(size: int, root: bytes, era: int) -> None:
-        raise StoreError("log.instance: the disk is full: free some space and try again")
+        raise StoreError("log.signed: the disk is full: free some space and try again")
 
     agency, submission = local.agency, local.agency.enrol("boris")
     path = f"/v1/entries/{submission.entry.header.entry_id.hex()}"
-    published = local.node.replicas.tree.published(agency.origin)
+    published = local.node.replicas.published.checkpoint(agency.origin)
     with monkeypatch.context() as patch:
-        patch.setattr(local.node.own._instance, "write", full)
+        patch.setattr(local.node.own._rollback_guard, "write", full)
         for _ in range(2):
             [response] = local.post(agency.seal(submission))
             assert response.status == 503 and "full" in parse_problem(response).detail
@@ -533,10 +535,10 @@ def test_what_the_instance_record_has_not_seen_does_not_leave_the_node(
             local.get(path)
         with pytest.raises(StoreError):
             local.node.replicas.publish()
-        assert local.node.replicas.tree.published(agency.origin) == published
+        assert local.node.replicas.published.checkpoint(agency.origin) == published
     local.take(submission)
     assert local.get(path).status == 200
-    record = json.loads(agency.log_path.with_suffix(".instance").read_text())
+    record = json.loads(agency.log_path.with_suffix(".signed").read_text())
     assert record["size"] == 5
 
 

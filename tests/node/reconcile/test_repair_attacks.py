@@ -35,9 +35,9 @@ from tests.support.forking_nodes import (
     is_forked_everywhere,
     mend,
     open_second_era,
+    pending_opening,
     plan,
     pupils,
-    put_opening,
     reread,
     restart,
     start_certified,
@@ -108,7 +108,7 @@ OPENINGS: dict[str, tuple[Callable[[repair.PlannedEra], Entry], str]] = {
 
 def has_heard_witnesses(net: Net) -> bool:
     """Return whether the owner knows the last cosignature of each witness, which a plan must keep."""
-    last = net.peers[OWNER].node.witnessing.promises.last_cosigned(OWNER)
+    last = net.peers[OWNER].node.witnessing.cosignature_history.last_cosigned(OWNER)
     cosigned = {
         name: net.peers[name].node.witnessing.witness.latest(str(FIRST)).size for name in ("centre", "sport")
     }
@@ -124,17 +124,17 @@ def test_a_dishonest_opening_is_not_opened_and_an_honest_one_after_it_is(net: Ne
     fork_with(net, [agency.grant("second"), agency.revoke("second")], pupils(net, [1]), pupils(net, [2, 3]))
     net.blocked.clear()
     net.wait_for(lambda: is_forked_everywhere(net), 120)
-    net.wait_for(lambda: len(net.peers[OWNER].node.stores.store.branches(str(FIRST))) == 2, 120)
+    net.wait_for(lambda: len(net.peers[OWNER].node.stores.leaves.branches(str(FIRST))) == 2, 120)
     net.wait_for(lambda: has_heard_witnesses(net), 120)
     honest = plan(net)
     assert honest.plan.lists.moved
     for number, (name, (make, rule)) in enumerate(OPENINGS.items()):
         save_era_opening(net.agencies[OWNER].directory, make(honest))
         restart(net, 20 + number)
-        net.wait_for(lambda: rule in str(net.peers[OWNER].node.eras.opening_fault), 30)  # noqa: B023
+        net.wait_for(lambda: rule in str(net.peers[OWNER].node.eras.opening_problem), 30)  # noqa: B023
         assert net.peers[OWNER].submit(net.agencies[OWNER].enrol("late", number=7)) == 503, name
-        assert all(peer.node.stores.store.size(str(SECOND)) == 0 for peer in net.peers.values())
-    put_opening(net, honest)
+        assert all(peer.node.stores.leaves.size(str(SECOND)) == 0 for peer in net.peers.values())
+    pending_opening(net, honest)
     restart(net, 30)
     net.wait_for(lambda: certified(net, SECOND), 240)
 
@@ -146,11 +146,11 @@ def test_an_era_planned_before_the_log_went_on_is_planned_again(net: Net) -> Non
     early = plan(net, reason_code="key_lost")
     enrol(net, [1])
     net.wait_for(lambda: certified(net, FIRST), 120)
-    put_opening(net, early)
+    pending_opening(net, early)
     restart(net, 20)
-    net.wait_for(lambda: "plan, sign and open again" in str(net.peers[OWNER].node.eras.opening_fault), 30)
-    assert all(peer.node.stores.store.size(str(SECOND)) == 0 for peer in net.peers.values())
-    put_opening(net, plan(net, reason_code="key_lost"))
+    net.wait_for(lambda: "plan, sign and open again" in str(net.peers[OWNER].node.eras.opening_problem), 30)
+    assert all(peer.node.stores.leaves.size(str(SECOND)) == 0 for peer in net.peers.values())
+    pending_opening(net, plan(net, reason_code="key_lost"))
     restart(net, 21)
     net.wait_for(lambda: certified(net, SECOND), 240)
 
@@ -159,10 +159,10 @@ def test_an_era_planned_before_the_log_went_on_is_planned_again(net: Net) -> Non
 def test_an_owner_that_lost_them_hears_what_the_witnesses_cosigned(net: Net) -> None:
     """A new era must keep the cosigned entries, and the restored database knows nothing of them."""
     fork_by_restoring(net)
-    promises = net.peers[OWNER].node.witnessing.promises
+    cosignature_history = net.peers[OWNER].node.witnessing.cosignature_history
 
     def has_heard() -> bool:
-        last = promises.last_cosigned(OWNER)
+        last = cosignature_history.last_cosigned(OWNER)
         return all(any(head.size > 3 for head in last.get(name, ())) for name in ("centre", "sport"))
 
     assert not has_heard()  # of what stands behind the backup
@@ -173,8 +173,8 @@ def test_an_owner_that_lost_them_hears_what_the_witnesses_cosigned(net: Net) -> 
             database.write("DELETE FROM certified")
     net.blocked.clear()
     net.wait_for(has_heard, 120)
-    assert OWNER in promises.last_cosigned(OWNER)  # of two agencies it could outvote the other
-    facts = repair._facts(promises, FIRST, HOUR, promises.logs.branches(OWNER))
+    assert OWNER in cosignature_history.last_cosigned(OWNER)  # of two agencies it could outvote the other
+    facts = repair._facts(cosignature_history, FIRST, HOUR, cosignature_history.logs.branches(OWNER))
     assert set(facts.last_cosigned) == {"centre", "sport"}
 
 
@@ -199,7 +199,7 @@ def test_an_era_that_drops_an_entry_fails_in_every_peers_dossier(net: Net, tmp_p
     save_era_opening(net.agencies[OWNER].directory, dropping(planned_era))
     restart(net, 20)
     force(net, dropping(planned_era), [leaf.entry for leaf in planned_era.plan.lists.moved[:-1]])
-    net.wait_for(lambda: all(peer.node.stores.store.size(str(SECOND)) for peer in net.peers.values()), 240)
+    net.wait_for(lambda: all(peer.node.stores.leaves.size(str(SECOND)) for peer in net.peers.values()), 240)
     net.wait(30)
     for name in ("centre", "sport"):
         report, _ = reread(net.peers[name], tmp_path, level="leaf")
@@ -212,18 +212,20 @@ def test_an_era_that_keeps_less_than_witnesses_cosigned_is_not_certified(net: Ne
     """An old backup opens an era without asking anybody."""
     fork_by_restoring(net, new=0)
     before = {
-        name: net.peers[name].node.stores.store.certified_size(str(FIRST)) for name in ("centre", "sport")
+        name: net.peers[name].node.stores.leaves.certified_size(str(FIRST)) for name in ("centre", "sport")
     }
     open_second_era(net, plan(net, reason_code="key_lost"))
     net.blocked.clear()
     net.wait(120)
     for name, size in before.items():
         node = net.peers[name].node
-        held = node.stores.store.newest_checkpoint(str(SECOND))
-        assert held is not None and node.stores.store.certified_size(str(SECOND)) == 0
-        assert node.stores.store.certified_size(str(FIRST)) == size
-        state = node.stores.stored.state(SECOND)
-        assert "cosigned" in str(node.witnessing.promises.why_not(SECOND, state.size, state.tree.root()))
+        held = node.stores.leaves.newest_checkpoint(str(SECOND))
+        assert held is not None and node.stores.leaves.certified_size(str(SECOND)) == 0
+        assert node.stores.leaves.certified_size(str(FIRST)) == size
+        state = node.stores.histories.state(SECOND)
+        assert "cosigned" in str(
+            node.witnessing.cosignature_history.why_not(SECOND, state.size, state.tree.root())
+        )
 
 
 def test_a_fork_at_index_0_is_caught(net: Net) -> None:
@@ -241,7 +243,7 @@ def test_a_fork_at_index_0_is_caught(net: Net) -> None:
         created_day=DAY + 1,
     )
     save_opening(directory, again)
-    net.start(OWNER, 1, on_word=True)
+    net.start(OWNER, 1, is_vouched=True)
     net.wait_for(lambda: net.peers[OWNER].node.own.waiting is None, 60)
     take(net, [net.agencies[OWNER].grant()])
     net.wait(2)
@@ -272,7 +274,7 @@ def test_a_thief_of_a_dead_key_floods_nobody(net: Net) -> None:
             peer.node.replicas.forks.note_checkpoint(notes[0])
             peer.node.replicas.forks.store_unexplained_checkpoint(notes[1])
             assert piece is not None
-            peer.node.replicas.forks.take_evidence(piece)
+            peer.node.replicas.forks.add_evidence(piece)
     for peer in net.peers.values():
         assert peer.node.own.waiting is None and peer.node.own.gate.stopped is None
         assert peer.node.replicas.forks.count(FIRST) <= 64 + 64 + BRANCHES_MAX
@@ -292,7 +294,7 @@ def test_a_fork_of_many_branches_is_kept_within_its_bound_and_mended(
     stop_and_back_up(net)
     for number in range(bound + 2):
         cut_off(net, OWNER)
-        net.start(OWNER, number + 1, on_word=True)
+        net.start(OWNER, number + 1, is_vouched=True)
         enrol(net, range(10 * number, 10 * number + 1 + number % 3))
         net.wait(1)
         net.blocked.clear()
@@ -302,10 +304,10 @@ def test_a_fork_of_many_branches_is_kept_within_its_bound_and_mended(
     net.wait(30)
     for name in ("centre", "sport"):
         node = net.peers[name].node
-        assert 2 <= len(node.stores.store.branches(str(FIRST))) <= 1 + bound
+        assert 2 <= len(node.stores.leaves.branches(str(FIRST))) <= 1 + bound
         assert 1 <= len(node.replicas.forks.evidence.pieces(str(FIRST))) <= 64
     planned_era = plan(net)
-    put_opening(net, planned_era)
+    pending_opening(net, planned_era)
     restart(net)
     net.wait_for(lambda: certified(net, SECOND), 300)
     seen = [leaf.entry.header.entry_id for leaf in planned_era.plan.lists.moved]

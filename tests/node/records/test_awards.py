@@ -36,7 +36,7 @@ def test_an_award_has_one_place_until_its_record_ends(school: School, parent: Pa
     corrected = mark("anna", number=5, supersedes=ANNA[2].hash, value="4")
     school.enter(corrected, number=5)
     awards: Awards = school.node.records.requests.awards
-    database = school.node.records.requests.release.database
+    database = school.node.records.requests.access.database
     for hour in range(24):
         awards.revoke_outdated(HOUR + hour)
     assert database.rows("SELECT place, record FROM award") == [(int(place), None)]

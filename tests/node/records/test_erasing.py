@@ -128,7 +128,7 @@ def test_no_file_of_the_node_holds_what_was_erased(erased: School) -> None:
         erased.restart()
 
 
-@pytest.mark.parametrize("names", [(), ("log.db", "log.instance"), ("keys.db",)])
+@pytest.mark.parametrize("names", [(), ("log.db", "log.signed"), ("keys.db",)])
 def test_a_copy_that_is_put_back_destroys_again_before_it_serves(
     erased: School, tmp_path: Path, names: tuple[str, ...]
 ) -> None:
@@ -174,7 +174,7 @@ def test_a_copy_of_a_month_ago_opens_nothing_erased_with_todays_keys(erased: Sch
     assert numbers_in(recent / "data", keys) == numbers_in(*folders(erased)) == {KEPT}
     put_back(erased, tmp_path / "copy")
     assert erased.node.stores.bodies.state(certificate("boris", KEPT).hash) == "missing"
-    assert erased.node.own.sequencer.lacking, "whoever recorded them is asked for them"
+    assert erased.node.own.sequencer.missing_bodies, "whoever recorded them is asked for them"
 
 
 def test_the_page_names_the_day_on_which_no_copy_opens() -> None:

@@ -82,7 +82,7 @@ def test_a_slip_is_told_when_it_was_used_and_nobody_else_is(school: School) -> N
     school.restart()
     assert mother.see()["visits"] == visits
     end_slip(school, key_record(school, mother))
-    rows = school.node.records.requests.release.database.rows("SELECT slip FROM visits")
+    rows = school.node.records.requests.access.database.rows("SELECT slip FROM visits")
     assert len(rows) == 1 and father.see()["visits"] == hours[-1:]
 
 
@@ -163,7 +163,7 @@ def test_nobody_writes_a_familys_will_but_the_family(school: School, parent: Par
 
 def test_the_desk_writes_what_the_family_signed_and_nothing_else(school: School, parent: Parent) -> None:
     asked = parent.sign(OfFamily(name="restrict", arguments={"scope": "showing"}))
-    held = portfolio_records(school.node.records.requests.release.portfolio(ANNA[0].subject))
+    held = portfolio_records(school.node.records.requests.access.portfolio(ANNA[0].subject))
     act = act_of(asked, held)
     assert act is not None
 
@@ -262,7 +262,7 @@ def test_a_mind_changed_often_within_an_hour_reaches_the_log(school: School, par
     assert isinstance(parent.ask("restrict", scope="showing"), dict)
     kept = [school.node.records.enter_journal(NOW_MS + hour * HOUR_MS).kept_back for hour in range(1, 12)]
     assert kept[-1] == 0, kept
-    portfolio = school.node.records.requests.release.portfolio(ANNA[0].subject)
+    portfolio = school.node.records.requests.access.portfolio(ANNA[0].subject)
     assert [portfolio.live[wish].kind for wish in portfolio.wishes] == ["restriction"]
 
 
@@ -417,7 +417,7 @@ def test_a_kind_that_left_the_list_stops_no_erasure(school: School, parent: Pare
         record_schema,
         kinds={name: kind for name, kind in record_schema.kinds.items() if name != ANNA[2].kind},
     )
-    portfolio = replace(school.node.records.requests.release.portfolio(ANNA[2].subject), record_schema=fewer)
+    portfolio = replace(school.node.records.requests.access.portfolio(ANNA[2].subject), record_schema=fewer)
     act = next(record for record in portfolio.live.values() if record.kind == "request")
     assert [record.hash for record in portfolio_records(portfolio).to_erase(act)] == [ANNA[2].hash]
 

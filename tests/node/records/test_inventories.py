@@ -57,7 +57,7 @@ def judge(school: School, *files: bytes | SavedRecords) -> list[Conviction]:
         str(at): file if isinstance(file, SavedRecords) else parse_saved(file)
         for at, file in enumerate(files)
     }
-    source = Tree(school.node.replicas.tree.read)
+    source = Tree(school.node.replicas.published.read)
     return judge_saved(parsed, source, school.agency.world.ledger_id, lambda *_: None)
 
 
@@ -321,7 +321,7 @@ def test_a_node_signs_nothing_before_the_log_has_something_of_that_day(
 ) -> None:
     """A kill between the destruction of old records and the hourly entry would make the node a liar."""
     before, parent.now_ms = save(parent), NOW_MS + 5 * 366 * MS_PER_DAY
-    Retention(release=school.node.records.requests.release).destroy_due(parent.now_ms // MS_PER_DAY)
+    Retention(access=school.node.records.requests.access).destroy_due(parent.now_ms // MS_PER_DAY)
     school.node.records.requests.inventories._said.clear()
     assert parse_saved(save(parent)).inventory is None
     assert judge(school, before, save(parent)) == []

@@ -112,14 +112,11 @@ def test_a_link_ends_on_its_day_or_when_the_family_says_so(school: School, paren
     for _ in range(2):
         assert long.open() == {"ended": 1, "stolen": 0}
         school.node.records.enter_journal(NOW_MS + HOUR_MS)
-    rows = school.node.records.requests.release.database.rows(
-        "SELECT sealed IS NULL FROM link ORDER BY until"
-    )
+    rows = school.node.records.requests.access.database.rows("SELECT sealed IS NULL FROM link ORDER BY until")
     assert [bool(row[0]) for row in rows] == [True, False]
     school.node.records.enter_journal(NOW_MS + 2 * MS_PER_DAY)
     assert (
-        school.node.records.requests.release.database.rows("SELECT 1 FROM link WHERE sealed IS NOT NULL")
-        == []
+        school.node.records.requests.access.database.rows("SELECT 1 FROM link WHERE sealed IS NOT NULL") == []
     )
 
 

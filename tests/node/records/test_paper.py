@@ -138,7 +138,7 @@ def test_a_further_slip_takes_two_and_the_others_see_it(
     assert isinstance(further.ask("restrict", scope="showing"), dict)
     for hour in (1, 2):
         school.node.records.enter_journal(NOW_MS + hour * HOUR_MS)
-    assert not school.node.records.requests.release.journal.waiting()
+    assert not school.node.records.requests.access.journal.waiting()
 
 
 def test_a_slip_that_staff_end_learns_only_that(office: OfficeStaff, school: School, parent: Parent) -> None:
@@ -151,7 +151,7 @@ def test_a_slip_that_staff_end_learns_only_that(office: OfficeStaff, school: Sch
     assert parent.open() == {"ended": 1, "stolen": 0}
     for hour in (1, 2):
         office.later(hours=hour)
-    assert not school.node.records.requests.release.journal.waiting()
+    assert not school.node.records.requests.access.journal.waiting()
     assert parent.ask("see") == {"ended": 1, "stolen": 0}
 
 
@@ -172,7 +172,7 @@ def test_who_is_of_age_decides_and_the_parents_slips_end(
     for hour in range(1, 5):
         office.later(hours=hour)
         assert parent.ask("see") == {"ended": 1, "stolen": 0}
-    assert not school.node.records.requests.release.journal.waiting()
+    assert not school.node.records.requests.access.journal.waiting()
     assert {slip["number"]: slip["is_ended"] for slip in anna.see()["keys"]} == {
         number_of(slip_key(slip.seed).public_key): int(slip is not anna) for slip in (parent, father, anna)
     }
@@ -264,7 +264,7 @@ def test_no_clerk_consents_for_a_class(office: OfficeStaff, school: School) -> N
         assert isinstance(request, dict)
         assert "ask a colleague" in str(office.clerk.ask("confirm", request=request["waits"]))
     for pupil in (ANNA, BORIS):
-        portfolio = school.node.records.requests.release.portfolio(pupil[0].subject)
+        portfolio = school.node.records.requests.access.portfolio(pupil[0].subject)
         assert not any(record.kind == "consent" for record in portfolio.live.values())
 
 
@@ -308,7 +308,7 @@ def test_what_nobody_confirms_lapses_and_is_destroyed(office: OfficeStaff, schoo
     assert "until" in office.clerk.ask("waiting", number=asked["waits"].hex()[:8])  # type: ignore[operator]
     office.later(8)
     assert "nothing waits under this number" in str(office.both(asked))
-    database = school.node.records.requests.release.database
+    database = school.node.records.requests.access.database
     assert database.rows("SELECT * FROM unconfirmed") == []
 
 
@@ -341,7 +341,7 @@ def test_a_revoked_clerks_forms_are_confirmed_by_nobody(office: OfficeStaff, sch
 
 def test_the_desk_writes_what_staff_signed_and_nothing_else(office: OfficeStaff, school: School) -> None:
     """The record must fit the signed form, and two different keys must have signed in time."""
-    portfolio = school.node.records.requests.release.portfolio(ANNA[0].subject)
+    portfolio = school.node.records.requests.access.portfolio(ANNA[0].subject)
     held = portfolio_records(portfolio)
     form = {"subject": ANNA[0].subject, "scan": seed("form"), "signed_on": "2026-09-03", "slip": ""}
     first = office.clerk.sign(OfStaff(name="paper", arguments=form | YES))
@@ -377,7 +377,7 @@ def test_one_request_makes_one_record(office: OfficeStaff, school: School) -> No
     assert office.clerk.post(asked).status == 200
     second = office.deputy.sign(OfStaff(name="confirm", arguments={"request": asked.id}))
     assert office.deputy.post(second).status == 200
-    portfolio = school.node.records.requests.release.portfolio(ANNA[0].subject)
+    portfolio = school.node.records.requests.access.portfolio(ANNA[0].subject)
     held = portfolio_records(portfolio)
     made = record_of(
         paper_act(asked, held, second), ANNA[0].subject, portfolio, request_value(asked, second), HOUR, bytes
@@ -401,7 +401,7 @@ def test_odd_paper_requests_of_staff_are_refused_without_a_server_error(
     desk = RecordAuthor(office="desk")
     fields = {"state": "open", "type": "erase", "received_on": "2026-09-04", "deadline": "2026-09-11"}
     whole = odd_record("request", fields, basis=Basis(act="152-fz"), request=values[0])
-    portfolio = school.node.records.requests.release.portfolio(ANNA[0].subject)
+    portfolio = school.node.records.requests.access.portfolio(ANNA[0].subject)
     assert [breach.rule.name for breach in judge(portfolio, whole, desk, day=HOUR // 24)] == [
         "record.request"
     ]
@@ -465,7 +465,7 @@ def test_nobody_gives_parents_a_slip_of_a_pupil_of_age(
     for scope in ("full", "see_only"):
         asked = office.clerk.ask("slip", **slip_of(seed(scope)[:16]), holder="guardian", scope=scope)
         assert "the pupil is of age" in str(asked)
-    portfolio = school.node.records.requests.release.portfolio(portfolio_of("anna"))
+    portfolio = school.node.records.requests.access.portfolio(portfolio_of("anna"))
     end_slip(school, next(filter(is_of_age, portfolio.live.values())))
     with pytest.raises(Exception, match="second member of staff"):
         school.print_slip("anna", "father")
@@ -494,9 +494,9 @@ def test_an_erasure_that_waits_for_the_other_parent_ends_with_its_slip(
     father = opened(school.print_slip("anna", "father", by_two=True))
     assert isinstance(father.ask("erase", kinds=["subject_result"], period=""), dict)
     office.later(10)
-    assert school.node.records.requests.release.portfolio(ANNA[0].subject).erased
+    assert school.node.records.requests.access.portfolio(ANNA[0].subject).erased
     end_slip(school, key_record(school, father), office.clerk.now_ms)
-    assert not school.node.records.requests.release.portfolio(ANNA[0].subject).erased
+    assert not school.node.records.requests.access.portfolio(ANNA[0].subject).erased
 
 
 def test_what_a_thief_entered_in_the_hour_of_the_revocation_is_void(
@@ -669,7 +669,7 @@ def test_a_stolen_key_voids_what_it_signed_on_a_branch_that_the_log_lacks(school
     tags = seed("a subject")[:8], seed("an identity")[:8]
     body = StoredBody(strange.hash, 0, strange.owner_part, strange.shown_part, *tags, True, ())
     entry = StoredEntry(entry_id=seed("rejected"), place=Place(1, 900), records=[body])
-    with school.node.records.requests.release.database.transaction():
+    with school.node.records.requests.access.database.transaction():
         school.node.stores.bodies.put([entry])
     school.take(school.agency.revoke("clerk", Place(1, 0)))
     assert school.node.own.sequencer.stolen_among([strange]) == {strange.hash}

@@ -45,13 +45,13 @@ class WatchedAgency(LocalAgency):
 
     def family_sees(self, pupil: str = "anna") -> list[Record]:
         """Return the access records among all that the node holds about a pupil."""
-        bodies, keys = self.node.stores.bodies, self.node.records.requests.release.data_keys
+        bodies, keys = self.node.stores.bodies, self.node.records.requests.access.data_keys
         held = bodies.bodies_of(keys.subject_tag(portfolio_of(pupil)))
         found = (parse_record(body.owner, body.shown) for body in held)
         return [record for record in found if record.kind == "access"]
 
     def leaves(self) -> list[Leaf]:
-        store = self.node.stores.store
+        store = self.node.stores.leaves
         return [
             parse_leaf(raw)
             for raw in store.leaves(str(self.agency.origin), 0, self.node.own.sequencer.state.size)
@@ -117,7 +117,7 @@ def test_the_family_sees_who_read_in_the_next_hours_entry(local: WatchedAgency) 
 
 def test_a_refusal_about_a_child_is_seen_too_and_repetitions_count_once(local: WatchedAgency) -> None:
     """Repeated requests must fill neither a child's history nor the store of data keys."""
-    keys = local.node.records.requests.release.data_keys
+    keys = local.node.records.requests.access.data_keys
     first = keys.new_keys(1)[0].number
     for _ in range(5):
         assert isinstance(local.person("coach").read(ANNA[2].hash), ProblemDocument)
@@ -148,7 +148,7 @@ def test_an_hour_in_which_nobody_asked_looks_like_any_other(local: WatchedAgency
     assert quiet.header.records_count == busy.header.records_count == 4
     assert (quiet.header.author, len(quiet.raw)) == (busy.header.author, len(busy.raw))
     local.node.replicas.publish()
-    report = verify(Tree(local.node.replicas.tree.read), local.agency.world.ledger_id)
+    report = verify(Tree(local.node.replicas.published.read), local.agency.world.ledger_id)
     assert (report.verdict, report.problems) == ("verified", ())
 
 
@@ -162,23 +162,23 @@ def test_one_entry_an_hour_however_often_the_desk_looks_or_the_node_starts(local
 
 
 def test_a_clock_set_back_by_a_day_does_not_stop_the_entries(local: WatchedAgency) -> None:
-    journal = local.node.records.requests.release.journal
-    with local.node.records.requests.release.database.transaction():
+    journal = local.node.records.requests.access.journal
+    with local.node.records.requests.access.database.transaction():
         journal.set_entry_made(NOW_MS + 30 * HOUR_MS)
     assert local.node.records.enter_journal(NOW_MS) is not None
 
 
 def test_an_overtaken_process_shows_nothing(local: WatchedAgency) -> None:
     """The access record of an overtaken process would never reach the log."""
-    release = local.node.records.requests.release
+    access = local.node.records.requests.access
     asked = local.person().sign(Read(record=ANNA[2].hash))
     author = local.node.records.requests._staff(asked.key, HOUR // 24)
-    assert release.read(asked, author, ANNA[2].hash, HOUR) is not None
+    assert access.read(asked, author, ANNA[2].hash, HOUR) is not None
     with SqliteDatabase(local.agency.log_path, [lease.SCHEMA]) as other:
         Lease(other, "another process")
     for record_hash in (ANNA[2].hash, bytes(32)):
         with pytest.raises(Conflict, match="another process"):
-            release.read(asked, author, record_hash, HOUR)
+            access.read(asked, author, record_hash, HOUR)
 
 
 def test_nothing_is_shown_if_the_journal_cannot_be_written(
@@ -265,11 +265,11 @@ def _fail(*_: object) -> None:
 def test_an_hour_with_more_than_one_entry_holds_is_told_whole(local: WatchedAgency) -> None:
     """4,100 rows need two entries in the same hour."""
     assert isinstance(local.person().read(ANNA[2].hash), Record)
-    release = local.node.records.requests.release
-    [first] = [row.record for row in release.journal.waiting()]
-    with release.database.transaction():
+    access = local.node.records.requests.access
+    [first] = [row.record for row in access.journal.waiting()]
+    with access.database.transaction():
         for number in range(4099):
-            release.journal.add(_like(first, number))
+            access.journal.add(_like(first, number))
     size = local.node.own.sequencer.state.size
     local.node.records.enter_journal(NOW_MS + HOUR_MS)
     assert local.node.own.sequencer.state.size == size + 2
@@ -375,7 +375,7 @@ def test_what_a_misfiled_record_had_corrected_goes_with_it(local: WatchedAgency)
     local.enter(hidden, number=3)
     confirm(local.node, local.agency, hidden)
     assert {local.node.stores.bodies.state(record.hash) for record in (first, second)} == {"erased"}
-    live = local.node.records.requests.release.portfolio(portfolio_of("anna")).live
+    live = local.node.records.requests.access.portfolio(portfolio_of("anna")).live
     assert first.hash not in live and second.hash not in live
 
 

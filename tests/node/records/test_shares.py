@@ -76,7 +76,7 @@ class SharingLedger:
         """Return a member of another agency's staff, with a new grant."""
         agency = self.ledger.agencies[home]
         self.ledger.append(home, agency.grant(name, role=role))
-        self.ledger.mirror("district", home)
+        self.ledger.replica("district", home)
         return Visitor(self.school.agency, self.school.node, name, home=agency, role=role)
 
     def allow(self, number: str = NUMBER, **changes: Any) -> bytes:
@@ -211,7 +211,7 @@ def test_a_revoked_key_asks_in_vain(region: SharingLedger) -> None:
     clerk, home = region.visitor(), region.ledger.agencies["sport"]
     assert isinstance(clerk.ask(), dict)
     region.ledger.append("sport", home.revoke())
-    region.ledger.mirror("district", "sport")
+    region.ledger.replica("district", "sport")
     assert clerk.ask() == "author.revoked"
 
 
@@ -314,7 +314,7 @@ def test_nobody_on_the_way_sees_by_its_length_what_a_query_finds(region: Sharing
 @pytest.mark.slow
 def test_whoever_reads_a_consent_cannot_ask_by_it(region: SharingLedger) -> None:
     """A clerk of the school may read the consent, and may have a friend at the other agency."""
-    consent = region.school.node.records.requests.release.journal.pending
+    consent = region.school.node.records.requests.access.journal.pending
     clerk, name = region.visitor(), region.allow()
     [given] = [record for record in consent() if record.hash == name]
     assert clerk.ask(share=bytes.fromhex(given.fields["share"])) == "node.unreadable"

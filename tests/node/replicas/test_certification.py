@@ -18,7 +18,7 @@ from ledger.tlog.cosignature import cosign
 from ledger.tlog.note import NOTE_BYTES_MAX, Note, NoteVerifier, SignatureLine, parse_note
 from ledger.verify.ledger import verify
 from node.api import routes
-from node.replicas.static_files import COSIGNATURES_MAX
+from node.replicas.published import COSIGNATURES_MAX
 from node.service.status import routes_of
 from node.store import logs
 from node.store.logs import COSIGNED_SIZES_MAX, LogStore
@@ -49,7 +49,7 @@ def four(tmp_path: Path) -> Iterator[WitnessNodes]:
 
 
 def file(made: WitnessNodes, at: str, name: str) -> bytes | None:
-    return made.nodes[at].replicas.tree.read(f"log/district/1/{name}")
+    return made.nodes[at].replicas.published.read(f"log/district/1/{name}")
 
 
 def line(note: bytes, name: str, secret: str = "", at: int = NOW_S) -> bytes:
@@ -59,7 +59,7 @@ def line(note: bytes, name: str, secret: str = "", at: int = NOW_S) -> bytes:
 
 
 def newest(made: WitnessNodes) -> bytes:
-    note = made.nodes["district"].stores.store.newest_checkpoint(ORIGIN)
+    note = made.nodes["district"].stores.leaves.newest_checkpoint(ORIGIN)
     assert note is not None
     return note
 
@@ -68,8 +68,8 @@ def test_a_checkpoint_of_another_log_is_not_taken_as_one_of_this(three: WitnessN
     """Otherwise a true checkpoint of a log would be held against another log."""
     sport = three.nodes["sport"]
     with pytest.raises(VerificationError, match="of another log"):
-        sport.replicas.take_certified(three.agencies["centre"].origin, [newest(three)])
-    sport.replicas.take_certified(three.agencies["district"].origin, [newest(three)])
+        sport.replicas.add_cosigned(three.agencies["centre"].origin, [newest(three)])
+    sport.replicas.add_cosigned(three.agencies["district"].origin, [newest(three)])
 
 
 def test_a_quorum_certifies_and_everybody_shows_it(three: WitnessNodes) -> None:
@@ -77,11 +77,13 @@ def test_a_quorum_certifies_and_everybody_shows_it(three: WitnessNodes) -> None:
     assert file(three, "district", "checkpoint.certified") is None
     for owner in three.nodes:
         assert three.certify(owner) == 2
-    three.mirror_all()
+    three.replicate_all()
     for name in three.nodes:
         assert [three.certified(owner, name) for owner in three.nodes] == [2, 2, 2]
         report = verify(
-            Tree(three.nodes[name].replicas.tree.read), three.nodes[name].rosters.ledger_id, level="certified"
+            Tree(three.nodes[name].replicas.published.read),
+            three.nodes[name].rosters.ledger_id,
+            level="certified",
         )
         assert report.verdict == "verified" and report.warnings == ()
         assert [log.certified_size for log in report.logs] == [2, 2, 2]
@@ -113,9 +115,9 @@ def test_a_witness_that_signs_twice_counts_once(four: WitnessNodes) -> None:
             line(note, "north", "sport witness"),
         ]
     )
-    assert four.nodes["district"].replicas.certification.take(flood)
+    assert four.nodes["district"].replicas.certification.add_cosigned(flood)
     assert four.certified("district") == 0
-    assert four.nodes["district"].replicas.certification.take(note + line(note, "north"))
+    assert four.nodes["district"].replicas.certification.add_cosigned(note + line(note, "north"))
     assert four.certified("district") == 2
 
 
@@ -126,9 +128,10 @@ def test_witnesses_above_the_quorum_that_sign_two_histories_split_nobody_who_hol
     quorum = forged + b"".join(line(forged, name) for name in FOUR)
     for node in four.nodes.values():
         with pytest.raises(VerificationError, match="two histories"):
-            node.replicas.certification.take(quorum)
+            node.replicas.certification.add_cosigned(quorum)
         assert (
-            node.stores.store.certified_size(ORIGIN) == 0 and node.stores.store.cosignatures(ORIGIN, 2) == []
+            node.stores.leaves.certified_size(ORIGIN) == 0
+            and node.stores.leaves.cosignatures(ORIGIN, 2) == []
         )
 
 
@@ -138,13 +141,13 @@ def test_a_flood_of_lines_leaves_nothing(three: WitnessNodes) -> None:
     other = sign_checkpoint(Checkpoint(origin=ORIGIN, size=1, root=b"\1" * 32), key("district log"))
     strangers = b"".join(line(note, f"stranger-{number}") for number in range(300))
     bad = line(other, "sport") * 500
-    assert not three.nodes["centre"].replicas.certification.take(note + strangers + bad)
-    assert three.nodes["centre"].stores.store.cosignatures(ORIGIN, 2) == []
+    assert not three.nodes["centre"].replicas.certification.add_cosigned(note + strangers + bad)
+    assert three.nodes["centre"].stores.leaves.cosignatures(ORIGIN, 2) == []
     too_many = note + "— a AAAAAAAA\n".encode() * 10_000
     with pytest.raises(LedgerError):
-        three.nodes["centre"].replicas.certification.take(too_many)
+        three.nodes["centre"].replicas.certification.add_cosigned(too_many)
     with pytest.raises(LedgerError):
-        three.nodes["centre"].replicas.certification.take(note + b"x" * NOTE_BYTES_MAX)
+        three.nodes["centre"].replicas.certification.add_cosigned(note + b"x" * NOTE_BYTES_MAX)
 
 
 def test_a_flood_of_lines_costs_two_checks_a_key(
@@ -159,7 +162,7 @@ def test_a_flood_of_lines_costs_two_checks_a_key(
         return False
 
     monkeypatch.setattr("node.replicas.certification.is_good", is_good)
-    three.nodes["centre"].replicas.certification.take(
+    three.nodes["centre"].replicas.certification.add_cosigned(
         note + line(other, "sport") * 200 + line(other, "centre") * 200
     )
     assert sorted(tried) == ["test/centre/witness"] * 2 + ["test/sport/witness"] * 2
@@ -169,13 +172,13 @@ def test_unasked_no_other_history_and_no_older_checkpoint_is_cosigned(three: Wit
     """Earlier cosignatures bind the witness also where no proof is asked for."""
     node, older = three.nodes["sport"], newest(three)
     three.append("district", three.agencies["district"].grant())
-    three.mirror("sport", "district")
+    three.replica("sport", "district")
     assert node.witnessing.witness.cosign_held(newest(three), NOW_S)
     latest = node.witnessing.witness.latest(ORIGIN)
     assert not node.witnessing.witness.cosign_held(older, NOW_S)
     assert node.witnessing.witness.latest(ORIGIN) == latest
     three.append("district", three.agencies["district"].enrol("anna"))
-    three.mirror("sport", "district")
+    three.replica("sport", "district")
     with node.stores.database.transaction():
         node.stores.database.write("DROP TRIGGER cosigned_never_back")
         node.stores.database.write("UPDATE cosigned SET root = ? WHERE origin = ?", (bytes(32), ORIGIN))
@@ -184,17 +187,17 @@ def test_unasked_no_other_history_and_no_older_checkpoint_is_cosigned(three: Wit
     assert node.witnessing.witness.latest(ORIGIN).size == latest.size
 
 
-def test_a_mirror_passes_on_no_line_that_it_did_not_judge(three: WitnessNodes) -> None:
+def test_a_replica_passes_on_no_line_that_it_did_not_judge(three: WitnessNodes) -> None:
     three.append("district", three.agencies["district"].grant())
     note = newest(three)
-    honest = three.nodes["district"].replicas.tree.published(Origin("test", "district"))
+    honest = three.nodes["district"].replicas.published.checkpoint(Origin("test", "district"))
     assert honest is not None
     shown_with_more = note + line(note, "stranger") + line(note, "sport")
-    three.nodes["district"].replicas.tree._published[ORIGIN] = (shown_with_more, honest[1])
-    three.mirror("centre", "district")
+    three.nodes["district"].replicas.published._published[ORIGIN] = (shown_with_more, honest[1])
+    three.replica("centre", "district")
     shown = file(three, "centre", "checkpoint")
     assert shown is not None and names_on(shown) == [ORIGIN, "test/sport/witness"]
-    assert three.nodes["centre"].stores.store.newest_checkpoint(ORIGIN) == note
+    assert three.nodes["centre"].stores.leaves.newest_checkpoint(ORIGIN) == note
 
 
 def test_a_retired_key_counts_no_more_however_old_its_stamp(four: WitnessNodes) -> None:
@@ -202,10 +205,10 @@ def test_a_retired_key_counts_no_more_however_old_its_stamp(four: WitnessNodes) 
     rotate(four, "sport", others=("district", "centre", "north"))
     note = newest(four)
     lines = [line(note, "district"), line(note, "sport", at=NOW_S - 10**6), line(note, "centre")]
-    four.nodes["district"].replicas.certification.take(note + b"".join(lines))
+    four.nodes["district"].replicas.certification.add_cosigned(note + b"".join(lines))
     size = parse_checkpoint(parse_note(note).text).size
     assert four.certified("district") == 0
-    kept = four.nodes["district"].stores.store.cosignatures(ORIGIN, size)
+    kept = four.nodes["district"].stores.leaves.cosignatures(ORIGIN, size)
     assert [kept_line.split()[1] for kept_line in kept] == ["test/centre/witness", "test/district/witness"]
     whole = parse_note(note + b"".join(lines))
     state = four.nodes["centre"].replicas.states()[ORIGIN]
@@ -223,11 +226,11 @@ def test_a_later_roster_version_needs_its_transition(tmp_path: Path) -> None:
         transition = file(made, "district", "certified/2")
         assert transition is not None and transition == file(made, "district", "checkpoint.certified")
         made.append("district", made.agencies["district"].grant())
-        made.mirror_all()
-        made.flight("district")
+        made.replicate_all()
+        made.pending("district")
         assert made.certify("district") == size + 1
         assert file(made, "district", "certified/2") == transition
-        made.mirror("sport", "district")
+        made.replica("sport", "district")
         assert file(made, "sport", "certified/2") == transition
         assert made.certified("district", "sport") == size + 1
         assert file(made, "sport", "certified/3") is None
@@ -243,8 +246,8 @@ def test_what_came_before_its_transition_counts_once_that_is_here(
         made.certify("district")
         transition = file(made, "district", "certified/2")
         made.append("district", made.agencies["district"].grant())
-        made.mirror("sport", "district")
-        made.mirror("centre", "district")
+        made.replica("sport", "district")
+        made.replica("centre", "district")
         made.certify("district")
         newest = file(made, "district", "checkpoint.certified")
         assert transition is not None and newest is not None and transition != newest
@@ -258,16 +261,16 @@ def test_what_came_before_its_transition_counts_once_that_is_here(
             return is_certified(note, *rest) and (note.text == parse_note(transition).text or 2 in rest[2])
 
         monkeypatch.setattr("node.replicas.certification.is_certified", with_transition)
-        node.replicas.certification.take(newest)
+        node.replicas.certification.add_cosigned(newest)
         assert made.certified("district", "sport") == 0
-        node.replicas.certification.take(transition)
+        node.replicas.certification.add_cosigned(transition)
         assert made.certified("district", "sport") == size
         assert file(made, "sport", "certified/2") == transition
 
 
 def adopt_second_roster(made: WitnessNodes) -> None:
     """Give every node roster version 2, and let every node adopt that version."""
-    made.take_roster(made.nodes)
+    made.add_roster(made.nodes)
     made.pin_all()
     assert all(node.own.sequencer.state.authority.roster.version == 2 for node in made.nodes.values())
 
@@ -275,14 +278,14 @@ def adopt_second_roster(made: WitnessNodes) -> None:
 def test_cosignatures_on_leaves_not_held_wait(three: WitnessNodes) -> None:
     three.append("district", three.agencies["district"].grant())
     note = newest(three)
-    assert not three.nodes["centre"].replicas.certification.take(note + line(note, "sport"))
-    assert three.nodes["centre"].stores.store.cosignatures(ORIGIN, 3) == []
+    assert not three.nodes["centre"].replicas.certification.add_cosigned(note + line(note, "sport"))
+    assert three.nodes["centre"].stores.leaves.cosignatures(ORIGIN, 3) == []
 
 
 def test_a_note_that_its_log_did_not_sign_is_refused(three: WitnessNodes) -> None:
     forged = sign_checkpoint(parse_checkpoint(parse_note(newest(three)).text), key("thief"))
     with pytest.raises(VerificationError):
-        three.nodes["centre"].replicas.certification.take(forged + line(forged, "sport"))
+        three.nodes["centre"].replicas.certification.add_cosigned(forged + line(forged, "sport"))
 
 
 def test_a_relay_that_changes_a_root_does_not_make_its_log_a_forked_one(three: WitnessNodes) -> None:
@@ -291,16 +294,16 @@ def test_a_relay_that_changes_a_root_does_not_make_its_log_a_forked_one(three: W
     changed = format_checkpoint(replace(checkpoint, root=bytes(32))).encode()
     _, _, lines = newest(three).rpartition(b"\n\n")
     with pytest.raises(VerificationError, match="signature"):
-        three.nodes["centre"].replicas.certification.take(changed + b"\n" + lines)
+        three.nodes["centre"].replicas.certification.add_cosigned(changed + b"\n" + lines)
 
 
 def test_nodes_that_never_meet_certify_by_files(three: WitnessNodes) -> None:
     """A node cosigns a copy unasked, and the copy carries the cosignature back."""
     for owner in three.nodes:
-        three.flight(owner)
+        three.pending(owner)
     by_wrong_clock, *twice = ((HOUR - 5) * 3600, NOW_S, NOW_S)
     for node in three.nodes.values():
-        origins = [mirror.origin for mirror in node.replicas.mirrors.values()]
+        origins = [replica.origin for replica in node.replicas.newest.values()]
         for now_s, size in ((by_wrong_clock, 0), *((now_s, 2) for now_s in twice)):
             for origin in origins:
                 node.witnessing.cosign_newest(origin, now_s)
@@ -308,7 +311,7 @@ def test_nodes_that_never_meet_certify_by_files(three: WitnessNodes) -> None:
     for copy in ("sport", "centre"):
         shown = file(three, copy, "checkpoint")
         assert shown is not None
-        three.nodes["district"].replicas.certification.take(shown)
+        three.nodes["district"].replicas.certification.add_cosigned(shown)
     assert three.certified("district") == 2
 
 
@@ -325,7 +328,7 @@ def test_receipts_become_certified(three: WitnessNodes) -> None:
         return found
 
     assert b"/witness" not in receipt()
-    three.mirror_all()
+    three.replicate_all()
     three.certify("district")
     certified = receipt()
     assert certified.count(b"/witness ") == 3
@@ -337,7 +340,7 @@ def test_a_certified_checkpoint_beyond_the_published_one_is_not_shown(three: Wit
     three.certify("district")
     node = three.nodes["district"]
     opening = Checkpoint(origin=ORIGIN, size=1, root=bytes(32))
-    node.replicas.tree._published[ORIGIN] = (sign_checkpoint(opening, key("district log")), opening)
+    node.replicas.published._published[ORIGIN] = (sign_checkpoint(opening, key("district log")), opening)
     assert file(three, "district", "checkpoint.certified") is None
 
 
@@ -386,10 +389,10 @@ def test_a_checkpoint_shows_fifteen_cosignatures_this_nodes_first(tmp_path: Path
     names = tuple(f"a{number:02}" for number in range(18))
     with ledger(tmp_path, names) as made:
         made.certify("a00")
-        made.mirror("a17", "a00")
+        made.replica("a17", "a00")
         for at in ("a00", "a17"):
-            shown = made.nodes[at].replicas.tree.read("log/a00/1/checkpoint")
-            certified = made.nodes[at].replicas.tree.read("log/a00/1/checkpoint.certified")
+            shown = made.nodes[at].replicas.published.read("log/a00/1/checkpoint")
+            certified = made.nodes[at].replicas.published.read("log/a00/1/checkpoint.certified")
             assert shown is not None and certified is not None
             assert len(names_on(shown)) == COSIGNATURES_MAX + 1 and len(names_on(certified)) > quorum_of(18)
             assert names_on(shown)[1] == f"test/{at}/witness"

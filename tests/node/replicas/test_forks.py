@@ -16,7 +16,7 @@ from ledger.origin import Head, Origin
 from ledger.tlog.checkpoint import Checkpoint, sign_checkpoint
 from ledger.verify.ledger import quiet
 from node.gossip.cosigning import format_add_checkpoint
-from node.replicas.mirror import PulledLeaves
+from node.replicas.replica import PulledLeaves
 from pledger.base.workers import verify_many
 from pledger.dossier.publishing import publish
 from pledger.protocol.heads import decode_head_list, digest_of, encode_head_list
@@ -40,9 +40,9 @@ from tests.support.forking_nodes import (
     join,
     late_branch,
     open_second_era,
+    pending_opening,
     plan,
     pupils,
-    put_opening,
     reread,
     start_certified,
     stop_and_back_up,
@@ -96,7 +96,7 @@ def views(net: Net, sides: Sequence[Sequence[str]] = (("centre",), ("sport",))) 
     for name in net.agencies:
         cut_off(net, name)
     for number, side in enumerate(sides):
-        net.start(OWNER, number + 1, on_word=True)
+        net.start(OWNER, number + 1, is_vouched=True)
         for place, seen_by in enumerate(side):
             join(net, OWNER, seen_by)
             first = number * 10 + place * 5
@@ -109,7 +109,7 @@ def views(net: Net, sides: Sequence[Sequence[str]] = (("centre",), ("sport",))) 
 
 
 def heads_at(net: Net, name: str) -> set[Head]:
-    return {branch.head for branch in net.peers[name].node.stores.stored.of_era(FIRST)}
+    return {branch.head for branch in net.peers[name].node.stores.histories.of_era(FIRST)}
 
 
 def test_two_honest_nodes_that_were_shown_two_views_convict_without_the_owner(tmp_path: Path) -> None:
@@ -213,8 +213,8 @@ def test_a_flood_of_evidence_is_kept_within_its_bound(net: Net) -> None:
         pieces.append(prove_notes(one, two, LOG_KEY.public_key))
     forks = net.peers["centre"].node.replicas.forks, net.peers["sport"].node.replicas.forks
     for piece, mirrored in zip(pieces, reversed(pieces), strict=True):
-        forks[0].take_evidence(piece)
-        forks[1].take_evidence(mirrored)
+        forks[0].add_evidence(piece)
+        forks[1].add_evidence(mirrored)
     held = [store.evidence.pieces(str(FIRST)) for store in forks]
     assert len(held[0]) == 64 and held[0] == held[1]
     assert net.peers["sport"].node.own.waiting is None
@@ -235,23 +235,23 @@ def test_a_kill_while_an_era_opens_costs_nothing(
         net.wait(2)
         assert net.peers[OWNER].submit(agency.grant()) == 200
         made = enrol(net, range(2))
-        put_opening(net, plan(net, reason_code="key_lost"))
+        pending_opening(net, plan(net, reason_code="key_lost"))
         net.stop(OWNER)
         net.secrets[OWNER] = ["log.2"]
-        net.start(OWNER, 1, on_word=True)
+        net.start(OWNER, 1, is_vouched=True)
         node = net.peers[OWNER].node
         with monkeypatch.context() as patch:
             if step == "before the commit":
-                patch.setattr(node.stores.store, "put_checkpoint", _die)
+                patch.setattr(node.stores.leaves, "put_checkpoint", _die)
             else:
                 patch.setattr(node.own.sequencer, "report_commit", _die)
             with pytest.raises(SimulatedKill):
                 node.eras.open_waiting_era()
         net.abandon(OWNER)
-        net.start(OWNER, 2, on_word=True)
+        net.start(OWNER, 2, is_vouched=True)
         net.wait_for(lambda: net.peers[OWNER].node.own.origin == SECOND, 30)
         node = net.peers[OWNER].node
-        assert node.own.waiting is None and node.stores.store.size(str(SECOND)) == 1
+        assert node.own.waiting is None and node.stores.leaves.size(str(SECOND)) == 1
         assert [node.own.sequencer.find(entry_id).era for entry_id in made] == [1, 1]
         assert enrol(net, [5])
         report, _ = reread(net.peers[OWNER], tmp_path, level="leaf")
@@ -312,13 +312,13 @@ def test_a_peer_that_holds_less_of_a_branch_is_not_asked_again_and_again(net: Ne
     net.wait_for(lambda: net.peers["sport"].held(OWNER) == net.peers[OWNER].held(OWNER), 60)
     stop_and_restore(net)
     cut_off(net, OWNER)
-    owner = net.start(OWNER, 2, on_word=True)
+    owner = net.start(OWNER, 2, is_vouched=True)
     net.wait_for(lambda: owner.submit(other) == 200, 30)
     join(net, OWNER, "centre")
     net.wait_for(lambda: branches_at(net, OWNER) == 2, 120)
     join(net, OWNER, "sport")
     sport = net.peers["sport"]
-    net.wait_for(lambda: owner.node.stores.stored.of_era(FIRST)[1].head.size == sport.held(OWNER), 120)
+    net.wait_for(lambda: owner.node.stores.histories.of_era(FIRST)[1].head.size == sport.held(OWNER), 120)
     net.wait(5)
     owner.asked.clear()
     net.wait(30)
@@ -348,7 +348,7 @@ def test_a_file_shows_a_fork_and_its_mending_as_peers_do(tmp_path: Path) -> None
         publish(centre, net.peers["centre"].node.rosters.ledger_id, centre.branches, str(folder), quiet)
         net.stop("youth")
         net.agencies["youth"].set_peers(centre=folder)
-        youth = net.start("youth", 2, on_word=True).node
+        youth = net.start("youth", 2, is_vouched=True).node
         net.wait_for(lambda: branches_at(net, "youth") == 2, 60)
         assert youth.replicas.forks.is_forked(FIRST)
         pieces = net.peers["centre"].node.replicas.forks.evidence.pieces(str(FIRST))
@@ -374,13 +374,13 @@ def test_an_owner_bound_by_the_branch_that_its_log_left_asks_the_others_first(tm
         for name in net.agencies:
             cut_off(net, name)
         join(net, OWNER, "sport")
-        net.start(OWNER, 1, on_word=True)
+        net.start(OWNER, 1, is_vouched=True)
         enrol(net, range(3))
         sport = net.peers["sport"].node.witnessing.witness
         net.wait_for(lambda: sport.latest(str(FIRST)).size == net.peers[OWNER].held(OWNER), 60)
         stop_and_restore(net)
         cut_off(net, OWNER)
-        net.start(OWNER, 2, on_word=True)
+        net.start(OWNER, 2, is_vouched=True)
         enrol(net, [100])
         net.wait(3)
         join(net, OWNER, "sport")  # before the others could cosign what the owner has now
@@ -388,7 +388,7 @@ def test_an_owner_bound_by_the_branch_that_its_log_left_asks_the_others_first(tm
         net.blocked.clear()
         net.wait_for(lambda: all(branches_at(net, name) == 2 for name in net.agencies), 240)
         owner = net.peers[OWNER].node
-        own, kept = owner.stores.stored.of_era(FIRST)[0].head, plan(net).plan.reconcile.kept
+        own, kept = owner.stores.histories.of_era(FIRST)[0].head, plan(net).plan.reconcile.kept
         assert owner.witnessing.witness.latest(str(FIRST)).root == own.root and kept != own
         open_second_era(net, plan(net))
         net.wait_for(lambda: certified(net, SECOND), 240)
@@ -406,9 +406,11 @@ def test_an_era_whose_opening_drops_an_entry_is_not_kept(net: Net) -> None:
     false = false_era(node, "drops", net.agencies[OWNER].world, HOUR)
     assert false is not None
     [shown] = false.shown
-    mirror = node.replicas.begin_copy(SECOND, shown.leaves[0])
+    replica = node.replicas.begin_replica(SECOND, shown.leaves[0])
     pulled = PulledLeaves(note=shown.note, start=0, leaves=shown.leaves)
-    net.run(net.peers[OWNER].on_store(node.replicas.take, SECOND, pulled, verify_many, mirror))
+    net.run(
+        net.peers[OWNER].run_in_db_thread(node.replicas.append_leaves, SECOND, pulled, verify_many, replica)
+    )
     planned_era = plan(net)
     assert planned_era.origin.era == 3 and planned_era.plan.reconcile.kept == kept
     assert [leaf.header.entry_id for leaf in planned_era.plan.lists.moved] == made
@@ -424,19 +426,19 @@ def test_two_openings_of_one_era_convict_the_root_key(net: Net) -> None:
         cut_off(net, name)
     for number, (seen_by, log) in enumerate((("centre", "log.2"), ("sport", "log.2b"))):
         join(net, OWNER, seen_by)
-        net.start(OWNER, number + 1, on_word=True)
-        put_opening(net, plan(net, log, reason_code="key_lost"))
+        net.start(OWNER, number + 1, is_vouched=True)
+        pending_opening(net, plan(net, log, reason_code="key_lost"))
         net.stop(OWNER)
-        net.start(OWNER, number + 3, on_word=True)
+        net.start(OWNER, number + 3, is_vouched=True)
         net.wait_for(lambda: net.peers[OWNER].node.own.origin == SECOND, 30)
-        net.wait_for(lambda seen_by=seen_by: net.peers[seen_by].node.stores.store.size(str(SECOND)) > 0, 120)
+        net.wait_for(lambda seen_by=seen_by: net.peers[seen_by].node.stores.leaves.size(str(SECOND)) > 0, 120)
         stop_and_restore(net)
         net.blocked |= {(OWNER, seen_by), (seen_by, OWNER)}
         (net.agencies[OWNER].directory / "era.entry").unlink()
     join(net, "centre", "sport")
     nodes = [net.peers[name].node for name in ("centre", "sport")]
     net.wait_for(lambda: all(node.replicas.forks.is_forked(SECOND) for node in nodes), 300)
-    net.wait_for(lambda: all(len(node.stores.store.branches(str(SECOND))) == 2 for node in nodes), 300)
+    net.wait_for(lambda: all(len(node.stores.leaves.branches(str(SECOND))) == 2 for node in nodes), 300)
     pieces = [node.replicas.forks.evidence.pieces(str(SECOND)) for node in nodes]
     assert any(parse_evidence(piece).kind == "opening" for piece in pieces[0])
     assert all(len(piece) < 4096 for piece in pieces[0] + pieces[1])
@@ -453,10 +455,10 @@ def test_the_head_list_changes_when_one_unproven_note_replaces_another(net: Net)
             forks.evidence.explain(name, 9, seed("a"))
         checkpoint = Checkpoint(origin=name, size=9, root=seed(word))
         assert net.run(
-            peer.on_store(forks.store_unexplained_checkpoint, sign_checkpoint(checkpoint, LOG_KEY))
+            peer.run_in_db_thread(forks.store_unexplained_checkpoint, sign_checkpoint(checkpoint, LOG_KEY))
         )
         assert forks.count(FIRST) == 1
-        net.run(peer.on_store(peer.node.heads.show_head_list))
+        net.run(peer.run_in_db_thread(peer.node.heads.show_head_list))
         marks.append(peer.node.heads.head_list.row((OWNER, 1)).forks)
     assert marks[0] == 0 and len(set(marks)) == 3
 

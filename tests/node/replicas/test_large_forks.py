@@ -20,7 +20,7 @@ from node.gossip.folders import run_on_files
 from node.gossip.fork_pulls import ForkPulls
 from node.reconcile import repair
 from node.replicas.forks import BRANCHES_MAX
-from node.replicas.mirror import pull
+from node.replicas.replica import pull
 from node.service.node import Node
 from pledger.base.workers import verify_many
 from tests.support.agencies import Agency, found_agencies
@@ -66,10 +66,10 @@ def opened(agency: Agency) -> Log:
 
 def take_all(node: Node, source: Source) -> None:
     """Pull the whole log, part by part."""
-    mirror = node.replicas.copy_of(OWNER)
-    assert mirror is not None
-    while pulled := run_on_files(pull(mirror.state, mirror.held_bytes()), source):
-        if not node.replicas.take(OWNER, pulled, verify_many):
+    replica = node.replicas.replica_of(OWNER)
+    assert replica is not None
+    while pulled := run_on_files(pull(replica.state, replica.held_bytes()), source):
+        if not node.replicas.append_leaves(OWNER, pulled, verify_many):
             break
 
 
@@ -86,7 +86,7 @@ def look(node: Node, source: Source) -> bool:
 def planned(node: Node) -> repair.PlannedEra:
     """Return the era that the owner would open, planned from this node's stores."""
     changes = repair.EraChanges(log_key=key("district log.2").public_key, reason_code="fork")
-    return repair.plan(node.witnessing.promises, OWNER, HOUR + DEPTH // 100, changes)
+    return repair.plan(node.witnessing.cosignature_history, OWNER, HOUR + DEPTH // 100, changes)
 
 
 def test_a_deep_fork_costs_a_few_tiles_and_one_bundle(sport: tuple[Agency, Node]) -> None:
@@ -98,7 +98,7 @@ def test_a_deep_fork_costs_a_few_tiles_and_one_bundle(sport: tuple[Agency, Node]
     shorter = work(log, 1)
     work(other, 2)
     take_all(node, MemorySource(log.files()))
-    assert node.stores.store.size(str(OWNER)) == len(log.leaves)
+    assert node.stores.leaves.size(str(OWNER)) == len(log.leaves)
     theirs = CountingSource(other.files())
     assert look(node, theirs)
     assert theirs.tiles < 10
@@ -139,7 +139,7 @@ def test_the_log_itself_is_not_kept_as_a_branch_of_itself(sport: tuple[Agency, N
     with suppress(LedgerError):  # the peer is told that its first checkpoint was false
         look(node, SwitchingSource(log))
     assert node.replicas.forks.is_forked(OWNER)
-    assert node.stores.store.branches(str(OWNER)) == [""]
+    assert node.stores.leaves.branches(str(OWNER)) == [""]
 
 
 def test_of_a_hundred_way_fork_a_few_branches_and_64_pieces_are_kept(sport: tuple[Agency, Node]) -> None:
@@ -152,7 +152,7 @@ def test_of_a_hundred_way_fork_a_few_branches_and_64_pieces_are_kept(sport: tupl
     take_all(node, MemorySource(sides[0].files()))
     news = [look(node, MemorySource(side.files())) for side in sides[1:]]
     assert news == [True] * BRANCHES_MAX + [False] * (99 - BRANCHES_MAX)
-    assert len(node.stores.store.branches(str(OWNER))) == 1 + BRANCHES_MAX
+    assert len(node.stores.leaves.branches(str(OWNER))) == 1 + BRANCHES_MAX
     assert len(node.replicas.forks.evidence.pieces(str(OWNER))) == 64
     planned_era = planned(node)
     assert len(planned_era.plan.reconcile.closes) == BRANCHES_MAX
@@ -206,9 +206,9 @@ def test_a_pull_holds_few_bytes_that_nobody_has_judged(sport: tuple[Agency, Node
         f"log/district/1/tile/entries/{number:03}": (b"\xff\xff" + bytes(65535)) * 256 for number in range(17)
     }
     files["log/district/1/checkpoint"] = sign_checkpoint(claim, key("district log"))
-    mirror = node.replicas.copy_of(OWNER)
-    assert mirror is not None
+    replica = node.replicas.replica_of(OWNER)
+    assert replica is not None
     source = CountingSource(files)
     with suppress(LedgerError):
-        run_on_files(pull(mirror.state, 2 * 65537), source)
+        run_on_files(pull(replica.state, 2 * 65537), source)
     assert 0 < source.bytes < 40e6

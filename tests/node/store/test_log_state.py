@@ -13,12 +13,12 @@ from ledger.log.leaf import parse_leaf
 from ledger.log.state import head_of
 from ledger.tlog.merkle import leaf_hash
 from node.replicas.forks import Forks
-from node.replicas.mirror import ERAS_MAX, Copies
+from node.replicas.replica import ERAS_MAX, ReplicaIndex
 from node.service.node import SCHEMAS
 from node.store.log_state import StoredLogs
 from node.store.logs import LogStore, StoredLeaf
 from node.store.sqlite import SqliteDatabase
-from node.witness.promises import Promises
+from node.witness.cosignature_history import CosignatureHistory
 from tests.support.hostile_trees import alone, line_of
 from tests.support.memory_ledger import Log
 from tests.support.work import Work, steep
@@ -56,7 +56,7 @@ def test_a_node_starts_with_twice_the_eras_in_twice_the_time(tmp_path: Path) -> 
 
         def start() -> None:
             logs = StoredLogs(store, log.world.ledger_id, lambda: log.world.rosters)
-            Copies(database, store, logs, log.origin.ledger).load(log.agency)
+            ReplicaIndex(database, store, logs, log.origin.ledger).load(log.agency)
 
         return start
 
@@ -70,8 +70,8 @@ def test_a_witness_reads_twice_the_eras_in_twice_the_time(tmp_path: Path) -> Non
     def task(eras: int) -> Work:
         database, log = SqliteDatabase(tmp_path / f"{eras}.db", SCHEMAS), alone()
         logs, store, rosters = stored(database, log, eras), LogStore(database), [log.world.roster]
-        copies = Copies(database, store, logs, log.origin.ledger)
-        promises = Promises(
+        copies = ReplicaIndex(database, store, logs, log.origin.ledger)
+        cosignature_history = CosignatureHistory(
             database=database,
             store=store,
             logs=logs,
@@ -88,7 +88,7 @@ def test_a_witness_reads_twice_the_eras_in_twice_the_time(tmp_path: Path) -> Non
                     (str(origin), head.size, head.root),
                 )
         newest = logs.eras(log.agency)[-1]
-        return lambda: promises.why_not(newest, heads[-1].size, heads[-1].root)
+        return lambda: cosignature_history.why_not(newest, heads[-1].size, heads[-1].root)
 
     assert [name for name in steep(task, 15) if name.startswith("node/")] == []  # the stores are read there
 
@@ -110,11 +110,13 @@ def test_the_newest_of_many_eras_is_read_without_a_call_for_each(database: Sqlit
 def test_no_agency_has_others_take_eras_without_end(database: SqliteDatabase) -> None:
     """Witnesses read all eras for each checkpoint."""
     log = alone()
-    copies = Copies(database, LogStore(database), stored(database, log, ERAS_MAX - 2), log.origin.ledger)
+    copies = ReplicaIndex(
+        database, LogStore(database), stored(database, log, ERAS_MAX - 2), log.origin.ledger
+    )
     copies.load(log.agency)
     assert copies.is_within_reach(replace(log.origin, era=ERAS_MAX))
     [last] = list(line_of(log, ERAS_MAX - 1))[-1:]
-    copies.keep(copies.begin(last.origin, last.leaves[0]))
+    copies.register(copies.begin(last.origin, last.leaves[0]))
     assert not copies.is_within_reach(replace(log.origin, era=ERAS_MAX + 1))
 
 

@@ -23,7 +23,7 @@ def test_a_cut_line_ends_what_waits_and_what_is_asked_later() -> None:
         def cut() -> None:
             with server.accept()[0] as connection:
                 connection.recv(1)  # the question is under way
-                line.cut()
+                line.cancel()
 
         thread = threading.Thread(target=cut)
         thread.start()

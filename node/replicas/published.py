@@ -27,7 +27,7 @@ COSIGNATURES_MAX = 15
 """Most cosignatures in ``checkpoint``. C2SP readers must accept sixteen signatures, with the log's own."""
 
 
-class StaticTree:
+class PublishedFiles:
     """The static files of all logs and rosters, by path."""
 
     def __init__(
@@ -66,7 +66,7 @@ class StaticTree:
         """Publish a new roster version. ``pair`` has the bytes and the signatures."""
         self._rosters = {**self._rosters, version: pair}
 
-    def published(self, origin: Origin) -> tuple[bytes, Checkpoint] | None:
+    def checkpoint(self, origin: Origin) -> tuple[bytes, Checkpoint] | None:
         """Return the published checkpoint of a log, as a note and parsed; None if there is none."""
         return self._published.get(str(origin))
 
@@ -91,7 +91,7 @@ class StaticTree:
         origin = Origin(self._ledger, path.agency, path.era)
         if isinstance(path.file, str) and path.file.partition("/")[0] in ("evidence", "unproven"):
             return self._evidence_file(origin, path.file)
-        shown = self._branch_checkpoint(origin, path.branch) if path.branch else self.published(origin)
+        shown = self._branch_checkpoint(origin, path.branch) if path.branch else self.checkpoint(origin)
         if shown is None:
             return None
         note, checkpoint = shown

@@ -5,9 +5,9 @@ leaf, compare the root, and store leaves and checkpoint in a single transaction.
 the sender, and nothing false is stored. If a node shows another history than the stored leaves, its answer is
 refused with an error that says so.
 
-`Copies` has a copy of each era of each other agency, and of the earlier eras of this node's own log. The
-first leaf of a later era names the state that the era keeps. Leaves of the era can be judged only after this
-state.
+`ReplicaIndex` has a copy of each era of each other agency, and of the earlier eras of this node's own log.
+The first leaf of a later era names the state that the era keeps. Leaves of the era can be judged only after
+this state.
 """
 
 from __future__ import annotations
@@ -73,7 +73,7 @@ def pull(
     node. With ``start``, the leaves before this index are not fetched either, because they are being stored.
 
     As soon as the log's key is known, the checkpoint's signature is checked, before the large files are read.
-    `Mirror.take` checks everything else.
+    `Replica.append_leaves` checks everything else.
     """
     origin, stored_size = state.origin, max(state.size, start)
     fetched = yield from fetch_checkpoint(origin, branch)
@@ -96,7 +96,7 @@ def pull(
         if key is None:
             key = _key_of_opening(state, leaves[0])
             open_checkpoint(note, key)
-        if claim.size - stored_size > TILE_WIDTH:  # for a single bundle, `take` uses all cores
+        if claim.size - stored_size > TILE_WIDTH:  # for a single bundle, `append_leaves` uses all cores
             judges.append(judge_soon(new_leaves))
         if size_bytes > PULL_BYTES_MAX:
             break
@@ -121,7 +121,7 @@ def pull_certified(origin: Origin, versions: Sequence[int]) -> Procedure[list[by
     """Fetch a log's checkpoints with a quorum: the first under each roster version, then the newest.
 
     ``versions`` are the roster versions to ask for. Missing checkpoints are left out, and nothing is checked.
-    `Certification.take` needs the checkpoints in this order.
+    `Certification.add_cosigned` needs the checkpoints in this order.
     """
     files = [*map(transition_file, versions), "checkpoint.certified"]
     notes = []
@@ -143,7 +143,7 @@ def _key_of_opening(state: ChainState, opening: bytes) -> NoteVerifier:
     return key
 
 
-class Mirror:
+class Replica:
     """A local copy of a branch of an agency's log. Fetched leaves are checked before they are added."""
 
     def __init__(
@@ -176,13 +176,16 @@ class Mirror:
         size = self.state.size
         return self._store.bundle_offset(str(self.origin), size, self.branch) if size else 0
 
-    def take(
-        self, pulled: PulledLeaves, check_signatures: VerifyMany, settle: Callable[[], None] = lambda: None
+    def append_leaves(
+        self,
+        pulled: PulledLeaves,
+        check_signatures: VerifyMany,
+        in_transaction: Callable[[], None] = lambda: None,
     ) -> int:
         """Judge and store fetched leaves, and return the number of new leaves.
 
-        ``settle`` runs at the start of the transaction, to write more data. Raise `Refused` for an invalid
-        leaf, `VerificationError` for a false checkpoint or another history than the stored one, and
+        ``in_transaction`` runs at the start of the transaction, to write more data. Raise `Refused` for an
+        invalid leaf, `VerificationError` for a false checkpoint or another history than the stored one, and
         `MissingData` if something is missing. After an error the store is unchanged.
         """
         if pulled.start != self.state.size:
@@ -194,7 +197,7 @@ class Mirror:
         checkpoint, note = open_checkpoint(pulled.note, key)
         self._check_root(state, checkpoint, pulled.consistency)
         if leaves:
-            self._store_leaves(leaves, checkpoint, keep_lines(note, key), settle)
+            self._store_leaves(leaves, checkpoint, keep_lines(note, key), in_transaction)
             self.state = state
         return len(leaves)
 
@@ -257,7 +260,11 @@ class Mirror:
         return state, judged
 
     def _store_leaves(
-        self, leaves: list[StoredLeaf], checkpoint: Checkpoint, note: bytes, settle: Callable[[], None]
+        self,
+        leaves: list[StoredLeaf],
+        checkpoint: Checkpoint,
+        note: bytes,
+        in_transaction: Callable[[], None],
     ) -> None:
         """Append checked leaves to the stored copy, in a single transaction.
 
@@ -265,7 +272,7 @@ class Mirror:
         """
         origin = str(self.origin)
         with self._database.transaction():
-            settle()
+            in_transaction()
             self._store.append(origin, leaves, self.branch)
             if leaves[-1].index + 1 == checkpoint.size:
                 self._store.put_checkpoint(origin, note, checkpoint.size, checkpoint.root, branch=self.branch)
@@ -314,7 +321,7 @@ ERAS_MAX = 50
 only in an emergency. Each era makes every question about the log slower."""
 
 
-class Copies:
+class ReplicaIndex:
     """The stored copies of all logs, by origin."""
 
     def __init__(self, database: Database, store: LogStore, logs: StoredLogs, ledger: str) -> None:
@@ -323,7 +330,7 @@ class Copies:
         self._store = store
         self._logs = logs
         self._ledger = ledger
-        self._mirrors: dict[str, Mirror] = {}
+        self._replicas: dict[str, Replica] = {}
         """The copies by name of the origin, in the order in which they were added."""
         self._eras: dict[str, list[Origin]] = {}
         """The copied eras of each agency, oldest first."""
@@ -338,28 +345,28 @@ class Copies:
         first = Origin(self._ledger, agency)
         for origin in eras if eras[:1] == [first] else [first, *eras]:
             if self.of(origin) is None and origin != own:
-                self.keep(self.branch(origin))
+                self.register(self.branch(origin))
 
-    def of(self, origin: Origin) -> Mirror | None:
+    def of(self, origin: Origin) -> Replica | None:
         """Return the local copy of the log with this agency and era, or None if there is none."""
-        return self._mirrors.get(str(origin))
+        return self._replicas.get(str(origin))
 
-    def of_agency(self, agency: str) -> list[Mirror]:
+    def of_agency(self, agency: str) -> list[Replica]:
         """Return the copies of an agency's log, one for each era (part between repairs), oldest first."""
-        return [self._mirrors[str(origin)] for origin in self._eras.get(agency, ())]
+        return [self._replicas[str(origin)] for origin in self._eras.get(agency, ())]
 
-    def all(self) -> list[Mirror]:
+    def all(self) -> list[Replica]:
         """Return all copies, in the order in which they were added."""
-        return list(self._mirrors.values())
+        return list(self._replicas.values())
 
     def states(self) -> dict[str, ChainState]:
         """Return the state of each copy by name of the origin, in the same order as `all`."""
-        return {name: mirror.state for name, mirror in self._mirrors.items()}
+        return {name: replica.state for name, replica in self._replicas.items()}
 
-    def newest(self, agency: str) -> Mirror:
+    def newest(self, agency: str) -> Replica:
         """Return the copy of an agency's current log: its newest era that no roster version has cut off."""
-        mirrors = self.of_agency(agency)[::-1]
-        return next((mirror for mirror in mirrors if mirror.origin not in self._cut_off), mirrors[-1])
+        replicas = self.of_agency(agency)[::-1]
+        return next((replica for replica in replicas if replica.origin not in self._cut_off), replicas[-1])
 
     def note_cut_off(self, rosters: Sequence[Roster]) -> None:
         """Note which copied logs no longer count, because a roster version ends the agency's log earlier."""
@@ -374,8 +381,8 @@ class Copies:
         is_room = sum(era not in self._cut_off for era in eras) < ERAS_MAX
         return is_room and origin.era <= newest + ERAS_AHEAD_MAX
 
-    def branch(self, origin: Origin, name: str = MAIN) -> Mirror:
-        """Return a `Mirror` that continues a stored branch of a log; it is empty for a new log."""
+    def branch(self, origin: Origin, name: str = MAIN) -> Replica:
+        """Return a `Replica` that continues a stored branch of a log; it is empty for a new log."""
         state = self._logs.state(origin, name)
 
         def is_before(entry_id: bytes) -> bool:  # a list for each of n eras would have n² items in all
@@ -383,9 +390,9 @@ class Copies:
             below = islice(self._logs.history(origin, name), 1, None)
             return self._logs.find_entry(below, entry_id) is not None
 
-        return Mirror(self._database, self._store, state, branch=name, before=is_before)
+        return Replica(self._database, self._store, state, branch=name, before=is_before)
 
-    def new_branch(self, origin: Origin, parent: str, start: int, first: bytes) -> Mirror:
+    def new_branch(self, origin: Origin, parent: str, start: int, first: bytes) -> Replica:
         """Return a copy for a new branch that leaves the branch ``parent`` at index ``start``.
 
         ``first`` is the new branch's first own leaf. Raise `MissingData` if the state that the opening keeps
@@ -394,28 +401,28 @@ class Copies:
         name = name_of(first)
         if start == 0:
             copy = self.begin(origin, first)
-            return Mirror(self._database, self._store, copy.state, branch=name, before=copy.is_before)
+            return Replica(self._database, self._store, copy.state, branch=name, before=copy.is_before)
         state = self._logs.state(origin, parent, start)
         below = list(self._logs.history(origin, parent))[1:]
         before = self._logs.seen([BranchPrefix(origin, parent, start), *below])
-        return Mirror(self._database, self._store, state, branch=name, before=before)
+        return Replica(self._database, self._store, state, branch=name, before=before)
 
-    def begin(self, origin: Origin, opening: bytes) -> Mirror:
+    def begin(self, origin: Origin, opening: bytes) -> Replica:
         """Return an empty copy for a new or repaired log whose first leaf is ``opening``.
 
         Raise `MissingData` if the state that the era keeps is not stored, and `Malformed` if the leaf names
         no state.
         """
         if origin.era == 1:
-            return Mirror(self._database, self._store, self._logs.empty(origin))
+            return Replica(self._database, self._store, self._logs.empty(origin))
         reconcile = reconcile_of(parse_leaf(opening).entry)
         if reconcile is None:
             raise Malformed("the first entry of {origin} does not say what it keeps", origin)
         state = self._logs.open_era(origin, reconcile.kept)
         before = self._logs.seen(self._logs.below(origin, reconcile.kept))
-        return Mirror(self._database, self._store, state, before=before)
+        return Replica(self._database, self._store, state, before=before)
 
-    def begin_within_bounds(self, origin: Origin, opening: bytes, rosters: Sequence[Roster]) -> Mirror:
+    def begin_within_bounds(self, origin: Origin, opening: bytes, rosters: Sequence[Roster]) -> Replica:
         """Return an empty copy as `begin` does, but limit the eras that a thief of an old root key can open.
 
         If the agency already has `ERAS_MAX` excluded eras, raise `VerificationError` for another excluded
@@ -429,28 +436,28 @@ class Copies:
                 raise VerificationError("{origin}: a roster version ends the log before this era", origin)
         return copy
 
-    def keep(self, mirror: Mirror) -> None:
+    def register(self, replica: Replica) -> None:
         """Register the copy of a log, unless a copy of that log is registered already."""
-        origin = mirror.origin
+        origin = replica.origin
         if self.of(origin) is None:
-            self._mirrors[str(origin)] = mirror
+            self._replicas[str(origin)] = replica
             insort(self._eras.setdefault(origin.agency, []), origin)
 
     def use_rosters(self, rosters: Sequence[Roster]) -> None:
         """Judge leaves by these roster versions from now on."""
-        for mirror in self._mirrors.values():
-            mirror.state = with_rosters(mirror.state, rosters)
+        for replica in self._replicas.values():
+            replica.state = with_rosters(replica.state, rosters)
 
 
-class NewestCopies(Mapping[str, Mirror]):
+class NewestReplicas(Mapping[str, Replica]):
     """The copy of each agency's newest era, by agency. Each access looks for the newest era again."""
 
-    def __init__(self, agencies: Collection[str], copies: Copies) -> None:
+    def __init__(self, agencies: Collection[str], copies: ReplicaIndex) -> None:
         """Map each of ``agencies`` to its newest copy in ``copies``."""
         self._agencies = agencies
         self._copies = copies
 
-    def __getitem__(self, agency: str) -> Mirror:
+    def __getitem__(self, agency: str) -> Replica:
         """Return the copy of an agency's current log; raise `KeyError` for an unknown agency."""
         if agency not in self._agencies:
             raise KeyError(agency)

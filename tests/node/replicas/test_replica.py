@@ -1,4 +1,4 @@
-"""A mirror stores nothing false, whatever a peer answers."""
+"""A replica stores nothing false, whatever a peer answers."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from ledger.origin import Origin
 from ledger.tlog.checkpoint import Checkpoint, sign_checkpoint
 from ledger.tlog.tiles import Tile, encode_bundle
 from node.api import routes
-from node.replicas.mirror import PULL_BUNDLES_MAX, Mirror, pull
+from node.replicas.replica import PULL_BUNDLES_MAX, Replica, pull
 from node.service.status import routes_of
 from node.store import logs
 from node.store.log_state import StoredLogs
@@ -61,35 +61,35 @@ def _part(data: bytes, offset: int) -> Response:
 
 
 @dataclass
-class MirrorCopy:
-    """A mirror of the district's log, with a separate store."""
+class ReplicaUnderTest:
+    """A replica of the district's log, with a separate store."""
 
     database: SqliteDatabase
-    mirror: Mirror
+    replica: Replica
 
     def ask(self, answer: Answer, bundles: int = PULL_BUNDLES_MAX) -> int | None:
         """Pull and store once. Return the number of new leaves, or None if the peer lacks the log."""
-        procedure = pull(self.mirror.state, self.mirror.held_bytes(), bundles)
+        procedure = pull(self.replica.state, self.replica.held_bytes(), bundles)
         pulled = drive(procedure, answer)
-        return None if pulled is None else self.mirror.take(pulled, crypto.verify_many)
+        return None if pulled is None else self.replica.append_leaves(pulled, crypto.verify_many)
 
     def content(self) -> list[Any]:
         tables = ("branch", "leaf", "node", "entry_place", "governance", "checkpoint")
         rows = [self.database.rows(f"SELECT * FROM {table}") for table in tables]
-        return [rows, self.mirror.state.size, self.mirror.state.head, self.mirror.state.tree.root()]
+        return [rows, self.replica.state.size, self.replica.state.head, self.replica.state.tree.root()]
 
 
 @pytest.fixture
-def copy(tmp_path: Path) -> Iterator[MirrorCopy]:
-    with SqliteDatabase(tmp_path / "mirror.db", [logs.SCHEMA]) as database:
+def copy(tmp_path: Path) -> Iterator[ReplicaUnderTest]:
+    with SqliteDatabase(tmp_path / "replica.db", [logs.SCHEMA]) as database:
         yield empty_copy(database)
 
 
-def empty_copy(database: SqliteDatabase) -> MirrorCopy:
+def empty_copy(database: SqliteDatabase) -> ReplicaUnderTest:
     world = World(AGENCIES, opened=False)
     store = LogStore(database)
     state = StoredLogs(store, world.ledger_id, lambda: world.rosters).state(ORIGIN)
-    return MirrorCopy(database, Mirror(database, store, state))
+    return ReplicaUnderTest(database, Replica(database, store, state))
 
 
 @cache
@@ -106,7 +106,7 @@ def peer_of(log: Log, **changes: Any) -> FilePeer:
     return FilePeer(log.files(), **changes)
 
 
-def test_a_mirror_takes_what_a_node_serves(tmp_path: Path, copy: MirrorCopy) -> None:
+def test_a_replica_takes_what_a_node_serves(tmp_path: Path, copy: ReplicaUnderTest) -> None:
     agency = found_agencies(tmp_path, AGENCIES)["district"]
     node = agency.node()
     for step in (agency.grant(), agency.enrol("anna")):
@@ -115,25 +115,25 @@ def test_a_mirror_takes_what_a_node_serves(tmp_path: Path, copy: MirrorCopy) -> 
     node.replicas.publish()
     assert copy.ask(lambda request: routes.answer(routes_of(node), request, HOUR)) == 2
     assert copy.ask(lambda request: routes.answer(routes_of(node), request, HOUR)) == 0
-    assert copy.mirror.state.tree.root() == node.own.sequencer.state.tree.root()
+    assert copy.replica.state.tree.root() == node.own.sequencer.state.tree.root()
     node.close()
 
 
-def test_a_node_that_does_not_have_the_log_is_no_fault(copy: MirrorCopy) -> None:
+def test_a_node_that_does_not_have_the_log_is_no_fault(copy: ReplicaUnderTest) -> None:
     assert copy.ask(FilePeer({})) is None
 
 
-def test_of_two_pulls_of_the_same_leaves_the_slower_one_stores_nothing(copy: MirrorCopy) -> None:
+def test_of_two_pulls_of_the_same_leaves_the_slower_one_stores_nothing(copy: ReplicaUnderTest) -> None:
     """Two peers are asked at the same time."""
-    state, peer = copy.mirror.state, peer_of(grown(3))
+    state, peer = copy.replica.state, peer_of(grown(3))
     pulled = [drive(pull(state, 0), peer) for _ in range(2)]
-    assert copy.mirror.take(pulled[0], crypto.verify_many) == copy.mirror.state.size == 5
+    assert copy.replica.append_leaves(pulled[0], crypto.verify_many) == copy.replica.state.size == 5
     before = copy.content()
-    assert copy.mirror.take(pulled[1], crypto.verify_many) == 0
+    assert copy.replica.append_leaves(pulled[1], crypto.verify_many) == 0
     assert copy.content() == before
 
 
-def test_a_checkpoint_of_another_key_costs_one_file(copy: MirrorCopy) -> None:
+def test_a_checkpoint_of_another_key_costs_one_file(copy: ReplicaUnderTest) -> None:
     """Once the log's key is known, nothing larger is read for a note that the key did not sign."""
     copy.ask(peer_of(grown(3)))
     liar = _with(grown(7), checkpoint=_signed(grown(7), by="sport log"))
@@ -143,11 +143,11 @@ def test_a_checkpoint_of_another_key_costs_one_file(copy: MirrorCopy) -> None:
 
 
 @pytest.mark.slow
-def test_growth_reads_only_the_new_bytes(copy: MirrorCopy) -> None:
+def test_growth_reads_only_the_new_bytes(copy: ReplicaUnderTest) -> None:
     """A range request continues the held part of a bundle, and full bundles are not read again."""
     for entries in (3, 200, 254, 300, 301, 600):
         log = grown(entries)
-        peer, held = peer_of(log), copy.mirror.state.size
+        peer, held = peer_of(log), copy.replica.state.size
         before = sum(2 + len(raw) for raw in log.leaves[:held])
         after = sum(2 + len(raw) for raw in log.leaves)
         assert copy.ask(peer) == len(log.leaves) - held
@@ -157,7 +157,7 @@ def test_growth_reads_only_the_new_bytes(copy: MirrorCopy) -> None:
         assert peer.bytes_given == checkpoint + after - before
 
 
-def test_a_web_server_that_knows_no_ranges_is_understood(copy: MirrorCopy) -> None:
+def test_a_web_server_that_knows_no_ranges_is_understood(copy: ReplicaUnderTest) -> None:
     """RFC 9110 allows a server to answer 200 with the whole file."""
     copy.ask(peer_of(grown(5)))
     log = grown(9)
@@ -167,19 +167,19 @@ def test_a_web_server_that_knows_no_ranges_is_understood(copy: MirrorCopy) -> No
 
 
 @pytest.mark.slow
-def test_a_log_far_ahead_is_taken_in_parts(copy: MirrorCopy) -> None:
+def test_a_log_far_ahead_is_taken_in_parts(copy: ReplicaUnderTest) -> None:
     """A consistency proof ties each part to the signed size."""
     log = grown(600)
     taken = [copy.ask(peer_of(log), 1) for _ in range(4)]
     assert taken == [256, 256, 90, 0]
-    assert copy.mirror.state.tree.root() == log.state.tree.root()
+    assert copy.replica.state.tree.root() == log.state.tree.root()
 
 
 @pytest.mark.slow
-def test_a_part_with_any_hash_tile_changed_is_not_taken(copy: MirrorCopy) -> None:
+def test_a_part_with_any_hash_tile_changed_is_not_taken(copy: ReplicaUnderTest) -> None:
     log = grown(600)
     before, files, honest = copy.content(), log.files(), peer_of(log)
-    pulled = drive(pull(copy.mirror.state, 0, 1), honest)
+    pulled = drive(pull(copy.replica.state, 0, 1), honest)
     tiles = [
         request.path[1:]
         for request in honest.asked
@@ -205,13 +205,13 @@ def _is_bundle(request: Request) -> bool:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("held", [0, 3])
-def test_a_bundle_with_any_byte_flipped_is_not_stored(copy: MirrorCopy, held: int) -> None:
+def test_a_bundle_with_any_byte_flipped_is_not_stored(copy: ReplicaUnderTest, held: int) -> None:
     log = grown(4)
     if held:
         copy.ask(peer_of(grown(held)))
     before = copy.content()
     size = len(log.files()[f"{ORIGIN.path}/tile/entries/000.p/{len(log.leaves)}"])
-    start = copy.mirror.held_bytes()
+    start = copy.replica.held_bytes()
     for at in range(0, size - start, 1 if held else 7):
         liar = peer_of(
             log,
@@ -320,7 +320,7 @@ FORKS = {name for name in LIES if "fork" in name}
 @pytest.mark.parametrize(
     ("name", "held"), [(name, held) for name in LIES for held in (0, 3) if held or name not in FORKS]
 )
-def test_a_lie_is_refused_and_nothing_of_it_stored(copy: MirrorCopy, name: str, held: int) -> None:
+def test_a_lie_is_refused_and_nothing_of_it_stored(copy: ReplicaUnderTest, name: str, held: int) -> None:
     """The honest peer that comes next is believed."""
     if held:
         copy.ask(peer_of(grown(held)))
@@ -334,7 +334,7 @@ def test_a_lie_is_refused_and_nothing_of_it_stored(copy: MirrorCopy, name: str, 
     assert copy.ask(peer_of(honest)) == len(honest.leaves) - len(before[0][1])
 
 
-def test_an_older_checkpoint_of_the_same_history_changes_nothing(copy: MirrorCopy) -> None:
+def test_an_older_checkpoint_of_the_same_history_changes_nothing(copy: ReplicaUnderTest) -> None:
     copy.ask(peer_of(grown(9)))
     before = copy.content()
     for entries in (0, 5, 8):
@@ -342,7 +342,7 @@ def test_an_older_checkpoint_of_the_same_history_changes_nothing(copy: MirrorCop
     assert copy.content() == before
 
 
-def test_two_histories_of_one_size_are_named(copy: MirrorCopy) -> None:
+def test_two_histories_of_one_size_are_named(copy: ReplicaUnderTest) -> None:
     """Both roots stand in the message, because they are the evidence of a fork."""
     held, other = grown(3), grown(3, name="other")
     copy.ask(peer_of(held))
@@ -352,7 +352,7 @@ def test_two_histories_of_one_size_are_named(copy: MirrorCopy) -> None:
     assert other.state.tree.root().hex() in str(caught.value)
 
 
-def test_endless_answers_end(copy: MirrorCopy) -> None:
+def test_endless_answers_end(copy: ReplicaUnderTest) -> None:
     """A dishonest owner signs a log of 2^40 entries."""
     log = grown(300)
     note = _signed(log, size=2**40)
@@ -372,7 +372,7 @@ def test_endless_answers_end(copy: MirrorCopy) -> None:
     assert len(liar.asked) <= PULL_BUNDLES_MAX + 40
 
 
-def test_a_file_larger_than_its_kind_is_refused_unparsed(copy: MirrorCopy) -> None:
+def test_a_file_larger_than_its_kind_is_refused_unparsed(copy: ReplicaUnderTest) -> None:
     for name in ("checkpoint", "tile/entries/000.p/7"):
         files = grown(5).files()
         path = f"{ORIGIN.path}/{name}"
@@ -393,10 +393,10 @@ NOISY = [grown(3).files(), grown(6).files()]
     start=st.integers(0, 4),
 )
 def test_noise_is_refused_as_an_error_of_ours(
-    copy: MirrorCopy, bodies: list[bytes], statuses: list[int], start: int
+    copy: ReplicaUnderTest, bodies: list[bytes], statuses: list[int], start: int
 ) -> None:
     """Noise causes a `LedgerError` or nothing, and never another exception."""
-    if copy.mirror.state.size == 0:
+    if copy.replica.state.size == 0:
         copy.ask(peer_of(grown(3)))
     number = iter(range(1000))
     before = copy.content()
@@ -414,7 +414,7 @@ def test_noise_is_refused_as_an_error_of_ours(
         assert copy.content() == before
 
 
-def test_every_flip_of_a_checkpoint_is_refused_or_says_the_same(copy: MirrorCopy) -> None:
+def test_every_flip_of_a_checkpoint_is_refused_or_says_the_same(copy: ReplicaUnderTest) -> None:
     copy.ask(peer_of(grown(3)))
     before, files = copy.content(), grown(6).files()
     for flipped in damaged_bytes.flipped(files[f"{ORIGIN.path}/checkpoint"]):
@@ -424,13 +424,13 @@ def test_every_flip_of_a_checkpoint_is_refused_or_says_the_same(copy: MirrorCopy
 
 
 @pytest.mark.slow
-def test_a_mirror_goes_on_after_a_restart_where_it_was(tmp_path: Path) -> None:
+def test_a_replica_goes_on_after_a_restart_where_it_was(tmp_path: Path) -> None:
     path, before = tmp_path / "again.db", 0
     for entries in (3, 255, 256, 500):
         with SqliteDatabase(path, [logs.SCHEMA]) as database:
             copy, log = empty_copy(database), grown(entries)
             assert copy.ask(peer_of(log)) == len(log.leaves) - before
-            assert copy.mirror.state.tree.root() == log.state.tree.root()
+            assert copy.replica.state.tree.root() == log.state.tree.root()
             before = len(log.leaves)
 
 
