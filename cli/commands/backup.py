@@ -13,15 +13,12 @@ from __future__ import annotations
 
 import datetime
 from collections.abc import Callable
-from contextlib import suppress
 from pathlib import Path
 
 import click
 
-from cli.commands.agency import ROTATED
-from cli.commands.agency_new import NODE_KEYS, listen_address, make_keys, read_root_key, same_passphrase_error
-from cli.commands.era import EraDecision, check_can_open, check_root_key, confirm_and_sign
 from cli.terminal import output
+from cli.terminal.agency_prompts import NODE_KEYS, unlock_root_key
 from cli.terminal.options import (
     ADDRESS,
     EXISTING_FILE,
@@ -37,29 +34,23 @@ from cli.terminal.options import (
     yes_option,
 )
 from cli.terminal.prompts import check_wanted, take_passphrase
-from ledger.crypto import SigningKey, verify_many
-from ledger.errors import Malformed, StoreError, VerificationError
-from ledger.governance.quorum import parse_card_entries
-from ledger.log.layout import RosterPath
-from ledger.log.layout import read_file as read_tree_file
-from ledger.log.leaf import parse_leaf
 from ledger.origin import Origin
-from ledger.verify.rosters import read_checked_rosters
-from node.admin.backup import SUFFIX, back_up, check_backup, restore, warnings
-from node.admin.recovery import fetch_back, put_aside
+from node.admin.backup import SUFFIX, back_up, check_backup, warnings
+from node.admin.keys import RootKey
+from node.admin.restore import (
+    KEYS_LOST,
+    RESTORED,
+    apply_renewal,
+    apply_restore,
+    check_stopped,
+    continue_log,
+    plan_renewal,
+    plan_restore,
+    rebuild_directory,
+)
 from node.admin.store_copy import copy_stores
-from node.api.listen_address import bind
-from node.directory.config import FILE_NAME, format_config, load_config
-from node.directory.opening_file import save_era_opening, save_opening
-from node.directory.rosters import ROSTER_DIRECTORY, save_roster
-from node.replicas.replica import fetch_opening
-from pledger.base import system
-from pledger.base.files import create_file, disk_errors, make_folder
-from pledger.base.keyfile import is_passphrase_of
-from pledger.client.http_client import HttpClient
-from pledger.dossier.sources import HttpSource
+from node.directory.config import FILE_NAME, load_config
 from pledger.errors import Usage
-from pledger.protocol.procedures import fetch_cards
 
 
 def _keys_option(*, is_required: bool = True) -> Callable[[Decorated], Decorated]:
@@ -92,10 +83,6 @@ def backup_node(directory: Path, folder: Path, keys: Path, passphrase_file: Path
         *(f"  warning: {remark}" for remark in remarks),
         f"  check that it can be restored: pledger restore {target} --keys {keys} --check",
     )
-
-
-BEHIND_A_WEB_SERVER = "127.0.0.1:8700"
-"""Address on which a node listens if its public address leads to a web server."""
 
 
 @command(
@@ -148,11 +135,11 @@ def restore_node(
             raise Usage("--check is for a backup: give FILE and --keys")
         _check_backup(file, keys, take_passphrase(passphrase_file, NODE_KEYS))
         return
-    _check_stopped(directory)
-    root = None if root_key is None else read_root_key(root_key, root_passphrase_file)
+    check_stopped(directory)
+    root = None if root_key is None else unlock_root_key(root_key, root_passphrase_file)
     if file is not None and keys is not None:
-        made, said = _unpack(file, keys, directory, root, passphrase_file, yes=yes)
-        is_whole = False
+        passphrase = take_passphrase(passphrase_file, NODE_KEYS)
+        made, said = _unpack(file, keys, directory, root, passphrase, yes=yes)
         if root is None:
             output.show(
                 {"directory": str(directory), "made": made},
@@ -160,21 +147,18 @@ def restore_node(
                 f"  what comes next: pledger node doctor --dir {directory}",
             )
             return
-        wish = EraDecision(reason_code="restored", rotate=(), revoke=())
-    elif root is None or root_key is None:
+        origin = continue_log(load_config(directory), RESTORED, root, passphrase, now, is_whole=False)
+    elif root is None:
         raise Usage("give a backup, or the root key with --root-key")
     else:
         is_lost = not (directory / FILE_NAME).exists()
         if is_lost:
             if url is None or ledger_id is None:
                 raise Usage("{directory} has no {file}: add --from and --ledger", directory, FILE_NAME)
-            _make_directory(url, ledger_id, root.public_key, directory, listen)
-        check_root_key(load_config(directory), root)
-        is_whole, said = _renew_keys(directory, root_key, passphrase_file, yes=yes)
+            rebuild_directory(url, ledger_id, root.signer.public_key, directory, listen)
+        origin, said = _renew_keys(directory, root, passphrase_file, yes=yes)
         if is_lost:
             said.append(f"  {FILE_NAME} is new: write your own settings into it again, such as proxies")
-        wish = EraDecision(reason_code="key_lost", rotate=ROTATED, revoke=())
-    origin = _open_era(directory, wish, root, passphrase_file, is_whole=is_whole)
     output.show(
         {"directory": str(directory), "origin": str(origin)},
         *said,
@@ -182,149 +166,38 @@ def restore_node(
     )
 
 
-def _check_stopped(directory: Path) -> None:
-    """Raise `Usage` if the port of the node in a directory is in use: the node probably runs."""
-    try:
-        config = load_config(directory)
-    except Malformed:
-        return  # the directory is lost too
-    try:
-        bind(config.host, config.port).close()
-    except StoreError as error:
-        raise Usage(
-            "stop the node first (systemctl stop pledger@{agency}): {problem}", config.agency, error
-        ) from None
-
-
-def _lost_suffix() -> str:
-    """Return the suffix ``.lost-`` with the current date and time, for renaming the files that a restore
-    replaces."""
-    return f".lost-{now():%Y-%m-%d-%H%M%S}"
-
-
 def _unpack(
-    file: Path,
-    keys: Path,
-    directory: Path,
-    root: SigningKey | None,
-    passphrase_file: Path | None,
-    *,
-    yes: bool,
+    file: Path, keys: Path, directory: Path, root: RootKey | None, passphrase: str, *, yes: bool
 ) -> tuple[int, list[str]]:
-    """Unpack a backup into a directory; return its time (seconds since 1970) and the lines to show.
-
-    If an agency is in the directory, the directory is renamed first. It gets its name back after an error,
-    for example if the directory, the backup and ``root`` do not belong to the same agency.
-    """
-    passphrase, directory = take_passphrase(passphrase_file, NODE_KEYS), directory.resolve()
-    resident = None
-    with suppress(Malformed):  # the directory is lost or broken
-        resident = load_config(directory).agency
-
-    def check_agency() -> None:
-        """Raise `Usage` if the unpacked backup is of another agency than the directory or the root key."""
-        config = load_config(directory)
-        if resident not in (None, config.agency):
-            raise Usage(
-                "{directory} is the folder of {resident}, and the backup is of {agency}: give the right "
-                "folder with --dir",
-                directory,
-                resident,
-                config.agency,
-            )
-        if root is not None:
-            check_root_key(config, root)
-
-    if not (directory / FILE_NAME).exists():
-        made, renamed = restore(file, keys, passphrase, directory, check=check_agency), []
-    else:
-        old = directory.with_name(directory.name + _lost_suffix())
-        check_wanted(f"Rename {directory} to {old.name}, and restore the backup in its place?", yes=yes)
-        with disk_errors(directory):
-            system.move(directory, old)
-        try:
-            made = restore(file, keys, passphrase, directory, check=check_agency)
-        except BaseException:
-            system.move(old, directory)
-            raise
-        renamed = [f"  the old folder is now {old}"]
-    return made, [f"restored {directory} as it was on {_time_text(made)} UTC", *renamed]
-
-
-def _open_era(
-    directory: Path, wish: EraDecision, root: SigningKey, passphrase_file: Path | None, *, is_whole: bool
-) -> Origin:
-    """Sign the first entry of the log's repaired continuation (era), and store it for the node's next start.
-
-    Returns the name of the new era. Before that the log is copied back from the other agencies, unless the
-    node has the whole log (``is_whole``).
-    """
-    config = load_config(directory)
-    if not is_whole:
-        fetch_back(config, take_passphrase(passphrase_file, NODE_KEYS))
-    entry, _ = confirm_and_sign(config, wish, root, passphrase_file, yes=True)
-    origin = check_can_open(config, entry)
-    save_era_opening(config.directory, entry)
-    return origin
+    """Ask if an agency is in the directory, and unpack a backup; return its time and the lines to show."""
+    plan = plan_restore(directory, now())
+    old = plan.renamed_to
+    if old is not None:
+        check_wanted(f"Rename {plan.directory} to {old.name}, and restore the backup in its place?", yes=yes)
+    made = apply_restore(plan, file, keys, passphrase, root)
+    renamed = [] if old is None else [f"  the old folder is now {old}"]
+    return made, [f"restored {plan.directory} as it was on {_time_text(made)} UTC", *renamed]
 
 
 def _renew_keys(
-    directory: Path, root_key: Path, passphrase_file: Path | None, *, yes: bool
-) -> tuple[bool, list[str]]:
-    """Make new keys for a node, and rename the old keys and databases.
-
-    Returns whether the node still has its whole log, and the messages for the administrator.
-    """
-    config, suffix = load_config(directory), _lost_suffix()
+    directory: Path, root: RootKey, passphrase_file: Path | None, *, yes: bool
+) -> tuple[Origin, list[str]]:
+    """Ask, then give a node new keys and a new era; return the era's name and the lines to show."""
+    config = load_config(directory)
+    plan = plan_renewal(config, root, now())
+    suffix = plan.suffix
     question = f"Make new keys for {config.agency}? The old files in {directory} are renamed to ...{suffix}."
     check_wanted(question, yes=yes)
     passphrase = take_passphrase(passphrase_file, NODE_KEYS, is_new=True)
-    if is_passphrase_of(root_key, passphrase):
-        raise same_passphrase_error()
-    is_whole = put_aside(config, suffix, int(now().timestamp() * 1000))
-    make_keys(directory, config.agency, passphrase)
-    return is_whole, [
+    is_whole = apply_renewal(plan, passphrase, now())
+    origin = continue_log(config, KEYS_LOST, root, passphrase, now, is_whole=is_whole)
+    return origin, [
         f"{config.agency} has new keys; the old files in {directory} now end in {suffix}",
         f"  write the new passphrase into /etc/pledger/{config.agency}.passphrase",
         "  the next backup replaces the copy of the old keys; older backups open only with that copy",
         "  once the node runs, grant each member of staff the rights again (pledger staff grant); then they "
         "open pledger office, which sends the contents again",
     ]
-
-
-def _make_directory(url: str, ledger_id: bytes, root: bytes, directory: Path, listen: str | None) -> None:
-    """Rebuild a lost agency directory from the rosters, keys and first entry at another agency's node."""
-    with HttpClient(url) as client:
-        source = HttpSource(client)
-        rosters = read_checked_rosters(source, ledger_id)
-        agency = next((name for name, key in rosters[-1].agencies.items() if key == root), None)
-        if agency is None:
-            raise Usage("no agency of the ledger has this root key")
-        pairs = [
-            (roster.raw, read_tree_file(source, RosterPath(roster.version, is_note=True)) or b"")
-            for roster in rosters
-        ]
-        cards = parse_card_entries(client.run(fetch_cards())[0], rosters[-1], ledger_id)
-        raw = client.run(fetch_opening(Origin(rosters[0].ledger, agency)))
-    if agency not in cards or raw is None:
-        raise Usage("{url} has no log of {agency}: name the node of another agency", url, agency)
-    opening = parse_leaf(raw).entry
-    if opening.header.ledger_id != ledger_id or not all(verify_many([opening.signed_message])):
-        raise VerificationError(
-            "{url} shows a false opening of {agency}: name the node of another agency", url, agency
-        )
-    [own_url, *_] = cards[agency].card.urls
-    peers = {name: list(placed.card.urls) for name, placed in cards.items() if name != agency}
-    default = BEHIND_A_WEB_SERVER if own_url.startswith("https") else listen_address(own_url)
-    text = format_config(
-        ledger=rosters[0].ledger, agency=agency, url=own_url, listen=listen or default, peers=peers
-    )
-    make_folder(directory / "keys", mode=0o700)
-    make_folder(directory / ROSTER_DIRECTORY)
-    for number, pair in enumerate(pairs, 1):
-        save_roster(directory, number, pair)
-    save_opening(directory, opening)
-    create_file(directory / FILE_NAME, text.encode())
 
 
 def _check_backup(file: Path, keys: Path, passphrase: str) -> None:

@@ -11,25 +11,21 @@ The files that pass between the machines contain no secrets. Planning changes on
 
 from __future__ import annotations
 
-import os
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
 import click
 
-from cli.commands.agency import (
-    ROTATED,
-    CardChanges,
+from cli.terminal import output
+from cli.terminal.agency_prompts import (
     check_registrars,
-    new_keys,
+    passphrase_for,
     registrar_option,
     registrar_options,
+    unlock_root_key,
 )
-from cli.commands.agency_new import ROOT_KEY_FILE, read_root_key
-from cli.terminal import output
 from cli.terminal.options import (
     EXISTING_FILE,
     FILE,
@@ -43,29 +39,30 @@ from cli.terminal.options import (
     yes_option,
 )
 from cli.terminal.prompts import check_wanted
-from ledger.crypto import SEED_BYTES, SigningKey
 from ledger.days import hour_text
-from ledger.errors import MissingData
-from ledger.governance.authorization import PlacedCard
-from ledger.governance.events import KEYS_MAX, REASONS, Card, Reconcile, Revoke, parse_governance
-from ledger.origin import Origin, parse_origin
+from ledger.governance.events import REASONS
 from ledger.records.entry import Entry
+from node.admin.cards import read_entry_file
+from node.admin.eras import (
+    EraDecision,
+    apply_era,
+    install_opening,
+    opening_parts,
+    plan_era,
+    planned_card,
+    preview_era,
+    sign_opening,
+)
+from node.admin.keys import ROOT_KEY_FILE, ROTATED, RootKey, check_root_key
 from node.directory.config import Config, load_config
-from node.directory.opening_file import card_of, save_era_opening
-from node.directory.rosters import load_rosters
-from node.own_log.keyring import needed_keys
+from node.directory.opening_file import card_of
 from node.reconcile import repair
-from node.service.health import open_cosignature_history
 from node.service.node import NODE_KEY_FILE
-from node.witness.cosignature_history import CosignatureHistory
 from pledger.answer import Part, Table
 from pledger.base.files import PUBLIC_MODE, read_file, replace_file
-from pledger.base.keyfile import SEALING, public_key_of, read_public_keys, use_of
 from pledger.errors import Usage
-from pledger.protocol.submission import ENTRY_FILE_BYTES_MAX, format_entry_file, parse_entry_file
+from pledger.protocol.submission import format_entry_file
 
-FORK = "fork"
-SECONDS_IN_HOUR = 3600
 ENTRIES_SHOWN = 50
 """Most entry ids in the table. ``--json`` shows all of them."""
 _REASON = {
@@ -78,20 +75,6 @@ _REASON = {
     "root_changed": "the agency has another root key",
 }
 """Reason for a new era to the sentence that explains it."""
-_TWO_WITNESSES = (FORK, "restored")
-"""Reasons after which the witness key needs to be replaced. Another machine, or this machine before, may have
-cosigned checkpoints that the node does not know. The node must not sign with the same key again."""
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class EraDecision:
-    """The operator's decisions about a new era."""
-
-    reason_code: str | None
-    rotate: Sequence[str]
-    """Uses of the keys to replace together with the log key."""
-    revoke: Sequence[bytes]
-    """Staff keys to revoke."""
 
 
 def decision_options(function: Any) -> Any:
@@ -135,14 +118,19 @@ def plan(
 
     With -o the new keys are made and kept in keys/node.key. Needs no root key, and works while the node runs.
     """
-    wish = EraDecision(reason_code=reason_code, rotate=rotate, revoke=revoke)
-    foreseen = plan_era(load_config(directory), wish, passphrase_file if target else None, make=bool(target))
-    if target is not None:
-        replace_file(target, repair.format_draft(foreseen), mode=PUBLIC_MODE)
-    registrars = [key.hex() for key in _planned_card(foreseen).registrar_keys]
+    decision = EraDecision(reason_code=reason_code, rotate=rotate, revoke=revoke)
+    config = load_config(directory)
+    if target is None:
+        foreseen = preview_era(config, decision, now())
+    else:
+        planned = plan_era(config, decision, now())
+        draft = apply_era(planned, passphrase_for(planned.rotation, passphrase_file))
+        replace_file(target, draft, mode=PUBLIC_MODE)
+        foreseen = planned.era
+    registrars = [key.hex() for key in planned_card(foreseen).registrar_keys]
     output.show(
         foreseen.value | {"draft": None if target is None else str(target), "registrars": registrars},
-        *describe_plan(foreseen),
+        *_describe_plan(foreseen),
         *(_next_steps(directory, target, foreseen)),
     )
 
@@ -166,7 +154,7 @@ def sign(
 ) -> None:
     """Sign a drafted opening with the root key. Needs only the draft and the key file."""
     raw = read_file(draft, bytes_max=repair.DRAFT_BYTES_MAX)
-    entry = repair.sign_draft(raw, read_root_key(key_file or directory / ROOT_KEY_FILE, root_passphrase_file))
+    entry = sign_opening(raw, unlock_root_key(key_file or directory / ROOT_KEY_FILE, root_passphrase_file))
     check_registrars(card_of(entry), registrars)
     replace_file(target, format_entry_file(entry), mode=PUBLIC_MODE)
     output.show(
@@ -213,10 +201,10 @@ def open_command(
             raise Usage(
                 "FILE is signed already: --reason, --rotate, --revoke and --root-key cannot be used with it"
             )
-        entry = parse_entry_file(read_file(entry_file, bytes_max=ENTRY_FILE_BYTES_MAX), str(entry_file))
+        entry = read_entry_file(entry_file)
         shown: list[Part] = _describe_opening(entry)
     else:
-        wish = EraDecision(reason_code=reason_code, rotate=rotate, revoke=revoke)
+        decision = EraDecision(reason_code=reason_code, rotate=rotate, revoke=revoke)
         key_file = key_file or directory / ROOT_KEY_FILE
         if not key_file.is_file():
             raise Usage(
@@ -224,10 +212,9 @@ def open_command(
                 "key is kept, and give the signed file; or name the key with --root-key",
                 key_file,
             )
-        root = read_root_key(key_file, root_passphrase_file)
-        entry, shown = confirm_and_sign(config, wish, root, passphrase_file, yes)
-    origin = check_can_open(config, entry)
-    save_era_opening(config.directory, entry)
+        root = unlock_root_key(key_file, root_passphrase_file)
+        entry, shown = _confirm_and_sign(config, decision, root, passphrase_file, yes)
+    origin = install_opening(config, entry)
     output.show(
         _opening_value(entry) | {"opening": str(config.directory / "era.entry")},
         *shown,
@@ -240,50 +227,7 @@ def open_command(
 COMMANDS = [group("era", "Repair the log with a new era: plan, sign, open.", plan, sign, open_command)]
 
 
-def plan_era(
-    config: Config, wish: EraDecision, passphrase_file: Path | None, *, make: bool
-) -> repair.PlannedEra:
-    """Plan the repair of the agency's log: which entries a new era keeps, moves and rejects.
-
-    With ``make``, also make the new keys and store them in the key files. Raises `MissingData` if the node
-    has nothing of its log, and `Usage` if no reason is known.
-    """
-    with open_cosignature_history(config) as cosignature_history:
-        eras = cosignature_history.logs.eras(config.agency)
-        if not eras and len(cosignature_history.rosters()[-1].agencies) == 1:
-            raise MissingData(
-                "the log of {agency} is not here, and no other agency has it: restore the newest backup "
-                "(pledger restore)",
-                config.agency,
-            )
-        if not eras:
-            raise MissingData(
-                "the log of {agency} is not here: start the node first (pledger node run), so that it "
-                "fetches it back from the other agencies",
-                config.agency,
-            )
-        newest, reason = eras[-1], _repair_reason(cosignature_history, eras, wish)
-        if reason in _TWO_WITNESSES:
-            wish = replace(wish, rotate=tuple(dict.fromkeys((*wish.rotate, "witness"))))
-        before = cosignature_history.logs.state(newest).authority.card
-        if before is None:
-            raise MissingData(
-                "{own} has no card: start the node first, so that it fetches its log back", newest
-            )
-        number = repair.next_number(cosignature_history.logs, newest)
-        made = (
-            _make_era_keys(config, before, wish, passphrase_file, number) if make else _placeholder_keys(wish)
-        )
-        changes = repair.EraChanges(
-            log_key=made["log"],
-            reason_code=reason,
-            card=_card_changes(before.card, made),
-            revokes=tuple(Revoke(key=key, suspect_from=None) for key in wish.revoke),
-        )
-        return repair.plan(cosignature_history, newest, int(now().timestamp()) // SECONDS_IN_HOUR, changes)
-
-
-def describe_plan(foreseen: repair.PlannedEra) -> list[Part]:
+def _describe_plan(foreseen: repair.PlannedEra) -> list[Part]:
     """Describe a planned repair: which entries are kept, moved and rejected, and where the branches part."""
     value = foreseen.value
     kept, moved, rejected = value["kept"], value["moved"], value["rejected"]
@@ -321,52 +265,8 @@ def describe_plan(foreseen: repair.PlannedEra) -> list[Part]:
     return parts
 
 
-def check_can_open(config: Config, entry: Entry) -> Origin:
-    """Check that this node can restart its log with a signed first entry; return the name of the new era.
-
-    Raises `Usage` if the entry is for another node, if it is old, or if this node does not have its keys.
-    """
-    card = card_of(entry)
-    origin = parse_origin(card.origin)
-    if (origin.ledger, origin.agency) != (config.ledger, config.agency):
-        raise Usage(
-            "this opens {origin}, but {directory} belongs to {ledger}/{agency}",
-            origin,
-            config.directory,
-            config.ledger,
-            config.agency,
-        )
-    with open_cosignature_history(config) as cosignature_history:
-        newest = max((origin.era for origin in cosignature_history.logs.eras(config.agency)), default=0)
-    if origin.era <= newest:
-        raise Usage(
-            "era {newest} of {agency} is here already: this opening of era {era} is old",
-            newest,
-            config.agency,
-            origin.era,
-        )
-    path = config.directory / NODE_KEY_FILE
-    stored = {(use_of(name), key) for name, key in read_public_keys(path).keys.items()}
-    if missing := [use for use, key in needed_keys(card) if (use, key) not in stored]:
-        raise Usage(
-            "{path} lacks the {lacking} key that this opening names: put the key file there that "
-            "`pledger era plan` changed, or plan again",
-            path,
-            ", ".join(missing),
-        )
-    return origin
-
-
-def check_root_key(config: Config, root: SigningKey) -> None:
-    """Raise `Usage` unless the newest roster in an agency's directory names this root key for the agency."""
-    if load_rosters(config)[0][-1].agencies.get(config.agency) != root.public_key:
-        raise Usage(
-            "this is not the root key of {agency}: give the right file with --root-key", config.agency
-        )
-
-
-def confirm_and_sign(
-    config: Config, wish: EraDecision, root: SigningKey, passphrase_file: Path | None, yes: bool
+def _confirm_and_sign(
+    config: Config, decision: EraDecision, root: RootKey, passphrase_file: Path | None, yes: bool
 ) -> tuple[Entry, list[Part]]:
     """Show the plan for a log's repair, ask the user, then make new keys and sign the new era's first entry.
 
@@ -375,73 +275,15 @@ def confirm_and_sign(
     """
     check_root_key(config, root)
     question = f"Open a new era of {config.agency}'s log? It cannot be taken back."
-    check_wanted(question, *describe_plan(plan_era(config, wish, None, make=False)), yes=yes)
-    foreseen = plan_era(config, wish, passphrase_file, make=True)
-    entry = repair.sign_draft(repair.format_draft(foreseen), root)
-    return entry, describe_plan(foreseen) if yes else []
-
-
-def _repair_reason(cosignature_history: CosignatureHistory, eras: Sequence[Origin], wish: EraDecision) -> str:
-    """Return why the log is repaired: the operator's reason, or a known fork; else raise `Usage`."""
-    if wish.reason_code is not None:
-        return wish.reason_code
-    if cosignature_history.forks.is_forked(eras[-1]):
-        return FORK
-    raise Usage(
-        "no fork of {eras} is known here: give the reason with --reason ({reasons})",
-        eras[-1],
-        ", ".join(REASONS),
-    )
-
-
-def _make_era_keys(
-    config: Config, before: PlacedCard, wish: EraDecision, passphrase_file: Path | None, number: int
-) -> dict[str, bytes]:
-    """Make new keys for the repaired log, store them in the key files, and return the public keys by use.
-
-    Raises `Usage` if the node's key file is missing.
-    """
-    path = config.directory / NODE_KEY_FILE
-    if not path.exists():
-        raise Usage(
-            "{path} is not here: put back the copy that was kept apart, even an old one; its log "
-            "key may be lost, but without its master key no record in the key database opens",
-            path,
-        )
-    changes = CardChanges(rotate=["log", *wish.rotate], add=(), drop=(), void_from=None, urls=())
-    return new_keys(config.directory, before, changes, passphrase_file, number)
-
-
-def _placeholder_keys(wish: EraDecision) -> dict[str, bytes]:
-    """Return random public keys for a plan that is only shown. Nobody has the secrets of these keys."""
-    return {use: public_key_of(use, os.urandom(SEED_BYTES)) for use in ("log", *wish.rotate)}
-
-
-def _card_changes(card: Card, made: Mapping[str, bytes]) -> dict[str, Any]:
-    """Return the fields of the agency's card that change because keys were made anew, except the log key."""
-    changed: dict[str, Any] = {}
-    for use in ("witness", "node", SEALING):
-        if use in made:
-            changed[f"{use}_key"] = made[use]
-    if "desk" in made:
-        changed["desk_keys"] = (made["desk"], *card.desk_keys)[:KEYS_MAX]
-    if "registrar" in made:
-        changed["registrar_keys"] = (made["registrar"],)
-    return changed
-
-
-def _opening_parts(entry: Entry) -> tuple[Card, Reconcile]:
-    """Return the card and the `Reconcile` record in the first entry of a repaired log; else raise `Usage`."""
-    records = [parse_governance(body) for body in entry.bodies]
-    reconcile = next((record for record in records if isinstance(record, Reconcile)), None)
-    if reconcile is None:
-        raise Usage("this is not the opening of a later era: it does not say what is kept")
-    return card_of(entry), reconcile
+    check_wanted(question, *_describe_plan(preview_era(config, decision, now())), yes=yes)
+    planned = plan_era(config, decision, now())
+    entry = sign_opening(apply_era(planned, passphrase_for(planned.rotation, passphrase_file)), root)
+    return entry, _describe_plan(planned.era) if yes else []
 
 
 def _opening_value(entry: Entry) -> dict[str, Any]:
     """Summarise the first entry of a repaired log as JSON: reason, and kept, moved and rejected entries."""
-    card, reconcile = _opening_parts(entry)
+    card, reconcile = opening_parts(entry)
     return {
         "entry_id": entry.header.entry_id.hex(),
         "origin": card.origin,
@@ -479,12 +321,6 @@ def _count_text(number: int) -> str:
     return f"{number} {'entry' if number == 1 else 'entries'}"
 
 
-def _planned_card(foreseen: repair.PlannedEra) -> Card:
-    """Return the agency's new card of keys from the plan for a log's repair."""
-    records = map(parse_governance, foreseen.plan.bodies)
-    return next(record for record in records if isinstance(record, Card))
-
-
 def _next_steps(directory: Path, target: Path | None, foreseen: repair.PlannedEra) -> list[str]:
     """Return the lines that say which command to type after ``era plan``."""
     if target is None:
@@ -496,5 +332,5 @@ def _next_steps(directory: Path, target: Path | None, foreseen: repair.PlannedEr
     return [
         f"drafted: {target}; the new keys are in {directory / NODE_KEY_FILE}",
         f"  next, where the root key is kept: pledger era sign {target} --root-key root.key -o era.entry "
-        f"{registrar_options(_planned_card(foreseen))}",
+        f"{registrar_options(planned_card(foreseen))}",
     ]

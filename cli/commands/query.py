@@ -15,7 +15,13 @@ from pledger.protocol.messages import ProblemAnswer
 from pledger.spoken import line_of as record_line
 from pledger.spoken import spoken
 from pledger.workspace.session import Session
-from pledger.workspace.sharing import AnsweredQuery, look_for_ended, only_other_agency, query, tell_destroyed
+from pledger.workspace.sharing import (
+    destroy_reminder,
+    look_for_ended,
+    only_other_agency,
+    query,
+    tell_destroyed,
+)
 
 
 @command(
@@ -60,17 +66,6 @@ def query_command(session: Session, digits: tuple[str, ...], agency: str | None,
         output.show({"destroyed": ended_share.ending}, text)
         return
     _show_shared(session, number, agency or only_other_agency(session))
-
-
-def destroy_reminder(asked: AnsweredQuery) -> str:
-    """Return a message that asks staff to destroy their notes, because a family stopped sharing records."""
-    return say(
-        "The family behind number …{ending} of {agency} ended the share on {day}: destroy all your notes, "
-        "then type pledger query {ending} --destroyed",
-        asked.ending,
-        asked.agency,
-        asked.ended,
-    )
 
 
 def _show_shared(session: Session, number: str, agency: str) -> None:

@@ -11,6 +11,9 @@ certain place in the log are marked as suspect. A colleague's computer gives bac
 The command reads only the public log, and opens no record of a child. An entry shows its key and the number
 of its records, rounded up to a power of two. The registrar's grants say which school a key belongs to. So the
 result is an estimate, and says nothing about a pupil, class or mark.
+
+The registrar's commands import ``node.admin`` when they run, so that the commands of staff load no server
+code.
 """
 
 from __future__ import annotations
@@ -19,22 +22,13 @@ import csv
 import datetime
 import io
 import os
-from collections import Counter, defaultdict
-from collections.abc import Iterable, Sequence
-from contextlib import ExitStack, suppress
-from dataclasses import dataclass, field
+from collections.abc import Sequence
+from contextlib import ExitStack
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import click
 
-from cli.commands.registrar_directory import (
-    AgencyDirectory,
-    open_agency,
-    scope_for,
-    sign_governance,
-    submit_governance,
-)
 from cli.terminal import output
 from cli.terminal.options import (
     FILE,
@@ -52,32 +46,20 @@ from cli.terminal.options import (
     unit_options,
 )
 from cli.terminal.prompts import take_passphrase
-from ledger.days import day_number, day_of
-from ledger.errors import LedgerError, Malformed
+from ledger.crypto import SigningKey
+from ledger.days import day_of
+from ledger.errors import LedgerError
 from ledger.governance.authorization import Authority
-from ledger.governance.events import (
-    Grant,
-    Revoke,
-    make_scope,
-    parse_governance,
-    parse_scope,
-    scope_commitment,
-)
-from ledger.log.leaf import parse_leaf
 from ledger.origin import Place
-from ledger.records.vocabulary import shape_of
 from ledger.sentence import Sentence
-from ledger.verify.rosters import read_checked_rosters
 from pledger.answer import Table
 from pledger.base.files import create_file
-from pledger.client.http_client import HttpClient
-from pledger.dossier.sources import HttpSource
 from pledger.errors import Usage
 from pledger.i18n import headings, say, say_word, translated
-from pledger.protocol.messages import ProblemAnswer
-from pledger.workspace.delivery import Delivery, author_at
-from pledger.workspace.outbox import Outbox, entry_files
-from pledger.workspace.public_log import authority_at, checked_node, read_log
+from pledger.workspace.lost_key import SuspectEntries, find_suspect_entries
+from pledger.workspace.outbox import entry_files
+from pledger.workspace.public_log import authority_at, checked_node
+from pledger.workspace.receipts import lines_of
 from pledger.workspace.settings import (
     Settings,
     Workspace,
@@ -88,6 +70,9 @@ from pledger.workspace.settings import (
     put_aside,
 )
 from pledger.workspace.submit import remark_others
+
+if TYPE_CHECKING:
+    from node.admin.grants import AgencyDirectory, SentEntry
 
 
 @command(
@@ -154,7 +139,12 @@ def connect_command(url: str, home: Path) -> None:
 @home_option
 def list_command(agency_dir: Path | None, url: str | None, home: Path) -> None:
     """Show who was granted and revoked, from the agency's public log (checked as it is read)."""
-    target = open_agency(agency_dir, url).target if agency_dir else open_workspace(home).target()
+    if agency_dir:
+        from node.admin.grants import open_agency
+
+        target = open_agency(agency_dir, url).target
+    else:
+        target = open_workspace(home).target()
     with output.progress() as progress:
         authority = authority_at(url or target.url, target, progress)
     rows = [row for key in authority.grants for row in _grant_rows(authority, key)]
@@ -266,18 +256,15 @@ def grant_command(
     office or a club, adds its results to those of all schools too. The log shows key and days; all else is in
     it as a salted commitment only.
     """
+    from node.admin.grants import grant_key, keys_by_unit, open_agency, scope_for
+
     if valid_from > valid_until:
         raise Usage("--from {first_day} is after --until {last_day}", valid_from, valid_until)
     agency = open_agency(agency_dir, url)
     unit, is_office = unit_of(school, office)
     scope = scope_for(agency.roster.record_schema, role, kinds, unit=unit, is_office=is_office)
-    opening = make_scope(scope, os.urandom(16))
-    grant = Grant(
-        key=key,
-        scope=scope_commitment(opening),
-        valid_from=day_number(valid_from),
-        valid_until=day_number(valid_until),
-    )
+    registrar = _unlock_registrar(agency, passphrase_file)
+    sent = grant_key(agency, registrar, key, scope, now(), valid_from=valid_from, valid_until=valid_until)
     value = {"key": key.hex(), "role": role, "unit": unit, "is_office": is_office, "kinds": list(scope.kinds)}
     value |= {"from": valid_from.isoformat(), "until": valid_until.isoformat()}
     line = say(
@@ -289,8 +276,8 @@ def grant_command(
         valid_until,
         plural="granted: {role} of {unit}, {count} kinds, {first_day} to {last_day}",
     )
-    outbox = _sign_and_submit(agency, grant, (opening,), passphrase_file, value, line)
-    if len(keys_by_unit(outbox)[unit]) == 1:
+    _show_sent(sent, value, line)
+    if len(keys_by_unit(agency.outbox(registrar))[unit]) == 1:
         output.remark(
             say(
                 "{unit} has only one key so far. Some tasks need two people: entering a family's consent "
@@ -310,7 +297,10 @@ def revoke_command(
     key: bytes, suspect_from: Place | None, agency_dir: Path, url: str | None, passphrase_file: Path | None
 ) -> None:
     """Revoke the staff KEY. Its earlier records stay valid; a revoked key is never granted again."""
+    from node.admin.grants import open_agency, revoke_key
+
     agency = open_agency(agency_dir, url)
+    sent = revoke_key(agency, _unlock_registrar(agency, passphrase_file), key, suspect_from, now())
     suspect = None if suspect_from is None else f"{suspect_from.era}:{suspect_from.index}"
     value = {"key": key.hex(), "suspect_from": suspect}
     line = (
@@ -318,100 +308,22 @@ def revoke_command(
         if suspect is None
         else say("revoked; its entries from {suspect} on are marked suspect", suspect)
     )
-    _sign_and_submit(agency, Revoke(key=key, suspect_from=suspect_from), (), passphrase_file, value, line)
+    _show_sent(sent, value, line)
 
 
-def _sign_and_submit(
-    agency: AgencyDirectory,
-    record: Grant | Revoke,
-    scopes: tuple[bytes, ...],
-    passphrase_file: Path | None,
-    value: dict[str, Any],
-    line: str,
-) -> Outbox:
-    """Sign a grant or revocation as registrar, send it and show the result. Return the registrar's outbox."""
-    what = say("the registrar key in {path}", agency.path)
-    registrar = agency.unlock(take_passphrase(passphrase_file, what))
-    for opening in scopes:
-        _check_code(parse_scope(opening).unit, keys_by_unit(agency.outbox(registrar)))
-    author = author_at(now(), registrar, agency.target.ledger_id, agency.target.agency)
-    stored = sign_governance([record], author, scopes)
-    delivery = submit_governance(agency, stored, author)
-    remark_others(output.remark, delivery, [stored])
-    index = _index_of(delivery, stored.entry_id)
+def _unlock_registrar(agency: AgencyDirectory, passphrase_file: Path | None) -> SigningKey:
+    return agency.unlock(take_passphrase(passphrase_file, say("the registrar key in {path}", agency.path)))
+
+
+def _show_sent(sent: SentEntry, value: dict[str, Any], line: str) -> None:
+    """Show where the log has a grant or revocation; else raise the error that stopped it."""
+    output.remark(*lines_of(sent.renewal))
+    remark_others(output.remark, sent.delivery, [sent.stored])
+    index = sent.index()
     output.show(
-        {**value, "entry_id": stored.entry_id.hex(), "index": index},
+        {**value, "entry_id": sent.stored.entry_id.hex(), "index": index},
         say("{line}; entry at index {index}", line, index),
     )
-    return agency.outbox(registrar)
-
-
-def _check_code(unit: str, known: Iterable[str]) -> None:
-    """Raise `Usage` if a school's code looks like the code of another school.
-
-    With a mistyped code, the portfolios of the school would not be found.
-    """
-    for known_code in known:
-        if known_code != unit and shape_of(known_code) == shape_of(unit):
-            raise Usage(
-                "{unit} looks like {other}, for which you have granted keys, but has other letters (Russian "
-                "and Latin ones look alike). Copy the code from there, or give this school another code",
-                unit,
-                known_code,
-            )
-
-
-def keys_by_unit(outbox: Outbox, *, with_revoked: bool = False) -> dict[str, set[bytes]]:
-    """Return the keys that the registrar has granted, by school or office.
-
-    Revoked keys are included only if ``with_revoked`` is true.
-    """
-    granted, revoked = defaultdict[str, set[bytes]](set), set[bytes]()
-    for stored in outbox.entries():
-        scopes = {scope_commitment(opening): parse_scope(opening) for opening in stored.submission.scopes}
-        for record in map(parse_governance, stored.submission.entry.bodies):
-            if isinstance(record, Grant):
-                granted[scopes[record.scope].unit].add(record.key)
-            elif isinstance(record, Revoke):
-                revoked.add(record.key)
-    excluded = set() if with_revoked else revoked
-    return {unit: keys - excluded for unit, keys in granted.items() if keys - excluded}
-
-
-def _index_of(delivery: Delivery, entry_id: bytes) -> int | None:
-    """Return the log index at which a sent entry was accepted; else raise the error that stopped it."""
-    for outcome in delivery.of([entry_id]):
-        if outcome.problem is not None:
-            raise ProblemAnswer(outcome.problem)
-        return outcome.index
-    assert delivery.stopped is not None
-    raise delivery.stopped
-
-
-@dataclass(slots=True)
-class _LostKeyScan:
-    """Finds the place in the log where the day of the loss begins, and counts the later entries of the lost
-    key."""
-
-    key: bytes
-    day: int
-    start: Place | None = None
-    count: int = 0
-    end: Place = field(default_factory=lambda: Place(1, 0))
-
-    def take(self, place: Place, raw: bytes) -> None:
-        """Read a log entry; from the day of the loss on, note the first place and count the key's entries."""
-        self.end = Place(place.era, place.index + 1)
-        with suppress(Malformed):
-            leaf = parse_leaf(raw)
-            if leaf.day >= self.day:
-                self.start = self.start or place
-                self.count += leaf.header.author == self.key
-
-    @property
-    def place(self) -> Place:
-        """The place of the first log entry since the day of the loss; else the end of the log."""
-        return self.end if self.start is None else self.start
 
 
 @command(
@@ -436,7 +348,7 @@ def lost_command(key: bytes | None, since: datetime.date | None, set_aside: bool
     if set_aside and lost != own_key:
         raise Usage("{home} does not contain the lost key, so it was not archived", home)
     written = _find_entries_of(workspace, lost, since) if since else None
-    suspect = f"{written.place.era}:{written.place.index}" if written else ""
+    suspect = f"{written.start.era}:{written.start.index}" if written else ""
     unsent = len(entry_files(workspace.outbox_path)) if lost == own_key else None
     kept = put_aside(workspace) if set_aside else None
     steps = _steps_after_loss(workspace.settings, lost.hex(), suspect)
@@ -480,25 +392,19 @@ def lost_command(key: bytes | None, since: datetime.date | None, set_aside: bool
     )
 
 
-def _find_entries_of(workspace: Workspace, lost: bytes, since: datetime.date) -> _LostKeyScan | None:
+def _find_entries_of(workspace: Workspace, lost: bytes, since: datetime.date) -> SuspectEntries | None:
     """Read the node's public log to find the entries of the lost key.
 
     Return None if the log cannot be read. The registrar can find the place later.
     """
-    written = _LostKeyScan(lost, day_number(since))
     try:
-        target = workspace.target()
-        with HttpClient(target.url) as client, output.progress() as progress:
-            source = HttpSource(client)
-            rosters = read_checked_rosters(source, target.ledger_id)
-            for place, raw in read_log(source, target.ledger_id, rosters, target.agency, progress).leaves():
-                written.take(place, raw)
+        with output.progress() as progress:
+            return find_suspect_entries(workspace.target(), lost, since, progress)
     except LedgerError as error:
         output.remark(
             say("the log could not be read, so the place is not known: {problem}", translated(str(error)))
         )
         return None
-    return written
 
 
 def _steps_after_loss(settings: Settings, key: str, suspect: str) -> Sequence[tuple[str, str, str]]:
@@ -563,32 +469,19 @@ def recorded_command(
     passphrase_file: Path | None,
 ) -> None:
     """Say which schools have recorded their marks, by the number of records that their keys have signed."""
+    from node.admin.grants import count_records, open_agency
+
     today = now().date()
     if not like < since <= today:
         raise Usage(
             "--like {earlier} must be before --since {first}, which must not be after today", like, since
         )
     agency = open_agency(agency_dir, url)
-    registrar = agency.unlock(
-        take_passphrase(passphrase_file, say("the registrar key in {path}", agency.path))
-    )
-    granted = keys_by_unit(agency.outbox(registrar), with_revoked=True)
-    schools = {key: unit for unit, keys in granted.items() for key in keys}
-    days = (today - since).days + 1
-    counted = {first: Counter[str]() for first in (since, like)}
-    with HttpClient(agency.target.url) as client, output.progress() as progress:
-        source, ledger_id = HttpSource(client), agency.target.ledger_id
-        log = read_log(source, ledger_id, list(agency.rosters), agency.target.agency, progress)
-        for _, raw in log.leaves():
-            with suppress(Malformed):
-                leaf = parse_leaf(raw)
-                school = schools.get(leaf.header.author)
-                for first, count in counted.items():
-                    if school and 0 <= leaf.day - day_number(first) < days:
-                        count[school] += leaf.header.records_count
+    registrar = _unlock_registrar(agency, passphrase_file)
+    with output.progress() as progress:
+        counts = count_records(agency, registrar, (since, like), (today - since).days + 1, progress)
     rows = [
-        [unit, _state(counted[since][unit], counted[like][unit]), counted[since][unit], counted[like][unit]]
-        for unit in sorted(granted)
+        [unit, _state(count[since], count[like]), count[since], count[like]] for unit, count in counts.items()
     ]
     text = io.StringIO()
     csv.writer(text).writerows([COLUMNS, *rows])

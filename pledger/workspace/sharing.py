@@ -21,7 +21,7 @@ from ledger.records.slip import share_mark, share_of
 from ledger.sentence import Sentence
 from pledger.base.files import read_file, replace_file
 from pledger.errors import Usage
-from pledger.i18n import current, translated
+from pledger.i18n import current, say, translated
 from pledger.protocol.signed_request import Query, QueryWord, ask_query, ask_scopes
 from pledger.workspace.session import Session
 
@@ -181,3 +181,14 @@ def _save_queries(session: Session, asked: Sequence[AnsweredQuery]) -> None:
     """Replace the workspace's file of queries for records that families share."""
     rows = [{name: getattr(query_, name) for name in AnsweredQuery.__slots__} for query_ in asked]
     replace_file(session.workspace.home / FILE, json.dumps(rows).encode())
+
+
+def destroy_reminder(asked: AnsweredQuery) -> str:
+    """Return a message that asks staff to destroy their notes, because a family stopped sharing records."""
+    return say(
+        "The family behind number …{ending} of {agency} ended the share on {day}: destroy all your notes, "
+        "then type pledger query {ending} --destroyed",
+        asked.ending,
+        asked.agency,
+        asked.ended,
+    )

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import pytest
 
-from cli.commands.registrar_directory import scope_for
 from ledger.errors import LedgerError, Malformed, MissingData, VerificationError
 from ledger.origin import Place
 from ledger.records.vocabulary import Scope
 from ledger.verify.rosters import read_checked_rosters
+from node.admin.grants import scope_for
 from pledger.errors import Usage
 from pledger.workspace.public_log import PublicLog, read_log, target_of
 from tests.support.list_files import RECORD_SCHEMA

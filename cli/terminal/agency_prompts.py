@@ -1,0 +1,64 @@
+"""Asks an agency's operator for the passphrases of keys, and to confirm registrar keys."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from pathlib import Path
+
+import click
+
+from cli.terminal import output
+from cli.terminal.options import HEX32
+from cli.terminal.prompts import check_wanted, take_passphrase
+from ledger.governance.events import Card
+from node.admin.keys import RootKey, Rotation, check_root_key_file, read_root_key
+from pledger.answer import Table
+from pledger.errors import Usage
+
+NODE_KEYS = "the node's keys"
+"""How commands name the keys of node and registrar when they ask for the passphrase."""
+
+
+registrar_option = click.option(
+    "--registrar",
+    "registrars",
+    multiple=True,
+    type=HEX32,
+    help="Public key of a registrar in the draft; without a terminal, give all of them.",
+)
+
+
+def unlock_root_key(path: Path, root_passphrase_file: Path | None) -> RootKey:
+    """Return the root key in a key file; raise `Usage` before asking if the file has no root key."""
+    check_root_key_file(path)
+    return read_root_key(path, take_passphrase(root_passphrase_file, f"the root key in {path}", is_root=True))
+
+
+def passphrase_for(rotation: Rotation, passphrase_file: Path | None) -> str | None:
+    """Return the passphrase of the node's keys; None, without asking, if there is no new key to store."""
+    return None if rotation.is_stored else take_passphrase(passphrase_file, NODE_KEYS)
+
+
+def check_registrars(drafted: Card, named: Sequence[bytes]) -> None:
+    """Ask the user to confirm the registrar keys on the draft of an agency's card of keys and addresses.
+
+    Keys in ``named`` are known already. For all other keys the user is asked. Raises `click.Abort` if the
+    answer is no, and `Usage` if there is no terminal to ask. The draft comes from a file, in which somebody
+    could have added an accomplice's key. False keys of the node would be noticed, because the node must have
+    their secrets.
+    """
+    unknown = [key.hex() for key in drafted.registrar_keys if key not in named]
+    if unknown and not output.is_attended():
+        raise Usage(
+            "the draft lets these keys grant rights to staff: {unknown}; if they are your "
+            "registrars', add --registrar KEY for each",
+            ", ".join(unknown),
+        )
+    if unknown:
+        table = Table(columns=["registrar keys"], rows=[[key] for key in unknown])
+        check_wanted("They may grant rights to staff. Are these your registrars' keys?", table, yes=False)
+
+
+def registrar_options(drafted: Card) -> str:
+    """Return ``--registrar KEY`` options for a card's registrars. ``sign`` then refuses a changed draft."""
+    return " ".join(f"--registrar {key.hex()}" for key in drafted.registrar_keys)

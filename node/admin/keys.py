@@ -1,0 +1,210 @@
+"""Makes, unlocks and rotates the keys of an agency, and changes the passphrases of key files.
+
+The root key has its own passphrase, because the node's passphrase is stored on the server.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass, field
+from pathlib import Path
+
+from ledger.crypto import SEED_BYTES, SigningKey
+from ledger.governance.events import Card
+from node.directory.config import Config
+from node.directory.rosters import load_rosters
+from node.service.node import NODE_KEY_FILE
+from pledger.base import keyfile
+from pledger.base.files import make_folder
+from pledger.base.keyfile import (
+    MASTER,
+    ROOT,
+    change_key_file,
+    change_passphrase,
+    check_new_passphrase,
+    is_passphrase_of,
+    public_key_of,
+    read_key_file,
+    read_public_keys,
+    root_key_files,
+    use_of,
+    write_key_file,
+)
+from pledger.errors import Usage
+
+ROOT_KEY_FILE = "keys/root.key"
+REGISTRAR_KEY_FILE = "keys/registrar.key"
+NODE_SECRETS = ("log", "witness", "node", "desk", "sealing", "master")
+REGISTRAR = "registrar"
+ROTATED = (*(name for name in NODE_SECRETS if name not in ("log", MASTER)), REGISTRAR)
+"""Keys that a new card can replace. The log key changes only with a new era, and the master key never changes
+with a card."""
+RECOVERY = "recovery"
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class RootKey:
+    """An agency's unlocked root key, and the file that it came from."""
+
+    path: Path
+    signer: SigningKey
+
+
+def check_root_key_file(path: Path) -> None:
+    """Raise `Usage` if a file is missing or has no root key. Needs no passphrase."""
+    if not path.is_file() or ROOT not in read_public_keys(path).keys:
+        raise Usage("there is no root key in {path}: name the root key's file with --root-key", path)
+
+
+def read_root_key(path: Path, passphrase: str) -> RootKey:
+    """Decrypt the root key in a key file; raise `Usage` if the file is missing or has other keys."""
+    check_root_key_file(path)
+    return RootKey(path=path, signer=SigningKey(read_key_file(path, passphrase)[ROOT]))
+
+
+def check_root_key(config: Config, root: RootKey) -> None:
+    """Raise `Usage` unless the newest roster in an agency's directory names this root key for the agency."""
+    if load_rosters(config)[0][-1].agencies.get(config.agency) != root.signer.public_key:
+        raise Usage(
+            "this is not the root key of {agency}: give the right file with --root-key", config.agency
+        )
+
+
+def same_passphrase_error() -> Usage:
+    """Return the error for a root key that would have the passphrase of the node."""
+    return Usage(
+        "the root key and the node need different passphrases, because the node's is stored on the server"
+    )
+
+
+def make_keys(directory: Path, agency: str, passphrase: str) -> None:
+    """Make the keys of an agency's registrar and node, and store them encrypted with a passphrase."""
+    make_folder(directory / "keys", mode=0o700)
+    for path, names in ((REGISTRAR_KEY_FILE, ("registrar",)), (NODE_KEY_FILE, NODE_SECRETS)):
+        secrets = {name: os.urandom(32) for name in names}
+        write_key_file(directory / path, agency, secrets, passphrase, os.urandom)
+
+
+def make_recovery_key(path: Path, passphrase: str) -> bytes:
+    """Write a new recovery key into a new key file, and return the public key."""
+    seed = os.urandom(SEED_BYTES)
+    write_key_file(path, RECOVERY, {RECOVERY: seed}, passphrase, os.urandom, cost=keyfile.OFFLINE)
+    return SigningKey(seed).public_key
+
+
+def read_recovery_key(path: Path, passphrase: str) -> SigningKey:
+    """Decrypt the recovery key in a key file."""
+    return SigningKey(read_key_file(path, passphrase)[RECOVERY])
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class KeyFileChange:
+    """The secrets to add to a key file, by name, and the names of the secrets to delete."""
+
+    path: Path
+    added: Mapping[str, bytes] = field(repr=False)
+    retired: Sequence[str]
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Rotation:
+    """New keys for a card. The secrets are only in memory until `apply_rotation` stores them."""
+
+    public: Mapping[str, bytes]
+    """The new public keys by use."""
+    changes: Sequence[KeyFileChange]
+
+    @property
+    def is_stored(self) -> bool:
+        """Whether the key files have all secrets already, so that no passphrase is needed."""
+        return not self.changes
+
+
+def plan_rotation(directory: Path, in_force: Card, uses: Collection[str], number: int) -> Rotation:
+    """Make new keys for ``uses``, for the card with this ``number``. Changes no file.
+
+    If the same card was drafted before, the keys from the first draft are used.
+    """
+    made: dict[str, bytes] = {}
+    changes: list[KeyFileChange] = []
+    suffix = f".{number}"
+    uses_by_file = {NODE_KEY_FILE: set(uses) - {REGISTRAR}, REGISTRAR_KEY_FILE: set(uses) & {REGISTRAR}}
+    for file, wanted in uses_by_file.items():
+        path = directory / file
+        names = {use: f"{use}{suffix}" for use in sorted(wanted)}
+        stored = read_public_keys(path).keys if names else {}
+        added = {name: os.urandom(SEED_BYTES) for name in names.values() if name not in stored}
+        if added:
+            retired = _retired_secrets(stored, in_force, suffix)
+            changes.append(KeyFileChange(path=path, added=added, retired=retired))
+        public = {**stored, **{name: public_key_of(name, seed) for name, seed in added.items()}}
+        made |= {use: public[name] for use, name in names.items()}
+    return Rotation(public=made, changes=changes)
+
+
+def apply_rotation(rotation: Rotation, passphrase: str | None) -> None:
+    """Store the new secrets in the key files. ``passphrase`` may be None if the rotation `is_stored`."""
+    for change in rotation.changes:
+        assert passphrase is not None
+        change_key_file(change.path, change.added, change.retired, passphrase, os.urandom)
+
+
+def _retired_secrets(held: Mapping[str, bytes], card: Card, suffix: str) -> list[str]:
+    """Return the names of the secret signing keys that the current card no longer lists, for deletion.
+
+    Secrets of sealing keys and desk keys stay, because they decrypt older content.
+    """
+    return [
+        name
+        for name, public in held.items()
+        if use_of(name) in ("witness", "node", REGISTRAR)
+        and public not in card.signing_keys
+        and not name.endswith(suffix)
+    ]
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class PassphrasePlan:
+    """The key files that get a new passphrase."""
+
+    paths: Sequence[Path]
+    is_root: bool
+    """Whether the only file is that of a root key."""
+    others: Sequence[Path]
+    """Key files whose passphrase has to differ from the new passphrase."""
+
+
+def plan_passphrase_change(directory: Path, files: Sequence[Path]) -> PassphrasePlan:
+    """Plan a new passphrase for ``files``; without files, for the keys of the node in ``directory``.
+
+    Raises `Usage` if there are no keys, or if a root key would share its passphrase with another file.
+    """
+    node_paths = [
+        path for name in (NODE_KEY_FILE, REGISTRAR_KEY_FILE) if (path := directory / name).is_file()
+    ]
+    paths = list(files) or node_paths
+    if not paths:
+        raise Usage("{directory} has no keys: name the key files", directory)
+    is_root = any(ROOT in read_public_keys(path).keys for path in paths)
+    if is_root and len(paths) > 1:
+        raise same_passphrase_error()
+    others = node_paths if is_root else root_key_files(directory / "keys")
+    return PassphrasePlan(paths=paths, is_root=is_root, others=others)
+
+
+def apply_passphrase_change(plan: PassphrasePlan, old: str, new: str) -> list[Path]:
+    """Encrypt the key files with the passphrase ``new``, and return the files that changed.
+
+    No file changes unless ``old`` opens all of them. Files that have the new passphrase already are skipped,
+    so an interrupted change can be continued.
+    """
+    check_new_passphrase(new)
+    if any(is_passphrase_of(path, new) for path in plan.others):
+        raise same_passphrase_error()
+    to_change = [path for path in plan.paths if not is_passphrase_of(path, new)]
+    for path in to_change:
+        read_key_file(path, old)
+    for path in to_change:
+        change_passphrase(path, old, new, os.urandom)
+    return to_change

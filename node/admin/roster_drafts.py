@@ -1,0 +1,180 @@
+"""Drafts rosters. The first roster founds a ledger.
+
+Each later version changes which agencies take part, or what may be recorded. A draft is public, and changes
+nothing until enough agencies have signed it (``node.admin.roster_votes``).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+from typing import Any
+
+from ledger.errors import Malformed, MissingData
+from ledger.governance.roster import (
+    RECOVERY_BELOW,
+    ROSTER_BYTES_MAX,
+    LogEnd,
+    Roster,
+    check_successor,
+    format_roster,
+    parse_roster,
+)
+from ledger.json_reader import parse_json
+from ledger.origin import Head, Origin
+from ledger.records.record_types import COUNTRIES, default_schema_json
+from node.admin.agency import PublicFile
+from pledger.base.files import read_file
+from pledger.client.http_client import HttpClient
+from pledger.dossier.archive import eras_of
+from pledger.dossier.sources import HttpSource
+from pledger.errors import Usage
+from pledger.protocol.procedures import fetch_checkpoint
+
+NEEDED_KINDS = (
+    *("enrolment", "transfer", "subject_result", "notice", "family_key", "handover", "alias", "consent"),
+    *("consent_withdrawal", "restriction", "request", "access", "objection", "reply"),
+)
+"""Kinds without which the school office or the families' page would not work."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class DraftChanges:
+    """The changes that a draft makes to the version before."""
+
+    public: Sequence[PublicFile]
+    """The agencies that join or have a new root key."""
+    record_schema: dict[str, Any] | None
+    """The new record schema; None to keep the present schema."""
+    recovery_key: bytes | None
+    sunset: int | None
+    """Last day on which staff may write, in days since 1970; None to keep the present day."""
+
+    @property
+    def roots(self) -> dict[str, bytes]:
+        """Agency to root key, for agencies that join or have a new root key."""
+        return {file.agency: file.root_key for file in self.public}
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class LogEndQuery:
+    """The node to ask at which size and root an agency's log ends in the next roster."""
+
+    url: str
+    """The node's address."""
+    last_eras: Mapping[str, int] = field(default_factory=dict)
+    """Agency to the last era that counts, if a thief has opened later eras of the agency's log."""
+
+
+def first_roster(changes: DraftChanges) -> Roster:
+    """Build the first roster (list of agencies) of a new ledger; raise `Usage` for conflicting inputs."""
+    ledgers = sorted({file.ledger for file in changes.public})
+    if len(ledgers) != 1:
+        raise Usage(
+            "give the agency.json of every agency, all of one ledger, not {ledgers}",
+            ", ".join(ledgers) or "none",
+        )
+    _check_recovery(changes.roots, changes.recovery_key)
+    raw = format_roster(
+        ledger=ledgers[0],
+        agencies=changes.roots,
+        record_schema=changes.record_schema or default_schema_json(),
+        recovery_key=changes.recovery_key,
+        sunset=changes.sunset,
+    )
+    return parse_roster(raw)
+
+
+def next_roster(
+    versions: Sequence[Roster], changes: DraftChanges, leaving: Sequence[str], place: LogEndQuery
+) -> Roster:
+    """Build the roster version that follows ``versions``; raise `Usage` if the changes do not fit.
+
+    The agencies in ``leaving`` are removed. The node at ``place`` says where the logs of removed agencies
+    end, and the logs of agencies with a new root key.
+    """
+    before = versions[-1]
+    if strange := sorted({file.ledger for file in changes.public} - {before.ledger}):
+        raise Usage(
+            "one agency.json belongs to ledger {strange}, but this ledger is {ledger}",
+            strange[0],
+            before.ledger,
+        )
+    if unknown := sorted(set(leaving) - set(before.agencies)):
+        raise Usage(
+            "--leave {unknown}: version {version} has {agencies}",
+            unknown[0],
+            before.version,
+            ", ".join(before.agencies),
+        )
+    agencies = {
+        name: key for name, key in {**before.agencies, **changes.roots}.items() if name not in leaving
+    }
+    ended = [name for name, key in before.agencies.items() if agencies.get(name) != key]
+    recovery = changes.recovery_key or before.recovery_key
+    _check_recovery(agencies, recovery)
+    raw = format_roster(
+        ledger=before.ledger,
+        agencies=agencies,
+        record_schema=changes.record_schema or before.record_schema_json,
+        version=before.version + 1,
+        before=before.hash,
+        recovery_key=recovery if len(agencies) < RECOVERY_BELOW else None,
+        sunset=before.sunset if changes.sunset is None else changes.sunset,
+        ends={name: _fetch_log_end(Origin(before.ledger, name), versions, place) for name in ended},
+    )
+    roster = parse_roster(raw)
+    check_successor(versions, roster)
+    return roster
+
+
+def read_record_schema(source: str) -> dict[str, Any]:
+    """Return the list of kinds of records for a country's name, or from a file. It is not checked yet."""
+    if source in COUNTRIES:
+        return default_schema_json(source)
+    path = Path(source)
+    if not path.is_file():
+        raise Usage(
+            "{source} is not a file. Give a file or one of: {countries}", source, ", ".join(COUNTRIES)
+        )
+    value = parse_json(read_file(path, bytes_max=ROSTER_BYTES_MAX), str(path))
+    if not isinstance(value, dict):
+        raise Malformed("{path}: a record schema must be a JSON object", path)
+    kinds = value.get("kinds")
+    if isinstance(kinds, dict) and (missing := [name for name in NEEDED_KINDS if name not in kinds]):
+        raise Malformed(
+            "{path}: the program needs these kinds too: {kinds}. Copy them from a drafted roster",
+            path,
+            ", ".join(missing),
+        )
+    return value
+
+
+def _check_recovery(agencies: Mapping[str, bytes], recovery_key: bytes | None) -> None:
+    """Raise `Usage` if there is no recovery key, and a ledger with so few agencies needs this key."""
+    if len(agencies) < RECOVERY_BELOW and recovery_key is None:
+        raise Usage(
+            "with one or two agencies an outside --recovery-key is needed, or a lost key ends the ledger: "
+            "make one with pledger roster recovery-key"
+        )
+
+
+def _fetch_log_end(first: Origin, versions: Sequence[Roster], place: LogEndQuery) -> LogEnd:
+    """Fetch the size and root at which an agency's log ends in the next roster, from the node at ``place``.
+
+    The agencies that sign the roster compare this end with their copies. The log continues with an era after
+    all eras that the node has seen, and the eras between do not count.
+    """
+    with HttpClient(place.url) as client:
+        newest = eras_of(HttpSource(client), first, versions)[-1].era
+        origin = replace(first, era=place.last_eras.get(first.agency, newest))
+        fetched = client.run(fetch_checkpoint(origin))
+    if fetched is None:
+        raise MissingData(
+            "{url} has no checkpoint of {origin}: name a node that has one with --head-from",
+            place.url,
+            origin,
+        )
+    head = Head(origin.era, fetched[1].size, fetched[1].root)
+    return LogEnd(head=head, next_era=max(newest, origin.era) + 1)
