@@ -250,7 +250,7 @@ def _card_values(card: Card) -> dict[str, list[str]]:
     return {
         "witness key": [card.witness_key.hex()],
         "node key": [card.node_key.hex()],
-        "desk keys": [key.hex() for key in card.desk_keys],
+        "system keys": [key.hex() for key in card.system_keys],
         "sealing key": [card.sealing_key.hex()],
         "registrar keys": [key.hex() for key in card.registrar_keys],
         "addresses": list(card.urls),

@@ -318,7 +318,7 @@ def _found_ledger(run: DemoRun) -> str:
 def _make_clerk(run: DemoRun, ledger_id: str, agency: str, home: str) -> None:
     """Create a clerk's workspace with a new key, and give the key the right to write records."""
     url, code = run.urls[agency], run.country.schools[agency].unit
-    unit = f"--school {code}" if agency == "district" else f"--office {code}"
+    unit = f"--school {code}" if agency == "district" else f"--issuer {code}"
     workspace = run.pledger(f"staff key --node {url} --ledger {ledger_id} {unit} --home {home}")
     terms = f"--role clerk {unit} --kinds all --from 2026-09-01 --until 2027-08-31"
     run.pledger(f"staff grant {workspace['key']} {terms} --agency-dir {agency}")

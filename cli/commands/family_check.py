@@ -115,7 +115,7 @@ def judge_saved(
     `Usage` if the files are about different children.
     """
     agencies = {proof.leaf.header.agency for file in files.values() for proof in file.proofs.values()}
-    if len(agencies) > 1 or len({file.subject for file in files.values()}) > 1:
+    if len(agencies) > 1 or len({file.pseudonym for file in files.values()}) > 1:
         raise Usage("these files are not about the same child at the same agency, so they cannot be compared")
     entries = {proof.leaf.header.entry_id for file in files.values() for proof in file.proofs.values()}
     notes = LogNotes(entries, {file.inventory.head for file in files.values() if file.inventory})
@@ -124,7 +124,7 @@ def judge_saved(
     broken = log.broken()
     for place, raw in log.leaves():
         notes.take(place, raw, is_valid=place not in broken)
-    desk_keys = {key for placed in log.authority.cards for key in placed.card.desk_keys}
+    system_keys = {key for placed in log.authority.cards for key in placed.card.system_keys}
     for file in files.values():
-        check_saved(file, desk_keys, notes)
+        check_saved(file, system_keys, notes)
     return convictions(files, notes, [roster.record_schema for roster in rosters])

@@ -49,7 +49,7 @@ class ForkReport:
 
     origin: Origin
     evidence: Sequence[bytes]
-    unproven: int
+    unexplained: int
     """Number of checkpoints whose leaves are missing. They prove nothing yet."""
     branches: Sequence[dict[str, Any]]
     contested_from: int | None
@@ -69,7 +69,7 @@ class ForkReport:
                 {"kind": evidence.kind, "index": evidence.index}
                 for evidence in map(parse_evidence, self.evidence)
             ],
-            "unproven": self.unproven,
+            "unexplained": self.unexplained,
             "branches": list(self.branches),
             "contested_from": self.contested_from,
             "newest_era": self.newest.era,
@@ -88,12 +88,17 @@ def list_command(url: str | None, directory: Path) -> None:
     forks = _known_forks(url, directory)
     rows = [
         (
-            *(fork.origin, _accused_key(fork.evidence) or "unproven", len(fork.evidence), fork.unproven),
+            *(
+                fork.origin,
+                _accused_key(fork.evidence) or "unexplained",
+                len(fork.evidence),
+                fork.unexplained,
+            ),
             *(len(fork.branches), "" if fork.contested_from is None else fork.contested_from),
         )
         for fork in forks
     ]
-    columns = ["log", "accused", "evidence", "unproven", "branches", "contested from"]
+    columns = ["log", "accused", "evidence", "unexplained", "branches", "contested from"]
     output.show(
         {"forks": [fork.value for fork in forks]},
         *([Table(columns=columns, rows=rows)] if rows else ["no fork is known here"]),
@@ -225,7 +230,7 @@ def _reported_forks(client: HttpClient) -> Iterator[ForkReport]:
             yield ForkReport(
                 origin=origin,
                 evidence=client.run(fetch_pieces(origin, "evidence")),
-                unproven=fork["unproven"],
+                unexplained=fork["unexplained"],
                 branches=[{"era": origin.era, "name": name} for name in ("", *fork["branches"])],
                 contested_from=fork["contested_from"],
                 newest=max(later, key=lambda held: held.era, default=origin),
@@ -241,7 +246,7 @@ def _stored_forks(cosignature_history: CosignatureHistory, origin: Origin) -> Fo
     return ForkReport(
         origin=origin,
         evidence=evidence.pieces(name),
-        unproven=len(evidence.unproven(name)),
+        unexplained=len(evidence.unexplained(name)),
         branches=branches,
         contested_from=cosignature_history.forks.contested_from(origin),
         newest=newest,
@@ -268,7 +273,7 @@ def _describe_fork(report: ForkReport) -> Iterator[Part]:
         yield "  it accuses a key, not a person: a cloned or restored machine and a thief look the same"
     if not report.evidence:
         yield (
-            f"{report.origin}: {report.unproven} checkpoints whose entries nobody shows; "
+            f"{report.origin}: {report.unexplained} checkpoints whose entries nobody shows; "
             "no fork is proven yet"
         )
     if report.contested_from is not None:

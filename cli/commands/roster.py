@@ -81,13 +81,12 @@ root_key_option = click.option(
 )
 @click.option(
     "--record-schema",
-    "--statute",
     "schema_source",
     metavar="COUNTRY|FILE",
     help="The kinds of records: russia (the default for a new ledger), england, or a JSON file.",
 )
 @click.option("--recovery-key", type=HEX32, help="Recovery key (hex), needed with one or two agencies.")
-@click.option("--sunset", type=ISO_DATE, help="Last day on which staff may write.")
+@click.option("--last-write-day", type=ISO_DATE, help="Last day on which staff may write.")
 @directory_option
 def draft(
     agencies: Sequence[Path],
@@ -98,7 +97,7 @@ def draft(
     last_eras: Sequence[str],
     schema_source: str | None,
     recovery_key: bytes | None,
-    sunset: datetime.date | None,
+    last_write_day: datetime.date | None,
     directory: Path,
 ) -> None:
     """Draft a roster from the agencies' public files: the first of a new ledger, or the next version.
@@ -109,7 +108,7 @@ def draft(
         public=read_public_files(agencies),
         record_schema=None if schema_source is None else read_record_schema(schema_source),
         recovery_key=recovery_key,
-        sunset=None if sunset is None else day_number(sunset),
+        last_write_day=None if last_write_day is None else day_number(last_write_day),
     )
     if is_next:
         config = load_config(directory)
@@ -299,13 +298,17 @@ def _describe_changes(before: Sequence[Roster], roster: Roster) -> list[str]:
         return [f"  ledger id {roster.hash.hex()}"]
     last = before[-1]
     lines = [f"  {name} joins" for name in roster.agencies if name not in last.agencies]
-    for name, end in roster.ends.items():
+    for name, end in roster.final_heads.items():
         what = "gets a new root key" if name in roster.agencies else "leaves"
         lines.append(f"  {name} {what}; its log ends at size {end.head.size}, root {end.head.root.hex()}")
     if roster.record_schema != last.record_schema:
         lines.append("  another record schema")
-    if roster.sunset != last.sunset:
-        lines.append("  no sunset" if roster.sunset is None else f"  sunset on {day_of(roster.sunset)}")
+    if roster.last_write_day != last.last_write_day:
+        lines.append(
+            "  no last day for writing"
+            if roster.last_write_day is None
+            else f"  staff may write until {day_of(roster.last_write_day)}"
+        )
     return lines
 
 

@@ -91,7 +91,7 @@ def key_command(
     agency: str | None,
     ledger_id: bytes,
     school: str | None,
-    office: str | None,
+    issuer: str | None,
     home: Path,
     passphrase_file: Path | None,
 ) -> None:
@@ -103,16 +103,16 @@ def key_command(
     if (url is None) == (agency is None):
         raise Usage("give either --node URL or, without a network, --agency ID")
     check_no_workspace(home)
-    unit, is_office = unit_of(school, office)
+    unit, is_issuer = unit_of(school, issuer)
     if url is None:
-        settings = Settings(ledger_id=ledger_id.hex(), agency=str(agency), unit=unit, is_office=is_office)
+        settings = Settings(ledger_id=ledger_id.hex(), agency=str(agency), unit=unit, is_issuer=is_issuer)
         workspace = _make_new_workspace(home, settings, passphrase_file)
     else:
         with ExitStack() as stack:
             with output.progress() as progress:  # ends before the question, which the bar would hide
                 node = stack.enter_context(checked_node(url, ledger_id, progress))
             name = node.target.agency
-            settings = Settings(ledger_id=ledger_id.hex(), agency=name, unit=unit, is_office=is_office)
+            settings = Settings(ledger_id=ledger_id.hex(), agency=name, unit=unit, is_issuer=is_issuer)
             workspace = _make_new_workspace(home, settings, passphrase_file)
             workspace = connect_workspace(workspace, node.source, node.target, node.versions)
     _show_workspace(workspace)
@@ -179,7 +179,7 @@ def _show_workspace(workspace: Workspace) -> None:
     output.show(
         value,
         say("key     {key}", key),
-        say("agency  {agency}, school or office {unit}", settings.agency, settings.unit),
+        say("agency  {agency}, school or issuer {unit}", settings.agency, settings.unit),
         say("node    {node}", settings.url or say("not connected")),
         say("home    {home}", workspace.home),
         say("Next: have the registrar grant this key (pledger staff grant), then enrol a class.")
@@ -242,7 +242,7 @@ def grant_command(
     key: bytes,
     role: str,
     school: str | None,
-    office: str | None,
+    issuer: str | None,
     kinds: str,
     valid_from: datetime.date,
     valid_until: datetime.date,
@@ -250,9 +250,9 @@ def grant_command(
     url: str | None,
     passphrase_file: Path | None,
 ) -> None:
-    """Let the staff KEY write some kinds in one role for a school or office, from one day to another.
+    """Let the staff KEY write some kinds in one role for a school or issuer, from one day to another.
 
-    The key of a school writes in that school's portfolios. The key of an office, such as an examination
+    The key of a school writes in that school's portfolios. The key of an issuer, such as an examination
     office or a club, adds its results to those of all schools too. The log shows key and days; all else is in
     it as a salted commitment only.
     """
@@ -261,11 +261,11 @@ def grant_command(
     if valid_from > valid_until:
         raise Usage("--from {first_day} is after --until {last_day}", valid_from, valid_until)
     agency = open_agency(agency_dir, url)
-    unit, is_office = unit_of(school, office)
-    scope = scope_for(agency.roster.record_schema, role, kinds, unit=unit, is_office=is_office)
+    unit, is_issuer = unit_of(school, issuer)
+    scope = scope_for(agency.roster.record_schema, role, kinds, unit=unit, is_issuer=is_issuer)
     registrar = _unlock_registrar(agency, passphrase_file)
     sent = grant_key(agency, registrar, key, scope, now(), valid_from=valid_from, valid_until=valid_until)
-    value = {"key": key.hex(), "role": role, "unit": unit, "is_office": is_office, "kinds": list(scope.kinds)}
+    value = {"key": key.hex(), "role": role, "unit": unit, "is_issuer": is_issuer, "kinds": list(scope.kinds)}
     value |= {"from": valid_from.isoformat(), "until": valid_until.isoformat()}
     line = say(
         "granted: {role} of {unit}, {count} kind, {first_day} to {last_day}",
@@ -409,7 +409,7 @@ def _find_entries_of(workspace: Workspace, lost: bytes, since: datetime.date) ->
 
 def _steps_after_loss(settings: Settings, key: str, suspect: str) -> Sequence[tuple[str, str, str]]:
     """Return the steps after the loss of a staff key: who acts, the task, and the command to type."""
-    unit = f"{'--office' if settings.is_office else '--school'} {settings.unit}"
+    unit = f"{'--issuer' if settings.is_issuer else '--school'} {settings.unit}"
     node = f"--node {settings.url or 'URL'} --ledger {settings.ledger_id} {unit}"
     return (
         (

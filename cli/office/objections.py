@@ -45,7 +45,7 @@ def disputed_record(seen: WorkspaceView, record: Record) -> DisputedRecord | Non
     if objection is None:
         return None
     return DisputedRecord(
-        page=f"pupils/{in_address(record.subject)}/record/{in_address(record.hash)}",
+        page=f"pupils/{in_address(record.pseudonym)}/record/{in_address(record.hash)}",
         line=line_about(record, seen.record_schema),
         value=_result_text(record),
         right=_result_text(record, objection.right) if objection.right else "",
@@ -60,7 +60,7 @@ def unanswered(seen: WorkspaceView) -> list[tuple[Pupil, DisputedRecord]]:
         (pupil, disputed)
         for record in seen.live
         if record.hash in open_names
-        if (pupil := seen.register.with_pupil(record.subject))
+        if (pupil := seen.register.with_pupil(record.pseudonym))
         if (disputed := disputed_record(seen, record))
     ]
 

@@ -12,7 +12,7 @@
     log/<agency>/<era>/tile/entries/<N>[.p/<W>]   entry bundles
     log/<agency>/<era>/branch/<name>/...     the same files of a branch, named by its first own leaf hash
     log/<agency>/<era>/evidence/<n>          a piece of fork evidence, n = 0, 1, ... to 63
-    log/<agency>/<era>/unproven/<n>          a signed checkpoint without leaves, n = 0, 1, ... to 63
+    log/<agency>/<era>/unexplained/<n>       a signed checkpoint without leaves, n = 0, 1, ... to 63
 
 Directories, ZIP files, HTTP servers and the databases of nodes all serve exactly these paths. Below each log
 the paths follow C2SP tlog-tiles. No other files are read.
@@ -47,12 +47,12 @@ heads, and stands in every dossier."""
 LOG_FILES = ("checkpoint", "checkpoint.certified", "vkey")
 
 _TRANSITION = re.compile(r"certified/(?!1$)[1-9][0-9]{0,3}")
-_PIECE = re.compile(r"(evidence|unproven)/(0|[1-9]|[1-5][0-9]|6[0-3])")
+_PIECE = re.compile(r"(evidence|unexplained)/(0|[1-9]|[1-5][0-9]|6[0-3])")
 _VERSION = re.compile(r"[1-9][0-9]{0,3}")
 _BRANCH = re.compile(r"[0-9a-f]{64}")
 
 
-PieceKind: TypeAlias = Literal["evidence", "unproven"]
+PieceKind: TypeAlias = Literal["evidence", "unexplained"]
 
 Progress = Callable[[str, int, int], None]
 """Function that is called with (origin, entries done, entries of this log)."""

@@ -3,7 +3,7 @@
 ============  ================================  =====================================================
 action        arguments                         record
 ============  ================================  =====================================================
-``open``      ``{key, proof}``                  ``family_key``: the new key replaces the key that asks
+``open``      ``{key, key_signature}``          ``family_key``: the new key replaces the key that asks
 ``dispute``   ``{record, reason, right}``       ``objection``; ``right`` may be left out
 ``restrict``  ``{scope}``                       ``restriction`` of showing records outside, or of recording
 ``allow``     ``{kinds, purpose, recipient,     ``consent``
@@ -127,8 +127,10 @@ def _open_slip(asked: Envelope, _: PortfolioRecords, key: Record | None) -> Requ
     Return None for invalid arguments, and for an unopened slip after the end of its school year.
     """
     match asked.arguments:
-        case {"key": bytes(new), "proof": bytes(proof), **rest} if key and not rest and len(new) == KEY_BYTES:
-            check_signature(new, OPEN_DOMAIN + asked.key, proof)
+        case {"key": bytes(new), "key_signature": bytes(key_signature), **rest} if (
+            key and not rest and len(new) == KEY_BYTES
+        ):
+            check_signature(new, OPEN_DOMAIN + asked.key, key_signature)
         case _:
             return None
     is_slip = key.fields["made_by"] == "agency"

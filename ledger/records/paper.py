@@ -4,14 +4,15 @@ Families without a phone sign a form. Some families lose a slip, and some pupils
 staff then signs a request about one child. The node stores the request in the record's owner part, as it does
 with a family's own request (``ledger.records.family``).
 
-============  ==============================================  ==============================================
-action        arguments                                       record
-============  ==============================================  ==============================================
-``paper``     ``{subject, action, arguments, scan,            the record that the family's own request would
-              signed_on, slip}``                              create
-``slip``      ``{subject, key, proof, holder, scope, who}``   ``family_key``, made by the agency
-``end_slip``  ``{subject, record, reason}``                   ends a ``family_key``
-============  ==============================================  ==============================================
+============  ===========================================  ==============================================
+action        arguments                                    record
+============  ===========================================  ==============================================
+``paper``     ``{pseudonym, action, arguments, scan,       the record that the family's own request would
+              signed_on, slip}``                           create
+``slip``      ``{pseudonym, key, slip_signature, holder,   ``family_key``, made by the agency
+              scope, who}``
+``end_slip``  ``{pseudonym, record, reason}``              ends a ``family_key``
+============  ===========================================  ==============================================
 
 One member of staff may enter an objection or restriction, and may end a slip. All other requests need a
 second member, who signs ``confirm`` over the id of the first request. So no clerk alone speaks for a family,
@@ -75,7 +76,7 @@ def request_fault(record: Record, held: PortfolioRecords) -> str:
         return Sentence("{problem}", error)
     is_said = (
         act == (record.kind, record.fields, record.supersedes)
-        and record.subject == subject_of(first)
+        and record.pseudonym == pseudonym_of(first)
         and record.request == request_value(first, second)
     )
     if not is_said:
@@ -96,17 +97,17 @@ def paper_act(first: Envelope, held: PortfolioRecords, second: Envelope | None =
     `Malformed` if no record can be made, with the reason.
     """
     if first.name not in _MAKE:
-        raise Malformed("staff cannot ask the desk for {action}", repr(first.name))
+        raise Malformed("staff cannot ask the node for {action}", repr(first.name))
     last = first if second is None else second
     if last.day.year > LAST_YEAR:
         raise Malformed("the time of a request is after {year}", LAST_YEAR)
     return _MAKE[first.name](first, held, last)
 
 
-def subject_of(request: Envelope) -> bytes:
+def pseudonym_of(request: Envelope) -> bytes:
     """Return the pseudonym of the pupil in a request of staff; empty bytes if the request names no pupil."""
-    subject = request.arguments.get("subject")
-    return subject if type(subject) is bytes else b""
+    pseudonym = request.arguments.get("pseudonym")
+    return pseudonym if type(pseudonym) is bytes else b""
 
 
 def scan_of(record: Record) -> bytes | None:
@@ -136,7 +137,7 @@ def _record_of_form(first: Envelope, held: PortfolioRecords, last: Envelope) -> 
     """Build the record for a family's signed paper form that staff entered; raise `Malformed` if invalid."""
     match first.arguments:
         case {
-            "subject": bytes(),
+            "pseudonym": bytes(),
             "action": str(name),
             "arguments": dict(arguments),
             "scan": bytes(scan),
@@ -146,7 +147,7 @@ def _record_of_form(first: Envelope, held: PortfolioRecords, last: Envelope) -> 
         } if not rest and name in ON_PAPER and len(scan) == HASH_BYTES:
             _check_signed_on(signed_on, first)
         case _:
-            raise Malformed("paper has {subject, action, arguments, scan, signed_on, slip}")
+            raise Malformed("paper has {pseudonym, action, arguments, scan, signed_on, slip}")
     asked = replace(first, arguments=arguments, created_ms=last.created_ms)
     act = ACTIONS[name](asked, held, None)
     if act is None:
@@ -175,15 +176,15 @@ def _record_of_slip(first: Envelope, _: PortfolioRecords, __: Envelope) -> Reque
     """Build the record that registers the key of a family's printed access slip."""
     match first.arguments:
         case {
-            "subject": bytes(subject),
+            "pseudonym": bytes(pseudonym),
             "key": bytes(key),
-            "proof": bytes(proof),
+            "slip_signature": bytes(slip_signature),
             "holder": str(holder),
             "scope": str(scope),
             "who": bytes(who),
             **rest,
         } if not rest and len(key) == KEY_BYTES:
-            check_signature(key, SLIP_DOMAIN + subject, proof)
+            check_signature(key, SLIP_DOMAIN + pseudonym, slip_signature)
             fields = {
                 "key": key.hex(),
                 "holder": holder,
@@ -192,20 +193,20 @@ def _record_of_slip(first: Envelope, _: PortfolioRecords, __: Envelope) -> Reque
                 "who": who.hex(),
             }
             return RequestedRecord(KEY_KIND, fields)
-    raise Malformed("slip has {subject, key, proof, holder, scope, who}")
+    raise Malformed("slip has {pseudonym, key, slip_signature, holder, scope, who}")
 
 
 def _end_slip(first: Envelope, held: PortfolioRecords, _: Envelope) -> RequestedRecord:
     """Build the record that cancels a family's access slip; raise `Malformed` if the slip is not in force."""
     match first.arguments:
-        case {"subject": bytes(), "record": bytes(name), "reason": str(reason), **rest} if (
+        case {"pseudonym": bytes(), "record": bytes(name), "reason": str(reason), **rest} if (
             not rest and reason in _REASONS
         ):
             old = held.live.get(name)
             if old is None or old.kind != KEY_KIND:
                 raise Malformed("there is no such slip in force")
             return RequestedRecord(KEY_KIND, {"reason_code": reason}, name)
-    raise Malformed("end_slip has {subject, record, reason}")
+    raise Malformed("end_slip has {pseudonym, record, reason}")
 
 
 _MAKE = {PAPER: _record_of_form, "slip": _record_of_slip, "end_slip": _end_slip}

@@ -24,8 +24,8 @@ _OTHER_DIGIT = re.compile(r"[^\D0-9]")
 Pairs: TypeAlias = tuple[tuple[str, str], ...]
 """Pairs of role and purpose."""
 
-KeyRole: TypeAlias = Literal["root", "registrar", "desk", "staff"]
-"""Role of an agency's key: the roster names ``root``, the card ``registrar`` and ``desk``, a grant
+KeyRole: TypeAlias = Literal["root", "registrar", "system", "staff"]
+"""Role of an agency's key: the roster names ``root``, the card ``registrar`` and ``system``, a grant
 ``staff``."""
 
 PURPOSES = (
@@ -59,7 +59,7 @@ ROLES = (
     "course_teacher",
     "examiner",
     "break_glass",
-    "desk",
+    "system",
     *KEY_ROLES,
     *OUTSIDE_ROLES,
 )
@@ -101,13 +101,13 @@ FORBIDDEN_WORDS = frozenset(
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Scope:
-    """The content of a grant: a role, a school or office, and the kinds of records that the grant covers."""
+    """The content of a grant: a role, a school or issuer, and the kinds of records that the grant covers."""
 
     role: str
     unit: str
-    """Code of the school or office."""
+    """Code of the school or issuer."""
     kinds: tuple[str, ...]
-    is_office: bool = False
+    is_issuer: bool = False
     """Whether the unit is an examination office, a club or similar, which adds results to schools'
     portfolios."""
 
@@ -151,13 +151,13 @@ def take_role(value: Json, path: str, known: Sequence[str]) -> str:
 def take_writers(value: Json, path: str, roles: Sequence[str], purposes: Sequence[str]) -> Pairs:
     """Return the (role, purpose) pairs that may write a kind.
 
-    Raises `Malformed` for roles that are neither staff nor ``desk``: nobody else writes private records.
+    Raises `Malformed` for roles that are neither staff nor ``system``: nobody else writes private records.
     """
     pairs = _take_pairs(value, path, roles, purposes)
     for role, _ in pairs:
         if role in OUTSIDE_ROLES or role in KEY_ROLES:
             raise Malformed(
-                "{path}: {role} cannot write private records, only staff and the desk can", path, role
+                "{path}: {role} cannot write private records, only staff and the node can", path, role
             )
     return pairs
 

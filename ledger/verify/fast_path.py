@@ -22,7 +22,7 @@ from ledger.crypto import verify_many
 from ledger.errors import Malformed
 from ledger.governance.authorization import Author, judge_author
 from ledger.log.leaf import HOUR_MAX
-from ledger.log.state import ChainState, office_violations
+from ledger.log.state import ChainState, key_role_violations
 from ledger.records.entry import DOMAIN, Header, parse_header
 from ledger.tlog.merkle import HASH_BYTES
 from ledger.tlog.tiles import Tile, bundles_of, decode_bundle
@@ -186,7 +186,7 @@ def extend_plain(state: ChainState, plain_leaves: PlainLeaves) -> ChainState | N
 def _may_write(state: ChainState, key: bytes, day: int) -> bool:
     """Return whether the author with this key may write private entries on this day."""
     author = judge_author(state.authority, key, day=day, index=state.size)
-    return isinstance(author, Author) and not office_violations(
+    return isinstance(author, Author) and not key_role_violations(
         author, state.authority, is_public=False, day=day, index=state.size
     )
 

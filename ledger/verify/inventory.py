@@ -92,9 +92,9 @@ class SavedRecords:
         return self.inventory is not None and not self.others
 
     @property
-    def subject(self) -> bytes:
+    def pseudonym(self) -> bytes:
         """The child's pseudonym at this agency."""
-        return next(iter(self.records.values())).subject
+        return next(iter(self.records.values())).pseudonym
 
 
 def sign_inventory(
@@ -168,7 +168,7 @@ def parse_saved(data: bytes) -> SavedRecords:
             "this is not a file that a family saved with proofs, or it was changed: {problem}", error
         ) from None
     records = {record.hash: record for record, _ in pairs}
-    if len({record.subject for record in records.values()}) != 1:
+    if len({record.pseudonym for record in records.values()}) != 1:
         raise Malformed("the file has records of more than one child")
     proofs = {record.hash: proof for record, proof in pairs}
     return SavedRecords(inventory=inventory, records=records, proofs=proofs, others=others - records.keys())
@@ -215,7 +215,7 @@ class LogNotes:
             self.days[head] = leaf.day if leaf is not None else 0
 
 
-def check_saved(saved: SavedRecords, desk_keys: Set[bytes], notes: LogNotes) -> None:
+def check_saved(saved: SavedRecords, system_keys: Set[bytes], notes: LogNotes) -> None:
     """Check the proofs and the inventory in a family's file; raise `VerificationError` if anything is false.
 
     Each record must stand in the log. A node key must have signed the inventory, and the inventory must be of
@@ -228,8 +228,8 @@ def check_saved(saved: SavedRecords, desk_keys: Set[bytes], notes: LogNotes) -> 
     inventory = saved.inventory
     if inventory is None:
         return
-    if not any(is_signature(key, DOMAIN + inventory.raw, inventory.signature) for key in desk_keys):
-        raise VerificationError("the inventory is not signed by a desk key of {agency}", inventory.agency)
+    if not any(is_signature(key, DOMAIN + inventory.raw, inventory.signature) for key in system_keys):
+        raise VerificationError("the inventory is not signed by a system key of {agency}", inventory.agency)
     if (inventory.count, inventory.records_root) != (len(saved.hashes), records_root(sorted(saved.hashes))):
         raise VerificationError("the inventory does not match the records in the file")
 
@@ -240,14 +240,14 @@ def contradiction(one: SavedRecords, other: SavedRecords) -> set[bytes]:
     The result is empty unless both inventories are of the same child at the same state of the log.
     """
     first, second = one.inventory, other.inventory
-    if first is None or second is None or one.subject != other.subject:
+    if first is None or second is None or one.pseudonym != other.pseudonym:
         return set()
     is_same = (first.ledger_id, first.agency, first.head) == (second.ledger_id, second.agency, second.head)
     return set(one.hashes ^ other.hashes) if is_same else set()
 
 
 def hidden_records(
-    saved: SavedRecords, shown: SavedRecords, notes: LogNotes, statutes: Sequence[RecordSchema]
+    saved: SavedRecords, shown: SavedRecords, notes: LogNotes, record_schemas: Sequence[RecordSchema]
 ) -> Iterator[bytes]:
     """Yield the hashes of records that ``shown`` proves, but the node's signed list in ``saved`` omits.
 
@@ -256,7 +256,7 @@ def hidden_records(
     had corrected. Or the last day of the record was over.
     """
     inventory = saved.inventory
-    if inventory is None or notes.eras.get(inventory.head) != 1 or shown.subject != saved.subject:
+    if inventory is None or notes.eras.get(inventory.head) != 1 or shown.pseudonym != saved.pseudonym:
         return
     gone = _kinds_destroyed(saved.records.values())
     for name in sorted(shown.records.keys() - saved.hashes):
@@ -265,7 +265,7 @@ def hidden_records(
         if (
             is_there
             and record.kind not in gone
-            and not _is_expired(record, leaf, notes.days[inventory.head], statutes)
+            and not _is_expired(record, leaf, notes.days[inventory.head], record_schemas)
         ):
             yield name
 
@@ -282,26 +282,28 @@ class Conviction:
 
 
 def convictions(
-    files: Mapping[str, SavedRecords], notes: LogNotes, statutes: Sequence[RecordSchema]
+    files: Mapping[str, SavedRecords], notes: LogNotes, record_schemas: Sequence[RecordSchema]
 ) -> list[Conviction]:
     """Compare families' saved files in pairs, and return each proof that the node hides records.
 
-    ``files`` has the files by name. ``statutes`` are the record schemas of all roster versions: a record may
-    have been destroyed by any of them.
+    ``files`` has the files by name. ``record_schemas`` are the record schemas of all roster versions: a
+    record may have been destroyed by any of them.
     """
     proven = list[Conviction]()
     for (name, saved), (_, shown) in permutations(files.items(), 2):
         if differ := contradiction(saved, shown):
             return [Conviction(what="contradiction", file=name, records=tuple(sorted(differ)))]
-        if records := tuple(hidden_records(saved, shown, notes, statutes)):
+        if records := tuple(hidden_records(saved, shown, notes, record_schemas)):
             proven.append(Conviction(what="kept_back", file=name, records=records))
     return proven
 
 
-def _is_expired(record: Record, leaf: Leaf, day: int, statutes: Iterable[RecordSchema]) -> bool:
+def _is_expired(record: Record, leaf: Leaf, day: int, record_schemas: Iterable[RecordSchema]) -> bool:
     """Return whether a record's retention ended before ``day``, by the schema with the shortest retention."""
     kinds = [
-        record_schema.kinds[record.kind] for record_schema in statutes if record.kind in record_schema.kinds
+        record_schema.kinds[record.kind]
+        for record_schema in record_schemas
+        if record.kind in record_schema.kinds
     ]
     months = min((applied_kind(kind, record.fields).retention_months for kind in kinds), default=0)
     return kept_until(months, day_of(leaf.day)) < day_of(day)

@@ -150,9 +150,9 @@ def check_record_proof(record_proof: RecordProof, verifier: NoteVerifier) -> Che
     try:
         checkpoint = check_proof(record_proof.proof, record_proof.leaf.hash, verifier)
     except VerificationError as error:
-        raise _unproven(f"the entry is not in the log that the key belongs to: {error}") from None
+        raise _verification_error(f"the entry is not in the log that the key belongs to: {error}") from None
     if parse_origin(checkpoint.origin).agency != header.agency:
-        raise _unproven(f"an entry of {header.agency} in the log {checkpoint.origin}")
+        raise _verification_error(f"an entry of {header.agency} in the log {checkpoint.origin}")
     return checkpoint
 
 
@@ -161,7 +161,7 @@ def check_record_in_entry(record_proof: RecordProof) -> None:
     signed."""
     header = record_proof.leaf.header
     if header.is_public:
-        raise _unproven("its entry is public: what it says stands in the log itself")
+        raise _verification_error("its entry is public: what it says stands in the log itself")
     try:
         check_inclusion(
             record_proof.record_hash,
@@ -171,7 +171,7 @@ def check_record_in_entry(record_proof: RecordProof) -> None:
             header.records_root,
         )
     except VerificationError as error:
-        raise _unproven(f"the record is not one of those that the author signed: {error}") from None
+        raise _verification_error(f"the record is not one of those that the author signed: {error}") from None
 
 
 def _json_of(value: codec.Value) -> Json:
@@ -194,6 +194,6 @@ def _check_hashes(hashes: Sequence[object]) -> None:
         raise Malformed("owner_hash and path are hashes of {wanted} bytes", HASH_BYTES)
 
 
-def _unproven(text: str) -> VerificationError:
+def _verification_error(text: str) -> VerificationError:
     """Build a `VerificationError` for the rule ``record.proof`` with this text."""
     return VerificationError(str(violation("record.proof", text)))

@@ -35,7 +35,7 @@ from pledger.errors import Usage
 
 ROOT_KEY_FILE = "keys/root.key"
 REGISTRAR_KEY_FILE = "keys/registrar.key"
-NODE_SECRETS = ("log", "witness", "node", "desk", "sealing", "master")
+NODE_SECRETS = ("log", "witness", "node", "system", "sealing", "master")
 REGISTRAR = "registrar"
 ROTATED = (*(name for name in NODE_SECRETS if name not in ("log", MASTER)), REGISTRAR)
 """Keys that a new card can replace. The log key changes only with a new era, and the master key never changes
@@ -153,7 +153,7 @@ def apply_rotation(rotation: Rotation, passphrase: str | None) -> None:
 def _retired_secrets(held: Mapping[str, bytes], card: Card, suffix: str) -> list[str]:
     """Return the names of the secret signing keys that the current card no longer lists, for deletion.
 
-    Secrets of sealing keys and desk keys stay, because they decrypt older content.
+    Secrets of sealing keys and system keys stay, because they decrypt older content.
     """
     return [
         name

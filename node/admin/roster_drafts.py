@@ -48,7 +48,7 @@ class DraftChanges:
     record_schema: dict[str, Any] | None
     """The new record schema; None to keep the present schema."""
     recovery_key: bytes | None
-    sunset: int | None
+    last_write_day: int | None
     """Last day on which staff may write, in days since 1970; None to keep the present day."""
 
     @property
@@ -81,7 +81,7 @@ def first_roster(changes: DraftChanges) -> Roster:
         agencies=changes.roots,
         record_schema=changes.record_schema or default_schema_json(),
         recovery_key=changes.recovery_key,
-        sunset=changes.sunset,
+        last_write_day=changes.last_write_day,
     )
     return parse_roster(raw)
 
@@ -119,10 +119,10 @@ def next_roster(
         agencies=agencies,
         record_schema=changes.record_schema or before.record_schema_json,
         version=before.version + 1,
-        before=before.hash,
+        prev=before.hash,
         recovery_key=recovery if len(agencies) < RECOVERY_BELOW else None,
-        sunset=before.sunset if changes.sunset is None else changes.sunset,
-        ends={name: _fetch_log_end(Origin(before.ledger, name), versions, place) for name in ended},
+        last_write_day=before.last_write_day if changes.last_write_day is None else changes.last_write_day,
+        final_heads={name: _fetch_log_end(Origin(before.ledger, name), versions, place) for name in ended},
     )
     roster = parse_roster(raw)
     check_successor(versions, roster)

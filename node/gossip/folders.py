@@ -38,7 +38,7 @@ from pledger.protocol.messages import Procedure, Request, Response
 Result = TypeVar("Result")
 SLOW_S = 600.0
 """Seconds of reading after which the node's log mentions the folder, because its disk may hang."""
-_TELLING = re.compile("roster/[0-9]+[.]json|log/.+/(checkpoint|(evidence|unproven)/[0-9]+)")
+_TELLING = re.compile("roster/[0-9]+[.]json|log/.+/(checkpoint|(evidence|unexplained)/[0-9]+)")
 """Files that show whether a folder has changed: every new content changes at least one of them."""
 
 

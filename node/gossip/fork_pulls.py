@@ -1,9 +1,9 @@
 """Fetches the forks of a log from another node, or from the files of a dossier, in the same steps.
 
 If no stored branch contains a checkpoint, this module first finds where the histories part, which takes a
-tile or two on each level of the tree. Then the leaves from there on are fetched. Evidence and unproven notes
-are fetched too, if the node shows any. Everything is checked before it is stored. If a piece of evidence is
-false, the error counts against the node that sent the piece.
+tile or two on each level of the tree. Then the leaves from there on are fetched. Evidence and unexplained
+notes are fetched too, if the node shows any. Everything is checked before it is stored. If a piece of
+evidence is false, the error counts against the node that sent the piece.
 """
 
 from __future__ import annotations
@@ -91,9 +91,11 @@ class ForkPulls:
         count = 0
         for raw in await ask(lambda: fetch_pieces(origin, "evidence")):
             count += await self._run_in_db_thread(self._replicas.forks.add_evidence, raw)
-        for raw in await ask(lambda: fetch_pieces(origin, "unproven")):
+        for raw in await ask(lambda: fetch_pieces(origin, "unexplained")):
             if await self._run_in_db_thread(self._replicas.forks.compare_checkpoint, raw) == "foreign":
-                raise VerificationError("an unproven note of {origin} is not signed by its log key", origin)
+                raise VerificationError(
+                    "an unexplained note of {origin} is not signed by its log key", origin
+                )
             count += await self._run_in_db_thread(self._replicas.forks.store_unexplained_checkpoint, raw)
         for name in await ask(lambda: fetch_branches(origin)) if names is None else names:
             count += await self.fetch_branch(ask, origin, name)

@@ -3,8 +3,8 @@
 A key file names each secret after its use, such as ``witness``. After a change of keys the file also has
 ``witness.3``, with the number of the card that introduces the key. A new secret is in the file before its
 card is signed, and an old secret stays in the file after that. So a node has the right secret, whether its
-log ends before or after the new card. Sealing and desk secrets stay for ever, because data that was sealed to
-them must still be decrypted.
+log ends before or after the new card. Sealing and system secrets stay for ever, because data that was sealed
+to them must still be decrypted.
 """
 
 from __future__ import annotations
@@ -90,7 +90,7 @@ def needed_keys(card: Card) -> Iterable[tuple[str, bytes]]:
         ("log", card.log_key),
         ("witness", card.witness_key),
         ("node", card.node_key),
-        ("desk", card.desk_keys[0]),
+        ("system", card.system_keys[0]),
         (SEALING, card.sealing_key),
     )
 

@@ -72,13 +72,13 @@ class Awards:
     def sign(self, record: Record, language: str, hour: int) -> dict[str, Any] | None:
         """Sign a record as an Open Badges credential; None if it is not logged or may not be shown to all."""
         sequencer, proof = self.access.sequencer, self.inventories.proof_of(record)
-        is_shown = record.hash in shown_to_anybody(self.access.portfolio(record.subject))
+        is_shown = record.hash in shown_to_anybody(self.access.portfolio(record.pseudonym))
         if proof is None or not is_shown or sequencer.signed_by_thief([record]):
             return None
         kind = applied_kind(sequencer.record_schema.kinds[record.kind], record.fields)
         name, description = _name_and_description(record, language)
         place, today = self._status_index(record.hash), day_of(hour // _HOURS_A_DAY)
-        award, subject, achievement = (
+        award, pseudonym, achievement = (
             uuid.UUID(bytes=self.access.random(16), version=4).urn for _ in range(3)
         )
         status = self._list_url(place // LIST_SIZE)
@@ -91,7 +91,7 @@ class Awards:
             "validFrom": f"{today}T00:00:00Z",
             "validUntil": f"{kept_until(kind.retention_months, today)}T00:00:00Z",
             "credentialSubject": {
-                "id": subject,
+                "id": pseudonym,
                 "type": ["AchievementSubject"],
                 "achievement": {
                     "id": achievement,
@@ -117,7 +117,7 @@ class Awards:
     def issuer_document(self) -> Document:
         """Return the document with all node keys that the agency has ever used, except stolen keys."""
         cards = self.access.sequencer.state.authority.cards
-        keys = dict.fromkeys(key for placed in cards for key in placed.card.desk_keys)
+        keys = dict.fromkeys(key for placed in cards for key in placed.card.system_keys)
         return credential.issuer_document(self.issuer, [key for key in keys if key not in self.stolen_keys])
 
     def status_list(self, number: int, hour: int) -> Document:
@@ -150,7 +150,7 @@ class Awards:
         record = self.access.held(name)
         if record is None:
             return self.access.bodies.state(name) != "erased"
-        is_live = name in self.access.portfolio(record.subject).live
+        is_live = name in self.access.portfolio(record.pseudonym).live
         return is_live and not self.access.sequencer.signed_by_thief([record])
 
     def _status_index(self, record: bytes) -> int:

@@ -32,16 +32,16 @@ from pledger.protocol.signed_request import SignedRequest
 class Inventories:
     """Signs inventories, and remembers the inventories that were signed since the node started."""
 
-    def __init__(self, access: RecordAccess, desk: Callable[[], Signer]) -> None:
-        """Note the log's state at the start. ``desk`` returns the key that signs the inventories."""
+    def __init__(self, access: RecordAccess, system: Callable[[], Signer]) -> None:
+        """Note the log's state at the start. ``system`` returns the key that signs the inventories."""
         self._access = access
-        self._desk = desk
+        self._system = system
         self._first = self._at = self._head()
         self._said: dict[bytes, bytes] = {}
         """Pseudonym to the records root of the signed inventory, for the state ``_at`` of the log."""
 
     def list_with_proofs(
-        self, asked: SignedRequest, subject: bytes, day: int, is_shown: Callable[[Record], bool]
+        self, asked: SignedRequest, pseudonym: bytes, day: int, is_shown: Callable[[Record], bool]
     ) -> dict[str, Any]:
         """Return a child's logged records, each with its proof, and a signed list of their hashes.
 
@@ -49,10 +49,10 @@ class Inventories:
         see a record. Hidden records are returned as a hash only, because the inventory covers them too.
         """
         self._access.sequencer.report_commit()
-        proofs = list(self._proofs(subject))
+        proofs = list(self._proofs(pseudonym))
         is_today = self._access.sequencer.state.hour // 24 == day
         signed = (
-            self._sign_inventory(asked, subject, [record.hash for record, _ in proofs]) if is_today else []
+            self._sign_inventory(asked, pseudonym, [record.hash for record, _ in proofs]) if is_today else []
         )
         rows = [
             [record.owner_part, record.shown_part, proof.decode()] if is_shown(record) else [record.hash]
@@ -65,23 +65,23 @@ class Inventories:
         tree = self._access.sequencer.state.tree
         return tree.size, tree.root()
 
-    def _sign_inventory(self, asked: SignedRequest, subject: bytes, hashes: list[bytes]) -> list[bytes]:
+    def _sign_inventory(self, asked: SignedRequest, pseudonym: bytes, hashes: list[bytes]) -> list[bytes]:
         """Sign the list of a child's record ``hashes``; return [] if the node must not sign now."""
         head = self._head()
         if head != self._at:
             self._at, self._said = head, {}
-        tag = self._access.data_keys.subject_tag(subject)
+        tag = self._access.data_keys.pseudonym_tag(pseudonym)
         if head == self._first or not self._access.bodies.can_decrypt_all(tag):
             return []
         inventory = sign_inventory(
-            self._desk(),
+            self._system(),
             hashes,
             ledger_id=asked.ledger_id,
             agency=asked.agency,
             request_id=asked.id,
             head=head,
         )
-        is_said = self._said.setdefault(subject, inventory.records_root) == inventory.records_root
+        is_said = self._said.setdefault(pseudonym, inventory.records_root) == inventory.records_root
         return [inventory.raw, inventory.signature] if is_said else []
 
     def proof_of(self, record: Record) -> bytes | None:
@@ -92,14 +92,14 @@ class Inventories:
             return None
         return make_record_proof(parse_proof(receipt), record, self._hashes(place.entry_id))
 
-    def _proofs(self, subject: bytes) -> Iterator[tuple[Record, bytes]]:
+    def _proofs(self, pseudonym: bytes) -> Iterator[tuple[Record, bytes]]:
         """Yield the child's records in the log with their proofs, in the order of the log."""
         bodies, sequencer = self._access.bodies, self._access.sequencer
         entries: dict[bytes, tuple[bytes | None, list[bytes]]] = {}
-        for body in bodies.bodies_of(self._access.data_keys.subject_tag(subject)):
+        for body in bodies.bodies_of(self._access.data_keys.pseudonym_tag(pseudonym)):
             record = parse_record(body.owner, body.shown)
             place = bodies.find(record.hash)
-            if record.subject != subject or place is None:  # two children can have the same tag
+            if record.pseudonym != pseudonym or place is None:  # two children can have the same tag
                 continue
             if place.entry_id not in entries:
                 entries[place.entry_id] = sequencer.receipt(place.entry_id), self._hashes(place.entry_id)

@@ -14,7 +14,7 @@ from ledger.days import day_number, day_of
 from ledger.errors import Malformed, Refused, Violation
 from ledger.governance.authorization import Author, judge_author
 from ledger.records.family import RequestedRecord
-from ledger.records.paper import CONFIRM, DAYS_TO_CONFIRM, NUMBER_DIGITS, TAKES_TWO, paper_act, subject_of
+from ledger.records.paper import CONFIRM, DAYS_TO_CONFIRM, NUMBER_DIGITS, TAKES_TWO, paper_act, pseudonym_of
 from ledger.records.portfolio import Portfolio, RecordAuthor, judge, portfolio_records
 from ledger.records.record import Record
 from ledger.records.requests import KEY_KIND, PAPER, Envelope, envelope_of, request_value
@@ -44,14 +44,16 @@ class PaperRequests:
         make a certificate's link, or enter a paper form. Return the answer, or raise `Refused`.
         """
         match asked.name, dict(asked.arguments):
-            case "family", {"subject": bytes(subject), **rest} if not rest:
-                return self._family_overview(asked, author, subject, hour)
+            case "family", {"pseudonym": bytes(pseudonym), **rest} if not rest:
+                return self._family_overview(asked, author, pseudonym, hour)
             case "waiting", {"number": str(number), **rest} if not rest:
                 return self._find_unconfirmed(asked, author, number, hour)
             case name, {"request": bytes(request), **rest} if name == CONFIRM and not rest:
                 return self._confirm(asked, author, request, hour)
-            case "certificate", {"subject": bytes(subject), "who": bytes(), **rest} if rest.keys() == TERMS:
-                return self._make_certificate_link(asked, author, subject, hour)
+            case "certificate", {"pseudonym": bytes(pseudonym), "who": bytes(), **rest} if (
+                rest.keys() == TERMS
+            ):
+                return self._make_certificate_link(asked, author, pseudonym, hour)
         return self._write_or_queue(asked, None, author, hour)
 
     def _write_or_queue(
@@ -61,8 +63,8 @@ class PaperRequests:
 
         On return the data is safe on disk. ``second`` is the colleague's request.
         """
-        subject = subject_of(first)
-        portfolio = self._portfolio(subject, author, is_clerk=second is None)
+        pseudonym = pseudonym_of(first)
+        portfolio = self._portfolio(pseudonym, author, is_clerk=second is None)
         held = portfolio_records(portfolio)
         try:
             act = paper_act(first, held, second)
@@ -73,18 +75,18 @@ class PaperRequests:
         if not is_about_live(act, held):
             raise _refused(Sentence("the record that this is about is no longer live"))
         random = self.access.random
-        record = record_of(act, subject, portfolio, request_value(first, second), hour, random)
+        record = record_of(act, pseudonym, portfolio, request_value(first, second), hour, random)
         records = [record]
         is_told = any(record.kind == "handover" for record in portfolio.live.values())
         if is_coming_of_age_slip(record) and not is_told and "handover" in portfolio.record_schema.kinds:
             # Families do not see the records of their slips. This record tells them the day.
             day = RequestedRecord("handover", {"date": day_of(hour // _HOURS_A_DAY).isoformat()})
-            records.append(record_of(day, subject, portfolio, None, hour, random))
-        desk = RecordAuthor(office="desk")
+            records.append(record_of(day, pseudonym, portfolio, None, hour, random))
+        system = RecordAuthor(key_role="system")
         violations = [
             breach
             for new_record in records
-            for breach in judge(portfolio, new_record, desk, day=hour // _HOURS_A_DAY)
+            for breach in judge(portfolio, new_record, system, day=hour // _HOURS_A_DAY)
         ]
         violations += self.access.admission().reuse_violations(record)
         journal, last_day = self.access.journal, day_number(first.day) + DAYS_TO_CONFIRM
@@ -104,8 +106,8 @@ class PaperRequests:
                 journal.add_family_record(new_record)
             journal.expire_unconfirmed(first.id)
         if record.kind == KEY_KIND:
-            held = portfolio_records(self.access.portfolio(subject))
-            journal.forget_visits(subject, [held.number_of_key(key) for key, _ in held.ended_keys()])
+            held = portfolio_records(self.access.portfolio(pseudonym))
+            journal.forget_visits(pseudonym, [held.number_of_key(key) for key, _ in held.ended_keys()])
         return {"record": record.hash}
 
     def _confirm(self, asked: SignedRequest, author: Author, request: bytes, hour: int) -> dict[str, Any]:
@@ -120,7 +122,7 @@ class PaperRequests:
         clerk = judge_author(state.authority, first.key, day=hour // _HOURS_A_DAY, index=state.size)
         if isinstance(clerk, Violation):  # the colleague's key was revoked since
             raise Refused((clerk,))
-        self._portfolio(subject_of(first), clerk, is_clerk=True)
+        self._portfolio(pseudonym_of(first), clerk, is_clerk=True)
         return self._write_or_queue(first, asked, author, hour)
 
     def _find_unconfirmed(
@@ -134,15 +136,15 @@ class PaperRequests:
         matches = [(envelope, last) for envelope, last in waiting if envelope.id.hex().startswith(number)]
         if len(number) >= NUMBER_DIGITS and not matches:
             withdrawal, wrong = self._find_misfiled(number[:NUMBER_DIGITS], author)
-            return {"misfiled": withdrawal.hash, "subject": withdrawal.subject, "kind": wrong.kind}
+            return {"misfiled": withdrawal.hash, "pseudonym": withdrawal.pseudonym, "kind": wrong.kind}
         if len(number) < NUMBER_DIGITS or len(matches) != 1:
             raise _refused(_NOTHING_WAITS)
         [(first, last)] = matches
-        portfolio = self._portfolio(subject_of(first), author)
+        portfolio = self._portfolio(pseudonym_of(first), author)
         if first.key != asked.key:
             act = paper_act(first, portfolio_records(portfolio).including_ended)
             value, random = request_value(first), self.access.random
-            record = record_of(act, subject_of(first), portfolio, value, hour, random)
+            record = record_of(act, pseudonym_of(first), portfolio, value, hour, random)
             self.access.note_confirmed(asked, author, [record], hour)
         return {"request": [first.raw, first.signature], "until": day_of(last).isoformat()}
 
@@ -155,7 +157,7 @@ class PaperRequests:
         withdrawal = self.access.admission().found_by(MISFILED_ALIAS + number)
         if withdrawal is None:
             raise _refused(_NOTHING_WAITS)
-        ended = self._portfolio(withdrawal.subject, author).ended.get(withdrawal.supersedes or b"")
+        ended = self._portfolio(withdrawal.pseudonym, author).ended.get(withdrawal.supersedes or b"")
         if ended is None or ended[0] is None or ended[1].hash != withdrawal.hash:
             raise _refused(_NOTHING_WAITS)
         return withdrawal, ended[0]
@@ -178,13 +180,13 @@ class PaperRequests:
         return {"record": withdrawal.hash}
 
     def _family_overview(
-        self, asked: SignedRequest, author: Author, subject: bytes, hour: int
+        self, asked: SignedRequest, author: Author, pseudonym: bytes, hour: int
     ) -> dict[str, Any]:
         """Return a family's valid requests and access slips to a clerk, and record who asked.
 
         The recipients of shares are left out if a parent gave the consent with a slip.
         """
-        portfolio = self._portfolio(subject, author, is_clerk=True)
+        portfolio = self._portfolio(pseudonym, author, is_clerk=True)
         held = portfolio_records(portfolio)
         acts = [
             record for record in held.live.values() if record.request is not None and record.kind != KEY_KIND
@@ -207,18 +209,18 @@ class PaperRequests:
         }
 
     def _make_certificate_link(
-        self, asked: SignedRequest, author: Author, subject: bytes, hour: int
+        self, asked: SignedRequest, author: Author, pseudonym: bytes, hour: int
     ) -> dict[str, Any]:
         """Store the link by which anybody can check a printed certificate, and record who asked."""
-        self._portfolio(subject, author, is_clerk=True)
-        records = Links(access=self.access).add(asked, subject, "", hour // _HOURS_A_DAY)
+        self._portfolio(pseudonym, author, is_clerk=True)
+        records = Links(access=self.access).add(asked, pseudonym, "", hour // _HOURS_A_DAY)
         if records is None:
             raise _refused(Sentence("one of these records cannot be shown to others now: reload the page"))
         self.access.note_confirmed(asked, author, records, hour)
         return {}
 
-    def _portfolio(self, subject: bytes, author: Author, *, is_clerk: bool = False) -> Portfolio:
-        """Return the portfolio (all records at this school) of the pupil ``subject``, after checking that
+    def _portfolio(self, pseudonym: bytes, author: Author, *, is_clerk: bool = False) -> Portfolio:
+        """Return the portfolio (all records at this school) of the pupil ``pseudonym``, after checking that
         ``author`` may act for the pupil's family.
 
         With ``is_clerk``, the author must have the right to write for families. Otherwise the right to
@@ -228,12 +230,12 @@ class PaperRequests:
         scopes = self.access.admission().scopes_of(author)
         kind = self.access.sequencer.record_schema.kinds.get(KEY_KIND)
         is_own = (
-            any(kind is not None and may_speak_for(scope, kind, subject) for scope in scopes)
+            any(kind is not None and may_speak_for(scope, kind, pseudonym) for scope in scopes)
             if is_clerk
-            else any(may_confirm(scope, subject) for scope in scopes)
+            else any(may_confirm(scope, pseudonym) for scope in scopes)
         )
         if is_own:
-            return self.access.portfolio(subject)
+            return self.access.portfolio(pseudonym)
         text = Sentence("only a clerk of the pupil's school can enter a family's form")
         raise Refused((violation("record.scope", text),))
 

@@ -65,17 +65,19 @@ class Shares:
         consent has ended. Such a question does not count as reading.
         """
         consent = self.access.found_by(SHARE_ALIAS + share_mark(query.share))
-        if consent is None or consent.kind != "consent" or not self.access.can_decrypt_all(consent.subject):
+        if consent is None or consent.kind != "consent" or not self.access.can_decrypt_all(consent.pseudonym):
             self.access.count_unknown(hour)
             return None
-        portfolio, day = self.access.portfolio(consent.subject), hour // 24
+        portfolio, day = self.access.portfolio(consent.pseudonym), hour // 24
         purpose = consent.fields["purpose"]
         readers = [Reader(scope=scope, purpose=purpose) for scope in scopes]
 
         def is_noted(outcome: str, reader: Reader, records: Sequence[Record] = ()) -> bool:
             """Write the access to the journal; return whether that was possible."""
             more = {"agency": query.agency, "basis_ref": consent.hash.hex()}
-            access = self.access.access_record(asked, consent.subject, records, reader, hour, outcome, **more)
+            access = self.access.access_record(
+                asked, consent.pseudonym, records, reader, hour, outcome, **more
+            )
             return access is not None and self.access.write_access(
                 asked, portfolio, access, hour, is_counted=True
             )
@@ -142,7 +144,7 @@ def _askers(portfolio: Portfolio, consent: Record, outcome: str) -> dict[str, li
     """
     looks = [record.fields for record in portfolio.live.values() if record.kind == ACCESS]
     return {
-        look["requester"]: [look["role"], look.get("unit", "")]
+        look["requester"]: [look["role"], look.get("school", "")]
         for look in looks
         if (look["basis_ref"], look["outcome"]) == (consent.hash.hex(), outcome)
     }

@@ -89,7 +89,7 @@ class PublishedFiles:
     def _read_log(self, path: LogPath) -> bytes | None:
         """Return a log's checkpoint, tile, key or evidence file; None if it is not published."""
         origin = Origin(self._ledger, path.agency, path.era)
-        if isinstance(path.file, str) and path.file.partition("/")[0] in ("evidence", "unproven"):
+        if isinstance(path.file, str) and path.file.partition("/")[0] in ("evidence", "unexplained"):
             return self._evidence_file(origin, path.file)
         shown = self._branch_checkpoint(origin, path.branch) if path.branch else self.checkpoint(origin)
         if shown is None:
@@ -106,7 +106,7 @@ class PublishedFiles:
     def _evidence_file(self, origin: Origin, file: str) -> bytes | None:
         """Return a numbered file with evidence of a fork, or with a checkpoint whose leaves are unknown."""
         kind, _, number = file.partition("/")
-        pieces_of = self._evidence.pieces if kind == "evidence" else self._evidence.unproven
+        pieces_of = self._evidence.pieces if kind == "evidence" else self._evidence.unexplained
         pieces = pieces_of(str(origin))
         return pieces[int(number)] if int(number) < len(pieces) else None
 

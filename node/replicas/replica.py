@@ -370,7 +370,7 @@ class ReplicaIndex:
 
     def note_cut_off(self, rosters: Sequence[Roster]) -> None:
         """Note which copied logs no longer count, because a roster version ends the agency's log earlier."""
-        ended = {name for roster in rosters for name in roster.ends}
+        ended = {name for roster in rosters for name in roster.final_heads}
         eras = (origin for name in ended for origin in self._eras.get(name, ()))
         self._cut_off = frozenset(origin for origin in eras if self._logs.is_cut_off(origin, rosters))
 

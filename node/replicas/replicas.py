@@ -154,7 +154,7 @@ class Replicas:
             self.stop_if_forked(origin)
         self.set_pull_error(origin, None)
         if new:
-            if self.forks.evidence.unproven(str(origin)):
+            if self.forks.evidence.unexplained(str(origin)):
                 self.forks.after_new_leaves(origin)
             self.published.publish(origin)
         return new

@@ -1,4 +1,4 @@
-"""Stores evidence of forks and unproven notes by log, for each era at most as many as the rules keep.
+"""Stores evidence of forks and unexplained notes by log, for each era at most as many as the rules keep.
 
 Two nodes may have seen different notes and branches. But the order in which evidence arrives makes no
 difference (`ledger.forks.evidence.kept_evidence`). Methods that write must be called inside a transaction.
@@ -22,7 +22,7 @@ SCHEMA = Schema(
         (
             "CREATE TABLE evidence (origin TEXT NOT NULL, piece BLOB NOT NULL, "
             "PRIMARY KEY (origin, piece)) WITHOUT ROWID",
-            "CREATE TABLE unproven (origin TEXT NOT NULL, size INTEGER NOT NULL, root BLOB NOT NULL, "
+            "CREATE TABLE unexplained (origin TEXT NOT NULL, size INTEGER NOT NULL, root BLOB NOT NULL, "
             "note BLOB NOT NULL, PRIMARY KEY (origin, size, root)) WITHOUT ROWID",
         ),
         (  # a piece may be too long for a primary key in PostgreSQL
@@ -42,7 +42,7 @@ would be parsed again for each of them."""
 
 
 class EvidenceStore:
-    """The evidence and the unproven notes of all logs."""
+    """The evidence and the unexplained notes of all logs."""
 
     def __init__(self, database: Database) -> None:
         """Use ``database``, which must have been opened with `SCHEMA`."""
@@ -60,7 +60,7 @@ class EvidenceStore:
 
     def origins(self) -> set[str]:
         """Return the names of the logs with fork evidence, or with checkpoints whose leaves are unknown."""
-        rows = self._database.rows("SELECT origin FROM evidence UNION SELECT origin FROM unproven")
+        rows = self._database.rows("SELECT origin FROM evidence UNION SELECT origin FROM unexplained")
         return {str(row[0]) for row in rows}
 
     def has_evidence(self, origin: str) -> bool:
@@ -84,23 +84,23 @@ class EvidenceStore:
             )
         return fork.evidence in kept
 
-    def unproven(self, origin: str) -> list[bytes]:
+    def unexplained(self, origin: str) -> list[bytes]:
         """Return the stored checkpoints of a log whose leaves nobody has shown, by size and root."""
         rows = self._database.rows(
-            "SELECT note FROM unproven WHERE origin = ? ORDER BY size, root", (origin,)
+            "SELECT note FROM unexplained WHERE origin = ? ORDER BY size, root", (origin,)
         )
         return [bytes(row[0]) for row in rows]
 
-    def put_unproven(self, checkpoint: Checkpoint, note: bytes) -> bool:
+    def put_unexplained(self, checkpoint: Checkpoint, note: bytes) -> bool:
         """Store a signed checkpoint whose leaves are unknown; return whether it is new and there was room.
 
-        An era has at most `PIECES_MAX` unproven notes.
+        An era has at most `PIECES_MAX` unexplained notes.
         """
-        count = self._database.row("SELECT COUNT(*) FROM unproven WHERE origin = ?", (checkpoint.origin,))
+        count = self._database.row("SELECT COUNT(*) FROM unexplained WHERE origin = ?", (checkpoint.origin,))
         if count is None or count[0] >= PIECES_MAX:
             return False
         written = self._database.write(
-            "INSERT INTO unproven (origin, size, root, note) VALUES (?, ?, ?, ?) ON CONFLICT DO NOTHING",
+            "INSERT INTO unexplained (origin, size, root, note) VALUES (?, ?, ?, ?) ON CONFLICT DO NOTHING",
             (checkpoint.origin, checkpoint.size, checkpoint.root, note),
         )
         return written > 0
@@ -108,5 +108,5 @@ class EvidenceStore:
     def explain(self, origin: str, size: int, root: bytes) -> None:
         """Delete a suspect checkpoint, because its leaves are stored now."""
         self._database.write(
-            "DELETE FROM unproven WHERE origin = ? AND size = ? AND root = ?", (origin, size, root)
+            "DELETE FROM unexplained WHERE origin = ? AND size = ? AND root = ?", (origin, size, root)
         )

@@ -76,12 +76,12 @@ def lost_entries(database: Database, rows: Sequence[int], logs: StoredLogs, stat
 
     This reads the rows of all bodies, which takes a second for a million.
     """
-    desk = _desk_keys(state)
+    system = _system_keys(state)
     entries, own = [], 0
     for place in _affected_places(database, set(rows), logs, state):
         leaf = logs.leaf(state.origin, place)
         assert leaf is not None, "an entry that was found stands in an era of this log"
-        if leaf.header.author in desk:
+        if leaf.header.author in system:
             own += 1
         else:
             entries.append(leaf.header.entry_id)
@@ -95,7 +95,7 @@ def absent_entries(store: LogStore, logs: StoredLogs, state: ChainState) -> Iter
     out, because nobody can send their content.
     """
     *earlier, current = [set(placed.card.registrar_keys) for placed in state.authority.cards] or [set()]
-    gone = _desk_keys(state).union(*earlier) - current
+    gone = _system_keys(state).union(*earlier) - current
     for prefix in logs.history(state.origin):
         name = str(prefix.origin)
         for index in store.without_contents(name, prefix.size, prefix.branch):
@@ -104,9 +104,9 @@ def absent_entries(store: LogStore, logs: StoredLogs, state: ChainState) -> Iter
                 yield header.entry_id
 
 
-def _desk_keys(state: ChainState) -> set[bytes]:
+def _system_keys(state: ChainState) -> set[bytes]:
     """Return all keys with which the agency's node has ever been allowed to sign its own entries."""
-    return {key for placed in state.authority.cards for key in placed.card.desk_keys}
+    return {key for placed in state.authority.cards for key in placed.card.system_keys}
 
 
 def _affected_places(

@@ -123,8 +123,10 @@ class MovedRecords:
         """Return the author of a leaf with the rights at that place, and the day of the leaf."""
         author, day = self._author(at)
         if not isinstance(author, Author):
-            return RecordAuthor(office="staff"), day  # an author without a right to write there has no scopes
-        return RecordAuthor(office=author.office, scopes=self._scopes_of(author)), day
+            return RecordAuthor(
+                key_role="staff"
+            ), day  # an author without a right to write there has no scopes
+        return RecordAuthor(key_role=author.key_role, scopes=self._scopes_of(author)), day
 
     def history_before(self, at: BranchPrefix) -> list[BranchPrefix]:
         """Return the parts of the log that precede a leaf on its branch, newest first."""

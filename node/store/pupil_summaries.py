@@ -27,15 +27,15 @@ class Summaries:
         self._database = database
         self._keys = key_store
 
-    def read(self, subject_tags: Sequence[bytes]) -> dict[bytes, bytes]:
+    def read(self, pseudonym_tags: Sequence[bytes]) -> dict[bytes, bytes]:
         """Decrypt and return the stored summaries of pupils, by the keyed hashes of their pseudonyms.
 
         Subjects without a summary that can be decrypted are left out.
         """
         tags_found, locked = list[bytes](), list[tuple[bytes, bytes]]()
-        for marks, tags in batches(sorted(subject_tags)):
+        for marks, tags in batches(sorted(pseudonym_tags)):
             for tag, number, sealed in self._database.rows(
-                f"SELECT subject, data_key, sealed FROM summaries WHERE subject IN ({marks})", tags
+                f"SELECT pseudonym, data_key, sealed FROM summaries WHERE pseudonym IN ({marks})", tags
             ):
                 key = self._keys.key(number)
                 if sealed and isinstance(key, bytes):
@@ -54,18 +54,18 @@ class Summaries:
     def put(self, rows: Mapping[bytes, bytes], stale: Set[bytes], data_keys: Iterator[DataKey]) -> None:
         """Encrypt and store pupils' summaries, and delete the summaries of the pupils in ``stale``.
 
-        A new summary is encrypted with the same key as the subject's first summary. So when this key is
+        A new summary is encrypted with the same key as the pseudonym's first summary. So when this key is
         erased, no older summary can be decrypted either.
         """
         self._database.write_many(
-            "UPDATE summaries SET sealed = ? WHERE subject = ?", [(b"", tag) for tag in stale]
+            "UPDATE summaries SET sealed = ? WHERE pseudonym = ?", [(b"", tag) for tag in stale]
         )
         tags, rows_to_store = sorted(rows.keys() - stale), []
         key_numbers = {
             tag: number
             for marks, part in batches(tags)
             for tag, number in self._database.rows(
-                f"SELECT subject, data_key FROM summaries WHERE subject IN ({marks})", part
+                f"SELECT pseudonym, data_key FROM summaries WHERE pseudonym IN ({marks})", part
             )
         }
         for tag in tags:
@@ -73,7 +73,7 @@ class Summaries:
             number, key = (key_numbers[tag], key) if isinstance(key, bytes) else next(data_keys)
             rows_to_store.append((tag, number, crypto.lock(key, _padded(rows[tag]), self._keys.nonce())))
         self._database.write_many(
-            "INSERT INTO summaries (subject, data_key, sealed) VALUES (?, ?, ?) ON CONFLICT (subject) "
+            "INSERT INTO summaries (pseudonym, data_key, sealed) VALUES (?, ?, ?) ON CONFLICT (pseudonym) "
             "DO UPDATE SET data_key = excluded.data_key, sealed = excluded.sealed",
             rows_to_store,
         )

@@ -418,7 +418,7 @@ async function openWith(digits) {
   try {
     await useDigits(digits);
     const signed = joined(utf8("pledger/open/v1\0"), opener.publicKey);
-    const details = {key: tab.key.publicKey, proof: await signatureOf(tab.key, signed)};
+    const details = {key: tab.key.publicKey, key_signature: await signatureOf(tab.key, signed)};
     answer = await once("open", () => ask(opener, "open", details), isOpen);
     if (!answer.opened && !answer.other_opened) await look();
   } catch (problem) {
@@ -802,8 +802,8 @@ function restOf(record) {
 }
 
 function authorText(author) {
-  if (author.role === "desk") return t("the agency's own computer");
-  return [titleOf("role", author.role), unitName(author.unit)].filter(Boolean).join(", ");
+  if (author.role === "system") return t("the agency's own computer");
+  return [titleOf("role", author.role), unitName(author.school)].filter(Boolean).join(", ");
 }
 
 function askerText(number) {
@@ -867,7 +867,7 @@ function hourText(hour) {
 const UNTOLD = n("somebody to whom another slip shows records");
 
 function whoText(look) {
-  return [titleOf("role", look.role), unitName(look.unit), look.agency].filter(Boolean).join(", ") || translated(UNTOLD);
+  return [titleOf("role", look.role), unitName(look.school), look.agency].filter(Boolean).join(", ") || translated(UNTOLD);
 }
 
 function looked() {

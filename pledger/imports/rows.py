@@ -148,17 +148,17 @@ class Draft(NamedTuple):
     """Source of the record, as messages show it: ``results.csv row 12``."""
     row: int | None
     local_id: str
-    subject: bytes
+    pseudonym: bytes
     kind: str
     fields: Mapping[str, Any]
     period: str
     act: str
     identity: bytes
     source: str | None = None
-    office: str | None = None
-    """Code of the writer's office, if the record goes into a school's portfolio."""
-    proof: bytes | None = None
-    """See `Record.proof`."""
+    issuer: str | None = None
+    """Code of the issuer, if the record goes into a school's portfolio."""
+    slip_signature: bytes | None = None
+    """See `Record.slip_signature`."""
     file: str = ""
     cell: str = ""
     """See `Row`."""
@@ -175,8 +175,8 @@ class WriterContext:
 
     record_schema: RecordSchema
     unit: str
-    """Code of the writer's school or office."""
-    is_office: bool = False
+    """Code of the writer's school or issuer."""
+    is_issuer: bool = False
     pseudonyms: Mapping[str, bytes]
     """Local id to pseudonym, from the class register."""
     schools: Mapping[str, str] = field(default_factory=dict)
@@ -237,11 +237,11 @@ def draft_row(row: Row, kind: Kind, writer: WriterContext, source: str = "") -> 
     if row.faults:
         return [row.problem(name, text) for name, text in row.faults.items()]
     local_id = row.cells.get(LOCAL_ID, "")
-    subject, school = writer.pseudonyms.get(local_id), writer.schools.get(local_id, writer.unit)
+    pseudonym, school = writer.pseudonyms.get(local_id), writer.schools.get(local_id, writer.unit)
     content = _content_of(row, kind, writer, school)
-    problems = [] if subject else [(LOCAL_ID, writer.why_unknown(local_id))]
+    problems = [] if pseudonym else [(LOCAL_ID, writer.why_unknown(local_id))]
     problems += content.problems
-    if subject:
+    if pseudonym:
         problems += [
             (name, say("{school} keeps this pupil's records: write its code", school))
             for name in (UNIT_FIELD, "from_org")
@@ -249,20 +249,20 @@ def draft_row(row: Row, kind: Kind, writer: WriterContext, source: str = "") -> 
         ]
     if local_id in writer.declined and content.applied.basis != "law":
         problems.append((LOCAL_ID, f"record.declined: {advice_on('record.declined')}"))
-    if problems or subject is None:
+    if problems or pseudonym is None:
         return [row.problem(_field_of(path), text) for path, text in problems]
     return Draft(
         label=f"{row.file} row {row.number}" if row.number else row.file,
         row=row.number or None,
         local_id=local_id,
-        subject=subject,
+        pseudonym=pseudonym,
         kind=kind.name,
         fields=content.fields,
         period=content.period,
         act=content.applied.act,
         identity=content.identity,
         source=f"{source}{row.number:0{_ROW_DIGITS}}" if source else None,
-        office=writer.unit if writer.is_office and not is_kept_by(subject, writer.unit) else None,
+        issuer=writer.unit if writer.is_issuer and not is_kept_by(pseudonym, writer.unit) else None,
         file=row.file,
         cell=row.cell,
     )
@@ -289,7 +289,7 @@ def draft_rows(
     for number, draft in enumerate(drafts):
         if draft.where not in wrong:
             first_drafts.setdefault(
-                (draft.subject, draft.identity or number), draft
+                (draft.pseudonym, draft.identity or number), draft
             )  # without an identity, each row is a fact
     return list(first_drafts.values()), [*problems, *clashes]
 
@@ -299,7 +299,7 @@ def _contradictions(drafts: Iterable[Draft], kind: Kind) -> list[CellProblem]:
     facts = dict[tuple[bytes, bytes], list[Draft]]()
     for draft in drafts:
         if draft.identity:
-            facts.setdefault((draft.subject, draft.identity), []).append(draft)
+            facts.setdefault((draft.pseudonym, draft.identity), []).append(draft)
     return [
         CellProblem(
             file=draft.file,
@@ -403,15 +403,15 @@ def make_records(drafts: Sequence[Draft], random: RandomBytes) -> list[Record]:
     bases = {act: Basis(act=act) for act in {draft.act for draft in drafts}}
     return [
         make_record(
-            subject=draft.subject,
+            pseudonym=draft.pseudonym,
             kind=draft.kind,
             period=draft.period,
             fields=draft.fields,
             basis=bases[draft.act],
             salts=((drawn := random(2 * SALT_BYTES))[:SALT_BYTES], drawn[SALT_BYTES:]),
             source=draft.source,
-            office=draft.office,
-            proof=draft.proof,
+            issuer=draft.issuer,
+            slip_signature=draft.slip_signature,
         )
         for draft in drafts
     ]

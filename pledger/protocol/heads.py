@@ -59,8 +59,8 @@ class HeadRow:
     certified_size: int = 0
     cosigned_size: int = 0
     forks: int = 0
-    """Number that changes whenever the node's evidence, unproven notes or branches of this log change; 0 if
-    there are none."""
+    """Number that changes whenever the node's evidence, unexplained notes or branches of this log change; 0
+    if there are none."""
 
     @property
     def value(self) -> list[object]:

@@ -318,7 +318,7 @@ def _check_entry(session: Session, stored: OutboxEntry) -> None:
     if records_root(stored.hashes()) != header.records_root:
         raise VerificationError("a colleague's entry has other records than the agency's log")
     unit = session.workspace.settings.unit
-    if not all(is_kept_by(record.subject, unit) or record.office == unit for record in stored.records):
+    if not all(is_kept_by(record.pseudonym, unit) or record.issuer == unit for record in stored.records):
         raise VerificationError("a colleague's entry is from another school")
 
 

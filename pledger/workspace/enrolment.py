@@ -18,7 +18,7 @@ from itertools import count
 from typing import Literal, TypeAlias
 
 from ledger.errors import Malformed
-from ledger.records.record import SUBJECT_BYTES
+from ledger.records.record import PSEUDONYM_BYTES
 from ledger.records.record_types import RecordSchema
 from ledger.records.rights import is_kept_by, new_portfolio
 from pledger.answer import Part, Table
@@ -314,7 +314,7 @@ class _ChildFinder:
         """Build the list entry for a child whom the class register lacks; ask about a namesake."""
         fault = self._similar.fault(local_id) if local_id else ""
         local_id = local_id or self._next_id(row.cells["class"])
-        nobody = Pupil(local_id=local_id, pseudonym=bytes(SUBJECT_BYTES), name="?")
+        nobody = Pupil(local_id=local_id, pseudonym=bytes(PSEUDONYM_BYTES), name="?")
         if local_id in self._seen:
             fault = say("is in this list twice: keep one row for each pupil")
         elif re.search(r"\d", name) and not re.search(r"\d", local_id):
@@ -398,7 +398,7 @@ def draft_same_child(session: Session, pupil: Pupil, other: Pupil) -> Draft:
             pupil.local_id,
             pupil.alias_of,
         )
-    return _draft(session, "alias", pupil, {"other_subject": other.pseudonym.hex()})
+    return _draft(session, "alias", pupil, {"other_pseudonym": other.pseudonym.hex()})
 
 
 def _draft(session: Session, kind: str, pupil: Pupil, cells: Mapping[str, str]) -> Draft:

@@ -134,7 +134,7 @@ def school_of(session: Session, remembered: ImportMemory) -> SchoolData:
         kinds=session.record_schema.kinds,
         scales=frozenset(remembered.used.get("scale", ())),
         unit=settings.unit,
-        is_office=settings.is_office,
+        is_issuer=settings.is_issuer,
         used=remembered.used,
     )
 

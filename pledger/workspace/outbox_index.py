@@ -38,9 +38,9 @@ class Tags:
         """Return the search tag (a keyed hash) for a record hash in hex, or for its first digits."""
         return self._tag(b"name", digits[:PREFIX_DIGITS].encode())
 
-    def fact(self, subject: bytes, identity: bytes) -> bytes:
+    def fact(self, pseudonym: bytes, identity: bytes) -> bytes:
         """Return the search tag for a pupil and the key fields of a record, such as subject and term."""
-        return self._tag(b"fact", subject + identity)
+        return self._tag(b"fact", pseudonym + identity)
 
     def fact_of(self, record: Record) -> bytes | None:
         """Return the search tag for a record's pupil, kind and key fields; None if it has no unique key.
@@ -53,7 +53,7 @@ class Tags:
         if head not in self._identities:
             self._identities[head] = record_identity(self._record_schema, record)
         identity = self._identities[head]
-        return None if identity is None else self.fact(record.subject, identity)
+        return None if identity is None else self.fact(record.pseudonym, identity)
 
     def owner(self) -> bytes:
         """Return a fingerprint of the staff key and the record schema.

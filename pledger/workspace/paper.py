@@ -12,7 +12,7 @@ from datetime import date
 from typing import Any
 
 from ledger.errors import Malformed
-from ledger.records.paper import CONFIRM, NUMBER_DIGITS, subject_of
+from ledger.records.paper import CONFIRM, NUMBER_DIGITS, pseudonym_of
 from ledger.records.record_types import RecordSchema
 from ledger.records.requests import PAPER, Envelope, parse_envelope
 from ledger.records.slip import draw_digits
@@ -53,7 +53,7 @@ class UnconfirmedRequest:
 
     id: bytes
     """The hash that the second member signs: of the request, or of the withdrawal of a misfiled record."""
-    subject: bytes
+    pseudonym: bytes
     wish: Sentence
     """A sentence about what will be done."""
     signed_on: str = ""
@@ -65,7 +65,7 @@ class UnconfirmedRequest:
 def enter(session: Session, pupil: Pupil, name: str, **arguments: Any) -> EnteredRequest:
     """Send a family's request from a paper form (``name``, such as "erase") to the node; raise
     `ProblemAnswer` if it is refused."""
-    return _parse_answer(_ask(session, name, subject=pupil.pseudonym, **arguments))
+    return _parse_answer(_ask(session, name, pseudonym=pupil.pseudonym, **arguments))
 
 
 def countersign(session: Session, waiting: UnconfirmedRequest) -> EnteredRequest:
@@ -85,23 +85,23 @@ def find_waiting(session: Session, number: str) -> UnconfirmedRequest:
             request.check()
             _check_kinds(request, session.workspace.record_schema())
             if request.id.hex().startswith(number):
-                subject, arguments = subject_of(request), request.arguments
+                pseudonym, arguments = pseudonym_of(request), request.arguments
                 form = {name: arguments[name] for name in ("signed_on", "scan") if name in arguments}
                 return UnconfirmedRequest(
-                    id=request.id, subject=subject, wish=describe_request(request), **form
+                    id=request.id, pseudonym=pseudonym, wish=describe_request(request), **form
                 )
-        case {"misfiled": bytes(withdrawal), "subject": bytes(subject), "kind": str(kind), **rest} if (
+        case {"misfiled": bytes(withdrawal), "pseudonym": bytes(pseudonym), "kind": str(kind), **rest} if (
             not rest and kind in session.record_schema.kinds and withdrawal.hex().startswith(number)
         ):
             title = Sentence(text("title", kind) or kind)
             wish = Sentence("Destroy a record that a colleague entered for the wrong child: {kind}", title)
-            return UnconfirmedRequest(id=withdrawal, subject=subject, wish=wish)
-    raise Malformed("the answer about what waits is {request, until} or {misfiled, subject, kind}")
+            return UnconfirmedRequest(id=withdrawal, pseudonym=pseudonym, wish=wish)
+    raise Malformed("the answer about what waits is {request, until} or {misfiled, pseudonym, kind}")
 
 
 def family_of(session: Session, pupil: Pupil) -> dict[str, Any]:
     """Fetch the requests (``acts``) and access ``slips`` of a pupil's family. The family sees this query."""
-    return _ask(session, "family", subject=pupil.pseudonym)
+    return _ask(session, "family", pseudonym=pupil.pseudonym)
 
 
 def pupil_of(session: Session, waiting: UnconfirmedRequest) -> Pupil:
@@ -110,7 +110,7 @@ def pupil_of(session: Session, waiting: UnconfirmedRequest) -> Pupil:
 
     Nobody should confirm a request without knowing the child.
     """
-    pupil = session.register.with_pupil(waiting.subject)
+    pupil = session.register.with_pupil(waiting.pseudonym)
     if pupil is None:
         raise Usage(
             "your class register does not say which child this is about. Add the colleague who entered it, "

@@ -17,7 +17,7 @@ from itertools import takewhile
 from typing import Literal
 
 from ledger.errors import Malformed
-from ledger.records.record import SUBJECT_BYTES
+from ledger.records.record import PSEUDONYM_BYTES
 from pledger.i18n import say_word
 from pledger.imports.cells import clean, look_of
 from pledger.imports.names import is_called, own_words, plain_name
@@ -157,8 +157,8 @@ class Pupil:
         """Raise `Malformed` for an invalid local id, name or pseudonym."""
         _check_text("local_id", self.local_id)
         _check_text("name", self.name)
-        if len(self.pseudonym) != SUBJECT_BYTES:
-            raise Malformed("a pseudonym has {count} bytes", SUBJECT_BYTES)
+        if len(self.pseudonym) != PSEUDONYM_BYTES:
+            raise Malformed("a pseudonym has {count} bytes", PSEUDONYM_BYTES)
 
     @property
     def class_name(self) -> str:

@@ -214,10 +214,10 @@ def changes_of(
         pupil.pseudonym: pupil for pupil in (*register.pupils.values(), *register.withdrawn, *named.newcomers)
     }
     places = {movement.record: (line, movement) for line in lines.values() for movement in line.movements}
-    listed = {record.subject: place for place, record in reversed(list(enumerate(records)))}
+    listed = {record.pseudonym: place for place, record in reversed(list(enumerate(records)))}
     return tuple(
         change
-        for record in sorted(order_in_entry(records), key=lambda record: listed[record.subject])
+        for record in sorted(order_in_entry(records), key=lambda record: listed[record.pseudonym])
         if record.kind in _KINDS
         for change in _changes(record, lines, places, named.classes)
     )
@@ -251,12 +251,12 @@ def _movement_of(
 
     Return two None if the pupil is unknown, or if the record only takes another record back.
     """
-    line, fields = lines.get(record.subject), record.fields
+    line, fields = lines.get(record.pseudonym), record.fields
     if line is None or is_withdrawal(fields):
         return None, None
     if record.kind == "alias":
         facts = {"alias_of": line.local_id}
-        return lines.get(bytes.fromhex(fields["other_subject"])), Movement(record=record.hash, facts=facts)
+        return lines.get(bytes.fromhex(fields["other_pseudonym"])), Movement(record=record.hash, facts=facts)
     if record.kind == KEY_KIND:
         number = number_of(bytes.fromhex(fields["key"]))
         return line, Movement(record=record.hash, facts={"slip": number, "slip_year": record.period})
@@ -266,7 +266,7 @@ def _movement_of(
     was = replace(line, movements=(before,)) if before else line
     facts = {
         "school": fields["org_id"],
-        "class": classes.get(record.subject) or was.class_at(level),
+        "class": classes.get(record.pseudonym) or was.class_at(level),
         "stage": fields.get("stage", ""),
         "level": level,
         "since": fields["date"],

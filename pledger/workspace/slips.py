@@ -89,11 +89,11 @@ def make_slips(
     signed no address for families.
     """
     seeds = [os.urandom(SEED_BYTES) for _ in pupils]
-    proofs = [
+    slip_signatures = [
         slip_key(seed).sign(SLIP_DOMAIN + pupil.pseudonym) for pupil, seed in zip(pupils, seeds, strict=True)
     ]
     drafts = []
-    for pupil, seed, proof in zip(pupils, seeds, proofs, strict=True):
+    for pupil, seed, slip_signature in zip(pupils, seeds, slip_signatures, strict=True):
         cells = {
             "key": slip_key(seed).public_key.hex(),
             "holder": holder,
@@ -102,7 +102,7 @@ def make_slips(
             "who": _who(pupil, seed).hex(),
         }
         draft = typed_draft(session, KEY_KIND, pupil.local_id, cells, pupil.local_id)
-        drafts.append(draft._replace(proof=proof))
+        drafts.append(draft._replace(slip_signature=slip_signature))
     records = make_records(drafts, os.urandom)
     takes_two = [verdict.rule == "record.family_key" for verdict in session.check(records)]
     url = address_for_families(session)
@@ -122,12 +122,20 @@ def make_slips(
             confirm_printed(session, numbers)
             return answer, []
     slips = []
-    for pupil, seed, proof, is_further in zip(pupils, seeds, proofs, takes_two, strict=True):
+    for pupil, seed, slip_signature, is_further in zip(
+        pupils, seeds, slip_signatures, takes_two, strict=True
+    ):
         if is_further and not with_further:
             continue
         key, entered = slip_key(seed).public_key, EnteredRequest()
         if is_further:
-            details = {"key": key, "proof": proof, "holder": holder, "scope": scope, "who": _who(pupil, seed)}
+            details = {
+                "key": key,
+                "slip_signature": slip_signature,
+                "holder": holder,
+                "scope": scope,
+                "who": _who(pupil, seed),
+            }
             entered = enter(session, pupil, "slip", **details)
         link = f"{url}{PAGE}#{seed.hex()}+{_encode_names(pupil.name, school)}"
         slips.append(Slip(pupil=pupil, seed=seed, link=link, entered=entered))
@@ -144,7 +152,7 @@ def make_certificate(session: Session, pupil: Pupil, records: Sequence[bytes]) -
     secret, name_secret = os.urandom(SECRET_BYTES), os.urandom(SECRET_BYTES)
     link = link_key(secret).public_key
     terms = {
-        "subject": pupil.pseudonym,
+        "pseudonym": pupil.pseudonym,
         "key": link,
         "who": name_hash(pupil.name, name_secret),
         "sealed_name": seal_name(link, pupil.name, name_secret),

@@ -104,7 +104,7 @@ def _batches(count: int, is_distinct: bool) -> list[bytes]:
         rows = range(number * RECORDS, (number + 1) * RECORDS)
         records = [
             record(
-                subject=f"p{row % 1000}",
+                pseudonym=f"p{row % 1000}",
                 number=row,
                 subject_code=f"s{row}" if is_distinct else f"s{row % 25}",
                 value=str(2 + row % 4),

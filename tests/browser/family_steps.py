@@ -84,7 +84,7 @@ def with_slip(agency: Agency, seed: bytes, **fields: str) -> None:
     year = school_year(datetime.datetime.now(datetime.UTC).date())
     slip = record(
         "family_key",
-        subject="anna",
+        pseudonym="anna",
         period=year,
         printed=slip_key(seed),
         key=slip_key(seed).public_key.hex(),

@@ -68,7 +68,7 @@ RECORD_SCHEMA: dict[str, Any] = {
             "article": "art. 18",
             "office": "school_office",
             "retention_months": 300,
-            "unit_bound": False,
+            "school_bound": False,
             "writers": [["clerk", "teaching"]],
             "readers": [["guardian", "portfolio"], ["pupil", "portfolio"]],
             "identity": ["shown_on"],
@@ -156,11 +156,11 @@ class Example:
         card = Card(
             origin=ORIGIN,
             number=1,
-            before=None,
+            prev=None,
             log_key=key("log").public_key,
             witness_key=key("witness").public_key,
             node_key=key("node").public_key,
-            desk_keys=(key("desk").public_key,),
+            system_keys=(key("system").public_key,),
             sealing_key=sealing_public_key(seed("sealing")),
             registrar_keys=(key("registrar").public_key,),
             urls=("https://school.example",),
@@ -181,7 +181,7 @@ class Example:
 
     def _record(self, language: str) -> Record:
         return make_record(
-            subject=mark_of("school-1") + seed("pid")[:16],
+            pseudonym=mark_of("school-1") + seed("pid")[:16],
             kind="notice",
             period="2026/2027",
             basis=Basis(act="152-fz"),
@@ -230,7 +230,7 @@ class ForkedExample(Example):
         hour = 24 * DAY + 3
         self.reconcile = format_governance(self._reconcile(hour))
         card = self._card(
-            origin=NEXT_ORIGIN, number=2, before=public_hash(self.card), log_key=key("log 2").public_key
+            origin=NEXT_ORIGIN, number=2, prev=public_hash(self.card), log_key=key("log 2").public_key
         )
         entry = self._public(format_governance(card), self.adopt, self.reconcile, by="root")
         opening = make_leaf(entry, prev=self.leaves[2].hash, received_hour=hour)
@@ -327,7 +327,7 @@ def render() -> str:
 
 def _keys() -> list[str]:
     lines = ["| name | seed | public key |", "|---|---|---|"]
-    for name in ("root", "recovery", "log", "witness", "node", "desk", "registrar", "clerk"):
+    for name in ("root", "recovery", "log", "witness", "node", "system", "registrar", "clerk"):
         lines.append(f"| {name} | `{seed(name).hex()}` | `{key(name).public_key.hex()}` |")
     sealing = seed("sealing")
     return [*lines, f"| sealing | `{sealing.hex()}` | `{sealing_public_key(sealing).hex()}` |"]

@@ -15,7 +15,7 @@ from tests.docs import format_example
 
 FORMAT = format_example.DOCUMENT.read_text(encoding="utf-8")
 TEXT = FORMAT + format_example.DOCUMENT.with_name("PROTOCOL.md").read_text(encoding="utf-8")
-RULE_ROW = re.compile(r"^\| `([a-z_]+\.[a-z_]+)` \| ([A-Z][a-z]+) \| ([a-z]+) \| (.+) \|$", re.MULTILINE)
+RULE_ROW = re.compile(r"^\| `([a-z_]+\.[a-z_]+)` \| ([A-Z][A-Za-z]+) \| ([a-z]+) \| (.+) \|$", re.MULTILINE)
 LIMIT_ROW = re.compile(
     r"^\| `((?:ledger|pledger|node)[a-z_.]+)\.([A-Z_]+)` \| ([0-9]+) \| .+ \|$", re.MULTILINE
 )
@@ -53,7 +53,7 @@ def test_the_letters_that_look_the_same_are_those_of_the_code() -> None:
 def test_rule_names_in_the_prose_exist() -> None:
     areas = {name.split(".")[0] for name in RULES}
     named = {name for name in re.findall(r"`([a-z]+\.[a-z_]+)`", TEXT) if name.split(".")[0] in areas}
-    others = {"roster.adopt", "log.reconcile", "checkpoint.certified"}
+    others = {"roster.adopt", "log.reconcile", "record.erase", "checkpoint.certified"}
     assert named - others <= set(RULES)
 
 

@@ -46,22 +46,22 @@ def parse_header(raw: bytes) -> dict[str, Any]:
     return header | {"raw": raw, "id": H(DOMAIN + raw)}
 
 
-CARD = "origin number before log_key witness_key node_key desk_keys sealing_key registrar_keys urls void_from"
+CARD = "origin number prev log_key witness_key node_key system_keys sealing_key registrar_keys urls void_from"
 KEYS = {
     "agency.card": CARD,
     "roster.adopt": "version hash cards",
     "staff.grant": "key scope valid_from valid_until",
     "staff.revoke": "key suspect_from",
-    "erasure": "root",
+    "record.erase": "root",
     "log.reconcile": "version kept closes moved rejected hour reason_code",
 }
 MAY = {
     "agency.card": ["root"],
-    "roster.adopt": ["root", "desk"],
+    "roster.adopt": ["root", "system"],
     "staff.grant": ["root", "registrar"],
     "staff.revoke": ["root", "registrar"],
     "log.reconcile": ["root"],
-    "erasure": ["desk"],
+    "record.erase": ["system"],
 }
 BOUND = {"log.reconcile", "roster.adopt", "agency.card"}
 REASONS = words("fork key_lost key_stolen restored wrong_hour invalid_tail root_changed")
@@ -78,10 +78,9 @@ def parse_body(raw: bytes) -> dict[str, Any]:
         need(is_text(v["origin"], r"[^/]+/[^/]+/[1-9][0-9]{0,3}"))
         need(all(NAME.fullmatch(part) for part in v["origin"].split("/")[:2]))
         need(
-            is_int(v["number"], 1, 1000)
-            and (v["before"] is None if v["number"] == 1 else is_bytes(v["before"]))
+            is_int(v["number"], 1, 1000) and (v["prev"] is None if v["number"] == 1 else is_bytes(v["prev"]))
         )
-        need(all(type(v[k]) is list and 1 <= len(v[k]) <= 16 for k in ("desk_keys", "registrar_keys")))
+        need(all(type(v[k]) is list and 1 <= len(v[k]) <= 16 for k in ("system_keys", "registrar_keys")))
         keys = [key for key, _ in uses(v)]
         need(all(map(is_bytes, keys)) and len(set(keys)) == len(keys) and is_bytes(v["sealing_key"]))
         need(type(v["urls"]) is list and len(v["urls"]) <= 8)
@@ -136,14 +135,14 @@ def head_of(v: dict[str, Any]) -> Head:
 
 
 def end_of(v: dict[str, Any]) -> Head:
-    """Return the head that an `ends` of a roster names."""
+    """Return the head that a final head of a roster names."""
     return v["era"], v["size"], bytes.fromhex(v["root"])
 
 
 def uses(card: dict[str, Any]) -> list[tuple[bytes, str]]:
     """Return the signing keys of a card and their uses."""
     single = [(card[f"{use}_key"], use) for use in ("log", "witness", "node")]
-    return single + [(key, use) for use in ("desk", "registrar") for key in card[f"{use}_keys"]]
+    return single + [(key, use) for use in ("system", "registrar") for key in card[f"{use}_keys"]]
 
 
 # 11 the leaf verdict
@@ -266,23 +265,28 @@ class LogPrefix:
             return
         roster = self.rosters[adopts[0]["hash"]] if i == 0 and adopts else self.who.roster
         day = leaf["hour"] // 24
-        office = self.who.office(leaf["author"], roster, self.agency, day)
+        key_role = self.who.key_role(leaf["author"], roster, self.agency, day)
         kinds = {record["kind"] for record in records}
         if is_moved and kinds == {"staff.revoke"} and self.who.is_former_registrar(leaf["author"]):
-            office = "registrar"
-        elif is_moved and self.who.is_desk(leaf["author"]):
-            office = "desk"
-        if office.startswith("author."):
-            found.add(office)
+            key_role = "registrar"
+        elif is_moved and self.who.is_system(leaf["author"]):
+            key_role = "system"
+        if key_role.startswith("author."):
+            found.add(key_role)
             return
-        if not leaf["public"] and office in ("root", "registrar"):
-            found.add("author.office")
-        if office == "staff" and roster and roster["sunset"] is not None and day > roster["sunset"]:
-            found.add("entry.sunset")
+        if not leaf["public"] and key_role in ("root", "registrar"):
+            found.add("author.key_role")
+        if (
+            key_role == "staff"
+            and roster
+            and roster["last_write_day"] is not None
+            and day > roster["last_write_day"]
+        ):
+            found.add("entry.last_write_day")
         who = self.who
         for record in records:
-            broken = who.judge(record, office, self.origin, (self.era, i), self.rosters)
-            if record["kind"] == "log.reconcile" and i == 0 and self.kept and "author.office" not in broken:
+            broken = who.judge(record, key_role, self.origin, (self.era, i), self.rosters)
+            if record["kind"] == "log.reconcile" and i == 0 and self.kept and "author.key_role" not in broken:
                 broken = self._judge_reconcile(record, leaf["hour"], adopts)
             found |= broken
             if not broken:
@@ -305,13 +309,13 @@ class LogPrefix:
         found |= {"reconcile.moved"} if v["moved"][0] == 0 and v["moved"][1] != H(b"") else set()
         before = self.who.roster["version"] if self.who.roster else 0
         until = max((self.rosters[adopt["hash"]]["version"] for adopt in adopts), default=0)
-        ends = [
-            roster["ends"][self.agency]
+        final_heads = [
+            roster["final_heads"][self.agency]
             for roster in sorted(self.rosters.values(), key=lambda one: one["version"])
-            if before < roster["version"] <= until and self.agency in roster["ends"]
+            if before < roster["version"] <= until and self.agency in roster["final_heads"]
         ]
-        if ends and (kept, self.era) != (end_of(ends[-1]), ends[-1]["next_era"]):
-            found.add("reconcile.ends")
+        if final_heads and (kept, self.era) != (end_of(final_heads[-1]), final_heads[-1]["next_era"]):
+            found.add("reconcile.final_head")
         return found
 
     def _stop(self, i: int) -> None:
@@ -329,7 +333,7 @@ class Writers:
     def root(self, agency: str) -> bytes | None:
         return self.roster["roots"].get(agency) if self.roster else None
 
-    def office(self, key: bytes, roster: Any, agency: str, day: int) -> str:
+    def key_role(self, key: bytes, roster: Any, agency: str, day: int) -> str:
         if key in self.revoked:
             return "author.revoked"
         if roster and key == roster["roots"].get(agency):
@@ -337,8 +341,8 @@ class Writers:
         card = self.cards[-1][0] if self.cards else None
         if card and key in card["registrar_keys"]:
             return "registrar"
-        if card and key == card["desk_keys"][0]:
-            return "desk"
+        if card and key == card["system_keys"][0]:
+            return "system"
         if key not in self.grants:
             return "author.unknown"
         grants = [grant for grant, place, by in self.grants[key] if not self._is_void(place, by)]
@@ -354,8 +358,8 @@ class Writers:
         """Return whether a key was a registrar on any card so far, or has signed a card."""
         return any(key in card["registrar_keys"] or key == card["author"] for card, _ in self.cards)
 
-    def is_desk(self, key: bytes) -> bool:
-        return bool(self.cards) and key in self.cards[-1][0]["desk_keys"]
+    def is_system(self, key: bytes) -> bool:
+        return bool(self.cards) and key in self.cards[-1][0]["system_keys"]
 
     def _is_void(self, place: tuple[int, int], by: bytes) -> bool:
         return any(
@@ -366,16 +370,16 @@ class Writers:
         )
 
     def judge(
-        self, v: dict[str, Any], office: str, origin: str, place: tuple[int, int], rosters: Any
+        self, v: dict[str, Any], key_role: str, origin: str, place: tuple[int, int], rosters: Any
     ) -> set[str]:
         agency, card = origin.split("/")[1], self.cards[-1][0] if self.cards else None
-        if office not in MAY[v["kind"]]:
-            return {"author.office"}
+        if key_role not in MAY[v["kind"]]:
+            return {"author.key_role"}
         found = set()
         if v["kind"] == "agency.card":
             number, before = (card["number"] + 1, card["record_hash"]) if card else (1, None)
             dropped = set(card["registrar_keys"]) - set(v["registrar_keys"]) if card else set()
-            if (v["origin"], v["number"], v["before"]) != (origin, number, before) or any(
+            if (v["origin"], v["number"], v["prev"]) != (origin, number, before) or any(
                 voided[0] not in dropped for voided in v["void_from"]
             ):
                 found.add("card.chain")

@@ -10,9 +10,9 @@ from typing import Any
 
 from tests.independent_verifier.formats import NAME, Bad, H, is_int, is_text, need, parse_note, signers, words
 
-PUBLIC = ("log.reconcile", "roster.adopt", "agency.card", "staff.grant", "staff.revoke", "erasure")
+PUBLIC = ("log.reconcile", "roster.adopt", "agency.card", "staff.grant", "staff.revoke", "record.erase")
 HEX32 = "[0-9a-f]{64}"
-TOP = words("ledger version before agencies recovery_key sunset ends statute")
+TOP = words("ledger version prev agencies recovery_key last_write_day final_heads record_schema")
 
 
 def q(n: int) -> int:
@@ -42,7 +42,7 @@ def parse_roster(raw: bytes) -> dict[str, Any]:
         raise Bad from None
     need(type(v) is dict and set(v) == set(TOP))
     need(is_text(v["ledger"], NAME) and is_int(v["version"], 1, 10**6))
-    need(v["before"] is None if v["version"] == 1 else is_text(v["before"], HEX32))
+    need(v["prev"] is None if v["version"] == 1 else is_text(v["prev"], HEX32))
     need(type(v["agencies"]) is list and 1 <= len(v["agencies"]) <= 1000)
     for member in v["agencies"]:
         need(type(member) is dict and set(member) == {"id", "root_key"})
@@ -51,13 +51,16 @@ def parse_roster(raw: bytes) -> dict[str, Any]:
     need(len(v["agencies"]) == len(roots) == len(set(roots.values())))
     need(is_text(v["recovery_key"], HEX32) if len(roots) < 3 else v["recovery_key"] is None)
     recovery = bytes.fromhex(v["recovery_key"]) if v["recovery_key"] else None
-    need(recovery not in roots.values() and (v["sunset"] is None or is_int(v["sunset"], 0, 4_000_000)))
-    need(type(v["ends"]) is dict and (v["version"] > 1 or not v["ends"]))
-    for agency, end in v["ends"].items():
+    need(
+        recovery not in roots.values()
+        and (v["last_write_day"] is None or is_int(v["last_write_day"], 0, 4_000_000))
+    )
+    need(type(v["final_heads"]) is dict and (v["version"] > 1 or not v["final_heads"]))
+    for agency, end in v["final_heads"].items():
         need(is_text(agency, NAME) and type(end) is dict and set(end) == {"era", "size", "root", "next_era"})
         need(is_int(end["era"], 1, 9998) and is_int(end["size"], 0, 2**62) and is_text(end["root"], HEX32))
         need(is_int(end["next_era"], end["era"] + 1, 9999))
-    need(type(v["statute"]) is dict)
+    need(type(v["record_schema"]) is dict)
     keys = {f"{v['ledger']}/{name}/root": key for name, key in roots.items()}
     if recovery:
         keys[f"{v['ledger']}/recovery"] = recovery
@@ -72,9 +75,12 @@ def signed_by(by: dict[str, Any], of: dict[str, Any], raw: bytes) -> set[str]:
 
 def check_chain(versions: list[dict[str, Any]], new: dict[str, Any]) -> None:
     old = versions[-1]
-    need(new["version"] == old["version"] + 1 and new["before"] == old["hash"].hex())
+    need(new["version"] == old["version"] + 1 and new["prev"] == old["hash"].hex())
     need(new["ledger"] == old["ledger"])
-    need(set(new["ends"]) == {name for name, key in old["roots"].items() if new["roots"].get(name) != key})
+    need(
+        set(new["final_heads"])
+        == {name for name, key in old["roots"].items() if new["roots"].get(name) != key}
+    )
     former = {name for roster in versions for name in roster["roots"]}
     need(not (former - set(old["roots"])) & set(new["roots"]))
 
@@ -84,7 +90,7 @@ def check_quorum(old: dict[str, Any], new: dict[str, Any], raw: bytes) -> None:
     n, voters = len(old["roots"]), set(old["keys"])
     changed = [name for name, key in old["roots"].items() if new["roots"].get(name) != key]
     both = {old["recovery"], new["recovery"]}
-    is_rest_same = all(old[key] == new[key] for key in ("statute", "sunset")) and (
+    is_rest_same = all(old[key] == new[key] for key in ("record_schema", "last_write_day")) and (
         None in both or len(both) == 1
     )
     if len(changed) == 1 and set(new["roots"]) <= set(old["roots"]) and is_rest_same and n > 1:

@@ -116,13 +116,13 @@ def laid_out(world: World, logs: list[Log], dice: random.Random) -> Files:
         if dice.random() < 0.6:
             files[f"{main.origin.path}/checkpoint.certified"] = main.cosigned(ALL)
         if others and dice.random() < 0.5:
-            log_key = main.key(main.log_office).public_key
+            log_key = main.key(main.log_key_name).public_key
             with suppress(LedgerError):
                 piece = evidence.prove_fork(MemoryBranch(main), MemoryBranch(others[0]), log_key)
                 files |= {f"{main.origin.path}/evidence/0": piece} if piece else {}
         if dice.random() < 0.3:
             one = dice.choice(found)
-            files[f"{main.origin.path}/unproven/0"] = one.checkpoint(dice.randrange(len(one.leaves) + 1))
+            files[f"{main.origin.path}/unexplained/0"] = one.checkpoint(dice.randrange(len(one.leaves) + 1))
     return files
 
 

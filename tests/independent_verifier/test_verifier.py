@@ -73,18 +73,18 @@ def rich() -> World:
     """Return a world whose logs hold private entries, a revocation, a second card and adopt."""
     world = World(record_schema=small_schema())
     for log in world.logs.values():
-        log.take(log.leaf(log.private([record("notice", subject=log.agency)])))
+        log.take(log.leaf(log.private([record("notice", pseudonym=log.agency)])))
     log = world.logs["centre"]
     first = log.state.authority.cards[0].hash
     card = log.card(
         number=2,
-        before=first,
+        prev=first,
         registrar_keys=(log.key("second").public_key,),
         void_from={log.key("registrar").public_key: Place(1, 2)},
     )
     log.take(log.leaf(log.entry([card]), hour=HOUR + 1))
     pins = {name: (1, world.logs[name].state.authority.cards[0].hash) for name in ("district", "sport")}
-    log.take(log.leaf(log.entry([log.adopt(cards=pins)], by="desk"), hour=HOUR + 2))
+    log.take(log.leaf(log.entry([log.adopt(cards=pins)], by="system"), hour=HOUR + 2))
     log.take(log.leaf(log.entry([revoke(log, "x")], by="second"), hour=HOUR + 2))
     return world
 
@@ -176,7 +176,9 @@ def test_a_pin_falls_only_if_its_agency_has_another_root_key(roots: list[str], r
     log, pins = world.logs["centre"], world.logs["centre"].pins()
     log.take(log.leaf(log.entry([log.adopt(cards=pins)])))
     for root in roots:
-        world.next_roster(world.root_names | {"sport": root}, ends={"sport": world.logs["sport"].end()})
+        world.next_roster(
+            world.root_names | {"sport": root}, final_heads={"sport": world.logs["sport"].end()}
+        )
     for name in ("district", "sport"):
         log.append(log.leaf(log.entry([log.adopt(cards=pins | {name: None})])))
     problems = agreed(world.tree(), world.ledger_id)["problems"]
@@ -191,9 +193,9 @@ def test_a_reconcile_in_era_1_is_named_whoever_its_author_is() -> None:
     assert {"reconcile.era", "author.unknown"} <= codes(agreed(world.tree(), world.ledger_id))
 
 
-def test_staff_write_nothing_after_the_sunset() -> None:
-    for sunset, expected in ((DAY, set()), (DAY - 1, {"entry.sunset"})):
-        world = World(sunset=sunset)
+def test_staff_write_nothing_after_the_last_write_day() -> None:
+    for last_write_day, expected in ((DAY, set()), (DAY - 1, {"entry.last_write_day"})):
+        world = World(last_write_day=last_write_day)
         log = world.logs["centre"]
         log.append(log.leaf(log.private([record("notice")])))
         assert codes(agreed(world.tree(), world.ledger_id)) == expected
@@ -223,7 +225,7 @@ def test_the_roster_with_one_signature_less_is_refused() -> None:
 def test_the_json_of_a_record_schema_has_bounds_of_its_own(value: bytes, rule: str) -> None:
     """No verdict may depend on the limits of a JSON library."""
     world = World()
-    raw = world.roster.raw.replace(b'"statute": {', b'"statute": {"more": ' + value + b",")
+    raw = world.roster.raw.replace(b'"record_schema": {', b'"record_schema": {"more": ' + value + b",")
     files = {"roster/1.json": raw, "roster/1.note": world.sign_roster(world.roster, ["centre"])}
     assert codes(agreed(files, roster_hash(raw))) == {rule}
 
@@ -232,7 +234,7 @@ def test_the_json_of_a_record_schema_has_bounds_of_its_own(value: bytes, rule: s
 def test_a_dropped_agency_has_no_vote_on_its_going(signers: list[str]) -> None:
     world = World()
     staying = {name: f"{name} root" for name in ("centre", "district")}
-    second = world.next_roster(staying, ends={"sport": world.logs["sport"].end()})
+    second = world.next_roster(staying, final_heads={"sport": world.logs["sport"].end()})
     files = world.tree() | {"roster/2.note": world.sign_roster(second, signers)}
     expected = set() if signers == ["centre", "district"] else {"roster.quorum"}
     assert codes(agreed(files, world.ledger_id)) == expected
@@ -241,7 +243,7 @@ def test_a_dropped_agency_has_no_vote_on_its_going(signers: list[str]) -> None:
 def test_an_adopt_of_an_unknown_version_leaves_the_rest_undecided() -> None:
     world = World()
     log = world.logs["centre"]
-    log.append(log.leaf(log.entry([log.adopt(version=2, hash=bytes(32))], by="desk")))
+    log.append(log.leaf(log.entry([log.adopt(version=2, hash=bytes(32))], by="system")))
     log.append(log.leaf(log.private([record("notice")])))
     report = agreed(world.tree(), world.ledger_id)
     assert (report["verdict"], codes(report)) == ("incomplete", {"adopt.undecided"})
@@ -284,9 +286,9 @@ def test_flipped_bits_of_a_tree_are_judged_alike() -> None:
     [
         ("log/school/1/evidence/0", bytes(4096), ("verified", set())),
         ("log/school/1/evidence/0", bytes(4097), ("failed", {"tree.limit"})),
-        ("log/school/1/unproven/0", bytes(262_145), ("failed", {"tree.limit"})),
+        ("log/school/1/unexplained/0", bytes(262_145), ("failed", {"tree.limit"})),
         ("log/school/2/evidence/0", b"x", ("incomplete", {"log.missing"})),
-        ("log/school/2/unproven/0", b"x", ("incomplete", {"log.missing"})),
+        ("log/school/2/unexplained/0", b"x", ("incomplete", {"log.missing"})),
         ("log/school/", b"", ("verified", set())),
         ("../", b"", ("failed", {"tree.name"})),
         ("/", b"", ("failed", {"tree.name"})),
@@ -416,7 +418,7 @@ def test_a_false_checkpoint_is_false_though_the_last_bundle_is_left_out() -> Non
     world = World()
     log = world.logs["centre"]
     while log.state.size < 300:
-        log.append(log.leaf(log.private([record("notice", subject=f"p{log.state.size}")])))
+        log.append(log.leaf(log.private([record("notice", pseudonym=f"p{log.state.size}")])))
     files = world.tree()
     false = Checkpoint(origin=str(log.origin), size=100, root=seed("another history"))
     files["log/centre/1/checkpoint.certified"] = sign_checkpoint(false, log.key("log"))

@@ -32,7 +32,9 @@ class BranchVerifier:
         self.state, self.start, self.era = state, state.copy(), state.era
         named = sorted(roster["version"] for roster in versions if self.agency in roster["roots"])
         self.kept = [f"certified/{version}" for version in named[1:]]
-        self.ends = [roster["ends"][self.agency] for roster in versions if self.agency in roster["ends"]]
+        self.final_heads = [
+            roster["final_heads"][self.agency] for roster in versions if self.agency in roster["final_heads"]
+        ]
         self.problems: set[tuple[str, int | None]] = set()
         self.claim: Claim | None = None
         self.public = self.private = self.certified = 0
@@ -167,8 +169,8 @@ class BranchVerifier:
 
     @property
     def end(self) -> int:
-        ends = [end["size"] for end in self.ends if end["era"] == self.era]
-        return min([self.claim[1] if self.claim else 0, *ends])
+        final_heads = [end["size"] for end in self.final_heads if end["era"] == self.era]
+        return min([self.claim[1] if self.claim else 0, *final_heads])
 
     def certify(self, cards: dict[bytes, dict[str, Any]], done: dict[int, int]) -> None:
         """``done``: versions whose transition the eras before hold."""

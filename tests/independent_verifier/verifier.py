@@ -33,14 +33,15 @@ from tests.independent_verifier.tree import BranchVerifier
 
 UNDECIDED = words(
     "roster.missing log.missing log.level adopt.undecided reconcile.missing reconcile.limit log.forked "
-    "log.unproven log.late_entry"
+    "log.unexplained log.late_entry"
 )
 OWNERS = words(
     "leaf.form entry.root entry.signature leaf.prev leaf.hour entry.ledger entry.agency entry.repeated "
-    "entry.sunset author.unknown author.early author.late author.revoked author.office governance.form "
-    "opening.form card.chain card.keys adopt.version adopt.key adopt.cards grant.key grant.days revoke.key "
-    "revoke.position reconcile.era reconcile.heads reconcile.ends reconcile.hour reconcile.kinds "
-    "reconcile.moved reconcile.lists reconcile.limit checkpoint.moved log.forked log.unproven log.late_entry"
+    "entry.last_write_day author.unknown author.early author.late author.revoked author.key_role "
+    "governance.form opening.form card.chain card.keys adopt.version adopt.key adopt.cards grant.key "
+    "grant.days revoke.key revoke.position reconcile.era reconcile.heads reconcile.final_head "
+    "reconcile.hour reconcile.kinds reconcile.moved reconcile.lists reconcile.limit checkpoint.moved "
+    "log.forked log.unexplained log.late_entry"
 )
 SMALL = {"\u017f": "s", "\u212a": "k", "ß": "ss", "ẞ": "ss", "ﬀ": "ff", "ﬁ": "fi", "ﬂ": "fl"}
 SMALL |= {"ﬃ": "ffi", "ﬄ": "ffl", "ﬅ": "st", "ﬆ": "st"}

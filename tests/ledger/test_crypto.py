@@ -61,7 +61,7 @@ def test_no_changed_signature_message_or_key_verifies() -> None:
     assert not any(is_signature(changed, message, signature) for changed in spoiled(key.public_key))
 
 
-def test_check_signature_raises_unproven() -> None:
+def test_check_signature_raises_a_verification_error() -> None:
     with pytest.raises(VerificationError):
         check_signature(SigningKey(SEED).public_key, b"", bytes(64))
 

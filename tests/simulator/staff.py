@@ -106,9 +106,9 @@ class AgencyStaff:
         pupil = self.agency.enrol(f"{self.machine} {number} after", by=clerk, number=number)
         await self._deliver(pupil)
 
-    def know(self, origin: Origin, office: str) -> None:
+    def know(self, origin: Origin, key_name: str) -> None:
         """Learn the log key of a later era."""
-        public = key(f"{origin.agency} {office}").public_key
+        public = key(f"{origin.agency} {key_name}").public_key
         self.verifiers[origin] = verifier_of(str(origin), public)
 
     def take_over(self, other: AgencyStaff) -> None:

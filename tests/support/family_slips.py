@@ -52,8 +52,10 @@ class HeldSlip:
         """Open the slip with new digits, and return the opened slip."""
         printed, opened = slip_key(self.seed), replace(self, digits=draw_digits(os.urandom))
         own = family_key(self.seed, opened.digits)
-        proof = own.sign(OPEN_DOMAIN + printed.public_key)
-        assert not self.ask("open", {"key": own.public_key, "proof": proof}, printed)["opened"]
+        key_signature = own.sign(OPEN_DOMAIN + printed.public_key)
+        assert not self.ask("open", {"key": own.public_key, "key_signature": key_signature}, printed)[
+            "opened"
+        ]
         return opened
 
     def record(self, kind: str) -> bytes:

@@ -111,17 +111,19 @@ def state_at(logs: Iterable[Log], head: Head) -> tuple[ChainState, frozenset[byt
     raise AssertionError(f"nobody has {head}")
 
 
-def era_after(logs: Sequence[Log], kept: Head, era: int, log_office: str = "") -> Log:
+def era_after(logs: Sequence[Log], kept: Head, era: int, log_key_name: str = "") -> Log:
     """Return an empty later era on ``kept``."""
     state, before = state_at(logs, kept)
     start = open_era(state, era)
-    office = log_office or f"log {era}"
-    return replace(logs[0], state=start, start=start, leaves=[], kept={}, before=before, log_office=office)
+    key_name = log_key_name or f"log {era}"
+    return replace(
+        logs[0], state=start, start=start, leaves=[], kept={}, before=before, log_key_name=key_name
+    )
 
 
 def era_card(log: Log, **changes: Any) -> Card:
     """Return the card with which the empty era ``log`` opens."""
-    return log.next_card(origin=str(log.origin), log_key=log.key(log.log_office).public_key, **changes)
+    return log.next_card(origin=str(log.origin), log_key=log.key(log.log_key_name).public_key, **changes)
 
 
 def adopt_again(log: Log) -> Adopt:
@@ -170,8 +172,8 @@ def reopened(
     """Return the era that an honest owner of ``logs`` opens, with its moved entries."""
     branches = branches_of(logs)
     head = kept or choose_kept(branches, facts or BranchFacts())
-    office = options.pop("log_office", "")
-    log = era_after(logs, head, era, office)
+    key_name = options.pop("log_key_name", "")
+    log = era_after(logs, head, era, key_name)
     plan = plan_for(log, logs, choose_closes(branches, head), **options)
     entry = sign_opening(log.state, plan, log.key("root"))
     moved = [leaf.entry for leaf in plan.lists.moved]

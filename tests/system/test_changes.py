@@ -48,7 +48,7 @@ def founded() -> World:
     """Return four agencies that have pinned each other's cards at index 2."""
     world = World(FOUR, record_schema=small_schema())
     for log in list(world.logs.values()):
-        put(log, log.adopt(cards=log.pins()), by="desk")
+        put(log, log.adopt(cards=log.pins()), by="system")
     return world
 
 
@@ -100,22 +100,22 @@ def registrar_replaced() -> ChangedWorld:
 
 
 def keys_rotated() -> ChangedWorld:
-    """Rotate witness, node and desk key: the old desk key's entries stand, and it can write no more."""
+    """Rotate witness, node and system key: the old system key's entries stand, and it can write no more."""
     world = founded()
     log = world.logs["sport"]
-    write(log, by="desk")
+    write(log, by="system")
     renewed = {name: log.key(f"{name} 2").public_key for name in ("witness", "node")}
     card = log.next_card(
-        desk_keys=(log.key("desk 2").public_key, log.key("desk").public_key),
+        system_keys=(log.key("system 2").public_key, log.key("system").public_key),
         **{f"{name}_key": public for name, public in renewed.items()},
     )
     put(log, card, by="root")
-    write(log, by="desk")
-    write(log, by="desk 2")
+    write(log, by="system")
+    write(log, by="system 2")
     put(log, log.next_card(log_key=log.key("log 2").public_key), by="root")
     put(log, log.grant("helper", key=log.key("witness").public_key), by="registrar")
     old = log.state.authority.cards[0]
-    put(log, replace(old.card, number=2, before=old.hash), by="root")
+    put(log, replace(old.card, number=2, prev=old.hash), by="root")
     write(log)
     broken = {5: ("author.unknown",), 7: ("card.keys",), 8: ("grant.key",), 9: ("card.chain",)}
     return ChangedWorld(world, "sport", broken)
@@ -127,15 +127,15 @@ def agency_joins() -> ChangedWorld:
     log = world.logs["sport"]
     old = log.adopt(cards=log.pins())
     world.next_roster({**world.root_names, "union": "union root"})
-    put(log, old, by="desk")
-    put(log, log.adopt(cards=old.cards), by="desk")
-    put(log, log.adopt(cards=log.pins()), by="desk")
-    put(log, old, by="desk")
+    put(log, old, by="system")
+    put(log, log.adopt(cards=old.cards), by="system")
+    put(log, log.adopt(cards=log.pins()), by="system")
+    put(log, old, by="system")
     union = world.logs["union"]
     union.append(union.leaf(union.opening()))
     put(union, union.grant(), by="registrar")
     write(union)
-    put(log, log.adopt(cards=log.pins()), by="desk")
+    put(log, log.adopt(cards=log.pins()), by="system")
     write(log)
     return ChangedWorld(world, "sport", {4: ("adopt.cards",), 6: ("adopt.version",)})
 
@@ -145,8 +145,8 @@ def newcomer() -> ChangedWorld:
     world = agency_joins().world
     union = world.logs["union"]
     first = world.versions[0][0]
-    put(union, union.adopt(version=1, hash=first.hash), by="desk")
-    put(union, union.adopt(cards=union.pins()), by="desk")
+    put(union, union.adopt(version=1, hash=first.hash), by="system")
+    put(union, union.adopt(cards=union.pins()), by="system")
     write(union, by="stranger")
     broken: dict[int, Rules] = {3: 2 * ("adopt.version",), 5: ("author.unknown",)}
     return ChangedWorld(world, "union", broken, certified_from=5)
@@ -159,11 +159,11 @@ def agency_leaves() -> ChangedWorld:
     write(log)
     end = log.end()
     others = [name for name in FOUR if name != "sport"]
-    world.next_roster({name: f"{name} root" for name in others}, ends={"sport": end})
+    world.next_roster({name: f"{name} root" for name in others}, final_heads={"sport": end})
     for name in others:
-        put(world.logs[name], world.logs[name].adopt(cards=world.logs[name].pins()), by="desk")
+        put(world.logs[name], world.logs[name].adopt(cards=world.logs[name].pins()), by="system")
     write(log)
-    put(log, log.adopt(cards=dict.fromkeys(others)), by="desk")
+    put(log, log.adopt(cards=dict.fromkeys(others)), by="system")
     write(log)
     warning = "entries from index 4 on are ended by the roster"
     return ChangedWorld(world, "sport", {5: ("adopt.version", *3 * ("adopt.cards",))}, (warning,), ended_at=4)
@@ -174,9 +174,9 @@ def agency_stays() -> ChangedWorld:
     world = agency_leaves().world
     log = world.logs["centre"]
     cards = log.pins()
-    put(log, log.adopt(cards=cards | {"sport": None}), by="desk")
+    put(log, log.adopt(cards=cards | {"sport": None}), by="system")
     first = world.versions[0][0]
-    put(log, log.adopt(version=1, hash=first.hash, cards=cards | {"sport": None}), by="desk")
+    put(log, log.adopt(version=1, hash=first.hash, cards=cards | {"sport": None}), by="system")
     write(log)
     return ChangedWorld(world, "centre", {4: ("adopt.cards",), 5: ("adopt.version",)})
 
@@ -187,9 +187,9 @@ def root_changed() -> ChangedWorld:
     log = world.logs["sport"]
     end = log.end()
     put(log, log.next_card(urls=()), by="root 2")
-    world.next_roster({**world.root_names, "sport": "sport root 2"}, ends={"sport": end})
+    world.next_roster({**world.root_names, "sport": "sport root 2"}, final_heads={"sport": end})
     put(log, log.grant("cook"), by="root")
-    put(log, log.adopt(cards=log.pins()), by="desk")
+    put(log, log.adopt(cards=log.pins()), by="system")
     put(log, log.grant("friend"), by="root")
     put(log, log.grant("friend"), by="root 2")
     write(log, by="friend")

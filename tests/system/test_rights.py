@@ -149,14 +149,14 @@ class SchoolDistrict:
         printed, fields = SigningKey(os.urandom(32)), {"holder": "guardian", "scope": "full"}
         if len(staff) == 1:
             fields |= {"key": printed.public_key.hex(), "made_by": "agency"}
-            slip = record("family_key", subject="kim", school=school, printed=printed, **fields)
+            slip = record("family_key", pseudonym="kim", school=school, printed=printed, **fields)
             assert self.staff(*staff).post([slip]) is None
         else:
             self.by_two(staff, "slip", **fields, **slip_of(printed, school))
         own = SigningKey(os.urandom(32))
-        proof = own.sign(OPEN_DOMAIN + printed.public_key)
+        key_signature = own.sign(OPEN_DOMAIN + printed.public_key)
         parent = Caller(self.agency, printed)
-        assert parent.do("open", key=own.public_key, proof=proof) == {"opened": ""}
+        assert parent.do("open", key=own.public_key, key_signature=key_signature) == {"opened": ""}
         parent.signer = own
         return parent
 
@@ -194,9 +194,14 @@ class SchoolDistrict:
 
 def slip_of(printed: SigningKey, school: str) -> dict[str, bytes]:
     """Return how staff name a further slip of Kim's in a request."""
-    subject = portfolio_of("kim", school)
-    proof = printed.sign(SLIP_DOMAIN + subject)
-    return {"subject": subject, "key": printed.public_key, "proof": proof, "who": bytes(32)}
+    pseudonym = portfolio_of("kim", school)
+    slip_signature = printed.sign(SLIP_DOMAIN + pseudonym)
+    return {
+        "pseudonym": pseudonym,
+        "key": printed.public_key,
+        "slip_signature": slip_signature,
+        "who": bytes(32),
+    }
 
 
 def is_shared(parent: Caller, consent: bytes) -> bool:
@@ -235,7 +240,7 @@ def move(town: SchoolDistrict, school: str, clerk: str) -> list[Record]:
 
 def leaving(school: str) -> Record:
     """Return the record that Kim has left a school."""
-    return record("transfer", subject="kim", school=school, date=TODAY.isoformat(), from_org=school,
+    return record("transfer", pseudonym="kim", school=school, date=TODAY.isoformat(), from_org=school,
                   exit_type="transferred")  # fmt: skip
 
 
@@ -253,20 +258,21 @@ def test_the_former_school_neither_reads_nor_changes_what_the_new_school_has(tow
         "comes back": [records_of("kim", 1, OLD)[1]],
         "comes back there": [records_of("kim", 1, "school-8")[1]],
         "a mark": [mark("kim", "history", school="school-8")],
-        "a mark withdrawn": [record("subject_result", subject="kim", school="school-8", period=new[2].period,
+        "a mark withdrawn": [record("subject_result", pseudonym="kim", school="school-8",
+                                    period=new[2].period,
                                     supersedes=new[2].hash, reason_code="entered_in_error")],
         "a transfer": [leaving("school-8")],
-        "an award": [record("certificate", subject="kim", school="school-8", type="diploma",
+        "an award": [record("certificate", pseudonym="kim", school="school-8", type="diploma",
                             date="2026-09-02", document_no="A-1")],
     }  # fmt: skip
     assert {name: refusal(clerk.post(records)) for name, records in lists.items()} == {
         name: "record.enrolment" if name == "comes back" else "record.scope" for name in lists
     }
-    subject = portfolio_of("kim", "school-8")
+    pseudonym = portfolio_of("kim", "school-8")
     requests = [
         clerk.enter("slip", holder="guardian", scope="full", **slip_of(key("clerk's slip"), "school-8")),
-        clerk.enter("family", subject=subject),
-        clerk.enter("paper", subject=subject, scan=seed("form"), **FORM, **NO),
+        clerk.enter("family", pseudonym=pseudonym),
+        clerk.enter("paper", pseudonym=pseudonym, scan=seed("form"), **FORM, **NO),
         clerk.run(lambda asker: ask_read(new[2].hash, asker)),
     ]
     assert [refusal(answer) for answer in requests] == ["record.scope"] * 3 + ["node.unreadable"]
@@ -283,7 +289,7 @@ def test_what_rests_on_a_stolen_key_ends_with_it(town: SchoolDistrict) -> None:
         proof, _, checkpoint = check_receipt(receipt, grant.entry.header.entry_id, town.agency.verifier)
         false_slip = town.opened_slip(OLD, "anna7", "thief")
         consents = [town.share(mother, "north"), town.share(false_slip, "south")]
-        form = {"subject": portfolio_of("kim", OLD), "scan": seed("false form"), **FORM, "action": "allow"}
+        form = {"pseudonym": portfolio_of("kim", OLD), "scan": seed("false form"), **FORM, "action": "allow"}
         terms = TERMS | {"recipient": "south", "share": "cd" * 32}
         consents.append(town.by_two(("anna7", "thief"), "paper", **form, arguments=terms)["record"])
         assert [is_shared(mother, consent) for consent in consents] == [True] * 3
@@ -298,7 +304,7 @@ def test_what_a_barred_parent_shared_ends_with_the_slip(town: SchoolDistrict) ->
     """One clerk ends the slip when a court has decided; what the other parent shares stays."""
     mother, father = town.opened_slip(OLD, "anna7"), town.opened_slip(OLD, "anna7", "boris7")
     consents = [town.share(mother, "north"), town.share(father, "south")]
-    number, portfolio = father.do("see")["key"]["number"], {"subject": portfolio_of("kim", OLD)}
+    number, portfolio = father.do("see")["key"]["number"], {"pseudonym": portfolio_of("kim", OLD)}
     slips = town.staff("anna7").enter("family", **portfolio)
     assert isinstance(slips, dict)
     [slip] = [slip["record"] for slip in slips["slips"] if slip["number"] == number]
@@ -309,7 +315,7 @@ def test_what_a_barred_parent_shared_ends_with_the_slip(town: SchoolDistrict) ->
 
 def test_a_no_entered_by_one_clerk_is_ended_by_the_family_alone(town: SchoolDistrict) -> None:
     mother = town.opened_slip(OLD, "anna7")
-    no = town.staff("anna7").enter("paper", subject=portfolio_of("kim", OLD), scan=seed("no"), **FORM, **NO)
+    no = town.staff("anna7").enter("paper", pseudonym=portfolio_of("kim", OLD), scan=seed("no"), **FORM, **NO)
     assert isinstance(no, dict)
     assert no["record"] in live_records(mother)
     mother.do("withdraw", record=no["record"])
@@ -320,7 +326,7 @@ def test_no_name_of_another_sort_silences_a_family(town: SchoolDistrict) -> None
     """A clerk registers the hash of a mark as a slip's key; the family can still dispute the mark."""
     wrong = records_of("kim", school=OLD)[2]
     fields = {"key": wrong.hash.hex(), "made_by": "agency", "holder": "guardian", "scope": "full"}
-    slip = record("family_key", subject="kim", school=OLD, printed=key("another"), **fields)
+    slip = record("family_key", pseudonym="kim", school=OLD, printed=key("another"), **fields)
     assert refusal(town.staff("anna7").post([slip])) == "record.family_key"
     mother = town.opened_slip(OLD, "anna7")
     mother.do("dispute", record=wrong.hash, reason="wrong_fact")
@@ -417,13 +423,13 @@ def asks_as_staff(clerk: Caller) -> Iterator[object]:
     for request in (ask_newest, ask_scopes, ask_keys):
         yield clerk.run(request)
     for school in (OLD, *SCHOOLS):
-        subject, records = portfolio_of("kim", school), records_of("kim", school=school)
+        pseudonym, records = portfolio_of("kim", school), records_of("kim", school=school)
         yield clerk.run(partial(ask_check, records))
         yield clerk.run(partial(ask_check, [mark("kim", "history", school=school)]))
         yield from (clerk.run(partial(ask_read, known.hash)) for known in records)
-        yield clerk.run(partial(ask_news, [], [subject]))
-        yield clerk.enter("family", subject=subject)
-        yield clerk.enter("paper", subject=subject, scan=seed(f"form {school}"), **FORM, **NO)
+        yield clerk.run(partial(ask_news, [], [pseudonym]))
+        yield clerk.enter("family", pseudonym=pseudonym)
+        yield clerk.enter("paper", pseudonym=pseudonym, scan=seed(f"form {school}"), **FORM, **NO)
         yield clerk.enter("slip", holder="guardian", scope="full", **slip_of(key("a slip"), school))
         yield clerk.post([mark("kim", "history", school=school)])
         yield clerk.post([records_of("kim", 1, school)[1]])

@@ -22,7 +22,7 @@ def moved(clerk: Clerk, local_id: str) -> str:
     return next(
         record.hash.hex()
         for record in reversed(clerk.records())
-        if (record.subject, record.kind) == (pseudonym, "enrolment")
+        if (record.pseudonym, record.kind) == (pseudonym, "enrolment")
     )
 
 

@@ -59,7 +59,7 @@ def test_an_agency_joins_founds_its_log_under_the_new_version_and_is_replicated(
     ask("agency", "new", "north", *words)
     roster = drafted(made["district"], north.directory / "agency.json")
     value = parse_roster(roster.read_bytes())
-    assert (value.version, list(value.agencies), dict(value.ends)) == (2, [*NAMES, "north"], {})
+    assert (value.version, list(value.agencies), dict(value.final_heads)) == (2, [*NAMES, "north"], {})
     signatures = signed(roster, made.values())
     peers = [f"--peer={agency.name}={agency.url}" for agency in made.values()]
     ledger = ("--ledger", made["centre"].world.ledger_id.hex())
@@ -103,10 +103,10 @@ def test_an_agency_leaves_where_its_log_ends(tmp_path: Path, nodes: Nodes) -> No
     running["north"].stop()
     wait_for(lambda: len(ends()) == 1, "the same of north everywhere")
     roster = drafted(made["centre"], "--leave", "north")
-    end = parse_roster(roster.read_bytes()).ends["north"]
+    end = parse_roster(roster.read_bytes()).final_heads["north"]
     assert end.head.size == min(ends()) and end.next_era == 2
     false, target = json.loads(roster.read_bytes()), tmp_path / "false.sig"
-    false["ends"]["north"]["root"] = "ab" * 32
+    false["final_heads"]["north"]["root"] = "ab" * 32
     (path := tmp_path / "false.json").write_text(json.dumps(false))
     said = say("roster", "sign", path, "--dir", made["sport"].directory, "-o", target, code=1)
     assert "do not sign it" in said and not target.exists()
@@ -126,7 +126,7 @@ def test_an_id_given_out_again_is_not_taken_from_a_peer() -> None:
 
 def test_too_few_signatures_change_nothing(tmp_path: Path) -> None:
     made = founded(tmp_path, NAMES)
-    roster = drafted(made["centre"], "--sunset", "2090-01-01")
+    roster = drafted(made["centre"], "--last-write-day", "2090-01-01")
     signatures = signed(roster, [made["centre"], made["sport"]])
     said = finish(roster, signatures, made["centre"], code=1)
     assert "has 2 of the 3 signatures" in said and "get the missing signature files" in said
@@ -134,7 +134,7 @@ def test_too_few_signatures_change_nothing(tmp_path: Path) -> None:
     signatures += signed(roster, [made["district"]])
     finish(roster, signatures, made["centre"])
     assert versions(made["centre"]) == [1, 2]
-    assert parse_roster(roster.read_bytes()).sunset == 43830
+    assert parse_roster(roster.read_bytes()).last_write_day == 43830
 
 
 def test_the_list_of_kinds_is_replaced(tmp_path: Path) -> None:
@@ -143,9 +143,9 @@ def test_the_list_of_kinds_is_replaced(tmp_path: Path) -> None:
     record_schema["kinds"]["subject_result"]["retention_months"] = 7
     file = tmp_path / "kinds.json"
     file.write_text(json.dumps(record_schema))
-    roster = drafted(made["centre"], "--statute", file)
+    roster = drafted(made["centre"], "--record-schema", file)
     finish(roster, signed(roster, made.values()), made["centre"])
-    following = parse_roster(drafted(made["centre"], "--sunset", "2090-01-01").read_bytes())
+    following = parse_roster(drafted(made["centre"], "--last-write-day", "2090-01-01").read_bytes())
     assert following.version == 3 and following.record_schema.kinds["subject_result"].retention_months == 7
     del record_schema["kinds"]["subject_result"]
     file.write_text(json.dumps(record_schema))
@@ -186,7 +186,7 @@ def test_an_agency_with_a_new_root_key_ends_and_goes_on_in_the_next_era(tmp_path
     roster = drafted(made["centre"], public("sport", tmp_path, root="sport root 2"))
     value = parse_roster(roster.read_bytes())
     assert value.agencies["sport"] == key("sport root 2").public_key
-    assert value.ends["sport"].next_era == 2 and value.ends["sport"].head.size >= 1
+    assert value.final_heads["sport"].next_era == 2 and value.final_heads["sport"].head.size >= 1
     signatures = signed(roster, [made["centre"], made["district"]])
     finish(roster, signatures, made["centre"])
     assert versions(made["centre"]) == [1, 2]

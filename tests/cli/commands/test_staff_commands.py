@@ -106,7 +106,7 @@ def test_a_workspace_made_without_a_network_is_connected_later(tmp_path: Path) -
 
 @pytest.mark.parametrize(
     ("unit", "code"),
-    [(["--school", "x"], 0), (["--office", "x"], 0), ([], 2), (["--school", "x", "--office", "x"], 2)],
+    [(["--school", "x"], 0), (["--issuer", "x"], 0), ([], 2), (["--school", "x", "--issuer", "x"], 2)],
 )
 def test_a_key_is_a_school_s_or_an_office_s(tmp_path: Path, unit: list[str], code: int) -> None:
     home, words = tmp_path / "home", ["staff", "key", "--agency", AGENCY, "--ledger", "ab" * 32]
@@ -114,7 +114,7 @@ def test_a_key_is_a_school_s_or_an_office_s(tmp_path: Path, unit: list[str], cod
     result = CliRunner().invoke(pledger, [*words, *unit, "--home", str(home)], env=environment)
     assert result.exit_code == code, result.output
     if code == 0:
-        assert open_workspace(home).settings.is_office == (unit[0] == "--office")
+        assert open_workspace(home).settings.is_issuer == (unit[0] == "--issuer")
 
 
 def test_no_progress_bar_hides_the_question_for_the_new_passphrase(
@@ -212,7 +212,9 @@ def test_a_class_is_enrolled_with_notice_before_each_enrolment(new_computer: Com
     assert sorted(record.kind for record in stored.records) == ["enrolment", "enrolment", "notice", "notice"]
     enrolment = next(record for record in stored.records if record.kind == "enrolment")
     assert enrolment.fields["org_id"] == UNIT
-    assert {record.subject for record in stored.records} == set(new_computer.register().pseudonyms().values())
+    assert {record.pseudonym for record in stored.records} == set(
+        new_computer.register().pseudonyms().values()
+    )
     assert new_computer.register().pupils["7a-02"].name == "Небывалов Тихон"
 
 

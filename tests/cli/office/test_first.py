@@ -80,15 +80,15 @@ def test_a_wrong_address_is_corrected_without_copying_the_paper_again(
     agency: Agency, office: OfficeClient, tmp_path: Path
 ) -> None:
     """Nobody wants to type the 64 digits of the ledger id twice."""
-    office.press("Make the key", **paper(agency, is_office="1"))
+    office.press("Make the key", **paper(agency, is_issuer="1"))
     office.press("Correct the address")
     assert agency.url in office.html
     assert agency.world.ledger_id.hex() in office.html
-    assert ("is_office", "1") in office.page.forms[-1].fields
+    assert ("is_issuer", "1") in office.page.forms[-1].fields
     phrases = {"passphrase": PASSPHRASE, "again": PASSPHRASE}
     office.press("Make the key", **phrases)
     office.press("Make the key without the node", agency="district")
-    assert open_workspace(tmp_path / "home").settings.is_office
+    assert open_workspace(tmp_path / "home").settings.is_issuer
 
 
 def test_a_forgotten_passphrase_puts_the_folder_aside(agency: Agency, tmp_path: Path) -> None:

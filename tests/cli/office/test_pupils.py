@@ -157,7 +157,7 @@ def test_mistakes_are_mended_as_by_command(computer: Computer, office: OfficeCli
     computer.type("append", "contest_award", "--pupil", "7a-01", *TYPED)
     computer.type("correct", by_hand(computer)[-1].hash.hex(), "status=participant", "--yes")
     refile(computer, by_hand(computer)[-1].hash.hex(), "7a-03")
-    right = next(pupil for pupil in by_hand(computer)[len(page) :] if pupil.subject == page[-1].subject)
+    right = next(pupil for pupil in by_hand(computer)[len(page) :] if pupil.pseudonym == page[-1].pseudonym)
     computer.type("withdraw", right.hash.hex(), "--reason", "court", "--yes")
     assert said(page) == said(by_hand(computer)[len(page) :])
 

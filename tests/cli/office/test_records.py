@@ -29,7 +29,7 @@ def office(clerk: Clerk) -> Iterator[OfficeClient]:
 def awards(clerk: Clerk) -> dict[str, str]:
     """Return the live result of each pupil, by name."""
     names = {pupil.pseudonym: pupil.name for pupil in clerk.register().pupils.values()}
-    return {names[award.subject]: award.fields["status"] for award in live_records(clerk, "contest_award")}
+    return {names[award.pseudonym]: award.fields["status"] for award in live_records(clerk, "contest_award")}
 
 
 @pytest.mark.slow

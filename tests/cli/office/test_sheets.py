@@ -41,7 +41,7 @@ class PageTags(HTMLParser):
 def erasure(kind: str) -> Envelope:
     """Return a signed request to erase a kind. A false node could sign it with a key of its own."""
     wish = {"kinds": [kind], "period": kind}
-    arguments = {"subject": bytes(32), "action": "erase", "arguments": wish, "scan": bytes(32)}
+    arguments = {"pseudonym": bytes(32), "action": "erase", "arguments": wish, "scan": bytes(32)}
     action = OfStaff(name=PAPER, arguments={**arguments, "signed_on": "2026-09-01", "slip": ""})
     place = {"ledger_id": bytes(32), "agency": "district", "signer": key("anybody")}
     return sign_request(action, **place, nonce=bytes(16), created_ms=HOUR * 3_600_000)  # type: ignore[arg-type]

@@ -269,7 +269,7 @@ def test_openings_by_another_key_than_the_root_convict_nobody() -> None:
 def test_openings_with_the_largest_cards_fit() -> None:
     many = tuple(key(f"many {number}").public_key for number in range(2 * KEYS_MAX))
     url = "http://" + "a" * 6
-    sizes = {"desk_keys": many[:KEYS_MAX], "registrar_keys": many[KEYS_MAX:], "urls": (url,) * URLS_MAX}
+    sizes = {"system_keys": many[:KEYS_MAX], "registrar_keys": many[KEYS_MAX:], "urls": (url,) * URLS_MAX}
     world = World(opened=False)
     log = world.logs["district"]
     cards = [log.card(**sizes), log.card(**sizes, log_key=key("another log").public_key)]

@@ -16,7 +16,7 @@ from ledger.records.rights import SLIP_DOMAIN
 from tests.ledger.records.test_portfolio import (
     CLERK,
     DAY,
-    DESK,
+    SYSTEM,
     GrowingPortfolio,
     consent,
     consent_withdrawal,
@@ -104,7 +104,7 @@ def test_a_request_of_another_form_is_refused_wherever_it_stands() -> None:
     kept, closed = two_branches()
     one = record("request", number=5, **fields, kinds=["subject_result"])
     one = make_record(
-        subject=one.subject,
+        pseudonym=one.pseudonym,
         kind=one.kind,
         period=one.period,
         fields=one.fields,
@@ -113,8 +113,8 @@ def test_a_request_of_another_form_is_refused_wherever_it_stands() -> None:
         request={"raw": b"", "signature": b""},
     )
     before = kept.portfolio
-    assert "record.request" in moved(kept, one, first(closed, DESK), DESK)
-    assert kept.portfolio == before == add_rejected(kept.portfolio, one, first(closed, DESK))
+    assert "record.request" in moved(kept, one, first(closed, SYSTEM), SYSTEM)
+    assert kept.portfolio == before == add_rejected(kept.portfolio, one, first(closed, SYSTEM))
 
 
 def test_a_withdrawn_consent_stays_withdrawn_whatever_becomes_of_the_entry() -> None:
@@ -123,9 +123,9 @@ def test_a_withdrawn_consent_stays_withdrawn_whatever_becomes_of_the_entry() -> 
         kept, closed = two_branches(given)
         stop = consent_withdrawal(given)
         if aside:
-            kept.portfolio = add_rejected(kept.portfolio, stop, first(closed, DESK))
+            kept.portfolio = add_rejected(kept.portfolio, stop, first(closed, SYSTEM))
         else:
-            assert moved(kept, stop, first(closed, DESK), replace(CLERK, scopes=())) == ["record.displaced"]
+            assert moved(kept, stop, first(closed, SYSTEM), replace(CLERK, scopes=())) == ["record.displaced"]
         names = [violation.rule.name for violation in kept.judge(under(given, number=9))]
         assert names == ["record.basis"]
 
@@ -148,8 +148,8 @@ ERASURE = {"type": "erase", "received_on": "2026-09-04", "deadline": "2026-09-11
 def test_a_familys_prohibition_is_in_force_though_rejected(kind: str, fields: dict[str, Any]) -> None:
     kept, closed = two_branches()
     stop = record(kind, **fields)
-    place = first(closed, DESK)
-    assert closed.judge(stop, DESK) == []
+    place = first(closed, SYSTEM)
+    assert closed.judge(stop, SYSTEM) == []
     for _ in range(2):
         kept.portfolio = add_rejected(kept.portfolio, stop, place)
         assert stop.hash in kept.portfolio.live
@@ -161,7 +161,7 @@ def test_an_opened_slip_stays_opened_though_the_entry_is_rejected() -> None:
     kept = newcomer()
     for added in (record("notice"), record("enrolment"), slip):
         kept.take(added)
-    kept.portfolio = add_rejected(kept.portfolio, opened, first(GrowingPortfolio(kept.portfolio), DESK))
+    kept.portfolio = add_rejected(kept.portfolio, opened, first(GrowingPortfolio(kept.portfolio), SYSTEM))
     assert slip.hash not in kept.portfolio.live and opened.hash in kept.portfolio.live
 
 
@@ -170,11 +170,13 @@ def test_a_pupil_stays_of_age_though_the_entry_is_rejected() -> None:
     slip, opened = family()
     kept = pupil()
     own = {"key": key("own").public_key, "holder": "pupil", "scope": "full", "who": bytes(32)}
-    proof = key("own").sign(SLIP_DOMAIN + slip.subject)
-    asked = asked_by(key("clerk"), "slip", {"subject": slip.subject, "proof": proof, **own})
+    slip_signature = key("own").sign(SLIP_DOMAIN + slip.pseudonym)
+    asked = asked_by(
+        key("clerk"), "slip", {"pseudonym": slip.pseudonym, "slip_signature": slip_signature, **own}
+    )
     second = asked_by(key("colleague"), "confirm", {"request": asked.id})
     of_age = make_record(
-        subject=slip.subject,
+        pseudonym=slip.pseudonym,
         kind=slip.kind,
         period=slip.period,
         fields={**own, "key": own["key"].hex(), "who": "00" * 32, "made_by": "agency"},  # type: ignore[attr-defined]
@@ -182,7 +184,7 @@ def test_a_pupil_stays_of_age_though_the_entry_is_rejected() -> None:
         salts=(b"1" * 16, b"2" * 16),
         request=request_value(asked, second),
     )
-    kept.portfolio = add_rejected(kept.portfolio, of_age, first(GrowingPortfolio(kept.portfolio), DESK))
+    kept.portfolio = add_rejected(kept.portfolio, of_age, first(GrowingPortfolio(kept.portfolio), SYSTEM))
     assert opened.hash not in kept.portfolio.live and of_age.hash in kept.portfolio.live
 
 
@@ -190,12 +192,12 @@ def test_a_slip_that_staff_ended_stays_ended_though_it_had_new_digits() -> None:
     """A parent whom a court has barred chose new digits on the kept branch."""
     slip, opened = family()
     (kept, closed), own = two_branches(), key("new digits")
-    proof = own.sign(OPEN_DOMAIN + key("anna family").public_key)
-    digits = asked_by(key("anna family"), "open", {"key": own.public_key, "proof": proof})
-    court = {"subject": slip.subject, "record": opened.hash, "reason": "court"}
+    key_signature = own.sign(OPEN_DOMAIN + key("anna family").public_key)
+    digits = asked_by(key("anna family"), "open", {"key": own.public_key, "key_signature": key_signature})
+    court = {"pseudonym": slip.pseudonym, "record": opened.hash, "reason": "court"}
     again, ended = (
         make_record(
-            subject=slip.subject,
+            pseudonym=slip.pseudonym,
             kind=slip.kind,
             period=slip.period,
             fields=fields,
@@ -209,9 +211,9 @@ def test_a_slip_that_staff_ended_stays_ended_though_it_had_new_digits() -> None:
             ({"reason_code": "court"}, asked_by(key("clerk"), "end_slip", court)),
         )
     )
-    kept.take(again, DESK)
+    kept.take(again, SYSTEM)
     assert list(portfolio_records(kept.portfolio).keys()) == [own.public_key]
-    assert set(moved(kept, ended, first(closed, DESK), DESK)) == {"record.displaced"}
+    assert set(moved(kept, ended, first(closed, SYSTEM), SYSTEM)) == {"record.displaced"}
     assert not portfolio_records(kept.portfolio).keys()
 
 
@@ -231,4 +233,4 @@ def test_nothing_is_loosened_from_a_branch_that_is_closed() -> None:
     before = kept.portfolio
     again = withdrawal(stop)
     assert [violation.rule.name for violation in closed.judge(again)] == ["record.request"]
-    assert add_rejected(before, again, first(closed, DESK)) == before
+    assert add_rejected(before, again, first(closed, SYSTEM)) == before

@@ -78,7 +78,7 @@ def test_cards_grants_and_revocations_of_the_kept_log_hold_in_the_new_era() -> N
     new = reopened([kept, closed])
     known = new.state.authority
     assert [placed.place for placed in known.cards] == [Place(1, 0), Place(2, 0)]
-    assert known.cards[1].card.number == 2 and known.cards[1].card.before == known.cards[0].hash
+    assert known.cards[1].card.number == 2 and known.cards[1].card.prev == known.cards[0].hash
     assert broken_by(new, new.private([record(number=5)], number=5)) == ["author.revoked"]
 
 
@@ -94,7 +94,7 @@ def test_an_era_on_an_empty_log_replaces_a_spoiled_opening() -> None:
     log = World(opened=False).logs["district"]
     log.append(log.leaf(log.entry([log.card(), log.adopt()], by="registrar")))
     start = open_era(log.first, 2)
-    new = replace(log, state=start, start=start, leaves=[], log_office="log 2")
+    new = replace(log, state=start, start=start, leaves=[], log_key_name="log 2")
     card = new.card(origin=str(new.origin))
     entry = new.entry([card, new.adopt(), nothing(Head(1, 0, EMPTY_ROOT))])
     new.take(*opening_leaves(new.state, entry, [], LATER))
@@ -137,7 +137,7 @@ def an_opening_dated_before_the_kept_head(kept: Log, closed: Log, new: Log) -> l
     return opening_leaves(new.state, opening(new, reconcile), [], HOUR - 1)
 
 
-@attack("author.office")
+@attack("author.key_role")
 def an_opening_signed_by_the_registrar(kept: Log, closed: Log, new: Log) -> list[bytes]:
     """Only the root key ends a history."""
     return opened(new, honest_reconcile(new, kept, closed), by="registrar")
@@ -227,7 +227,7 @@ def noise_in_place_of_the_last_moved_entry(kept: Log, closed: Log, new: Log) -> 
 @attack("reconcile.kinds", also=("reconcile.moved",))
 def a_moved_card(kept: Log, closed: Log, new: Log) -> list[bytes]:
     """Cards, adopts and reconciles are bound to their place."""
-    adopt = new.entry([new.adopt()], by="desk")
+    adopt = new.entry([new.adopt()], by="system")
     root = root_of([leaf_hash(adopt.header.entry_id)])
     return opened(new, honest_reconcile(new, kept, closed, moved=(1, root)), moved=[adopt])
 
@@ -240,13 +240,13 @@ def a_reconcile_behind_the_opening(kept: Log, closed: Log, new: Log) -> list[byt
     return [*raws, new.leaf(again, hour=LATER, prev=parse_leaf(raws[-1]).hash)]
 
 
-@attack("reconcile.ends")
+@attack("reconcile.final_head")
 def an_opening_by_a_new_root_key_past_what_the_roster_ends(kept: Log, closed: Log, new: Log) -> list[bytes]:
     """The roster gives the agency a new root key and ends the log before the thief's entries."""
     world = new.world
     agencies = dict(world.roster.agencies) | {"district": new.key("root 2").public_key}
     short = cut(kept, 3)
-    roster = later_roster(world, agencies=agencies, ends={"district": short.end()})
+    roster = later_roster(world, agencies=agencies, final_heads={"district": short.end()})
     card = era_card(new)
     adopt = new.adopt(version=2, hash=roster.hash)
     reconcile = honest_reconcile(new, kept, closed)
@@ -287,7 +287,7 @@ def test_the_new_root_key_opens_where_the_roster_ends_the_log() -> None:
     world = kept.world
     short = cut(kept, 3)
     agencies = dict(world.roster.agencies) | {"district": kept.key("root 2").public_key}
-    roster = later_roster(world, agencies=agencies, ends={"district": short.end()})
+    roster = later_roster(world, agencies=agencies, final_heads={"district": short.end()})
     new = era_after([kept], short.end().head, 2)
     adopt = new.adopt(version=2, hash=roster.hash)
     root = new.key("root 2")
@@ -336,15 +336,15 @@ def test_a_grant_by_a_dropped_registrar_is_rejected_with_its_entries() -> None:
     assert [rejection.rule for rejection in plan.lists.rejected] == ["author.unknown", "author.unknown"]
 
 
-def test_a_further_desk_key_lets_moved_entries_stand_and_writes_no_new_ones() -> None:
-    """The second desk key is the key of a node that was stolen."""
+def test_a_further_system_key_lets_moved_entries_stand_and_writes_no_new_ones() -> None:
+    """The second system key is the key of a node that was stolen."""
     kept, closed, _ = two_branches()
-    work(closed, 1, by="desk")
+    work(closed, 1, by="system")
     new = era_after([kept], MemoryBranch(kept).head, 2)
-    desks = new.key("desk 2").public_key, new.key("desk").public_key
-    card = era_card(new, desk_keys=desks)
+    system_keys = new.key("system 2").public_key, new.key("system").public_key
+    card = era_card(new, system_keys=system_keys)
     plan = plan_for(new, [kept, closed], [MemoryBranch(closed).head], card=card)
     assert plan.lists.rejected == () and len(plan.lists.moved) == 3
     moved = [leaf.entry for leaf in plan.lists.moved]
     new.take(*opening_leaves(new.state, sign_opening(new.state, plan, new.key("root")), moved, LATER))
-    assert broken_by(new, new.private([record(number=6)], by="desk", number=6)) == ["author.unknown"]
+    assert broken_by(new, new.private([record(number=6)], by="system", number=6)) == ["author.unknown"]

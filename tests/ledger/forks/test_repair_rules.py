@@ -233,7 +233,7 @@ def test_a_false_copy_shuts_out_no_true_entry() -> None:
 def test_cards_adopts_and_reconciles_are_neither_moved_nor_rejected() -> None:
     kept, closed = forked([4, 1])
     closed.take(closed.leaf(closed.entry([closed.next_card(urls=())])))
-    closed.take(closed.leaf(closed.entry([closed.adopt()], by="desk")))
+    closed.take(closed.leaf(closed.entry([closed.adopt()], by="system")))
     new = reopened([kept, closed])
     assert (opening_of(new).moved[0], opening_of(new).rejected[0]) == (1, 0)
 
@@ -305,12 +305,12 @@ def test_leaves_beyond_an_end_are_ended_and_no_opening_of_a_thief_counts() -> No
     log = branches.history(end.head)
     none = Branches([])
     words = [
-        branch_status(branches, head, log, settled=[], closed=none, ends=[end])
+        branch_status(branches, head, log, settled=[], closed=none, final_heads=[end])
         for head in heads(kept, stolen)
     ]
     assert words == ["ended", "ended"]
-    assert branch_status(branches, end.head, log, settled=[], closed=none, ends=[end]) == "part"
-    facts = BranchFacts(ends=end, last_cosigned=dict.fromkeys("abc", MemoryBranch(stolen).head))
+    assert branch_status(branches, end.head, log, settled=[], closed=none, final_heads=[end]) == "part"
+    facts = BranchFacts(final_head=end, last_cosigned=dict.fromkeys("abc", MemoryBranch(stolen).head))
     assert choose_kept(branches, facts) == end.head
     assert choose_kept(branches, BranchFacts(cut_off=[LogEnd(head=end.head, next_era=3)])) in heads(closed)
 

@@ -36,11 +36,11 @@ from tests.support.plain_formats import pack, sha
 CARD = Card(
     origin="test/sport/1",
     number=2,
-    before=seed("card 1"),
+    prev=seed("card 1"),
     log_key=seed("log"),
     witness_key=seed("witness"),
     node_key=seed("node"),
-    desk_keys=(seed("desk"), seed("old desk")),
+    system_keys=(seed("system"), seed("old system")),
     sealing_key=seed("sealing"),
     registrar_keys=(seed("registrar"),),
     urls=("https://sport.example:8443/", "http://[::1]:80"),
@@ -48,7 +48,7 @@ CARD = Card(
 )
 SAMPLES: list[Governance] = [
     CARD,
-    replace(CARD, number=1, before=None, urls=(), void_from={}),
+    replace(CARD, number=1, prev=None, urls=(), void_from={}),
     Adopt(version=3, hash=seed("roster"), cards={"centre": (2, seed("card")), "district": None}),
     Grant(key=seed("clerk"), scope=seed("scope"), valid_from=20_000, valid_until=20_300),
     Revoke(key=seed("clerk"), suspect_from=Place(1, 300)),
@@ -116,11 +116,11 @@ def cards(draw: Any) -> Card:
     return Card(
         origin=f"{draw(ids)}/{draw(ids)}/{draw(st.integers(1, 9999))}",
         number=number,
-        before=None if number == 1 else draw(keys),
+        prev=None if number == 1 else draw(keys),
         log_key=distinct[0],
         witness_key=distinct[1],
         node_key=distinct[2],
-        desk_keys=tuple(distinct[3:5]),
+        system_keys=tuple(distinct[3:5]),
         sealing_key=draw(keys),
         registrar_keys=tuple(distinct[5:]),
         urls=draw(st.sampled_from([(), ("http://a",), ("https://b.example/", "http://127.0.0.1:8080")])),
@@ -175,8 +175,8 @@ def test_a_spoiled_scope_is_refused_or_opens_nothing() -> None:
 
 
 @given(st.text(min_size=1, max_size=12), st.sets(st.sampled_from(["a", "b", "c", "я"])), st.booleans())
-def test_scopes_parse_to_themselves(unit: str, kinds: set[str], is_office: bool) -> None:
-    scope = Scope(role="clerk", unit=unit, kinds=tuple(kinds), is_office=is_office)
+def test_scopes_parse_to_themselves(unit: str, kinds: set[str], is_issuer: bool) -> None:
+    scope = Scope(role="clerk", unit=unit, kinds=tuple(kinds), is_issuer=is_issuer)
     try:
         opening = make_scope(scope, bytes(16))
     except Malformed:
@@ -188,7 +188,7 @@ def test_scopes_parse_to_themselves(unit: str, kinds: set[str], is_office: bool)
     "changes",
     [
         {"salt": bytes(15)}, {"salt": "x" * 16}, {"role": ""}, {"role": "x" * 41}, {"role": None},
-        {"school": ""}, {"school": 1}, {"office": "exams"}, {"kinds": ["b", "a"]}, {"kinds": ["a", "a"]},
+        {"school": ""}, {"school": 1}, {"issuer": "exams"}, {"kinds": ["b", "a"]}, {"kinds": ["a", "a"]},
         {"kinds": [1]}, {"kinds": [["a"]]}, {"kinds": "a"}, {"kinds": [f"k{n:03}" for n in range(101)]},
         {"note": "x"},
     ],
@@ -202,10 +202,10 @@ KEY = bytes(32)
 CARD_CHANGES: list[dict[str, Any]] = [
     {"origin": "test/sport"}, {"origin": "test/sport/01"}, {"origin": "test/sport/0"},
     {"origin": "test/sport/10000"}, {"origin": "Test/sport/1"}, {"origin": 1}, {"number": 0}, {"number": 1},
-    {"number": events.CARDS_MAX + 1}, {"number": "2"}, {"before": None}, {"before": bytes(31)},
+    {"number": events.CARDS_MAX + 1}, {"number": "2"}, {"prev": None}, {"prev": bytes(31)},
     {"log_key": bytes(31)}, {"log_key": None}, {"log_key": "x" * 32}, {"sealing_key": bytes(33)},
-    {"desk_keys": []}, {"desk_keys": None}, {"desk_keys": [KEY, KEY]},
-    {"desk_keys": [seed(str(n)) for n in range(17)]}, {"registrar_keys": []},
+    {"system_keys": []}, {"system_keys": None}, {"system_keys": [KEY, KEY]},
+    {"system_keys": [seed(str(n)) for n in range(17)]}, {"registrar_keys": []},
     {"registrar_keys": [seed("log")]}, {"registrar_keys": [1]}, {"witness_key": seed("node")}, {"urls": None},
     {"urls": ["ftp://a"]}, {"urls": ["http://a b"]}, {"urls": ["http://a\n"]},
     {"urls": ["http://user@host/"]}, {"urls": ["http://a/?q=1"]}, {"urls": ["http://a/admin"]},

@@ -49,9 +49,9 @@ def adopt(log: Log, **changes: Any) -> None:
 
 
 def adopting(log: Log, **changes: Any) -> Entry:
-    """Return an adopt signed by the desk key; no two of these entries are equal."""
+    """Return an adopt signed by the system key; no two of these entries are equal."""
     record = log.adopt(**({"cards": log.pins()} | changes))
-    return log.entry([record], by="desk", created_day=len(log.leaves))
+    return log.entry([record], by="system", created_day=len(log.leaves))
 
 
 def write(log: Log) -> None:
@@ -226,8 +226,8 @@ def replaced() -> World:
     """Return a world of six agencies (quorum five), of which two were in version 1."""
     world = world_of()
     stay = FOUR[:2]
-    ends = {name: world.logs[name].end() for name in FOUR if name not in stay}
-    world.next_roster({name: f"{name} root" for name in (*stay, *NEW)}, ends=ends)
+    final_heads = {name: world.logs[name].end() for name in FOUR if name not in stay}
+    world.next_roster({name: f"{name} root" for name in (*stay, *NEW)}, final_heads=final_heads)
     for name in NEW:
         log = world.logs[name]
         log.take(log.leaf(log.opening()))
@@ -275,8 +275,8 @@ def test_a_note_below_the_transition_is_not_certified_by_it() -> None:
 def test_a_version_that_only_drops_agencies_needs_no_old_quorum() -> None:
     world = world_of()
     stay = ("centre", "sport")
-    ends = {name: world.logs[name].end() for name in FOUR if name not in stay}
-    world.next_roster({name: f"{name} root" for name in stay}, ends=ends)
+    final_heads = {name: world.logs[name].end() for name in FOUR if name not in stay}
+    world.next_roster({name: f"{name} root" for name in stay}, final_heads=final_heads)
     log = world.logs["sport"]
     adopt(log)
     assert is_certified(log, stay)
@@ -288,7 +288,7 @@ def test_an_agency_with_a_new_root_key_counts_only_by_a_card_of_that_key() -> No
     """A thief of the old root key could have replaced the old card."""
     world = world_of()
     roots = world.root_names | {"port": "port root 2"}
-    world.next_roster(roots, ends={"port": world.logs["port"].end()})
+    world.next_roster(roots, final_heads={"port": world.logs["port"].end()})
     log = world.logs["sport"]
     before = log.state.size
     adopt(log)
@@ -300,7 +300,7 @@ def test_an_agency_with_a_new_root_key_counts_only_by_a_card_of_that_key() -> No
 def test_a_version_that_drops_agencies_and_changes_a_root_key_needs_the_old_quorum() -> None:
     world = world_of()
     stay = {"sport": "sport root", "port": "port root 2"}
-    world.next_roster(stay, ends={name: world.logs[name].end() for name in FOUR if name != "sport"})
+    world.next_roster(stay, final_heads={name: world.logs[name].end() for name in FOUR if name != "sport"})
     log, port = world.logs["sport"], world.logs["port"]
     adopt(port)
     port.take(port.leaf(port.entry([port.next_card(urls=())], by="root 2")))
@@ -325,7 +325,7 @@ def test_a_version_cannot_be_skipped_by_adopting_once_more() -> None:
     between = log.state.size
     third = {name: f"{name} root" for name in ("centre", "new0", "new1", "new2", "new3", "new4")}
     gone = ("district", "port", "sport")
-    world.next_roster(third, ends={name: world.logs[name].end() for name in gone})
+    world.next_roster(third, final_heads={name: world.logs[name].end() for name in gone})
     for name in ("new3", "new4"):
         world.logs[name].take(world.logs[name].leaf(world.logs[name].opening()))
     adopt(log)
@@ -468,7 +468,7 @@ def test_an_ended_log_is_certified_up_to_its_end() -> None:
     world = world_of()
     log = world.logs["port"]
     end = log.end()
-    world.next_roster({name: f"{name} root" for name in FOUR if name != "port"}, ends={"port": end})
+    world.next_roster({name: f"{name} root" for name in FOUR if name != "port"}, final_heads={"port": end})
     stay = [name for name in FOUR if name != "port"]
     for name in stay:
         adopt(world.logs[name])

@@ -43,7 +43,7 @@ def later_roster(world: World, *, known: bool = True, **changes: Any) -> Roster:
         "agencies": first.agencies,
         "record_schema": default_schema_json(),
         "version": 2,
-        "before": first.hash,
+        "prev": first.hash,
     }
     roster = parse_roster(format_roster(**(fields | changes)))
     if known:
@@ -80,10 +80,10 @@ def district(opened: bool = True, **roster: Any) -> Log:
 
 
 def honest(log: Log) -> bytes:
-    """Return a valid next leaf, signed by the desk key, which no attack touches."""
+    """Return a valid next leaf, signed by the system key, which no attack touches."""
     if not log.leaves:
         return log.leaf(log.opening())
-    return log.leaf(log.private([record(number=77)], by="desk", number=77), hour=log.state.hour)
+    return log.leaf(log.private([record(number=77)], by="system", number=77), hour=log.state.hour)
 
 
 @pytest.mark.parametrize("case", ATTACKS, ids=str)
@@ -232,7 +232,7 @@ def second_signature(secret: bytes, message: bytes) -> bytes:
     return commitment + response.to_bytes(32, "little")
 
 
-@attack("entry.sunset", sunset=DAY)
+@attack("entry.last_write_day", last_write_day=DAY)
 def staff_after_the_end_of_the_ledger(log: Log) -> bytes:
     return log.leaf(log.private([record()]), hour=HOUR + 24)
 
@@ -258,12 +258,12 @@ def the_key_of_the_log_itself(log: Log) -> bytes:
 
 
 @attack("author.unknown")
-def the_second_desk_key(log: Log) -> bytes:
-    """Desk keys after the first only let moved entries stand."""
-    old = log.key("desk").public_key
-    desks = (old, log.key("desk 2").public_key)
-    log.take(log.leaf(log.entry([log.next_card(desk_keys=desks)])))
-    return log.leaf(log.private([record()], by="desk 2"))
+def the_second_system_key(log: Log) -> bytes:
+    """System keys after the first only let moved entries stand."""
+    old = log.key("system").public_key
+    system_keys = (old, log.key("system 2").public_key)
+    log.take(log.leaf(log.entry([log.next_card(system_keys=system_keys)])))
+    return log.leaf(log.private([record()], by="system 2"))
 
 
 @attack("author.unknown")
@@ -343,44 +343,44 @@ def revoke_clerk(log: Log) -> None:
     log.take(log.leaf(log.entry([revoke], by="registrar")))
 
 
-@attack("author.office")
+@attack("author.key_role")
 def staff_writing_governance(log: Log) -> bytes:
     return log.leaf(log.entry([log.grant("friend")], by="clerk"))
 
 
-@attack("author.office")
+@attack("author.key_role")
 def staff_writing_an_erasure(log: Log) -> bytes:
-    """Only the desk key signs erasures."""
+    """Only the system key signs erasures."""
     return log.leaf(log.entry([Erasure(root=bytes(32))], by="clerk"))
 
 
-@attack("author.office")
+@attack("author.key_role")
 def a_registrar_writing_a_private_entry(log: Log) -> bytes:
     """A registrar grants rights, and has no rights over pupils."""
     return log.leaf(log.private([record()], by="registrar"))
 
 
-@attack("author.office")
+@attack("author.key_role")
 def the_root_writing_a_private_entry(log: Log) -> bytes:
     """The root key signs only governance records."""
     return log.leaf(log.private([record()], by="root"))
 
 
-@attack("author.office")
-def the_desk_granting(log: Log) -> bytes:
+@attack("author.key_role")
+def the_system_key_granting(log: Log) -> bytes:
     """A stolen node must not make staff."""
-    return log.leaf(log.entry([log.grant("thief")], by="desk"))
+    return log.leaf(log.entry([log.grant("thief")], by="system"))
 
 
-@attack("author.office")
+@attack("author.key_role")
 def a_registrar_writing_a_card(log: Log) -> bytes:
     friends = (log.key("registrar").public_key, log.key("friend").public_key)
     return log.leaf(log.entry([log.next_card(registrar_keys=friends)], by="registrar"))
 
 
-@attack("author.office")
+@attack("author.key_role")
 def a_registrar_adopting_a_roster(log: Log) -> bytes:
-    """Only the root key and the desk key adopt a roster."""
+    """Only the root key and the system key adopt a roster."""
     return log.leaf(log.entry([log.adopt()], by="registrar"))
 
 
@@ -454,7 +454,7 @@ def a_card_out_of_chain(log: Log) -> bytes:
 
 @attack("card.chain")
 def a_card_after_another_card(log: Log) -> bytes:
-    return log.leaf(log.entry([log.next_card(before=bytes(32))]))
+    return log.leaf(log.entry([log.next_card(prev=bytes(32))]))
 
 
 @attack("card.chain")
@@ -470,8 +470,8 @@ def another_log_key_in_the_same_era(log: Log) -> bytes:
 
 
 @attack("card.keys")
-def a_staff_key_as_a_desk_key(log: Log) -> bytes:
-    return log.leaf(log.entry([log.next_card(desk_keys=(log.key("clerk").public_key,))]))
+def a_staff_key_as_a_system_key(log: Log) -> bytes:
+    return log.leaf(log.entry([log.next_card(system_keys=(log.key("clerk").public_key,))]))
 
 
 @attack("card.keys")
@@ -480,10 +480,10 @@ def the_root_key_as_a_registrar_key(log: Log) -> bytes:
 
 
 @attack("card.keys")
-def a_registrar_who_becomes_the_desk(log: Log) -> bytes:
+def a_registrar_who_becomes_the_system_key(log: Log) -> bytes:
     """The key's old signatures would get a new meaning."""
     changes = {
-        "desk_keys": (log.key("registrar").public_key,),
+        "system_keys": (log.key("registrar").public_key,),
         "registrar_keys": (log.key("cook").public_key,),
     }
     return log.leaf(log.entry([log.next_card(**changes)]))
@@ -503,7 +503,7 @@ def an_opening_whose_log_key_is_the_root_key(log: Log) -> bytes:
 
 
 @attack("governance.form", opened=False, also=("opening.form",))
-def a_key_in_two_offices_of_one_card(log: Log) -> bytes:
+def a_key_in_two_roles_of_one_card(log: Log) -> bytes:
     value = codec.decode(format_governance(log.card()))
     body = codec.encode(value | {"witness_key": value["log_key"]})
     return log.leaf(log.entry([body, log.adopt()]))
@@ -540,18 +540,18 @@ def an_adopt_that_makes_a_clerk_the_root(log: Log) -> bytes:
 
 
 @attack("adopt.key")
-def an_adopt_that_makes_the_desk_key_the_root(log: Log) -> bytes:
+def an_adopt_that_makes_the_system_key_the_root(log: Log) -> bytes:
     """A key of the node's card lies on the node; the root key must not."""
-    roots = {**log.world.roster.agencies, "district": log.key("desk").public_key}
+    roots = {**log.world.roster.agencies, "district": log.key("system").public_key}
     second = later_roster(log.world, agencies=roots)
-    return log.leaf(log.entry([log.adopt(version=2, hash=second.hash)], by="desk"))
+    return log.leaf(log.entry([log.adopt(version=2, hash=second.hash)], by="system"))
 
 
 @attack("adopt.undecided")
 def an_adopt_of_an_unknown_roster(log: Log) -> bytes:
     """Without the roster the verdict is undecided, not invalid."""
     second = later_roster(log.world, known=False)
-    return log.leaf(log.entry([log.adopt(version=2, hash=second.hash)], by="desk"))
+    return log.leaf(log.entry([log.adopt(version=2, hash=second.hash)], by="system"))
 
 
 @attack("adopt.undecided", opened=False)
@@ -621,7 +621,7 @@ def a_grant_for_a_former_registrar_key(log: Log) -> bytes:
 
 
 @attack("grant.key")
-def a_grant_beside_the_card_that_gives_the_key_an_office(log: Log) -> bytes:
+def a_grant_beside_the_card_that_gives_the_key_a_role(log: Log) -> bytes:
     """Card and grant stand in the same entry."""
     registrars = (log.key("registrar").public_key, log.key("cook").public_key)
     return log.leaf(log.entry([log.next_card(registrar_keys=registrars), log.grant("cook")]))
@@ -649,25 +649,25 @@ def a_registrar_revoking_the_root(log: Log) -> bytes:
 
 
 @attack("revoke.key")
-def a_registrar_revoking_the_desk(log: Log) -> bytes:
+def a_registrar_revoking_the_system_key(log: Log) -> bytes:
     """The node could write no more withdrawals."""
-    revoke = Revoke(key=log.key("desk").public_key, suspect_from=None)
+    revoke = Revoke(key=log.key("system").public_key, suspect_from=None)
     return log.leaf(log.entry([revoke], by="registrar"))
 
 
 @attack("revoke.key", opened=False)
-def an_opening_that_revokes_its_own_desk(log: Log) -> bytes:
+def an_opening_that_revokes_its_own_system_key(log: Log) -> bytes:
     """The records of an entry are judged in the order of their effect."""
-    revoke = Revoke(key=log.key("desk").public_key, suspect_from=None)
+    revoke = Revoke(key=log.key("system").public_key, suspect_from=None)
     return log.leaf(log.entry([log.card(), log.adopt(), revoke]))
 
 
 @attack("governance.form", opened=False, also=("opening.form", "author.unknown"))
 def an_opening_whose_card_leaves_no_room_for_evidence(log: Log) -> bytes:
     """Two such openings would not fit in one piece of fork evidence."""
-    many = tuple(key(f"desk {number}").public_key for number in range(16))
+    many = tuple(key(f"system {number}").public_key for number in range(16))
     urls = tuple(f"http://{'a' * 190}{number}" for number in range(8))
-    card = codec.decode(format_governance(log.card(desk_keys=many))) | {"urls": list(urls)}
+    card = codec.decode(format_governance(log.card(system_keys=many))) | {"urls": list(urls)}
     return log.leaf(log.entry([codec.encode(card), log.adopt()]))
 
 
@@ -702,8 +702,8 @@ GOOD: list[Callable[[Log], bytes]] = [
     lambda log: log.leaf(log.entry([log.grant("cook"), log.grant("nurse")], by="registrar")),
     lambda log: log.leaf(log.entry([log.grant("cook")])),
     lambda log: log.leaf(log.entry([log.next_card(urls=("https://other.example/",))])),
-    lambda log: log.leaf(log.entry([log.adopt()], by="desk")),
-    lambda log: log.leaf(log.entry([Erasure(root=bytes(32))], by="desk")),
+    lambda log: log.leaf(log.entry([log.adopt()], by="system")),
+    lambda log: log.leaf(log.entry([Erasure(root=bytes(32))], by="system")),
     lambda log: log.leaf(log.entry([Revoke(key=seed("lost"), suspect_from=None)], by="registrar")),
     lambda log: log.leaf(log.entry([drop_registrar(log, {}), log.adopt(), log.grant("cook")])),
 ]
@@ -779,7 +779,7 @@ def test_however_the_leaves_are_cut_the_verdicts_are_the_same() -> None:
     log = district()
     leaves = list(log.leaves)
     for case in ATTACKS:
-        if not case.options and case.rule in ("entry.root", "author.office", "leaf.form", "card.chain"):
+        if not case.options and case.rule in ("entry.root", "author.key_role", "leaf.form", "card.chain"):
             leaves.append(case.make(log))
     revoke_clerk(log)
     leaves += [log.leaves[-1], log.leaf(log.private([record()])), log.leaf(log.private([record()]))]

@@ -13,7 +13,7 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 PORTFOLIO = "portfolio"
-"""1. Each school has its own portfolio of a child, closed to other schools. Offices may add records."""
+"""1. Each school has its own portfolio of a child, closed to other schools. Issuers may add records."""
 CHAIN = "chain"
 """2. A right lasts no longer than the rights on which it rests."""
 TWO = "two"
@@ -36,7 +36,7 @@ UNIT = {
     "ella": "exams",
     "pal": "centre",
 }
-"""Staff, each with a school or office. ``centre`` is of another agency."""
+"""Staff, each with a school or issuer. ``centre`` is of another agency."""
 BAD = ("anna7", "vera9", "dad", "pal")
 COLLEAGUES = "two of the staff"
 NO, ERASE = "no", "erase"
@@ -54,7 +54,7 @@ class ModelPortfolio(NamedTuple):
 
 
 class ModelMark(NamedTuple):
-    """A record, in the name of a school or office."""
+    """A record, in the name of a school or issuer."""
 
     portfolio: ModelPortfolio
     unit: str
@@ -108,7 +108,7 @@ def schools_of(world: ModelState, portfolio: ModelPortfolio) -> set[str]:
 
 
 def units_of(world: ModelState, who: str) -> set[str]:
-    """Return the schools and offices to which a member of the staff has a right in force."""
+    """Return the schools and issuers to which a member of the staff has a right in force."""
     heritage = (school for heir, school in world.heirs if heir == who)
     return set() if who in world.stolen else {UNIT[who], *heritage}
 

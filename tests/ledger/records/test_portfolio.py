@@ -34,15 +34,15 @@ def staff(
     unit: str = "school-1",
     kinds: tuple[str, ...] = ALL_KINDS,
     *,
-    is_office: bool = False,
+    is_issuer: bool = False,
 ) -> RecordAuthor:
     """Return a member of staff with a single scope."""
-    scope = Scope(role=role, unit=unit, kinds=kinds, is_office=is_office)
-    return RecordAuthor(office="staff", scopes=(scope,))
+    scope = Scope(role=role, unit=unit, kinds=kinds, is_issuer=is_issuer)
+    return RecordAuthor(key_role="staff", scopes=(scope,))
 
 
 CLERK = staff()
-DESK = RecordAuthor(office="desk")
+SYSTEM = RecordAuthor(key_role="system")
 
 
 @dataclass
@@ -59,9 +59,9 @@ class GrowingPortfolio:
         return one
 
     def judge(self, one: Record, author: RecordAuthor | None = None, day: int = DAY) -> list[Violation]:
-        """Return a record's violations. The default author is the clerk, or the desk key for its kinds."""
+        """Return a record's violations. The default author is the clerk, or the system key for its kinds."""
         kind = RECORD_SCHEMA.kinds.get(one.kind)
-        author = author or (DESK if kind and kind.writers == (("desk", "portfolio"),) else CLERK)
+        author = author or (SYSTEM if kind and kind.writers == (("system", "portfolio"),) else CLERK)
         return judge(self.portfolio, one, author, day=day)
 
 
@@ -77,7 +77,7 @@ def pupil(**enrolment: Any) -> GrowingPortfolio:
     anna.take(record("enrolment", **enrolment))
     slip, opened = family()
     anna.take(slip, CLERK)
-    anna.take(opened, DESK)
+    anna.take(opened, SYSTEM)
     return anna
 
 
@@ -89,10 +89,10 @@ def withdrawal(of: Record, reason: str = "entered_in_error", **changes: Any) -> 
 
 def exam(**fields: Any) -> Record:
     """Return an exam's result, which the examination office adds to the school's portfolio."""
-    return record(**({"office": "exams", "number": 50, "result_type": "exam_oge", "term": "year"} | fields))
+    return record(**({"issuer": "exams", "number": 50, "result_type": "exam_oge", "term": "year"} | fields))
 
 
-EXAMINER = staff("examiner", "exams", is_office=True)
+EXAMINER = staff("examiner", "exams", is_issuer=True)
 
 
 def consent(**fields: Any) -> Record:
@@ -186,7 +186,7 @@ def a_period_that_is_not_that_of_the_fields(anna: GrowingPortfolio) -> Record:
 
 @attack("record.period")
 def a_name_in_place_of_a_period(anna: GrowingPortfolio) -> Record:
-    return record("alias", period="Иванов Иван", other_subject="ab" * 32)
+    return record("alias", period="Иванов Иван", other_pseudonym="ab" * 32)
 
 
 @attack("record.period")
@@ -283,9 +283,9 @@ def slip(name: str, **fields: Any) -> Record:
 
 
 @attack("record.request")
-def a_desk_that_writes_a_familys_will(anna: GrowingPortfolio) -> tuple[Record, RecordAuthor]:
+def a_system_key_that_writes_a_familys_will(anna: GrowingPortfolio) -> tuple[Record, RecordAuthor]:
     """A family's wish needs the family's signed request."""
-    return record("objection", target="ab" * 32, reason_code="wrong_fact", date=TODAY), DESK
+    return record("objection", target="ab" * 32, reason_code="wrong_fact", date=TODAY), SYSTEM
 
 
 @attack("record.scope")
@@ -300,14 +300,14 @@ def a_clerk_of_another_unit(anna: GrowingPortfolio) -> tuple[Record, RecordAutho
 
 @attack("record.scope")
 def an_author_without_an_opened_scope(anna: GrowingPortfolio) -> tuple[Record, RecordAuthor]:
-    return record(), RecordAuthor(office="staff")
+    return record(), RecordAuthor(key_role="staff")
 
 
 @attack("record.scope")
 def half_of_two_scopes(anna: GrowingPortfolio) -> tuple[Record, RecordAuthor]:
     """The role of a grant and the unit of another grant must not be combined."""
     scopes = (*staff("clerk", "school-2").scopes, *staff("coach", "school-1").scopes)
-    return record(), RecordAuthor(office="staff", scopes=scopes)
+    return record(), RecordAuthor(key_role="staff", scopes=scopes)
 
 
 @attack("record.scope")
@@ -331,24 +331,24 @@ def a_school_that_adds_awards_to_another_schools_portfolio(
 
 
 @attack("record.scope")
-def a_school_that_calls_itself_an_office(anna: GrowingPortfolio) -> tuple[Record, RecordAuthor]:
-    """The grant says whether its key is of a school or of an office."""
-    return award(office="school-2"), staff(unit="school-2")
+def a_school_that_calls_itself_an_issuer(anna: GrowingPortfolio) -> tuple[Record, RecordAuthor]:
+    """The grant says whether its key is of a school or of an issuer."""
+    return award(issuer="school-2"), staff(unit="school-2")
 
 
 @attack("record.scope")
-def an_office_that_writes_in_another_offices_name(anna: GrowingPortfolio) -> tuple[Record, RecordAuthor]:
-    return exam(office="sport"), EXAMINER
+def an_issuer_that_writes_in_another_issuers_name(anna: GrowingPortfolio) -> tuple[Record, RecordAuthor]:
+    return exam(issuer="sport"), EXAMINER
 
 
 @attack("record.scope")
-def an_office_that_gives_marks(anna: GrowingPortfolio) -> tuple[Record, RecordAuthor]:
-    return record(office="exams"), staff("clerk", "exams", is_office=True)
+def an_issuer_that_gives_marks(anna: GrowingPortfolio) -> tuple[Record, RecordAuthor]:
+    return record(issuer="exams"), staff("clerk", "exams", is_issuer=True)
 
 
 @attack("record.scope")
-def an_office_that_enrols_at_a_school(anna: GrowingPortfolio) -> tuple[Record, RecordAuthor]:
-    return record("enrolment", office="exams", number=2, date=TODAY), staff("clerk", "exams", is_office=True)
+def an_issuer_that_enrols_at_a_school(anna: GrowingPortfolio) -> tuple[Record, RecordAuthor]:
+    return record("enrolment", issuer="exams", number=2, date=TODAY), staff("clerk", "exams", is_issuer=True)
 
 
 @attack("record.supersedes")
@@ -371,16 +371,16 @@ def a_teacher_who_withdraws_an_exam(anna: GrowingPortfolio) -> Record:
 
 
 @attack("record.scope")
-def the_desk_giving_grades(anna: GrowingPortfolio) -> tuple[Record, RecordAuthor]:
-    """The desk key writes only records of families and of the node."""
-    return record(), DESK
+def the_system_key_giving_grades(anna: GrowingPortfolio) -> tuple[Record, RecordAuthor]:
+    """The system key writes only records of families and of the node."""
+    return record(), SYSTEM
 
 
 @attack("record.scope", also=("record.request",))
-def staff_granted_the_role_of_the_desk(anna: GrowingPortfolio) -> tuple[Record, RecordAuthor]:
+def staff_granted_the_role_of_the_system_key(anna: GrowingPortfolio) -> tuple[Record, RecordAuthor]:
     """A registrar grants a friend the node's role: requests and access records could be forged."""
     fields = {"type": "erase", "received_on": TODAY, "deadline": "2026-10-04", "state": "open"}
-    return record("request", **fields), staff("desk")
+    return record("request", **fields), staff("system")
 
 
 @attack("record.enrolment")
@@ -465,7 +465,7 @@ def a_correction_of_a_record_that_is_not_live(anna: GrowingPortfolio) -> Record:
 def a_correction_of_another_pupils_record(anna: GrowingPortfolio) -> Record:
     """Another pupil's record is not in this portfolio, whatever its hash."""
     boris = pupil()
-    stands = boris.take(record(subject="boris"))
+    stands = boris.take(record(pseudonym="boris"))
     return record(supersedes=stands.hash, value="2")
 
 
@@ -611,11 +611,11 @@ def test_a_family_that_takes_its_no_back_is_recorded_again() -> None:
     anna.take(record())
 
 
-def test_an_office_and_a_school_record_one_fact_without_hearing_of_each_other() -> None:
-    """Otherwise an office could find out by trying which facts a school has recorded."""
+def test_an_issuer_and_a_school_record_one_fact_without_hearing_of_each_other() -> None:
+    """Otherwise an issuer could find out by trying which facts a school has recorded."""
     anna = pupil()
     anna.take(award())
-    anna.take(award(office="sport"), staff("clerk", "sport", is_office=True))
+    anna.take(award(issuer="sport"), staff("clerk", "sport", is_issuer=True))
 
 
 def test_a_date_of_the_day_after_is_taken() -> None:
@@ -624,8 +624,8 @@ def test_a_date_of_the_day_after_is_taken() -> None:
     anna.take(award(date=TOMORROW))
 
 
-def test_offices_keep_portfolios_of_their_own() -> None:
-    anna, federation = newcomer(), staff("clerk", "sport", is_office=True)
+def test_issuers_keep_portfolios_of_their_own() -> None:
+    anna, federation = newcomer(), staff("clerk", "sport", is_issuer=True)
     anna.take(record("notice", school="sport"), federation)
     anna.take(award(school="sport"), federation)
 

@@ -54,12 +54,15 @@ TABLE = {
     "notice": ("text_hash lang shown_on channel", "text_hash shown_on"),
     "family_key": ("key holder scope made_by who", "key"),
     "handover": ("date", "date"),
-    "alias": ("other_subject", "other_subject"),
+    "alias": ("other_pseudonym", "other_pseudonym"),
     "consent": ("purpose kinds recipient valid_from valid_until text_hash lang share", "share"),
     "consent_withdrawal": ("target channel received_on", "target"),
     "restriction": ("scope from", ""),
     "request": ("type received_on deadline state kinds? period?", "type received_on kinds period"),
-    "access": ("request_id requester role agency? unit? purpose kinds basis_ref outcome hour", "request_id"),
+    "access": (
+        "request_id requester role agency? school? purpose kinds basis_ref outcome hour",
+        "request_id",
+    ),
     "objection": ("target reason_code right? date", ""),
     "reply": ("target date", "target date"),
 }
@@ -99,7 +102,7 @@ GOOD: dict[str, dict[str, Any]] = {
     "notice": {"text_hash": HASH, "lang": "ru", "shown_on": "2026-08-28", "channel": "paper"},
     "family_key": {"key": HASH, "holder": "guardian", "scope": "full", "made_by": "agency", "who": HASH},
     "handover": {"date": "2026-11-01"},
-    "alias": {"other_subject": "0f" * 32},
+    "alias": {"other_pseudonym": "0f" * 32},
     "consent": {
         "purpose": "admission", "kinds": ["subject_result", "project"], "recipient": "north.college",
         "valid_from": "2026-10-01", "valid_until": "2027-08-31", "text_hash": HASH, "lang": "ru",
@@ -112,7 +115,7 @@ GOOD: dict[str, dict[str, Any]] = {
         "kinds": ["contest_award"], "period": "2026/2027",
     },
     "access": {
-        "request_id": HASH, "requester": "north.college", "role": "clerk", "unit": "school-12",
+        "request_id": HASH, "requester": "north.college", "role": "clerk", "school": "school-12",
         "purpose": "admission", "kinds": ["subject_result"], "basis_ref": HASH, "outcome": "shown",
         "hour": 498_000,
     },
@@ -187,8 +190,8 @@ def test_who_writes_is_as_the_default_list_says() -> None:
     assert writers(kinds["attendance_summary"]) == {"class_teacher", "subject_teacher", "clerk"}
     assert all(writers(kinds[name]) == {"clerk"} for name in ("enrolment", "transfer", "alias"))
     family = "consent consent_withdrawal restriction request access objection handover notice family_key"
-    assert all("desk" in writers(kinds[name]) for name in family.split())
-    assert writers(kinds["access"]) == {"desk"}
+    assert all("system" in writers(kinds[name]) for name in family.split())
+    assert writers(kinds["access"]) == {"system"}
     assert "coach" in writers(kinds["sport_award"]) and "coach" not in writers(kinds["subject_result"])
     assert kinds["reference"].writers == ()
 
@@ -331,7 +334,7 @@ def test_a_refusal_names_field_value_and_allowed_values() -> None:
         ("handover", {"date": "2026-02-30"}, "date"),
         ("handover", {"date": "01.11.2026"}, "date"),
         ("handover", {"date": "2026-11-01\n"}, "date"),
-        ("alias", {"other_subject": "0f" * 32 + "\n"}, "other_subject"),
+        ("alias", {"other_pseudonym": "0f" * 32 + "\n"}, "other_pseudonym"),
     ],
 )
 def test_sensitive_or_invalid_values_do_not_fit(name: str, changes: dict[str, Any], path: str) -> None:

@@ -127,7 +127,7 @@ ATTACKS: dict[str, tuple[Edit, str]] = {
         "pupil must be among them",
     ),
     # names
-    "a private kind named erasure": (rename("project", "erasure"), "public governance kind"),
+    "a private kind named record.erase": (rename("project", "record.erase"), "not a text of the form"),
     "a private kind named staff.grant": (rename("project", "staff.grant"), "not a text of the form"),
     "a private kind named padding": (rename("project", "padding"), "padding"),
     "a kind of ratings": (rename("project", "school_rating"), "rating is never allowed as"),

@@ -97,7 +97,7 @@ def test_no_changed_payload_verifies() -> None:
     assert accepted(check, flipped(payload[:8] + bytes(64))) == []
 
 
-def test_a_time_above_the_bound_is_unproven() -> None:
+def test_a_time_above_the_bound_fails_verification() -> None:
     for timestamp in (2**63, 2**64 - 1):
         message = f"cosignature/v1\ntime {timestamp}\n{TEXT}".encode()
         payload = timestamp.to_bytes(8) + KEY.sign(message)
@@ -113,7 +113,7 @@ def test_a_time_out_of_bounds_is_not_signed(timestamp: int) -> None:
         cosign(TEXT, NAME, KEY, timestamp)
 
 
-def test_a_line_of_another_key_is_unproven() -> None:
+def test_a_line_of_another_key_fails_verification() -> None:
     line = parse_line(LINE)
     other = verifier_of(NAME, SigningKey(bytes(32)).public_key, TYPE_COSIGNATURE)
     renamed = verifier_of("other.example/witness", KEY.public_key, TYPE_COSIGNATURE)

@@ -179,7 +179,7 @@ def test_lines_of_unknown_keys_are_ignored() -> None:
     assert check_note(read, [PETER]) == (PETER,)
 
 
-def test_no_known_signature_is_unproven() -> None:
+def test_no_known_signature_fails_verification() -> None:
     read = parse_note(format_note(GO_TEXT, [OTHER_LINE]))
     renamed = verifier_of("other.examples", SigningKey(b"o" * 32).public_key)
     for verifiers in ([PETER], [], [renamed]):

@@ -66,7 +66,7 @@ def _check(data: bytes) -> Checkpoint:
     return check_proof(parse_proof(data), FIVE, LOG_KEY)
 
 
-def test_a_proof_of_another_leaf_key_or_origin_is_unproven() -> None:
+def test_a_proof_of_another_leaf_key_or_origin_fails_verification() -> None:
     read = parse_proof(PUBLISHED)
     for leaf in (merkle.leaf_hash(b"six"), bytes(32), b"", FIVE[:-1], FIVE + b"\x00"):
         with pytest.raises(VerificationError):

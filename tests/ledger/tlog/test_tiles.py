@@ -233,7 +233,7 @@ def test_the_first_difference_is_the_first(at: int, our_size: int, their_size: i
     assert first_difference(ours, our_size, theirs, their_size) == expected
 
 
-def test_tiles_that_do_not_fit_together_are_unproven() -> None:
+def test_tiles_that_do_not_fit_together_fail_verification() -> None:
     theirs = MemoryTree(LEAVES)
     theirs.levels[1][3] = bytes(32)
     with pytest.raises(VerificationError):

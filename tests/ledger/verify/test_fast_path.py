@@ -108,7 +108,7 @@ def leaf_with(log: Log, author: str = "clerk", hour: int = HOUR + 1, **changes: 
 @pytest.mark.parametrize(
     ("changes", "is_good"),
     [
-        ({}, True), ({"day": 3}, True), ({"count": 4096}, True), ({"author": "desk"}, True),
+        ({}, True), ({"day": 3}, True), ({"count": 4096}, True), ({"author": "system"}, True),
         ({"author": "registrar"}, False), ({"author": "stranger"}, False), ({"agency": "other"}, False),
         ({"ledger": bytes(32)}, False), ({"hour": HOUR - 1}, False), ({"hour": 5}, False),
         ({"hour": HOUR + 24 * 301}, False), ({"hour": 69_999_999}, False),

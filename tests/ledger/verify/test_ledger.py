@@ -28,7 +28,7 @@ from ledger.tlog.merkle import leaf_hash
 from ledger.tlog.tiles import decode_bundle, encode_bundle
 from ledger.verify.ledger import verify
 from ledger.verify.report import PROBLEMS_MAX, Report
-from tests.ledger.governance.test_roster import drop, names, roster, sign, small_schema, sunset
+from tests.ledger.governance.test_roster import drop, last_write_day, names, roster, sign, small_schema
 from tests.simulator.remembered import worked_out_once
 from tests.support import plain_formats
 from tests.support.attacks import covers
@@ -274,7 +274,7 @@ CHECKPOINT = "log/district/1/checkpoint"
 
 
 @covers("checkpoint.signature")
-@pytest.mark.parametrize("by", ["log 2", "root", "witness", "node", "desk", "registrar", "clerk"])
+@pytest.mark.parametrize("by", ["log 2", "root", "witness", "node", "system", "registrar", "clerk"])
 def test_a_checkpoint_signed_by_another_key_of_the_agency(by: str) -> None:
     report = judge(TREE | {CHECKPOINT: signed_checkpoint(DISTRICT, by=by)})
     assert (report.verdict, codes(report)) == ("failed", ["checkpoint.signature"])
@@ -326,7 +326,7 @@ def test_an_invalid_leaf_of_a_signed_log_is_its_owners_fault() -> None:
     assert report.verdict == "failed"
     assert [
         (problem.violation.rule.name, problem.violation.index, problem.fault) for problem in report.problems
-    ] == [("author.office", 4, "owner"), ("entry.agency", 5, "owner")]
+    ] == [("author.key_role", 4, "owner"), ("entry.agency", 5, "owner")]
 
 
 @covers("bundle.form")
@@ -417,7 +417,7 @@ def judge_rosters(files: Files) -> list[str]:
 
 @covers("roster.quorum")
 def test_a_roster_version_that_too_few_signed() -> None:
-    first, second = sunset(3)
+    first, second = last_write_day(3)
     assert judge_rosters(rosters((first, sign(first, names(2))))) == ["roster.quorum"]
     good = (first, sign(first, names(3)))
     assert judge_rosters(rosters(good, (second, sign(second, names(2))))) == ["roster.quorum"]
@@ -427,7 +427,7 @@ def test_a_roster_version_that_too_few_signed() -> None:
 @covers("roster.form")
 def test_a_roster_that_is_well_signed_and_no_roster() -> None:
     assert judge_rosters(rosters((b"{}", b"x"))) == ["roster.form"]
-    first, second = sunset(3)
+    first, second = last_write_day(3)
     versions = rosters((first, sign(first, names(3))), (second.raw + b"}", sign(second, names(3))))
     assert judge_rosters(versions) == ["roster.form"]
 
@@ -436,7 +436,7 @@ def test_a_roster_that_is_well_signed_and_no_roster() -> None:
 def test_a_roster_version_that_follows_another() -> None:
     first, second = drop(4)
     signed = [(first, sign(first, names(4))), (second, sign(second, names(3)))]
-    third = roster(names(3), follows=second, sunset=1)
+    third = roster(names(3), follows=second, last_write_day=1)
     assert judge_rosters(rosters(signed[0], (third, sign(third, names(4))))) == ["roster.chain"]
     again = roster(names(4), follows=second)
     assert judge_rosters(rosters(*signed, (again, sign(again, names(3))))) == ["roster.chain"]
@@ -445,8 +445,8 @@ def test_a_roster_version_that_follows_another() -> None:
 
 
 def test_a_roster_version_left_out_is_missed() -> None:
-    first, second = sunset(3)
-    third = roster(names(3), follows=second, sunset=29_000)
+    first, second = last_write_day(3)
+    third = roster(names(3), follows=second, last_write_day=29_000)
     files = rosters(*((version, sign(version, names(3))) for version in (first, second, third)))
     for lost in (["2.json", "2.note"], ["2.json"], ["2.note"], ["3.json"], ["3.note"]):
         rest = {name: data for name, data in files.items() if name.split("/")[1] not in lost}
@@ -497,10 +497,10 @@ def test_too_few_doubled_or_foreign_witnesses_do_not_certify(witnesses: list[str
     assert all(log.certified_size == 0 for log in report.logs)
 
 
-@pytest.mark.parametrize("office", ["log", "node", "root", "other witness"])
-def test_another_key_under_a_witness_name_does_not_count(office: str) -> None:
+@pytest.mark.parametrize("key_role", ["log", "node", "root", "other witness"])
+def test_another_key_under_a_witness_name_does_not_count(key_role: str) -> None:
     report = certify(
-        PINNED, lambda log: log.cosigned(AGENCIES, keys={name: f"{name} {office}" for name in AGENCIES})
+        PINNED, lambda log: log.cosigned(AGENCIES, keys={name: f"{name} {key_role}" for name in AGENCIES})
     )
     assert set(codes(report)) == {"log.level"}
     assert len(report.warnings) == 9 and "not a valid cosignature" in report.warnings[0]
@@ -615,8 +615,8 @@ def test_a_log_that_goes_on_beyond_its_end_is_named() -> None:
     first, log = world.roster, world.logs["sport"]
     agencies = {name: root for name, root in first.agencies.items() if name != "sport"}
     for root, expected in ((leaf_hash(log.leaves[0]), "verified"), (bytes(32), "failed")):
-        ends = {"sport": LogEnd(head=Head(1, 1, root), next_era=2)}
-        second = roster([], follows=first, agencies=agencies, ends=ends)
+        final_heads = {"sport": LogEnd(head=Head(1, 1, root), next_era=2)}
+        second = roster([], follows=first, agencies=agencies, final_heads=final_heads)
         note = world.sign_roster(second, ["centre", "district"])
         files = world.tree() | {"roster/2.json": second.raw, "roster/2.note": note}
         report = verify(MemorySource(files), world.ledger_id)
@@ -629,7 +629,7 @@ def test_false_leaves_behind_the_end_of_a_log_hide_nothing(*, is_false: bool) ->
     world = World()
     log = world.logs["centre"]
     others = {name: f"{name} root" for name in world.roster.agencies if name != "centre"}
-    world.next_roster(others, ends={"centre": log.end()})
+    world.next_roster(others, final_heads={"centre": log.end()})
     for number in range(PROBLEMS_MAX + 10):
         log.append(b"no leaf %d" % number)
     files = world.tree()

@@ -214,7 +214,7 @@ def test_the_same_leaf_under_a_second_history_is_refused(world: World) -> None:
     for number, twin in enumerate(twins):
         log = twin.logs["district"]
         log.take(log.leaf(log.private(RECORDS)))
-        log.take(log.leaf(log.private([record("notice", subject=f"other {number}")], number=9)))
+        log.take(log.leaf(log.private([record("notice", pseudonym=f"other {number}")], number=9)))
     assert codes(judge(twins[1], shown(twins[0].logs["district"]))) == ["checkpoint.root"]
 
 
@@ -225,7 +225,7 @@ def pinned() -> Log:
     """Return a log with one private entry at index 3, after an adopt that pins the others."""
     world = World()
     log = world.logs["district"]
-    log.take(log.leaf(log.entry([log.adopt(cards=log.pins())], by="desk")))
+    log.take(log.leaf(log.entry([log.adopt(cards=log.pins())], by="system")))
     log.take(log.leaf(log.private([record("notice")])))
     return log
 
@@ -294,16 +294,16 @@ def test_a_receipt_under_a_new_version_needs_the_transition_in_the_dossier() -> 
     world = log.world
     for verdict in world.logs.values():
         if verdict is not log:
-            verdict.take(verdict.leaf(verdict.entry([verdict.adopt(cards=verdict.pins())], by="desk")))
+            verdict.take(verdict.leaf(verdict.entry([verdict.adopt(cards=verdict.pins())], by="system")))
     new = [f"new{number}" for number in range(4)]
     left = ("centre", "sport")
     world.next_roster(
         {name: f"{name} root" for name in ("district", *new)},
-        ends={name: world.logs[name].end() for name in left},
+        final_heads={name: world.logs[name].end() for name in left},
     )
     for name in new:
         world.logs[name].take(world.logs[name].leaf(world.logs[name].opening()))
-    log.take(log.leaf(log.entry([log.adopt(cards=log.pins())], by="desk", created_day=1)))
+    log.take(log.leaf(log.entry([log.adopt(cards=log.pins())], by="system", created_day=1)))
     transition = log.cosigned([*new, *AGENCIES])
     log.take(log.leaf(log.private([record("enrolment")], number=1)))
     proof = certified_receipt(log, [*new, "district"], index=5)

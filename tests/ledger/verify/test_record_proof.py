@@ -57,7 +57,7 @@ def test_a_record_is_shown_with_its_place_and_without_its_pseudonym() -> None:
     assert record_proof.shown.fields == RECORDS[1].fields
     assert record_proof.record_hash == RECORDS[1].hash
     assert check_record_proof(record_proof, verifier()).size == 3
-    for hidden in (RECORDS[1].subject, codec.decode(RECORDS[1].owner_part)["salt"]):
+    for hidden in (RECORDS[1].pseudonym, codec.decode(RECORDS[1].owner_part)["salt"]):
         assert hidden not in DATA
         assert hidden not in (record_proof.proof.extra or b"")
 

@@ -51,10 +51,10 @@ def held(agency: Agency) -> list[tuple[str, int]]:
     node = agency.node()
     try:
         assert node.own.gate.stopped is None
-        subjects = {name: records_of(name)[0].subject for name in ("anna", "boris", "vera")}
+        pseudonyms = {name: records_of(name)[0].pseudonym for name in ("anna", "boris", "vera")}
         tags = {
-            name: node.records.requests.access.data_keys.subject_tag(subject)
-            for name, subject in subjects.items()
+            name: node.records.requests.access.data_keys.pseudonym_tag(pseudonym)
+            for name, pseudonym in pseudonyms.items()
         }
         found = [(name, len(node.stores.bodies.bodies_of(tag))) for name, tag in tags.items()]
         return [*found, ("log", node.own.sequencer.state.size)]

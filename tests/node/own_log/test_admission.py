@@ -180,7 +180,7 @@ def a_grant_whose_opening_is_no_opening(agency: Agency) -> bytes:
     return agency.seal(Submission(entry=entry, scopes=(opening,)))
 
 
-@attack(422, "node.unproven")
+@attack(422, "node.unverified")
 def sealed_to_another_nodes_key(agency: Agency) -> bytes:
     honest = agency.enrol("boris")
     return submission_of(agency, honest.entry, plain_of(honest), sealing="another")
@@ -216,14 +216,14 @@ def an_author_whom_nobody_granted(agency: Agency) -> bytes:
     return agency.seal(agency.enrol("boris", by="stranger"))
 
 
-@attack(403, "author.office")
+@attack(403, "author.key_role")
 def a_registrar_who_writes_marks(agency: Agency) -> bytes:
     return agency.seal(agency.enrol("boris", by="registrar"))
 
 
 @attack(422, "entry.ledger")
 def an_entry_of_another_ledger(agency: Agency) -> bytes:
-    other = replace(agency, world=World(("district",), opened=False, sunset=99_999))
+    other = replace(agency, world=World(("district",), opened=False, last_write_day=99_999))
     return agency.seal(other.enrol("boris"))
 
 
@@ -460,7 +460,7 @@ def test_a_record_of_garbage_fields_is_a_client_error(local: LocalAgency, fields
 
 def _record(kind: str, fields: dict[str, Any], supersedes: bytes | None) -> Record:
     return make_record(
-        subject=portfolio_of("anna"),
+        pseudonym=portfolio_of("anna"),
         kind=kind,
         period="2024/2025",
         fields=fields,
@@ -566,30 +566,30 @@ def test_who_left_gets_a_new_portfolio_and_not_the_old_one(local: LocalAgency) -
     agency = local.agency
     local.take(agency.enrol("boris"))
     left = {"from_org": "school-1", "exit_type": "transferred", "date": "2024-11-01"}
-    local.take(agency.entry([record("transfer", subject="boris", period=YEAR, **left)], number=20))
-    back = record("enrolment", subject="boris", number=1, period=YEAR, date="2025-01-09")
+    local.take(agency.entry([record("transfer", pseudonym="boris", period=YEAR, **left)], number=20))
+    back = record("enrolment", pseudonym="boris", number=1, period=YEAR, date="2025-01-09")
     [answer] = local.post(agency.seal(agency.entry([back], number=21)))
     assert answer.status == 403 and b"record.enrolment" in answer.body
 
 
 @covers("record.scope")
 def test_nobody_writes_in_another_schools_portfolio(local: LocalAgency) -> None:
-    """Only an office may add results, and only its own."""
+    """Only an issuer may add results, and only its own."""
     agency = local.agency
     local.take(agency.enrol("boris"))
     local.take(agency.grant("former", unit="school-2"))
-    local.take(agency.grant("board", unit="exams", role="examiner", is_office=True))
+    local.take(agency.grant("board", unit="exams", role="examiner", is_issuer=True))
     terms = {"result_type": "exam_oge", "scale": "pt100", "value": "80", "term": "year"}
-    exam = mark("boris", "russian", number=1, office="exams", **terms)
+    exam = mark("boris", "russian", number=1, issuer="exams", **terms)
     award = {"event_code": "olymp", "level": "school", "status": "winner", "date": "2024-11-12"}
     for number, (author, written, is_taken) in enumerate(
         (
             ("former", mark("boris", "physics"), False),
-            ("former", mark("boris", "physics", office="school-2"), False),
+            ("former", mark("boris", "physics", issuer="school-2"), False),
             ("former", mark("boris", "physics", org_id="school-2"), False),
-            ("former", record("contest_award", subject="boris", period=YEAR, **award), False),
-            ("former", record("enrolment", subject="boris", period=YEAR, date="2024-11-02"), False),
-            ("board", mark("boris", "physics", office="exams"), False),
+            ("former", record("contest_award", pseudonym="boris", period=YEAR, **award), False),
+            ("former", record("enrolment", pseudonym="boris", period=YEAR, date="2024-11-02"), False),
+            ("board", mark("boris", "physics", issuer="exams"), False),
             ("board", exam, True),
             ("clerk", mark("boris", "physics", number=3), True),
         )
@@ -617,7 +617,7 @@ def test_a_check_of_many_withdrawn_records_takes_linear_time(local: LocalAgency)
 
 def _taken_back(local: LocalAgency, old: Record) -> Record:
     return make_record(
-        subject=old.subject,
+        pseudonym=old.pseudonym,
         kind=old.kind,
         period=YEAR,
         fields={"reason_code": "entered_in_error"},

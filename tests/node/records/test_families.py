@@ -60,9 +60,9 @@ def test_a_family_sees_all_that_is_held_and_who_looked(school: School, parent: P
         seen = parent.see()
         assert {seen["record"] for seen in seen["records"]} == {record.hash for record in ANNA}
         [look] = seen["looks"]
-        assert (look["role"], look["unit"], look["outcome"]) == ("clerk", "school-1", "shown")
+        assert (look["role"], look["school"], look["outcome"]) == ("clerk", "school-1", "shown")
         written = next(seen for seen in seen["records"] if seen["kind"] == "subject_result")
-        assert written["author"] == {"role": "clerk", "unit": "school-1"} and written["on"] == "2026-09-04"
+        assert written["author"] == {"role": "clerk", "school": "school-1"} and written["on"] == "2026-09-04"
         assert school.node.records.enter_journal(NOW_MS + (hour + 1) * HOUR_MS).kept_back == 0
 
 
@@ -150,20 +150,22 @@ def test_whatever_is_not_a_keys_to_ask_has_one_answer(school: School, parent: Pa
 
 
 def test_nobody_writes_a_familys_will_but_the_family(school: School, parent: Parent) -> None:
-    """The desk key cannot invent a restriction, and no key stands for two children."""
-    forged = record("restriction", subject="boris", number=3, scope="showing", **{"from": "2026-09-04"})
+    """The system key cannot invent a restriction, and no key stands for two children."""
+    forged = record("restriction", pseudonym="boris", number=3, scope="showing", **{"from": "2026-09-04"})
     with pytest.raises(Exception, match="family"):
-        school.enter(forged, by="desk", number=71)
+        school.enter(forged, by="system", number=71)
     fields = {"holder": "guardian", "scope": "full", "made_by": "agency"}
     printed = slip_key(parent.seed)
-    shared = record(KEY_KIND, subject="boris", printed=printed, key=printed.public_key.hex(), **fields)
+    shared = record(KEY_KIND, pseudonym="boris", printed=printed, key=printed.public_key.hex(), **fields)
     with pytest.raises(Exception, match="another family"):
         school.enter(shared, number=72)
 
 
-def test_the_desk_writes_what_the_family_signed_and_nothing_else(school: School, parent: Parent) -> None:
+def test_the_system_key_writes_what_the_family_signed_and_nothing_else(
+    school: School, parent: Parent
+) -> None:
     asked = parent.sign(OfFamily(name="restrict", arguments={"scope": "showing"}))
-    held = portfolio_records(school.node.records.requests.access.portfolio(ANNA[0].subject))
+    held = portfolio_records(school.node.records.requests.access.portfolio(ANNA[0].pseudonym))
     act = act_of(asked, held)
     assert act is not None
 
@@ -176,7 +178,7 @@ def test_the_desk_writes_what_the_family_signed_and_nothing_else(school: School,
         return odd_record(act.kind, {**act.fields, **fields}, **more)
 
     assert act_fault(written(asked.signature), held) == ""
-    assert "signature" in act_fault(written(SigningKey(seed("desk")).sign(asked.raw)), held)
+    assert "signature" in act_fault(written(SigningKey(seed("system")).sign(asked.raw)), held)
     assert "does not say this" in act_fault(written(asked.signature, scope="recording"), held)
 
 
@@ -213,7 +215,7 @@ def test_an_opened_slip_binds_the_clerk_within_the_same_hour(school: School, par
 def test_a_key_stands_for_a_single_child_within_an_entry_or_a_commit(school: School) -> None:
     shared = Parent(school.agency, school.node, seed=seed("shared")[:16])
     fields = {"printed": slip_key(shared.seed), **slip_fields(shared)}
-    both = [record(KEY_KIND, subject=name, number=70, **fields) for name in ("anna", "boris")]  # type: ignore[arg-type]
+    both = [record(KEY_KIND, pseudonym=name, number=70, **fields) for name in ("anna", "boris")]  # type: ignore[arg-type]
     with pytest.raises(Exception, match="another family"):
         school.take(school.agency.entry(both, number=70))
     posted = [school.agency.entry([made], number=71 + at) for at, made in enumerate(both)]
@@ -225,8 +227,8 @@ def test_two_families_cannot_open_with_one_key_in_one_hour(school: School) -> No
     anna, boris = school.print_slip("anna"), school.print_slip("boris")
     new = SigningKey(seed("one for both"))
     for slip, expected in ((anna, {"opened": ""}), (boris, "node.unreadable")):
-        proof = new.sign(OPEN_DOMAIN + slip.signer.public_key)
-        assert slip.ask("open", key=new.public_key, proof=proof) == expected
+        key_signature = new.sign(OPEN_DOMAIN + slip.signer.public_key)
+        assert slip.ask("open", key=new.public_key, key_signature=key_signature) == expected
     assert school.node.records.enter_journal(NOW_MS + HOUR_MS).kept_back == 0
 
 
@@ -238,7 +240,7 @@ ODD += ([], [[]], [{}], [None], ["project", "project"], ["project", "contest_awa
 def test_no_odd_argument_stops_the_node_or_its_entry(school: School, parent: Parent) -> None:
     good: dict[str, dict[str, Any]] = {
         "see": {},
-        "open": {"key": b"\1" * 32, "proof": b"\1" * 64},
+        "open": {"key": b"\1" * 32, "key_signature": b"\1" * 64},
         "dispute": {"record": ANNA[2].hash, "reason": "wrong_fact"},
         "restrict": {"scope": "showing"},
         "allow": SHARED,
@@ -262,7 +264,7 @@ def test_a_mind_changed_often_within_an_hour_reaches_the_log(school: School, par
     assert isinstance(parent.ask("restrict", scope="showing"), dict)
     kept = [school.node.records.enter_journal(NOW_MS + hour * HOUR_MS).kept_back for hour in range(1, 12)]
     assert kept[-1] == 0, kept
-    portfolio = school.node.records.requests.access.portfolio(ANNA[0].subject)
+    portfolio = school.node.records.requests.access.portfolio(ANNA[0].pseudonym)
     assert [portfolio.live[wish].kind for wish in portfolio.wishes] == ["restriction"]
 
 
@@ -280,9 +282,9 @@ def test_erasing_brings_nothing_corrected_back(school: School, parent: Parent) -
 
 def test_an_exam_stays_where_marks_are_erased(school: School, parent: Parent) -> None:
     """A law requires the exam, so the exam is neither hidden nor destroyed."""
-    examiner = school.agency.grant("board", unit="exams", role="examiner", is_office=True)
+    examiner = school.agency.grant("board", unit="exams", role="examiner", is_issuer=True)
     terms = {"result_type": "exam_oge", "scale": "pt100", "value": "80", "term": "year"}
-    exam = mark("anna", "russian", number=82, office="exams", **terms)
+    exam = mark("anna", "russian", number=82, issuer="exams", **terms)
     school.take(examiner, school.agency.entry([exam], by="board", number=82))
     assert school.reads("clerk", exam)
     assert isinstance(parent.ask("erase", kinds=["subject_result"], period=""), dict)
@@ -322,11 +324,13 @@ def test_nothing_erased_is_recorded_anew_within_the_hour(school: School, parent:
 
 
 def test_clerks_write_no_act_even_with_the_slips_key(school: School) -> None:
-    """Clerks print the slip and so know its key, but only the desk key may record an opening."""
+    """Clerks print the slip and so know its key, but only the system key may record an opening."""
     slip = school.print_slip("anna")
     new = SigningKey(seed("clerk's own"))
-    proof = new.sign(OPEN_DOMAIN + slip.signer.public_key)
-    asked = slip.sign(OfFamily(name="open", arguments={"key": new.public_key, "proof": proof}))
+    key_signature = new.sign(OPEN_DOMAIN + slip.signer.public_key)
+    asked = slip.sign(
+        OfFamily(name="open", arguments={"key": new.public_key, "key_signature": key_signature})
+    )
     old = record(KEY_KIND, number=0, **slip_fields(slip))
     fields = {**old.fields, "key": new.public_key.hex(), "made_by": "family"}
     made = odd_record(
@@ -346,7 +350,11 @@ def test_strangers_write_nothing(school: School, parent: Parent) -> None:
     stranger = Parent(school.agency, school.node, own=SigningKey(seed("nobody")))
     files = [path for path in school.agency.directory.glob("data/*") if path.name.endswith((".db", "-wal"))]
     before = [path.read_bytes() for path in files]
-    assert stranger.ask("see") == stranger.ask("open", key=b"1" * 32, proof=b"1" * 64) == "node.unreadable"
+    assert (
+        stranger.ask("see")
+        == stranger.ask("open", key=b"1" * 32, key_signature=b"1" * 64)
+        == "node.unreadable"
+    )
     assert stranger.ask("award", record=ANNA[2].hash, lang="en") == "node.unreadable"
     assert before == [path.read_bytes() for path in files]
 
@@ -404,7 +412,7 @@ def test_odd_records_of_staff_are_refused_without_a_server_error(school: School,
     made = [record(KEY_KIND, number=99, **fields | {"key": odd}) for odd in ODD]
     for kind, values in ((KEY_KIND, fields | {"made_by": "family"}), ("request", {"type": "erase"})):
         made += [odd_record(kind, values, request=request) for request in requests]
-    for by in ("clerk", "desk"):
+    for by in ("clerk", "system"):
         posted = [school.agency.entry([made], by=by, number=200 + at) for at, made in enumerate(made)]
         answers = school.submit(*posted)
         assert all(400 <= answer.status < 500 for answer in answers)
@@ -417,7 +425,7 @@ def test_a_kind_that_left_the_list_stops_no_erasure(school: School, parent: Pare
         record_schema,
         kinds={name: kind for name, kind in record_schema.kinds.items() if name != ANNA[2].kind},
     )
-    portfolio = replace(school.node.records.requests.access.portfolio(ANNA[2].subject), record_schema=fewer)
+    portfolio = replace(school.node.records.requests.access.portfolio(ANNA[2].pseudonym), record_schema=fewer)
     act = next(record for record in portfolio.live.values() if record.kind == "request")
     assert [record.hash for record in portfolio_records(portfolio).to_erase(act)] == [ANNA[2].hash]
 

@@ -156,7 +156,9 @@ def test_a_pupil_of_age_sees_every_certificate_that_still_works(
 ) -> None:
     """The parents' certificates and shares end, and the school's certificate stays."""
     paper, of_school = show(school, parent, paper=1), LinkReader(school.agency, school.node, secret=bytes(16))
-    assert office.clerk.ask("certificate", **terms(bytes(16)), subject=ANNA[0].subject, who=bytes(32)) == {}
+    assert (
+        office.clerk.ask("certificate", **terms(bytes(16)), pseudonym=ANNA[0].pseudonym, who=bytes(32)) == {}
+    )
     assert isinstance(parent.ask("allow", **SHARED), dict) and school.shows_marks()
     anna = opened(come_of_age(office))
     assert not school.shows_marks()
@@ -167,7 +169,7 @@ def test_a_pupil_of_age_sees_every_certificate_that_still_works(
 def test_the_office_gives_a_certificate_that_the_family_sees_and_can_end(
     school: School, parent: Parent, office: OfficeStaff
 ) -> None:
-    asked = terms(secret := os.urandom(16)) | {"subject": ANNA[0].subject, "who": bytes(32)}
+    asked = terms(secret := os.urandom(16)) | {"pseudonym": ANNA[0].pseudonym, "who": bytes(32)}
     assert office.clerk.ask("certificate", **asked) == {}
     link = LinkReader(school.agency, school.node, secret=secret)
     assert link.marks() == ["5"] and link.open()["who"] == "00" * 32  # type: ignore[index]
@@ -225,7 +227,7 @@ def test_no_family_fills_the_node_with_links(school: School, parent: Parent) -> 
 
 
 def test_no_clerk_of_another_school_gives_a_certificate(office: OfficeStaff, school: School) -> None:
-    asked = terms(os.urandom(16)) | {"subject": ANNA[0].subject, "who": bytes(32)}
+    asked = terms(os.urandom(16)) | {"pseudonym": ANNA[0].pseudonym, "who": bytes(32)}
     for who in (office.elsewhere, office.deputy):
         assert "only a clerk of the pupil's school can enter a family's form" in str(
             who.ask("certificate", **asked)
@@ -242,7 +244,7 @@ def test_what_a_thief_of_a_staff_key_signed_is_shown_to_nobody(
     physics = mark("anna", "physics", number=4)
     school.enter(physics, number=4)
     forged = show(school, parent, ANNA[2], physics)
-    asked = terms(secret := os.urandom(16)) | {"subject": ANNA[0].subject, "who": bytes(32)}
+    asked = terms(secret := os.urandom(16)) | {"pseudonym": ANNA[0].pseudonym, "who": bytes(32)}
     assert office.clerk.ask("certificate", **asked) == {}
     slip = school.print_slip("anna", "thief", by_two=True)
     assert school.node.records.enter_journal(NOW_MS + HOUR_MS).kept_back == 0

@@ -54,7 +54,7 @@ def test_a_no_on_paper_holds_at_once_and_the_family_sees_who_entered_it(
     assert isinstance(no, dict) and not school.shows_marks()
     assert school.node.records.enter_journal(NOW_MS + HOUR_MS).kept_back == 0
     seen = next(seen for seen in parent.see()["records"] if seen["record"] == no["record"])
-    assert (seen["asked_by"], seen["staff"]) == ("paper", [{"role": "clerk", "unit": "school-1"}])
+    assert (seen["asked_by"], seen["staff"]) == ("paper", [{"role": "clerk", "school": "school-1"}])
     assert seen["fields"]["from"] == seen["on"] == "2026-09-04"
 
 
@@ -142,10 +142,10 @@ def test_a_further_slip_takes_two_and_the_others_see_it(
 
 
 def test_a_slip_that_staff_end_learns_only_that(office: OfficeStaff, school: School, parent: Parent) -> None:
-    found = office.clerk.ask("family", subject=ANNA[0].subject)
+    found = office.clerk.ask("family", pseudonym=ANNA[0].pseudonym)
     assert isinstance(found, dict)
     [slip] = found["slips"]
-    ended = office.clerk.ask("end_slip", subject=ANNA[0].subject, record=slip["record"], reason="court")
+    ended = office.clerk.ask("end_slip", pseudonym=ANNA[0].pseudonym, record=slip["record"], reason="court")
     assert isinstance(ended, dict)
     assert parent.ask("see") == parent.ask("restrict", scope="showing") == {"ended": 1, "stolen": 0}
     assert parent.open() == {"ended": 1, "stolen": 0}
@@ -249,7 +249,7 @@ def test_no_clerk_looks_unseen_while_the_notice_is_withdrawn(
     """The log takes no access record without a notice, but the family still sees the look."""
     gone = record("notice", number=84, supersedes=ANNA[0].hash, period="2024/2025", reason_code="court")
     school.enter(gone, number=84)
-    assert isinstance(office.clerk.ask("family", subject=ANNA[0].subject), dict)
+    assert isinstance(office.clerk.ask("family", pseudonym=ANNA[0].pseudonym), dict)
     office.later(hours=1)
     assert [look["outcome"] for look in parent.see()["looks"]] == ["confirmed"]
 
@@ -257,14 +257,14 @@ def test_no_clerk_looks_unseen_while_the_notice_is_withdrawn(
 def test_no_clerk_consents_for_a_class(office: OfficeStaff, school: School) -> None:
     """Each child needs a form, and a colleague must confirm each form."""
     asked = [
-        office.clerk.form(YES, name, subject=pupil[0].subject)
+        office.clerk.form(YES, name, pseudonym=pupil[0].pseudonym)
         for name, pupil in (("one", ANNA), ("two", BORIS))
     ]
     for request in asked:
         assert isinstance(request, dict)
         assert "ask a colleague" in str(office.clerk.ask("confirm", request=request["waits"]))
     for pupil in (ANNA, BORIS):
-        portfolio = school.node.records.requests.access.portfolio(pupil[0].subject)
+        portfolio = school.node.records.requests.access.portfolio(pupil[0].pseudonym)
         assert not any(record.kind == "consent" for record in portfolio.live.values())
 
 
@@ -273,7 +273,7 @@ def test_nobody_elsewhere_enters_or_confirms(office: OfficeStaff) -> None:
     asked = office.clerk.form(YES)
     assert isinstance(asked, dict)
     refused = office.elsewhere.ask("confirm", request=asked["waits"])
-    assert refused == office.elsewhere.form(NO) == office.elsewhere.form(NO, subject=b"nobody's number.")
+    assert refused == office.elsewhere.form(NO) == office.elsewhere.form(NO, pseudonym=b"nobody's number.")
     assert "clerk of the pupil's school" in str(refused)
     assert "clerk of the pupil's school" in str(office.deputy.form(NO))
     assert isinstance(office.both(asked), dict)
@@ -284,12 +284,16 @@ def test_a_form_is_one_childs_and_good_once(office: OfficeStaff, school: School)
     for hour in (1, 2):
         again = office.clerk.form({"action": "restrict", "arguments": {"scope": "recording"}})
         assert "recorded already" in str(again)
-        assert "a separate form" in str(office.clerk.form(NO, subject=BORIS[0].subject))
+        assert "a separate form" in str(office.clerk.form(NO, pseudonym=BORIS[0].pseudonym))
         school.node.records.enter_journal(NOW_MS + hour * HOUR_MS)
 
 
 def test_two_requests_by_one_form_do_not_both_pass_the_second(office: OfficeStaff) -> None:
-    asked = [office.clerk.form(YES), office.clerk.form(YES, subject=BORIS[0].subject), office.clerk.form(YES)]
+    asked = [
+        office.clerk.form(YES),
+        office.clerk.form(YES, pseudonym=BORIS[0].pseudonym),
+        office.clerk.form(YES),
+    ]
     assert isinstance(office.both(asked[0]), dict)
     assert "a separate form" in str(office.both(asked[1])) and "recorded already" in str(
         office.both(asked[2])
@@ -328,7 +332,7 @@ def test_a_confirmed_form_is_not_confirmed_twice(office: OfficeStaff) -> None:
     asked = office.clerk.form(YES)
     assert isinstance(office.both(asked), dict)
     assert "nothing waits under this number" in str(office.both(asked))
-    form = {"subject": ANNA[0].subject, "scan": seed("again"), "signed_on": "2026-09-03", "slip": ""}
+    form = {"pseudonym": ANNA[0].pseudonym, "scan": seed("again"), "signed_on": "2026-09-03", "slip": ""}
     request = office.clerk.sign(OfStaff(name="paper", arguments=form | NO))
     assert [office.clerk.post(request).status for _ in range(2)] == [200, 409]
 
@@ -339,25 +343,27 @@ def test_a_revoked_clerks_forms_are_confirmed_by_nobody(office: OfficeStaff, sch
     assert "revoked" in str(office.both(asked))
 
 
-def test_the_desk_writes_what_staff_signed_and_nothing_else(office: OfficeStaff, school: School) -> None:
+def test_the_system_key_writes_what_staff_signed_and_nothing_else(
+    office: OfficeStaff, school: School
+) -> None:
     """The record must fit the signed form, and two different keys must have signed in time."""
-    portfolio = school.node.records.requests.access.portfolio(ANNA[0].subject)
+    portfolio = school.node.records.requests.access.portfolio(ANNA[0].pseudonym)
     held = portfolio_records(portfolio)
-    form = {"subject": ANNA[0].subject, "scan": seed("form"), "signed_on": "2026-09-03", "slip": ""}
+    form = {"pseudonym": ANNA[0].pseudonym, "scan": seed("form"), "signed_on": "2026-09-03", "slip": ""}
     first = office.clerk.sign(OfStaff(name="paper", arguments=form | YES))
 
     def confirmed(by: Person, request: bytes = first.id, **changes: Any) -> Any:
         return by.sign(OfStaff(name="confirm", arguments={"request": request}), **changes)
 
-    def fault(second: Any, subject: bytes = ANNA[0].subject, **fields: str) -> str:
+    def fault(second: Any, pseudonym: bytes = ANNA[0].pseudonym, **fields: str) -> str:
         act = paper_act(first, held, second)
         act = act._replace(fields=act.fields | fields)
-        made: Record = record_of(act, subject, portfolio, request_value(first, second), HOUR, bytes)
+        made: Record = record_of(act, pseudonym, portfolio, request_value(first, second), HOUR, bytes)
         return request_fault(made, held)
 
     second = confirmed(office.deputy)
     assert fault(second) == "" and fault(None) == TAKES_TWO
-    assert "does not say this" in fault(second, BORIS[0].subject)
+    assert "does not say this" in fault(second, BORIS[0].pseudonym)
     assert "does not say this" in fault(second, recipient="south")
     assert "ask a colleague" in fault(confirmed(office.clerk))
     assert "something else" in fault(confirmed(office.deputy, b"1" * 32))
@@ -366,7 +372,7 @@ def test_the_desk_writes_what_staff_signed_and_nothing_else(office: OfficeStaff,
     assert "signature" in fault(forged)
     forged = replace(first, signature=forged.signature)
     act = paper_act(first, held, second)
-    made = record_of(act, ANNA[0].subject, portfolio, request_value(forged, second), HOUR, bytes)
+    made = record_of(act, ANNA[0].pseudonym, portfolio, request_value(forged, second), HOUR, bytes)
     assert "signature" in request_fault(made, held)
 
 
@@ -377,10 +383,15 @@ def test_one_request_makes_one_record(office: OfficeStaff, school: School) -> No
     assert office.clerk.post(asked).status == 200
     second = office.deputy.sign(OfStaff(name="confirm", arguments={"request": asked.id}))
     assert office.deputy.post(second).status == 200
-    portfolio = school.node.records.requests.access.portfolio(ANNA[0].subject)
+    portfolio = school.node.records.requests.access.portfolio(ANNA[0].pseudonym)
     held = portfolio_records(portfolio)
     made = record_of(
-        paper_act(asked, held, second), ANNA[0].subject, portfolio, request_value(asked, second), HOUR, bytes
+        paper_act(asked, held, second),
+        ANNA[0].pseudonym,
+        portfolio,
+        request_value(asked, second),
+        HOUR,
+        bytes,
     )
     assert "another record" in request_fault(made, held)
 
@@ -388,21 +399,21 @@ def test_one_request_makes_one_record(office: OfficeStaff, school: School) -> No
 def test_odd_paper_requests_of_staff_are_refused_without_a_server_error(
     office: OfficeStaff, school: School
 ) -> None:
-    form = {"subject": ANNA[0].subject, "scan": seed("form"), "signed_on": "2026-09-03", "slip": ""}
+    form = {"pseudonym": ANNA[0].pseudonym, "scan": seed("form"), "signed_on": "2026-09-03", "slip": ""}
     late = office.clerk.sign(OfStaff(name="paper", arguments=form | ERASE), created_ms=2**62)
     odd = office.clerk.sign(OfStaff(name="paper", arguments={"scan": b"", "slip": []}))
     values: list[dict[str, Any]] = [request_value(late), request_value(odd), request_value(late, odd)]
     values += [request_value(late) | {"second": second} for second in ({}, [], "", request_value(late, late))]
     made = [odd_record("request", {"type": "erase"}, request=value) for value in values]
-    for by in ("clerk", "desk"):
+    for by in ("clerk", "system"):
         posted = [school.agency.entry([made], by=by, number=300 + at) for at, made in enumerate(made)]
         answers = school.submit(*posted)
         assert all(400 <= answer.status < 500 for answer in answers)
-    desk = RecordAuthor(office="desk")
+    system = RecordAuthor(key_role="system")
     fields = {"state": "open", "type": "erase", "received_on": "2026-09-04", "deadline": "2026-09-11"}
     whole = odd_record("request", fields, basis=Basis(act="152-fz"), request=values[0])
-    portfolio = school.node.records.requests.access.portfolio(ANNA[0].subject)
-    assert [breach.rule.name for breach in judge(portfolio, whole, desk, day=HOUR // 24)] == [
+    portfolio = school.node.records.requests.access.portfolio(ANNA[0].pseudonym)
+    assert [breach.rule.name for breach in judge(portfolio, whole, system, day=HOUR // 24)] == [
         "record.request"
     ]
 
@@ -433,7 +444,7 @@ def test_a_record_of_the_wrong_child_is_hidden_at_once_and_destroyed_by_two(
     assert isinstance(office.elsewhere.ask("confirm", **asked), str)
     assert school.node.stores.bodies.state(wrong.hash) == "held"
     found = office.deputy.ask("waiting", number=hidden.hash.hex()[:8])
-    assert found == {"misfiled": hidden.hash, "subject": wrong.subject, "kind": "subject_result"}
+    assert found == {"misfiled": hidden.hash, "pseudonym": wrong.pseudonym, "kind": "subject_result"}
     assert office.deputy.ask("confirm", **asked) == {"record": hidden.hash}
     assert school.node.stores.bodies.state(wrong.hash) == "erased"
 
@@ -494,9 +505,9 @@ def test_an_erasure_that_waits_for_the_other_parent_ends_with_its_slip(
     father = opened(school.print_slip("anna", "father", by_two=True))
     assert isinstance(father.ask("erase", kinds=["subject_result"], period=""), dict)
     office.later(10)
-    assert school.node.records.requests.access.portfolio(ANNA[0].subject).erased
+    assert school.node.records.requests.access.portfolio(ANNA[0].pseudonym).erased
     end_slip(school, key_record(school, father), office.clerk.now_ms)
-    assert not school.node.records.requests.access.portfolio(ANNA[0].subject).erased
+    assert not school.node.records.requests.access.portfolio(ANNA[0].pseudonym).erased
 
 
 def test_what_a_thief_entered_in_the_hour_of_the_revocation_is_void(
@@ -538,7 +549,7 @@ def test_a_slip_ends_with_the_registrar_whose_grant_it_rests_on(
     last = node.own.sequencer.state.authority.card
     void = {key("district registrar").public_key: since}
     new = {"registrar_keys": (key("another registrar").public_key,), "void_from": void}
-    card = replace(last.card, number=last.card.number + 1, before=last.hash, **new)
+    card = replace(last.card, number=last.card.number + 1, prev=last.hash, **new)
     take(node, agency, Submission(entry=agency.public([format_governance(card)], by="root")))
     assert false_parent.ask("see") == {"ended": 1, "stolen": 1}
 
@@ -547,7 +558,7 @@ def test_a_form_at_another_school_neither_blocks_nor_tells(office: OfficeStaff, 
     """A court's paper about a child who was moved lies at both schools."""
     school.take(school.agency.entry(records_of("kim", school="school-2"), by="elsewhere"))
     assert isinstance(office.clerk.form(NO, "a court's"), dict)
-    assert isinstance(office.elsewhere.form(NO, "a court's", subject=portfolio_of("kim", "school-2")), dict)
+    assert isinstance(office.elsewhere.form(NO, "a court's", pseudonym=portfolio_of("kim", "school-2")), dict)
 
 
 def test_a_family_hears_of_no_other_school_where_its_clerk_works(
@@ -559,20 +570,20 @@ def test_a_family_hears_of_no_other_school_where_its_clerk_works(
     school.enter(written, by="elsewhere", number=17)
     assert isinstance(office.elsewhere.check(*ANNA), list)
     seen = parent.see()
-    assert [look["unit"] for look in seen["looks"]] == ["school-1"]
-    assert {shown["author"]["unit"] for shown in seen["records"]} == {"school-1"}
+    assert [look["school"] for look in seen["looks"]] == ["school-1"]
+    assert {shown["author"]["school"] for shown in seen["records"]} == {"school-1"}
 
 
-def test_an_office_hears_neither_when_a_child_came_nor_when_it_left(
+def test_an_issuer_hears_neither_when_a_child_came_nor_when_it_left(
     office: OfficeStaff, school: School
 ) -> None:
-    school.take(school.agency.grant("examiner", unit="exams", is_office=True))
+    school.take(school.agency.grant("examiner", unit="exams", is_issuer=True))
     day = {"date": "2026-09-03", "from_org": "school-1", "exit_type": "transferred"}
     school.enter(record("transfer", **day), number=90)
     early = {"event_code": "vsosh", "level": "school", "status": "winner", "date": "2024-05-01"}
-    award = record("contest_award", office="exams", period="2023/2024", **early)
+    award = record("contest_award", issuer="exams", period="2023/2024", **early)
     school.enter(award, by="examiner", number=91)
-    enrolled = school.agency.entry([record("enrolment", office="exams", number=9)], by="examiner", number=92)
+    enrolled = school.agency.entry([record("enrolment", issuer="exams", number=9)], by="examiner", number=92)
     [answer] = school.submit(enrolled)
     assert answer.status == 403 and b"2026-09-03" not in answer.body
 
@@ -653,7 +664,7 @@ def test_a_request_of_no_known_form_stops_no_reading(school: School) -> None:
 
 def test_a_stolen_key_voids_what_it_signed_on_a_branch_that_the_log_lacks(school: School) -> None:
     """The thief's slip for an adult pupil would end the parents' slips."""
-    slip = {"subject": ANNA[0].subject, "key": seed("a thief's"), "holder": "pupil", "scope": "full"}
+    slip = {"pseudonym": ANNA[0].pseudonym, "key": seed("a thief's"), "holder": "pupil", "scope": "full"}
     strange = odd_record(
         KEY_KIND,
         {
@@ -666,7 +677,7 @@ def test_a_stolen_key_voids_what_it_signed_on_a_branch_that_the_log_lacks(school
         period=ANNA[0].period,
         request=request_value(asked_by(key("district clerk"), "slip", slip)),
     )
-    tags = seed("a subject")[:8], seed("an identity")[:8]
+    tags = seed("a pseudonym")[:8], seed("an identity")[:8]
     body = StoredBody(strange.hash, 0, strange.owner_part, strange.shown_part, *tags, True, ())
     entry = StoredEntry(entry_id=seed("rejected"), place=Place(1, 900), records=[body])
     with school.node.records.requests.access.database.transaction():

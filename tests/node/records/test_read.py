@@ -46,7 +46,7 @@ class WatchedAgency(LocalAgency):
     def family_sees(self, pupil: str = "anna") -> list[Record]:
         """Return the access records among all that the node holds about a pupil."""
         bodies, keys = self.node.stores.bodies, self.node.records.requests.access.data_keys
-        held = bodies.bodies_of(keys.subject_tag(portfolio_of(pupil)))
+        held = bodies.bodies_of(keys.pseudonym_tag(portfolio_of(pupil)))
         found = (parse_record(body.owner, body.shown) for body in held)
         return [record for record in found if record.kind == "access"]
 
@@ -104,14 +104,14 @@ def test_the_family_sees_who_read_in_the_next_hours_entry(local: WatchedAgency) 
     assert {name: seen.fields[name] for name in seen.fields if name != "request_id"} == {
         "requester": local.person().signer.public_key.hex(),
         "role": "clerk",
-        "unit": "school-1",
+        "school": "school-1",
         "purpose": "teaching",
         "kinds": ["subject_result"],
         "basis_ref": "273-fz",
         "outcome": "shown",
         "hour": HOUR,
     }
-    assert local.leaves()[-1].header.author == key("district desk").public_key
+    assert local.leaves()[-1].header.author == key("district system").public_key
     assert local.rows() == 0
 
 
@@ -152,7 +152,9 @@ def test_an_hour_in_which_nobody_asked_looks_like_any_other(local: WatchedAgency
     assert (report.verdict, report.problems) == ("verified", ())
 
 
-def test_one_entry_an_hour_however_often_the_desk_looks_or_the_node_starts(local: WatchedAgency) -> None:
+def test_one_entry_an_hour_however_often_the_system_key_looks_or_the_node_starts(
+    local: WatchedAgency,
+) -> None:
     size = local.node.own.sequencer.state.size
     for minute in range(0, 121, 7):
         local.node.records.enter_journal(NOW_MS + minute * 60_000)
@@ -279,7 +281,7 @@ def test_an_hour_with_more_than_one_entry_holds_is_told_whole(local: WatchedAgen
 def _like(access: Record, number: int) -> Record:
     """Return the access record of another request."""
     return make_record(
-        subject=access.subject,
+        pseudonym=access.pseudonym,
         kind="access",
         period=access.period,
         fields=access.fields | {"request_id": seed(f"request {number}").hex()},
@@ -319,7 +321,7 @@ def test_a_stopped_node_enters_what_is_due_before_it_ends(tmp_path: Path, nodes:
     node = nodes.serve(agency)
     accept(agency, agency.enrol("anna"))
     with sqlite3.connect(agency.log_path, timeout=10) as connection:
-        connection.execute("UPDATE desk_entry SET made_ms = made_ms - ?", (2 * HOUR_MS,))
+        connection.execute("UPDATE hourly_entry SET made_ms = made_ms - ?", (2 * HOUR_MS,))
     connection.close()
     node.stop()
     opened = agency.node(found=False)
@@ -336,7 +338,7 @@ def test_only_the_listed_modules_open_bodies() -> None:
         for path in (REPOSITORY / "node").rglob("*.py")
         if re.search(r"\bbodies\.get\(|_open_body\(|journal\.waiting\(", path.read_text())
     }
-    # admission judges by them, desk_entries enters the journal, and a backup is proved by what opens: none of
+    # admission judges by them, hourly_entry enters the journal, and a backup is proved by what opens: none of
     # these answers anybody
     assert opening == {
         "node/own_log/admission.py",

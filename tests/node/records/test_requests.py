@@ -189,7 +189,7 @@ def test_families_see_who_learned_that_a_fact_stands(local: LocalAgency) -> None
     for _ in range(2):
         local.person("colleague").check(again, records_of("anna", 1)[1], mark("anna", "physics"))
     [row] = journal.waiting()
-    assert row.record.fields["outcome"] == "confirmed" and row.record.subject == ANNA[0].subject
+    assert row.record.fields["outcome"] == "confirmed" and row.record.pseudonym == ANNA[0].pseudonym
     assert row.record.fields["kinds"] == ["enrolment", "subject_result"]
 
 
@@ -199,7 +199,7 @@ def test_families_see_who_learned_that_a_fact_stands(local: LocalAgency) -> None
 def _forbidden(local: LocalAgency) -> dict[str, Response]:
     """Return the answers to all readings that must be refused, by reason."""
     taken_back = record(
-        "subject_result", subject="anna", number=8, period="2024/2025",
+        "subject_result", pseudonym="anna", number=8, period="2024/2025",
         supersedes=ANNA[2].hash, reason_code="entered_in_error",
     )  # fmt: skip
     answers = {
@@ -283,13 +283,13 @@ def test_a_request_to_another_ledger_or_agency_is_refused(
 ) -> None:
     before = dump(local.agency.log_path)
     answer = local.person().post(local.person().sign(Read(record=ANNA[2].hash), **changes))
-    assert (answer.status, parse_problem(answer).code) == (422, "node.unproven")
+    assert (answer.status, parse_problem(answer).code) == (422, "node.unverified")
     assert dump(local.agency.log_path) == before
 
 
 @pytest.mark.parametrize(
     ("name", "code"),
-    [("nobody", "author.unknown"), ("registrar", "author.office"), ("desk", "author.office")],
+    [("nobody", "author.unknown"), ("registrar", "author.key_role"), ("system", "author.key_role")],
 )
 def test_a_key_without_a_staff_grant_is_refused_and_writes_nothing(
     local: LocalAgency, name: str, code: str
@@ -311,7 +311,7 @@ def test_a_revoked_key_reads_no_more(local: LocalAgency) -> None:
 def test_a_request_signed_by_another_key_than_it_names_is_refused(local: LocalAgency) -> None:
     honest = local.person().sign(Read(record=ANNA[2].hash))
     forged = replace(honest, signature=local.person("coach").signer.sign(DOMAIN + honest.raw))
-    assert parse_problem(local.person().post(forged)).code == "node.unproven"
+    assert parse_problem(local.person().post(forged)).code == "node.unverified"
 
 
 def test_an_answer_is_opened_by_the_asker_only(local: LocalAgency) -> None:

@@ -107,7 +107,7 @@ def test_the_recipient_sees_what_the_family_named_and_the_family_sees_that(regio
         assert isinstance(answer, dict)
         assert answer["records"] == [{"kind": "subject_result", "period": MARK.period, "fields": MARK.fields}]
         seen = codec.encode(answer)
-        assert not any(secret in seen for secret in (MARK.hash, MARK.subject, MARK.shown_part[-16:]))
+        assert not any(secret in seen for secret in (MARK.hash, MARK.pseudonym, MARK.shown_part[-16:]))
         looks = [look for look in region.parent.see()["looks"] if look["agency"] == "sport"]
         assert {(look["role"], look["purpose"], look["outcome"], look["act"]) for look in looks} == {
             ("clerk", "admission", "shown", consent.hex())
@@ -250,9 +250,9 @@ def test_nobody_elsewhere_fills_a_childs_page_by_looking(region: SharingLedger) 
 @pytest.mark.slow
 def test_an_exam_that_no_family_can_erase_can_be_shared(region: SharingLedger) -> None:
     school, agency = region.school, region.school.agency
-    take(school.node, agency, agency.grant("examiner", unit="exams", role="examiner", is_office=True))
+    take(school.node, agency, agency.grant("examiner", unit="exams", role="examiner", is_issuer=True))
     terms = {"term": "year", "result_type": "exam_ege", "scale": "pt100", "value": "87"}
-    exam = mark("anna", "rus", number=50, office="exams", **terms)
+    exam = mark("anna", "rus", number=50, issuer="exams", **terms)
     take(school.node, agency, agency.entry([exam], by="examiner", number=50))
     assert isinstance(region.parent.ask("erase", kinds=["subject_result"], period=""), dict)
     region.allow()

@@ -275,8 +275,8 @@ def test_a_checkpoint_that_a_witness_is_asked_to_cosign_shows_a_fork(net: Net) -
     assert net.peers["centre"].node.own.waiting is None
 
 
-def test_a_note_that_a_relay_made_look_unproven_is_explained_by_its_leaves(net: Net) -> None:
-    """False tiles leave an honest note unproven only until the leaves arrive."""
+def test_a_note_that_a_relay_made_look_unexplained_is_explained_by_its_leaves(net: Net) -> None:
+    """False tiles leave an honest note unexplained only until the leaves arrive."""
 
     def flip(request: Request, honest: Response) -> Response:
         is_tile = request.path.startswith(f"/log/{OWNER}/1/tile/")
@@ -289,10 +289,10 @@ def test_a_note_that_a_relay_made_look_unproven_is_explained_by_its_leaves(net: 
     net.lies["sport"] = flip
     join(net, "centre", "sport")
     centre = net.peers["centre"].node
-    net.wait_for(lambda: centre.replicas.forks.evidence.unproven(str(FIRST)), 120)
+    net.wait_for(lambda: centre.replicas.forks.evidence.unexplained(str(FIRST)), 120)
     del net.lies["sport"]
     net.wait_for(lambda: net.peers["centre"].held(OWNER) == net.peers[OWNER].held(OWNER), 600)
-    assert not centre.replicas.forks.evidence.unproven(str(FIRST)) and not centre.replicas.forks.is_forked(
+    assert not centre.replicas.forks.evidence.unexplained(str(FIRST)) and not centre.replicas.forks.is_forked(
         FIRST
     )
 
@@ -445,7 +445,7 @@ def test_two_openings_of_one_era_convict_the_root_key(net: Net) -> None:
     assert all(node.own.waiting is None for node in nodes)
 
 
-def test_the_head_list_changes_when_one_unproven_note_replaces_another(net: Net) -> None:
+def test_the_head_list_changes_when_one_unexplained_note_replaces_another(net: Net) -> None:
     """If the mark were a count, a peer would never fetch the new note."""
     start_certified(net)
     peer, name = net.peers["sport"], str(FIRST)
@@ -472,7 +472,7 @@ def test_a_card_on_any_branch_counts(net: Net) -> None:
     [(before, first)] = [
         (name, placed.card) for name, placed in cards.items() if placed.card.origin == str(FIRST)
     ]
-    card = replace(first, number=2, before=before)
+    card = replace(first, number=2, prev=before)
     for name in net.agencies:
         net.stop(name)
     entry = net.agencies[OWNER].public([format_governance(card)], by="root")

@@ -114,7 +114,7 @@ class SwitchingSource:
     def __init__(self, log: Log) -> None:
         claim = Checkpoint(origin=str(OWNER), size=1, root=b"f" * 32)
         self._false = log.files(1) | {
-            f"{OWNER.path}/checkpoint": sign_checkpoint(claim, log.key(log.log_office)),
+            f"{OWNER.path}/checkpoint": sign_checkpoint(claim, log.key(log.log_key_name)),
             f"{OWNER.path}/tile/0/000.p/1": claim.root,
         }
         self._true = MemorySource(log.files())

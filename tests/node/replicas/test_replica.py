@@ -97,7 +97,7 @@ def grown(entries: int, *, name: str = "", hour: int = HOUR) -> Log:
     """Return the district's log with private entries. Another ``name`` gives another history."""
     log = World(AGENCIES).logs["district"]
     for number in range(entries):
-        entry = log.private([record("notice", subject=f"{name} {number}")], number=number)
+        entry = log.private([record("notice", pseudonym=f"{name} {number}")], number=number)
         log.append(log.leaf(entry, hour=hour))
     return log
 
@@ -253,14 +253,14 @@ def _another_agencys_leaves() -> FilePeer:
 
 def _leaf_of_nobody() -> FilePeer:
     log = grown.__wrapped__(7)  # a log of its own, because it is changed
-    log.append(log.leaf(log.private([record("notice", subject="x")], by="stranger", number=99)))
+    log.append(log.leaf(log.private([record("notice", pseudonym="x")], by="stranger", number=99)))
     return peer_of(log)
 
 
 def _unknown_roster() -> FilePeer:
     log = grown.__wrapped__(7)  # a log of its own, because it is changed
     adopt = log.adopt(version=2, hash=bytes(32))
-    log.append(log.leaf(log.entry([adopt], by="desk")))
+    log.append(log.leaf(log.entry([adopt], by="system")))
     return peer_of(log)
 
 
@@ -287,7 +287,7 @@ def _other_leaves(change: Callable[[list[bytes]], list[bytes]]) -> FilePeer:
 LIES: dict[str, Callable[[], FilePeer]] = {
     "another agency's log under this name": _another_agencys_log,
     "another agency's leaves under this log's signature": _another_agencys_leaves,
-    "another ledger's log": lambda: peer_of(World(AGENCIES, sunset=40_000).logs["district"]),
+    "another ledger's log": lambda: peer_of(World(AGENCIES, last_write_day=40_000).logs["district"]),
     "a leaf of an author whom nobody granted": _leaf_of_nobody,
     "an adopt of a roster that nobody has": _unknown_roster,
     "a bundle that is not there": _missing_bundle,

@@ -177,8 +177,8 @@ def test_tags_are_stable_and_blind(database: SqliteDatabase, tmp_path: Path) -> 
     """Equal inputs give equal tags across restarts; another input, secret or purpose gives another tag."""
     store = open_store(database)
     tags = [
-        store.subject_tag(SUBJECT),
-        store.subject_tag(b"q" * 32),
+        store.pseudonym_tag(SUBJECT),
+        store.pseudonym_tag(b"q" * 32),
         store.identity_tag(SUBJECT, b""),
         store.identity_tag(SUBJECT, b"i"),
         store.identity_tag(b"q" * 32, b"i"),
@@ -186,13 +186,13 @@ def test_tags_are_stable_and_blind(database: SqliteDatabase, tmp_path: Path) -> 
     with SqliteDatabase(tmp_path / "other.db", [datakeys.SCHEMA]) as other:
         stranger = open_store(other, seed=2)
         assert stranger.fingerprint != store.fingerprint
-        tags += [stranger.subject_tag(SUBJECT), stranger.identity_tag(SUBJECT, b"i")]
+        tags += [stranger.pseudonym_tag(SUBJECT), stranger.identity_tag(SUBJECT, b"i")]
     assert len(set(tags)) == len(tags) and all(len(tag) == 8 for tag in tags)
     again = open_store(database, seed=8)
-    assert again.subject_tag(SUBJECT) == tags[0] and again.identity_tag(SUBJECT, b"i") == tags[3]
+    assert again.pseudonym_tag(SUBJECT) == tags[0] and again.identity_tag(SUBJECT, b"i") == tags[3]
     assert again.fingerprint == store.fingerprint
     for bad in (b"", b"p" * 15, b"p" * 17):
         with pytest.raises(Malformed):
-            store.subject_tag(bad)
+            store.pseudonym_tag(bad)
         with pytest.raises(Malformed):
             store.identity_tag(bad, b"i")

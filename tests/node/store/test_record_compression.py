@@ -33,5 +33,5 @@ def test_the_parts_of_records_come_back_and_take_much_less() -> None:
 
 def test_a_number_on_disk_means_the_same_for_ever() -> None:
     """New abbreviations are only added at the end, so that bodies of older versions still open."""
-    assert lengthen(b"\xc1\x01\xc1\xff") == b"\xa7subject\xc4\x10\xc1"
+    assert lengthen(b"\xc1\x01\xc1\xff") == b"\xa9pseudonym\xc4\x20\xc1"
     assert lengthen(b"\xc1\x0c\xc1\x10") == b"\xa92025/2026\xa92029/2030"

@@ -37,7 +37,7 @@ def world() -> World:
     made = World((AGENCY,))
     log = made.logs[AGENCY]
     for number in range(3):
-        log.take(log.leaf(log.private([record("notice", subject=str(number))], number=number)))
+        log.take(log.leaf(log.private([record("notice", pseudonym=str(number))], number=number)))
     return made
 
 

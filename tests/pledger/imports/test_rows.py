@@ -68,19 +68,19 @@ def test_the_shipped_lists_become_records_that_the_rules_accept(path: Path) -> N
     assert about_the_row <= set(RULES)
     for record in make_records(found.records, randomness()):
         verdict = judge(
-            Portfolio(record_schema=RECORD_SCHEMA), record, RecordAuthor(office="staff"), day=DAY + 120
+            Portfolio(record_schema=RECORD_SCHEMA), record, RecordAuthor(key_role="staff"), day=DAY + 120
         )
         assert {violation.rule.name for violation in verdict} & about_the_row == set()
 
 
 def test_a_row_that_names_another_school_is_refused_before_anything_is_signed() -> None:
-    """A school writes its own code, and an office writes the pupil's school."""
+    """A school writes its own code, and an issuer writes the pupil's school."""
     [(column, text)] = problems({**MARK, "org_id": "school-2"})
     assert column == "org_id" and "school-1 keeps this pupil's records" in text
-    assert draft({**MARK, "org_id": "school-1"}).office is None
-    exams = replace(WRITER, unit="exams", is_office=True, schools=dict.fromkeys(PUPILS, "school-1"))
+    assert draft({**MARK, "org_id": "school-1"}).issuer is None
+    exams = replace(WRITER, unit="exams", is_issuer=True, schools=dict.fromkeys(PUPILS, "school-1"))
     added = draft(MARK, writer=exams)
-    assert (added.fields["org_id"], added.office) == ("school-1", "exams")
+    assert (added.fields["org_id"], added.issuer) == ("school-1", "exams")
 
 
 def test_a_row_becomes_a_draft_with_unit_period_and_act() -> None:
@@ -89,7 +89,7 @@ def test_a_row_becomes_a_draft_with_unit_period_and_act() -> None:
         "org_id": "school-1",
         **{name: text for name, text in MARK.items() if name != "local_id"},
     }
-    assert (made.period, made.act, made.subject) == ("2026/2027", "273-fz", PUPILS["7a-01"])
+    assert (made.period, made.act, made.pseudonym) == ("2026/2027", "273-fz", PUPILS["7a-01"])
     assert (made.label, made.row) == ("list.csv row 2", 2)
 
 

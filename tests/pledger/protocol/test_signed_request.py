@@ -127,11 +127,11 @@ BLANK = [blank(ANNA).owner_part, blank(ANNA).shown_part]
 @pytest.mark.parametrize(
     "changes",
     [
-        {"records": [], "subjects": b""},
-        {"records": [0] * 4097, "subjects": bytes(32 * 4097)},
+        {"records": [], "pseudonyms": b""},
+        {"records": [0] * 4097, "pseudonyms": bytes(32 * 4097)},
         {"records": [1]},
         {"records": [b"0"]},
-        {"subjects": bytes(31)},
+        {"pseudonyms": bytes(31)},
         {"contents": [[b"", b""]]},
         {"contents": [BLANK[:1]]},
         {"contents": [BLANK, BLANK]},
@@ -147,10 +147,10 @@ def test_another_form_of_a_check_is_malformed(changes: dict[str, Any]) -> None:
         raw = codec.encode([*parts[:6], "check", arguments])
         return parse_request(codec.encode([raw, key("clerk").sign(DOMAIN + raw), b""]))
 
-    honest: dict[str, Any] = {"contents": [BLANK], "records": [0], "subjects": bytes(32)}
+    honest: dict[str, Any] = {"contents": [BLANK], "records": [0], "pseudonyms": bytes(32)}
     assert parse(honest)
     with pytest.raises(Malformed, match="4096"):  # before a single content is looked at
-        parse({"contents": [[b"", b""]], "records": [0] * 4097, "subjects": bytes(32 * 4097)})
+        parse({"contents": [[b"", b""]], "records": [0] * 4097, "pseudonyms": bytes(32 * 4097)})
     with pytest.raises(Malformed):
         parse(honest | changes)
 

@@ -139,7 +139,7 @@ def test_a_child_enrolled_twice_keeps_both_pseudonyms(offline_clerk: Clerk) -> N
     pseudonyms = offline_clerk.register().pseudonyms()
     join(offline_clerk, "7a-01", "7a-02", offline=True)
     [record] = offline_clerk.entries()[-1].records
-    assert (record.subject, record.fields["other_subject"]) == (
+    assert (record.pseudonym, record.fields["other_pseudonym"]) == (
         pseudonyms["7a-01"],
         pseudonyms["7a-02"].hex(),
     )
@@ -154,7 +154,7 @@ def test_a_child_enrolled_twice_keeps_both_pseudonyms(offline_clerk: Clerk) -> N
             join(offline_clerk, first, local_id, offline=True)
     marks = offline_clerk.file("marks.csv", RESULTS.replace("7a-01", "7b-01"))
     offline_clerk.type("import", marks, "--offline", "--yes")
-    assert {record.subject for record in offline_clerk.entries()[-1].records} == {
+    assert {record.pseudonym for record in offline_clerk.entries()[-1].records} == {
         pseudonyms["7a-01"],
         pseudonyms["7b-01"],
     }

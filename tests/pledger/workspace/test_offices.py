@@ -24,8 +24,8 @@ def school(clerk: Clerk, two_marks: None) -> Clerk:
 @pytest.fixture
 def office(tmp_path: Path, school: Clerk) -> Clerk:
     """An examiner to whom the school has given its pupils' names."""
-    made = clerk_of(school.agency, tmp_path / "office", "examiner", unit="exams", is_office=True)
-    grant(school.agency, "examiner", role="examiner", unit="exams", is_office=True)
+    made = clerk_of(school.agency, tmp_path / "office", "examiner", unit="exams", is_issuer=True)
+    grant(school.agency, "examiner", role="examiner", unit="exams", is_issuer=True)
     give_names(school, made)
     return made
 
@@ -36,8 +36,8 @@ def test_an_office_adds_its_results_and_corrects_them(school: Clerk, office: Cle
     exams = office.file("exams.csv", EXAMS)
     assert office.ask("import", exams, "--yes")["recorded"] == 2
     records = office.entries()[-1].records
-    assert {(record.office, record.fields["org_id"]) for record in records} == {("exams", "school-1")}
-    assert all(is_kept_by(record.subject, "school-1") for record in records)
+    assert {(record.issuer, record.fields["org_id"]) for record in records} == {("exams", "school-1")}
+    assert all(is_kept_by(record.pseudonym, "school-1") for record in records)
     office.type("correct", records[0].hash.hex(), "value=88", "--yes")
     again = office.ask("import", exams, "--yes", code=4)["node"]
     assert (again["recorded"], again["conflict"]) == (1, 1)

@@ -97,7 +97,7 @@ def test_nothing_of_a_pupil_can_be_read_from_the_disk_without_the_staff_key(send
     [stored] = sender.sign(1)
     [path] = sender.folder.iterdir()
     data = path.read_bytes()
-    canaries = (b"subject_result", b"school-1", stored.records[0].subject, b"list.csv")
+    canaries = (b"subject_result", b"school-1", stored.records[0].pseudonym, b"list.csv")
     assert not any(canary in data for canary in canaries)
     assert path.stat().st_mode & 0o077 == 0
     with pytest.raises(VerificationError, match="another staff key"):

@@ -85,8 +85,8 @@ def test_a_search_opens_the_record_s_entry_its_correction_and_its_withdrawal(wat
 def test_a_moved_record_is_followed_to_the_right_pupil(watched: WatchedOutbox) -> None:
     wrong = mark(100)
     back = record(number=101, supersedes=wrong.hash, reason_code="misfiled")
-    right = mark(100, subject="boris")
-    corrected = mark(102, subject="boris", supersedes=right.hash)
+    right = mark(100, pseudonym="boris")
+    corrected = mark(102, pseudonym="boris", supersedes=right.hash)
     entries = [watched.accept(*records) for records in ((wrong,), (back, right), (corrected,))]
     assert watched.names(*watched.outbox().about([wrong.hash.hex()])) == watched.names(*entries)
 
@@ -111,8 +111,8 @@ def test_the_index_has_no_hash_pseudonym_or_kind_in_the_clear(watched: WatchedOu
     canaries = (
         known.hash,
         known.hash.hex().encode(),
-        known.subject,
-        known.subject.hex().encode(),
+        known.pseudonym,
+        known.pseudonym.hex().encode(),
         b"subject_result",
     )
     assert not any(canary in data for canary in canaries)

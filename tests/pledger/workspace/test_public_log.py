@@ -93,7 +93,7 @@ def test_a_log_opened_by_another_root_key_is_refused() -> None:
 
 
 def scope(role: str, kinds: str) -> Scope:
-    return scope_for(RECORD_SCHEMA, role, kinds, unit="school-1", is_office=False)
+    return scope_for(RECORD_SCHEMA, role, kinds, unit="school-1", is_issuer=False)
 
 
 def test_all_means_every_kind_that_the_role_may_write_and_no_other() -> None:
@@ -109,7 +109,7 @@ def test_all_means_every_kind_that_the_role_may_write_and_no_other() -> None:
         ("clerk", "ratings", "does not write ratings"),
         ("guardian", "all", "not for staff"),
         ("root", "all", "not for staff"),
-        ("desk", "all", "not for staff"),
+        ("system", "all", "not for staff"),
         ("king", "all", "roles are"),
     ],
 )
