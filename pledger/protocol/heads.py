@@ -19,14 +19,15 @@ import hashlib
 from collections import Counter, OrderedDict
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
-from itertools import pairwise, starmap
+from itertools import pairwise
 from typing import Annotated, Literal
 from urllib.parse import parse_qsl
 
 from ledger import codec
-from ledger.codec import Hash, between, typed
+from ledger.codec import Hash, ListForm, between, typed
 from ledger.errors import Malformed, VerificationError
 from ledger.origin import ERA_MAX, check_name
+from ledger.sentence import Sentence
 
 HEADS_PATH = "/v1/heads"
 FORMAT = 1
@@ -42,9 +43,6 @@ DIGESTS_REMEMBERED = 64
 client waits for a change."""
 HASH_BYTES = 32
 VERSION_MAX = 10**6
-_Row = tuple[str, Annotated[int, between(1, ERA_MAX)], int, bytes, int, int, int]
-_Roster = tuple[Annotated[int, between(1, VERSION_MAX)], Hash]
-_Answer = tuple[Literal[1], Hash, int, Hash, _Roster, Literal[0, 1], list[_Row]]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -95,6 +93,30 @@ class HeadList:
     rows: tuple[HeadRow, ...]
 
 
+class _Row(ListForm, frozen=True):
+    """A `HeadRow` on the wire."""
+
+    agency: str
+    era: Annotated[int, between(1, ERA_MAX)]
+    size: int
+    root: bytes
+    certified_size: int
+    cosigned_size: int
+    forks: int
+
+
+class _Answer(ListForm, frozen=True):
+    """A `HeadList` on the wire."""
+
+    format: Literal[1]
+    ledger_id: Hash
+    now_s: int
+    digest: Hash
+    roster: tuple[Annotated[int, between(1, VERSION_MAX)], Hash]
+    is_whole: Literal[0, 1]
+    rows: list[_Row]
+
+
 def digest_of(roster: RosterName, rows: Sequence[HeadRow]) -> bytes:
     """Return the SHA-256 of a node's roster version and its list of logs, by which polling nodes notice a
     change. ``rows`` has size and root of each log, sorted by agency and era.
@@ -126,19 +148,19 @@ def decode_head_list(data: bytes) -> HeadList:
     """
     # the row of an empty log may have only ten bytes, and counts as eleven values
     value = codec.decode(data, bytes_max=HEAD_LIST_BYTES_MAX, item_bytes=8, values_free=12 * ROWS_MAX)
-    _, ledger_id, now_s, digest, roster, whole, rows = typed(_Answer, value, "not a head list of format 1")
+    answer = typed(_Answer, value, Sentence("not a head list of format 1"))
     head_list = HeadList(
-        ledger_id=ledger_id,
-        now_s=now_s,
-        digest=digest,
-        roster=roster,
-        is_whole=bool(whole),
-        rows=tuple(starmap(_row_of, rows)),
+        ledger_id=answer.ledger_id,
+        now_s=answer.now_s,
+        digest=answer.digest,
+        roster=answer.roster,
+        is_whole=bool(answer.is_whole),
+        rows=tuple(map(_parse_row, answer.rows)),
     )
     logs = [row.log for row in head_list.rows]
     if any(after <= before for before, after in pairwise(logs)):
         raise Malformed("the rows of a head list are sorted by agency and era, each once")
-    if head_list.is_whole and digest_of(head_list.roster, head_list.rows) != digest:
+    if head_list.is_whole and digest_of(head_list.roster, head_list.rows) != answer.digest:
         raise Malformed("the digest of a head list is not that of its rows")
     return head_list
 
@@ -252,11 +274,16 @@ def parse_query(query: str) -> tuple[bytes | None, int]:
         raise Malformed("since is 64 hexadecimal digits") from None
 
 
-def _row_of(
-    agency: str, era: int, size: int, root: bytes, certified: int, cosigned: int, forks: int
-) -> HeadRow:
-    """Return the row with these values; raise `Malformed` for an invalid name or root."""
-    if len(root) != (HASH_BYTES if size else 0):
+def _parse_row(row: _Row) -> HeadRow:
+    """Return a row of an answer; raise `Malformed` for an invalid name or root."""
+    if len(row.root) != (HASH_BYTES if row.size else 0):
         raise Malformed("a row is [agency, era, size, root, certified size, cosigned size, forks]")
-    sizes = {"certified_size": certified, "cosigned_size": cosigned}
-    return HeadRow(agency=check_name(agency, "agency"), era=era, size=size, root=root, forks=forks, **sizes)
+    return HeadRow(
+        agency=check_name(row.agency, "agency"),
+        era=row.era,
+        size=row.size,
+        root=row.root,
+        certified_size=row.certified_size,
+        cosigned_size=row.cosigned_size,
+        forks=row.forks,
+    )

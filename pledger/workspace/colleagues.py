@@ -13,7 +13,7 @@ from __future__ import annotations
 import hashlib
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import astuple, dataclass, field, replace
+from dataclasses import dataclass, field, replace
 from datetime import date
 from pathlib import Path
 
@@ -38,7 +38,7 @@ from pledger.workspace.colleague_file import (
 from pledger.workspace.locked_file import read_locked, write_locked
 from pledger.workspace.no_marks import note_no_marks, read_no_marks
 from pledger.workspace.outbox import OutboxEntry
-from pledger.workspace.pupil import Movement, Pupil
+from pledger.workspace.pupil import Fact, Movement, Pupil
 from pledger.workspace.register import merge_pupils, with_own_ids
 from pledger.workspace.session import Session
 
@@ -206,7 +206,7 @@ def names_for(session: Session, reader: bytes, classes: Collection[tuple[str, st
 
 def _with_class_only(enrolment: Movement) -> Movement:
     """Return a copy of a pupil's enrolment that keeps only school, class, stage, level and first day."""
-    wanted = ("school", "class", "stage", "level", "since")
+    wanted: tuple[Fact, ...] = ("school", "class", "stage", "level", "since")
     return replace(
         enrolment, facts={name: enrolment.facts[name] for name in wanted if name in enrolment.facts}
     )
@@ -327,7 +327,11 @@ def _pupil_digests(pupils: Iterable[Pupil]) -> dict[bytes, bytes]:
 
     The local id is left out, as it may differ between computers.
     """
-    return {pupil.pseudonym: _digest(astuple(pupil)[1:]) for pupil in pupils}
+    digests = {}
+    for pupil in pupils:
+        movements = [(movement.record, sorted(movement.facts.items())) for movement in pupil.movements]
+        digests[pupil.pseudonym] = _digest([pupil.pseudonym, pupil.name, movements, pupil.is_declined])
+    return digests
 
 
 def _ended_records(session: Session, new: Iterable[OutboxEntry]) -> set[bytes]:

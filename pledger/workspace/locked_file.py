@@ -8,7 +8,8 @@ from pathlib import Path
 
 from ledger import codec, crypto
 from ledger.crypto import SigningKey
-from ledger.errors import VerificationError
+from ledger.errors import Malformed, VerificationError
+from ledger.sentence import Sentence
 from pledger.base.files import read_file, replace_file
 
 _DOMAIN = b"pledger/locked-file/v1\x00"
@@ -25,9 +26,10 @@ def read_locked(
     if not path.exists():
         return form()
     try:
-        return codec.load(form, crypto.unlock(_key(path, signer), read_file(path, bytes_max=bytes_max)), path)
-    except VerificationError as error:
-        raise VerificationError("{path}: {problem}", path, error) from None
+        plain = crypto.unlock(_key(path, signer), read_file(path, bytes_max=bytes_max))
+    except (Malformed, VerificationError) as error:
+        raise type(error)("{path}: {problem}", path, error) from None
+    return codec.load(form, plain, Sentence("{path} was not made by pledger", path))
 
 
 def write_locked(path: Path, signer: SigningKey, value: object) -> None:

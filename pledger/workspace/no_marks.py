@@ -10,6 +10,7 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import TypeAlias
 
+from ledger.codec import Natural
 from ledger.crypto import SigningKey
 from pledger.workspace.gradebook import NoMark
 from pledger.workspace.locked_file import read_locked, write_locked
@@ -17,7 +18,7 @@ from pledger.workspace.locked_file import read_locked, write_locked
 FILE = "no-marks.locked"
 BYTES_MAX = 16 * 1024 * 1024
 
-Noted: TypeAlias = dict[NoMark, tuple[int, bool]]
+Noted: TypeAlias = dict[NoMark, tuple[Natural, bool]]
 """The newest answer about each mark: the time (milliseconds since 1970), and whether the mark will not
 come."""
 
@@ -41,7 +42,7 @@ def say_no_marks(
 
 def note_no_marks(home: Path, signer: SigningKey, said: Noted) -> None:
     """Merge notes on marks that will never be given into their file, durably. Older notes are ignored."""
-    earlier = dict(read_no_marks(home, signer))
+    earlier = read_no_marks(home, signer)
     newer = {mark: answer for mark, answer in said.items() if answer > earlier.get(mark, (0, False))}
     if newer:
         write_locked(home / FILE, signer, earlier | newer)

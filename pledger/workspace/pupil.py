@@ -14,7 +14,7 @@ from collections.abc import Container, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import lru_cache
 from itertools import takewhile
-from typing import Literal
+from typing import Literal, TypeAlias
 
 from ledger.errors import Malformed
 from ledger.records.record import PSEUDONYM_BYTES
@@ -117,7 +117,10 @@ TEXT_MAX = 120
 LEVEL = re.compile(r"\d+")
 """The level at the beginning of a class name, such as ``7`` in ``7а``."""
 _FORMER = re.compile(r" \(\d{4}-\d\d-\d\d\)")
-_Fact = Literal["school", "class", "stage", "level", "since", "left", "alias_of", "slip", "slip_year"]
+Fact: TypeAlias = Literal[
+    "school", "class", "stage", "level", "since", "left", "alias_of", "slip", "slip_year"
+]
+"""What a record can say about a pupil in the class register."""
 _TEXT = re.compile(rf"[^\x00-\x1f\x7f]{{1,{TEXT_MAX}}}")
 
 
@@ -127,7 +130,7 @@ class Movement:
 
     record: bytes
     """Hash of the enrolment, transfer or alias."""
-    facts: Mapping[_Fact, str]
+    facts: Mapping[Fact, str]
 
     def __post_init__(self) -> None:
         """Raise `Malformed` unless each fact is a single line of limited length."""
@@ -252,7 +255,7 @@ class Pupil:
         """Return whether an enrolment has the pupil's present level."""
         return movement.facts["level"] == self.level
 
-    def _fact(self, name: str) -> str:
+    def _fact(self, name: Fact) -> str:
         """Return the newest value of a fact such as "class" or "school" in the pupil's records, or ""."""
         for movement in reversed(self.movements):
             if name in movement.facts:

@@ -16,6 +16,7 @@ from dataclasses import dataclass, field, replace
 from itertools import chain, count
 from pathlib import Path
 
+from ledger.codec import MapForm
 from ledger.crypto import SigningKey
 from ledger.errors import Conflict, Malformed
 from ledger.records.portfolio import order_in_entry
@@ -23,7 +24,7 @@ from ledger.records.record import Record
 from ledger.records.record_types import is_misfiled, is_withdrawal
 from ledger.records.requests import KEY_KIND, number_of
 from pledger.workspace.locked_file import read_locked, write_locked
-from pledger.workspace.pupil import Change, Movement, Pupil
+from pledger.workspace.pupil import Change, Fact, Movement, Pupil
 
 FILE_BYTES_MAX = 64 * 1024 * 1024
 """100,000 pupils with three enrolments each need 50 MB."""
@@ -35,7 +36,7 @@ class Register:
     """The class register in memory. Version 0 was never written to disk."""
 
     version: int = 0
-    pupils: Mapping[str, Pupil] = field(default_factory=dict)
+    pupils: Mapping[str, Pupil]
     """By local id, in the order in which they were enrolled."""
     withdrawn: tuple[Pupil, ...] = ()
     """Pupils without a valid enrolment, because all enrolments were withdrawn. Records may exist under the
@@ -90,15 +91,25 @@ def _add(pupils: dict[str, Pupil], line: Pupil) -> None:
     pupils[line.local_id] = line
 
 
+class _StoredRegister(MapForm, frozen=True):
+    """A `Register` in its file. A pupil's movements say whether the pupil is enrolled or withdrawn."""
+
+    version: int = 0
+    pupils: tuple[Pupil, ...] = ()
+
+
 def read_register(path: Path, signer: SigningKey) -> Register:
     """Return the class register, or an empty register if the file does not exist.
 
     Raises `Malformed` or `VerificationError` if the file was changed or belongs to another staff key.
     """
-    register = read_locked(path, signer, Register, bytes_max=FILE_BYTES_MAX)
-    if len({*register.pseudonyms().values()}) != len(register.pupils):
+    stored = read_locked(path, signer, _StoredRegister, bytes_max=FILE_BYTES_MAX)
+    enrolled = {pupil.local_id: pupil for pupil in stored.pupils if pupil.is_enrolled}
+    withdrawn = tuple(pupil for pupil in stored.pupils if not pupil.is_enrolled)
+    pseudonyms = {pupil.pseudonym for pupil in (*enrolled.values(), *withdrawn)}
+    if len(pseudonyms) != len(stored.pupils):
         raise Malformed("a register names each local id and each pseudonym once")
-    return register
+    return Register(version=stored.version, pupils=enrolled, withdrawn=withdrawn)
 
 
 def write_register(path: Path, register: Register, signer: SigningKey) -> Register:
@@ -116,9 +127,10 @@ def write_register(path: Path, register: Register, signer: SigningKey) -> Regist
         )
     if len(register.pupils) > PUPILS_MAX:
         raise Malformed("a register has at most {pupils} pupils", PUPILS_MAX)
-    written = replace(register, version=register.version + 1)
-    write_locked(path, signer, written)
-    return written
+    version = register.version + 1
+    pupils = (*register.pupils.values(), *register.withdrawn)
+    write_locked(path, signer, _StoredRegister(version=version, pupils=pupils))
+    return replace(register, version=version)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -255,7 +267,7 @@ def _movement_of(
     if line is None or is_withdrawal(fields):
         return None, None
     if record.kind == "alias":
-        facts = {"alias_of": line.local_id}
+        facts: dict[Fact, str] = {"alias_of": line.local_id}
         return lines.get(bytes.fromhex(fields["other_pseudonym"])), Movement(record=record.hash, facts=facts)
     if record.kind == KEY_KIND:
         number = number_of(bytes.fromhex(fields["key"]))

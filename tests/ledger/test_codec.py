@@ -224,3 +224,36 @@ def test_maps_are_written_in_the_order_of_their_keys_bytes() -> None:
     ordered = sorted(keys, key=str.encode)
     assert encode(dict.fromkeys(keys, 1)) == msgpack.packb(dict.fromkeys(ordered, 1))
     assert encode([dict.fromkeys(keys)]) == msgpack.packb([dict.fromkeys(ordered)])
+
+
+class _Stored(codec.MapForm, frozen=True):
+    names: list[str]
+
+
+def test_a_private_file_is_read_back_with_its_types() -> None:
+    value = {(b"id", "Алёна"): (_Stored(names=["д'Арк"]), True)}
+    assert codec.load(dict[tuple[bytes, str], tuple[_Stored, bool]], codec.dump(value), "file") == value
+
+
+@pytest.mark.parametrize(
+    "data",
+    [
+        pytest.param(b"", id="empty"),
+        pytest.param(b"\x81\xa5names\x90\x00", id="trailing byte"),
+        pytest.param(b"\x81\xa5names\x91\x01", id="another type"),
+        pytest.param(b"\x81\xa5names\x91\xa1\xff", id="not UTF-8"),
+        pytest.param(b"\x81\xa5names\xdd\xff\xff\xff\xff", id="claims four billion items"),
+        pytest.param(b"\x81\xa5names" + b"\x91" * 1_000_000, id="deep"),
+        pytest.param(b"\x81\xda\x10\x00" + b"\x1b" * 4096 + b"\x00", id="long key with escapes"),
+    ],
+)
+def test_a_hostile_private_file_gets_a_short_and_printable_error(data: bytes) -> None:
+    with pytest.raises(Malformed, match=r"^file: ") as caught:
+        codec.load(_Stored, data, "file")
+    assert str(caught.value).isprintable() and len(str(caught.value)) < 300
+
+
+def test_a_text_that_is_not_unicode_is_not_dumped() -> None:
+    """The name of a file can have such bytes."""
+    with pytest.raises(Malformed):
+        codec.dump(["\udcff.csv"])
