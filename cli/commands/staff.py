@@ -57,7 +57,7 @@ from pledger.base.files import create_file
 from pledger.errors import Usage
 from pledger.i18n import headings, say, say_word, translated
 from pledger.workspace.lost_key import SuspectEntries, find_suspect_entries
-from pledger.workspace.outbox import entry_files
+from pledger.workspace.outbox import count_unsent
 from pledger.workspace.public_log import authority_at, checked_node
 from pledger.workspace.receipts import lines_of
 from pledger.workspace.settings import (
@@ -349,7 +349,7 @@ def lost_command(key: bytes | None, since: datetime.date | None, set_aside: bool
         raise Usage("{home} does not contain the lost key, so it was not archived", home)
     written = _find_entries_of(workspace, lost, since) if since else None
     suspect = f"{written.start.era}:{written.start.index}" if written else ""
-    unsent = len(entry_files(workspace.outbox_path)) if lost == own_key else None
+    unsent = count_unsent(workspace.outbox_path) if lost == own_key else None
     kept = put_aside(workspace) if set_aside else None
     steps = _steps_after_loss(workspace.settings, lost.hex(), suspect)
     output.show(

@@ -14,18 +14,22 @@ a person has named.
 from __future__ import annotations
 
 from dataclasses import dataclass, field
+from typing import Annotated
 
 from ledger import codec, crypto
-from ledger.codec import MapForm
+from ledger.codec import MapForm, Natural, bounded
 from ledger.crypto import SigningKey
 from ledger.errors import Malformed, VerificationError
+from ledger.sentence import Sentence
 from pledger.workspace.no_marks import Noted
-from pledger.workspace.outbox import FILE_BYTES_MAX, OutboxEntry, StoredState, format_stored, parse_stored
+from pledger.workspace.outbox import OutboxEntry, StoredEntry, format_stored, parse_stored
 from pledger.workspace.pupil import Pupil
 
 VERSION = 1
-BYTES_MAX = 2 * FILE_BYTES_MAX
+BYTES_MAX = 64 * 1024 * 1024
 """30,000 records need 10 MB."""
+ITEMS_MAX = 100_000
+"""Most entries, pupils or missing marks in a file: as many as a class register has pupils."""
 _DOMAIN = b"pledger/colleague-file/v1\x00"
 
 
@@ -44,10 +48,12 @@ class ColleagueFile:
 
 
 class _Content(MapForm, frozen=True):
-    made_ms: int
-    entries: list[StoredState]
-    pupils: tuple[Pupil, ...]
-    no_marks: Noted
+    """The encrypted part of a file."""
+
+    made_ms: Natural
+    entries: Annotated[list[StoredEntry], bounded(0, ITEMS_MAX)]
+    pupils: Annotated[tuple[Pupil, ...], bounded(0, ITEMS_MAX)]
+    no_marks: Annotated[Noted, bounded(0, ITEMS_MAX)]
 
 
 def seal_colleague_file(file: ColleagueFile, writer: SigningKey, reader: bytes) -> bytes:
@@ -74,7 +80,9 @@ def open_colleague_file(data: bytes, reader: SigningKey) -> ColleagueFile:
     if wanted != reader.public_key:
         raise VerificationError("the file is for another key: ask your colleague to save one for yours")
     plain = crypto.open_sealed(crypto.sealing_seed_of(reader), sealed)
-    content = codec.load(_Content, plain, "a colleague's file")
+    content = codec.load(
+        _Content, plain, Sentence("a colleague's file holds made_ms, entries, pupils and no_marks")
+    )
     if len({line.pseudonym for line in content.pupils}) != len(content.pupils):
         raise Malformed("a register names each local id and each pseudonym once")
     entries = tuple(map(parse_stored, content.entries))

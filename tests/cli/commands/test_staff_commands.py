@@ -21,7 +21,6 @@ from ledger.records.credential import proof_in
 from ledger.verify.record_proof import check_record_proof, parse_record_proof
 from pledger.client.http_client import HttpClient
 from pledger.protocol.messages import ProblemDocument
-from pledger.workspace.outbox import entry_named
 from pledger.workspace.settings import (
     Settings,
     connect_workspace,
@@ -365,32 +364,19 @@ def test_a_workspace_whose_files_are_gone_or_odd_gives_errors_and_no_traceback(e
     home = enrolled.workspace.home
     with at_work(enrolled) as opened:
         opened.save_register(opened.register)
-    for path in (home / "staff.toml", home / "register.sealed", home / "staff.key", *home.glob("outbox/*")):
+    for path in (
+        home / "staff.toml",
+        home / "register.sealed",
+        home / "staff.key",
+        home / "outbox/outbox.db",
+    ):
         data = path.read_bytes()
         for broken in (b"", b"\x00" * 40, data[: len(data) // 2]):
             path.write_bytes(broken)
             result = enrolled.type("outbox", "list", code=None)
-            is_empty_slot = path.parent.name == "outbox" and not broken  # a name that is only reserved
-            assert (result.exit_code != 0) or is_empty_slot
+            assert result.exit_code != 0
         path.write_bytes(data)
     enrolled.type("outbox", "list")
-
-
-def test_copies_that_a_cloud_folder_adds_are_left_alone(enrolled: Computer, script: Script) -> None:
-    """Each copy is named once, and is neither read nor sent nor deleted."""
-    script("accept")
-    enrolled.type("outbox", "send")
-    before = enrolled.entries()
-    [path] = enrolled.workspace.outbox_path.glob("accepted/*.sealed")
-    endings = (" (conflicted copy)", "-PC-7", " 2")
-    copies = [folder / f"{path.stem}{ending}.sealed" for folder in path.parents[:2] for ending in endings]
-    for copy in copies:
-        copy.write_bytes(path.read_bytes())
-    said = enrolled.type("outbox", "list").stderr
-    assert all(said.count(str(copy)) == 1 and copy.exists() for copy in copies)
-    assert enrolled.entries() == before
-    assert enrolled.ask("outbox", "send")["entries"] == []
-    assert entry_named(enrolled.workspace.outbox_path, path.stem[:8]).hex() == path.stem
 
 
 def test_names_and_local_ids_in_each_other_s_columns_enrol_nobody(new_computer: Computer) -> None:

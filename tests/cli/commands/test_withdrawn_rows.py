@@ -6,21 +6,11 @@ from pathlib import Path
 
 import pytest
 
-from pledger.workspace import outbox
 from pledger.workspace.outbox import Outbox, OutboxEntry
 from tests.support.clerks import MARK_FIELDS, RESULTS, Clerk, colleague_of
 from tests.support.pupil_changes import refile
 
-
-@pytest.fixture(autouse=True)
-def _marks(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Record two marks, in an outbox that has an index unless the test says otherwise."""
-    if getattr(request, "param", "index") == "index":
-        monkeypatch.setattr(outbox, "WORTH_INDEXING_BYTES", 0)
-    request.getfixturevalue("two_marks")
-
-
-with_and_without_index = pytest.mark.parametrize("_marks", ["index", "all opened"], indirect=True)
+pytestmark = pytest.mark.usefixtures("two_marks")
 
 
 def marks(clerk: Clerk, rows: int = 2) -> tuple[str | Path, ...]:
@@ -49,7 +39,6 @@ def test_withdrawn_rows_are_refused_on_every_computer_without_again(clerk: Clerk
     assert clerk.ask(*marks(clerk, rows))["already_recorded"] == rows
 
 
-@with_and_without_index
 def test_an_import_opens_no_earlier_entry_to_find_withdrawn_rows(
     clerk: Clerk, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -91,7 +80,6 @@ def test_a_clerk_signs_withdrawn_records_anew_on_purpose_without_a_network(clerk
 
 
 @pytest.mark.slow
-@with_and_without_index
 def test_a_row_that_was_moved_to_its_right_pupil_is_refused(clerk: Clerk) -> None:
     """The content is gone, but the withdrawal is still known."""
     colleague = colleague_of(clerk)
@@ -103,7 +91,6 @@ def test_a_row_that_was_moved_to_its_right_pupil_is_refused(clerk: Clerk) -> Non
         assert "withdrawn from this pupil earlier" in refused.output
 
 
-@with_and_without_index
 def test_a_list_that_waits_is_not_contradicted_by_the_next(clerk: Clerk) -> None:
     """The node would refuse the whole second list, days later."""
     rows = "".join(RESULTS.splitlines(keepends=True)[:2]).replace(";q1;", ";q2;")

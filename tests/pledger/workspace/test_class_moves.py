@@ -199,8 +199,7 @@ def test_a_lost_outbox_is_made_good_by_enrolling_again(new_clerk: Clerk, nodes: 
     pseudonyms = new_clerk.register().pseudonyms()
     with at_work(new_clerk) as session:
         data = file_for(session, session.signer.public_key)
-    for path in new_clerk.workspace.outbox_path.glob("*.sealed"):
-        path.unlink()
+    (new_clerk.workspace.outbox_path / "outbox.db").unlink()
     assert new_clerk.register().pseudonyms() == {}
     with at_work(new_clerk) as session:
         take_file(session, data)

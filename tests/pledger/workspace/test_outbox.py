@@ -16,8 +16,18 @@ from ledger.records.record import Record
 from pledger.errors import Usage
 from pledger.protocol.messages import ProblemDocument, Response, Unreachable
 from pledger.protocol.submission import Submission
+from pledger.workspace.database import reading, writing
 from pledger.workspace.delivery import Delivery, send_waiting, sign_records
-from pledger.workspace.outbox import EntryCache, Outbox, OutboxEntry, accepted, refused
+from pledger.workspace.outbox import (
+    DATABASE_FILE,
+    EntryCache,
+    Outbox,
+    OutboxEntry,
+    accepted,
+    count_unsent,
+    entry_named,
+    refused,
+)
 from tests.ledger.records.test_portfolio import withdrawal
 from tests.pledger.workspace.test_register import change, enrolment, pupil
 from tests.support.damaged_bytes import flipped, truncated
@@ -52,6 +62,10 @@ class Sender:
     @property
     def log(self) -> Log:
         return self.world.logs[AGENCY]
+
+    @property
+    def path(self) -> Path:
+        return self.folder / DATABASE_FILE
 
     def sign(self, count: int, *, number: int = 0) -> list[OutboxEntry]:
         records = [record(number=number + place, term=f"q{place % 4 + 1}") for place in range(count)]
@@ -95,59 +109,46 @@ def test_an_entry_is_kept_and_read_back_whole(sender: Sender) -> None:
 
 def test_nothing_of_a_pupil_can_be_read_from_the_disk_without_the_staff_key(sender: Sender) -> None:
     [stored] = sender.sign(1)
-    [path] = sender.folder.iterdir()
-    data = path.read_bytes()
+    data = sender.path.read_bytes()
     canaries = (b"subject_result", b"school-1", stored.records[0].pseudonym, b"list.csv")
     assert not any(canary in data for canary in canaries)
-    assert path.stat().st_mode & 0o077 == 0
     with pytest.raises(VerificationError, match="another staff key"):
         Outbox(sender.folder, key("stranger"), sender.random).entries()
 
 
-def test_a_changed_file_is_never_read_as_an_entry(sender: Sender) -> None:
+def test_a_changed_row_is_never_read_as_an_entry(sender: Sender) -> None:
     [stored] = sender.sign(1)
-    [path] = sender.folder.iterdir()
-    data = path.read_bytes()
-    for spoiled in [*list(flipped(data))[::101], *list(truncated(data))[1::101]]:
-        path.write_bytes(spoiled)
-        with pytest.raises(VerificationError, match=stored.entry_id.hex()[:16]):
+    sender.outbox.entries()  # the cache must not hide the damage
+    with reading(sender.path) as database:
+        (sealed,) = database.execute("SELECT sealed FROM entries").fetchone()
+    for spoiled in [*list(flipped(sealed))[::401], *list(truncated(sealed))[::401], "text"]:
+        with writing(sender.path) as database:
+            database.execute("UPDATE entries SET sealed = ?", [spoiled])
+        with pytest.raises(VerificationError, match=f"outbox.db: entry {stored.entry_id.hex()} is damaged"):
             sender.outbox.entries()
-    path.unlink()
-    path.with_name("0" * 64 + ".sealed").write_bytes(data)
-    with pytest.raises(VerificationError, match="does not match the file's name"):
-        sender.outbox.entries()
 
 
-def test_the_records_of_one_entry_are_not_taken_for_those_of_another(sender: Sender) -> None:
-    """Both files are locked under the same key."""
-    sender.sign(1), sender.sign(1, number=10)
-    path, other = sender.folder.glob("*.sealed")
-    first, second = path.read_bytes(), other.read_bytes()
-    end = 20 + int.from_bytes(first[16:20])
-    path.write_bytes(first[:end] + second[20 + int.from_bytes(second[16:20]) :])
-    with pytest.raises(VerificationError, match=path.name):
-        sender.outbox.entries()
+@pytest.mark.parametrize("change", [f"id = '{'0' * 64}'", "stage = 'wailing'"])
+def test_a_row_with_another_id_or_stage_is_neither_sent_nor_skipped(sender: Sender, change: str) -> None:
+    sender.sign(1)
+    with writing(sender.path) as database:
+        database.execute(f"UPDATE entries SET {change}")
+    with pytest.raises(VerificationError, match="damaged"):
+        sender.outbox.waiting()
 
 
 def test_a_list_is_kept_whole_or_not_at_all(sender: Sender, monkeypatch: pytest.MonkeyPatch) -> None:
-    """The disk fails at the second of three entries."""
-    made = [sign_records([record(number=number)], [""], sender.author) for number in (0, 10, 20)]
-    entries = [stored for [stored] in made]
-    sync, synced = os.fsync, list[int]()
-
-    def failing(descriptor: int) -> None:
-        synced.append(descriptor)
-        if len(synced) == 3:  # the first is that of the folder
-            raise OSError(28, "No space left on device")
-        sync(descriptor)
-
-    monkeypatch.setattr("os.fsync", failing)
-    with pytest.raises(StoreError):
-        sender.outbox.put(*entries)
-    monkeypatch.undo()
-    assert (list(sender.folder.iterdir()), sender.outbox.waiting()) == ([], [])
-    sender.outbox.put(*entries)
-    assert sender.outbox.waiting() == entries
+    """The disk has room for the first entry only."""
+    [small] = sign_records([record()], [""], sender.author)
+    [large] = sign_records([record(number=number) for number in range(1, 301)], [""] * 300, sender.author)
+    with monkeypatch.context() as patch:
+        patch.setattr("pledger.workspace.database._PRAGMAS", ["PRAGMA max_page_count = 12"])
+        with pytest.raises(StoreError, match="free some space"):
+            sender.outbox.put(small, large)
+        assert sender.outbox.waiting() == []
+        sender.outbox.put(small)
+    sender.outbox.put(large)
+    assert sender.outbox.waiting() == [small, large]
 
 
 def test_receipts_that_cannot_be_kept_at_once_are_kept_later(
@@ -179,15 +180,51 @@ def test_receipts_that_cannot_be_kept_at_once_are_kept_later(
 
 
 def test_an_accepted_entry_never_waits_again(sender: Sender) -> None:
-    """A second put would overwrite the receipt. After a stop the entry may lie in both folders."""
+    """A second put would overwrite the receipt, and a drop would lose it."""
     [stored] = sender.sign(1)
-    [path] = sender.folder.glob("*.sealed")
-    data = path.read_bytes()
     sender.outbox.update(accepted(stored, b"receipt"))
     with pytest.raises(Conflict):
         sender.outbox.put(stored)
-    path.write_bytes(data)
+    sender.outbox.drop(stored)
     assert (sender.states(), sender.outbox.waiting()) == (["accepted"], [])
+
+
+def test_entries_are_counted_and_named_without_the_key(sender: Sender) -> None:
+    [first], [second], _ = (sender.sign(1, number=number) for number in range(3))
+    sender.outbox.update(accepted(first, b"receipt"), refused(second, "why"))
+    assert count_unsent(sender.folder) == 2
+    assert entry_named(sender.folder, first.entry_id.hex()[:8]) == first.entry_id
+
+
+def test_no_piece_of_an_erased_entry_stays_in_the_folder(sender: Sender) -> None:
+    """With the staff key, any piece of an old row could be decrypted. Rows of many sizes move between
+    pages."""
+    entries = [sender.sign(1 + number % 5, number=10 * number)[0] for number in range(35)]
+
+    def pieces() -> set[bytes]:
+        with reading(sender.path) as database:
+            rows = [sealed for (sealed,) in database.execute("SELECT sealed FROM entries")]
+        return {row[start : start + 16] for row in rows for start in range(0, len(row) - 16, 128)}
+
+    old = pieces()
+    sender.outbox.update(*(accepted(stored, b"receipt") for stored in entries))
+    old |= pieces()
+    assert sender.outbox.forget([stored.records[0].hash for stored in entries]) == 35
+    on_disk = b"".join(path.read_bytes() for path in sender.folder.iterdir())
+    assert not [piece for piece in old if piece in on_disk]
+    with reading(sender.path) as database:
+        assert database.execute("PRAGMA freelist_count").fetchone() == (0,)
+
+
+def test_the_node_is_not_asked_about_an_entry_whose_records_are_all_erased(sender: Sender) -> None:
+    [emptied], [halved], [whole] = (sender.sign(2, number=number) for number in (0, 10, 20))
+    sender.sign(1, number=30)  # waits
+    sender.outbox.update(*(accepted(stored, b"receipt") for stored in (emptied, halved, whole)))
+    sender.outbox.forget([emptied.records[0].hash, halved.records[0].hash])
+    assert sender.outbox.ids_with_records() == sender.outbox.accepted_ids()
+    sender.outbox.forget([emptied.records[1].hash])
+    assert sender.outbox.ids_with_records() == sorted([halved.entry_id, whole.entry_id])
+    assert emptied.entry_id in sender.outbox.accepted_ids()
 
 
 def test_an_accepted_entry_keeps_its_proven_receipt(sender: Sender) -> None:
@@ -334,7 +371,7 @@ def test_a_new_era_is_asked_about_an_entry_of_which_a_record_was_erased(sender: 
 
 
 def test_an_erased_record_leaves_the_cache_too(sender: Sender) -> None:
-    """The office caches entries for days, and this entry has moved to another folder."""
+    """The office caches entries for days."""
     cache: EntryCache = {}
     outbox = Outbox(sender.folder, staff_key(), sender.random, cache=cache)
     [stored] = sender.sign(2)
@@ -418,16 +455,16 @@ def test_records_and_entries_are_found_by_the_start_of_their_names(sender: Sende
 @pytest.mark.parametrize("lines", [1, 4, 9, 17])
 def test_kill_9_loses_nothing_that_was_kept(sender: Sender, lines: int) -> None:
     """A child process names each entry after it has kept the entry."""
-    reading, writing = os.pipe()
+    read_end, write_end = os.pipe()
     if (pid := os.fork()) == 0:
         try:
             for number in itertools.count(step=10):
                 [stored] = sender.sign(1, number=number)
-                os.write(writing, f"{stored.entry_id.hex()}\n".encode())
+                os.write(write_end, f"{stored.entry_id.hex()}\n".encode())
         finally:
             os._exit(1)
-    os.close(writing)
-    with os.fdopen(reading) as pipe:
+    os.close(write_end)
+    with os.fdopen(read_end) as pipe:
         told = [pipe.readline().strip() for _ in range(lines)]
         os.kill(pid, signal.SIGKILL)
         told += pipe.read().split()

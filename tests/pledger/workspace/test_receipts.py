@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
@@ -27,8 +26,9 @@ from pledger.protocol.messages import (
     format_problem,
 )
 from pledger.protocol.submission import open_submission
+from pledger.workspace.database import writing
 from pledger.workspace.delivery import sign_records
-from pledger.workspace.outbox import Outbox, OutboxEntry, accepted, refused
+from pledger.workspace.outbox import DATABASE_FILE, Outbox, OutboxEntry, accepted
 from pledger.workspace.receipts import Renewal, read_cards, renew
 from pledger.workspace.settings import Target
 from tests.support.damaged_bytes import flipped
@@ -316,29 +316,11 @@ def test_a_certified_entry_is_not_opened(holder: ReceiptHolder) -> None:
     holder.accept(record())
     holder.node.cosigners = QUORUM
     assert holder.found() == ["certified"]
-    [path] = (holder.folder / "certified").iterdir()
-    path.write_bytes(b"damaged")
+    with writing(holder.folder / DATABASE_FILE) as database:
+        database.execute("UPDATE entries SET sealed = x'00'")
     holder.node.cosigners = ()
     holder.accept(record(term="q2"))
     assert holder.found() == []
-
-
-def test_a_stop_between_any_two_steps_leaves_one_entry(holder: ReceiptHolder) -> None:
-    """An entry in two folders counts in the more advanced state."""
-    plain = holder.accept(record())
-    [file] = (holder.folder / "accepted").iterdir()
-    data = file.read_bytes()
-    holder.node.cosigners = QUORUM
-    holder.look()
-    for folder in (holder.folder / "accepted", holder.folder):
-        (folder / file.name).write_bytes(data)
-        assert holder.only().is_certified and holder.outbox.waiting(with_refused=True) == []
-        assert holder.found() == []
-    (holder.folder / "certified" / file.name).unlink()
-    (holder.folder / file.name).unlink()
-    holder.outbox.update(refused(plain, "record.date: no"))
-    (holder.folder / "accepted" / file.name).write_bytes(data)
-    assert holder.only() == plain
 
 
 def test_a_disk_that_takes_nothing_is_told(holder: ReceiptHolder, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -346,11 +328,11 @@ def test_a_disk_that_takes_nothing_is_told(holder: ReceiptHolder, monkeypatch: p
     plain = holder.accept(record())
     holder.node.cosigners = QUORUM
 
-    def full(files: Mapping[Path, bytes]) -> None:
-        raise StoreError(f"{min(files)}: no space left")
+    def full(path: Path) -> None:
+        raise StoreError(f"{path}: no space left")
 
     with monkeypatch.context() as patch:
-        patch.setattr("pledger.workspace.outbox.replace_files", full)
+        patch.setattr("pledger.workspace.outbox.writing", full)
         with pytest.raises(StoreError):
             holder.look()
     assert holder.only() == plain
