@@ -18,9 +18,8 @@ from ledger.sentence import Sentence
 from pledger.base.files import disk_errors
 from pledger.errors import CellProblem, ListMalformed, no_list
 from pledger.imports.cells import shown_value
+from pledger.imports.compound_file import MARK as OLD_MARK
 from pledger.imports.csv_text import DELIMITERS, CsvLine, declared_delimiter, decode, split_text
-from pledger.imports.old_workbook import MARK as OLD_MARK
-from pledger.imports.old_workbook import OldWorkbook
 from pledger.imports.sheet import Merge, Sheet
 from pledger.imports.web_page import is_page, read_page
 from pledger.imports.xlsx import Workbook
@@ -157,7 +156,11 @@ def _open_workbook(data: bytes, file: str) -> Book | None:
     _check_format(data, file)
     if data.startswith(WORKBOOK_MARK):
         return Workbook(data, file)
-    return OldWorkbook(data, file) if data.startswith(OLD_MARK) else None
+    if data.startswith(OLD_MARK):
+        from pledger.imports.old_workbook import OldWorkbook  # only such a file needs xlrd
+
+        return OldWorkbook(data, file)
+    return None
 
 
 def _sheet_source(book: Book, name: str, file: str, digest: bytes) -> FileRows:

@@ -127,7 +127,7 @@ def reporting_damage(file: str) -> Iterator[None]:
         yield
     except ListMalformed:
         raise
-    except Exception as error:  # the libraries raise errors of any class for damaged files
+    except Exception as error:  # xlrd raises errors of any class, even AssertionError
         raise no_list(
             file, Sentence("a damaged or protected workbook ({problem}): save it again as XLSX", error)
         ) from None

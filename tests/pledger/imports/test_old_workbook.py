@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import datetime
+import importlib
 import io
 import struct
 from collections.abc import Callable, Sequence
@@ -16,11 +17,13 @@ from hypothesis import strategies as st
 
 from pledger.errors import ListMalformed
 from pledger.imports.cells import clean
-from pledger.imports.old_workbook import MARK
+from pledger.imports.compound_file import MARK
 from pledger.imports.reader import FileRows, parse_sheets
 from tests.support.damaged_bytes import truncated
 from tests.support.list_files import book
 from tests.support.work import peak_of
+
+importlib.import_module("pledger.imports.old_workbook")  # so that loading xlrd counts as no file's memory
 
 ROWS = [
     ["Имя", "Код", "Оценка", "Дата"],
@@ -178,6 +181,53 @@ def test_many_sheets_in_one_place_are_refused() -> None:
     """A thousand names for the same large sheet would make a thousand copies."""
     name = record(0x0085, struct.pack("<IHBB", 500, 0, 1, 0) + b"a")
     assert "damaged" in refusal(in_file(record(0x0809, b"\x00\x06") + name * 2 + record(0x000A)))
+
+
+BOF, EOF = record(0x0809, struct.pack("<HH", 0x0600, 5)), record(0x000A)
+WORD = record(0x0204, struct.pack("<HHHHB", 0, 0, 0, 1, 0) + b"x")
+
+
+def of_records(shared: bytes, *sheets: bytes) -> bytes:
+    """Return a workbook with these records before the sheets, and these records in each sheet."""
+    start, names = len(BOF + shared + EOF) + 13 * len(sheets), b""
+    for number, sheet in enumerate(sheets):
+        names += record(0x0085, struct.pack("<IHBBB", start, 0, 1, 0, ord("a") + number))
+        start += len(BOF + sheet)
+    return in_file(BOF + shared + names + EOF + b"".join(BOF + sheet for sheet in sheets))
+
+
+def test_a_sheet_does_not_run_on_into_the_next_sheet() -> None:
+    """Each of a thousand sheets without an end would be read to the end of the file."""
+    assert cells(of_records(b"", WORD + EOF, WORD + EOF)) == [["x"]]
+    assert "damaged" in refusal(of_records(b"", WORD, WORD + EOF + EOF))
+
+
+def test_a_far_merged_or_blank_cell_takes_no_memory() -> None:
+    merge = record(0x00E5, struct.pack("<5H", 1, 65534, 65535, 254, 255))
+    blank = record(0x0201, struct.pack("<3H", 65535, 255, 0))
+    data, found = of_records(b"", *[WORD + merge + blank + EOF] * 20), list[object]()
+    assert peak_of(lambda: found.append(cells(data))) < MEMORY_MAX
+    assert found == [[["x"]]]
+
+
+def test_a_text_that_leads_back_to_itself_is_refused() -> None:
+    """The length of its phonetic part is negative. xlrd reads the text as often as the file says."""
+    text = struct.pack("<HBi", 4000, 4, -4007) + b"x" * 4000
+    data, found = of_records(record(0x00FC, struct.pack("<II", 1, 5000) + text), WORD + EOF), list[str]()
+    assert peak_of(lambda: found.append(refusal(data))) < MEMORY_MAX
+    assert "damaged" in found[0]
+
+
+def test_defined_names_are_not_evaluated() -> None:
+    """Each name joins the name before it to itself, so the last would have 16 million characters."""
+
+    def name(formula: bytes) -> bytes:
+        return record(0x0018, struct.pack("<HBBHHH4x", 0, 0, 1, len(formula), 0, 0) + b"\0n" + formula)
+
+    doubled = (name(struct.pack("<BHxx", 0x43, number) * 2 + b"\x08") for number in range(1, 25))
+    data, found = of_records(name(b"\x17\x01\0x") + b"".join(doubled), WORD + EOF), list[object]()
+    assert peak_of(lambda: found.append(cells(data))) < MEMORY_MAX
+    assert found == [[["x"]]]
 
 
 def test_sectors_in_a_circle_are_refused() -> None:
