@@ -18,6 +18,7 @@ import contextlib
 import errno
 import hashlib
 import os
+import re
 import tomllib
 from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
@@ -34,8 +35,11 @@ PUBLIC_MODE = 0o644
 """Mode for files without secrets that are passed on: everybody can read."""
 
 TOML_POINTS_MAX = 30
-"""Largest number of points in a line of TOML. The parser's time grows with the square of the parts of a
+"""Largest number of points in a key of TOML. The parser's time grows with the square of the parts of a
 key."""
+_KEY_PART = r"""[\w-]+|"(?:[^"\\]|\\.)*"|'[^']*'"""
+_LONG_KEY = re.compile(rf"(?:\.[ \t]*(?:{_KEY_PART})[ \t]*){{{TOML_POINTS_MAX + 1}}}")
+"""Matches a key with too many points, but no list of addresses."""
 
 _ADVICE = {
     errno.ENOSPC: Sentence("the disk is full: free some space and try again"),
@@ -195,15 +199,33 @@ def parse_toml(data: bytes) -> dict[str, Any]:
     try:
         text = data.decode("utf-8-sig")
         for number, line in enumerate(text.split("\n"), 1):
-            if line.count(".") > TOML_POINTS_MAX:
+            if _LONG_KEY.search(line):
                 raise Malformed(
-                    "more than {count} points in line {number}: break it into several",
+                    "a key with more than {count} points in line {number}: shorten it",
                     TOML_POINTS_MAX,
                     number,
                 )
         return tomllib.loads(text)
     except (ValueError, RecursionError) as error:  # ValueError: also for thousands of digits
         raise Malformed("not TOML: {problem}", error) from None
+
+
+def format_toml(values: Mapping[str, Any], text: str = "") -> str:
+    """Return the valid TOML ``text`` with these values. All other keys, and all comments, stay as they are.
+
+    None removes a key. A mapping adds its keys to the table of that name.
+    """
+    import tomlkit  # most commands only read TOML
+
+    document = tomlkit.parse(text.removeprefix("\N{BYTE ORDER MARK}"))
+    for key, value in values.items():
+        if value is None:
+            document.pop(key, None)
+        elif isinstance(value, Mapping):
+            document.setdefault(key, {}).update(value)
+        else:
+            document[key] = value
+    return document.as_string()
 
 
 def _write(path: Path, data: bytes, mode: int) -> None:

@@ -11,7 +11,14 @@ from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
 from ledger.errors import Malformed, StoreError
-from node.directory.config import FILE_BYTES_MAX, format_config, load_config, parse_config
+from node.directory.config import (
+    FILE_BYTES_MAX,
+    add_peers,
+    format_config,
+    load_config,
+    parse_config,
+    with_stores,
+)
 from node.directory.rosters import load_rosters, unknown_peers
 from tests.support.agencies import found_agencies
 
@@ -151,6 +158,50 @@ def test_what_the_tool_writes_is_what_the_node_reads(
     assert config.peers == {name: tuple(urls) for name, urls in peers.items()}
 
 
+NEW = format_config(ledger="l", agency="a", url="http://a.example", listen="127.0.0.1:8700", peers={})
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        NEW + 'sport = [\n  "http://one.example",\n  "http://two.example",\n]\n',
+        "\N{BYTE ORDER MARK}" + NEW.replace("\n", "\r\n"),
+        NEW.replace("[peers]", 'peers = {sport = ["http://one.example"]}'),
+        NEW.replace("[peers]", 'peers.sport = ["http://one.example"]'),
+        toml().decode(),
+    ],
+    ids=["several lines", "from Notepad", "inline table", "dotted key", "no peers"],
+)
+def test_peers_and_databases_are_set_in_any_form_of_the_file(text: str) -> None:
+    peers = {"sport": ("http://new.example",), "school.7": ("http://7.example",)}
+    stores = ("postgresql://db/log", "postgresql://db/keys")
+    changed = with_stores(add_peers(text, peers), *stores)
+    config = parse_config(changed.encode(), Path("/srv"))
+    assert (config.peers, config.log_store, config.key_store) == (peers, *stores)
+    assert changed.count("#") == text.count("#")
+    assert parse_config(with_stores(changed, "", "").encode(), Path("/srv")).log_store == ""
+
+
+@pytest.mark.parametrize("name", ["url", "data"])
+def test_a_peer_with_the_name_of_a_setting_leaves_the_setting(name: str) -> None:
+    text = add_peers(NEW.replace('data = "data"', 'data = "/mnt/big"'), {name: ["http://new.example"]})
+    config = parse_config(text.encode(), Path("/srv"))
+    assert (config.url, config.data) == ("http://a.example", Path("/mnt/big").resolve())
+    assert config.peers == {name: ("http://new.example",)}
+
+
+def test_a_quotation_mark_in_a_value_is_refused_by_the_name_of_its_key() -> None:
+    text = format_config(ledger="l", agency="a", url='http://a"', listen="127.0.0.1:8700", peers={})
+    assert "node.toml: url: " in refused(text.encode())
+
+
+@pytest.mark.parametrize("count", [10, 200])
+def test_many_networks_fit_on_one_line(count: int) -> None:
+    networks = [f"10.{number}.0.0/16" for number in range(count)]
+    text = NEW.replace("networks = []", f"networks = {networks}")
+    assert list(map(str, parse_config(text.encode(), Path("/srv")).networks)) == networks
+
+
 @settings(max_examples=3 * settings.default.max_examples)
 @given(st.binary(max_size=200) | st.text(max_size=200).map(lambda text: text.encode(errors="replace")))
 def test_noise_is_malformed_and_nothing_else(raw: bytes) -> None:
@@ -194,10 +245,10 @@ def test_a_node_is_no_peer_of_itself_and_a_name_that_no_roster_has_is_told(tmp_p
     agency = found_agencies(tmp_path, ("district", "sport", "centre"))["district"]
     path = agency.directory / "node.toml"
     good = path.read_text()
-    path.write_text(good.replace('"sport" =', '"district" ='))
+    path.write_text(good.replace("sport =", "district ="))
     with pytest.raises(Malformed, match="peers: district is this node itself"):
         load_rosters(load_config(agency.directory))
-    path.write_text(good.replace('"sport" =', '"sports" ='))
+    path.write_text(good.replace("sport =", "sports ="))
     config = load_config(agency.directory)
     rosters, _ = load_rosters(config)
     assert unknown_peers(config, rosters) == {"sports": "sport"}

@@ -67,7 +67,15 @@ def test_a_pipe_or_device_is_not_replaced_by_a_file(tmp_path: Path) -> None:
     assert path.is_fifo()
 
 
-@pytest.mark.parametrize("deep", ["a." * 31 + "b = 1", f"[{'a.' * 31}b]", "x = { " + "a." * 31 + "b = 1 }"])
+@pytest.mark.parametrize(
+    "deep",
+    [
+        "a." * 31 + "b = 1",
+        f"[{'a.' * 31}b]",
+        "x = { " + "a." * 31 + "b = 1 }",
+        r""""\"" . '' .""" * 16 + "b = 1",
+    ],
+)
 def test_tables_within_tables_are_refused_before_toml_is_read(deep: str) -> None:
     """Python's reader takes quadratic time: 60 KB of nested tables kept the reader busy for minutes."""
     with pytest.raises(Malformed, match="points in line 2"):
