@@ -194,20 +194,11 @@ def test_a_name_of_any_alphabet_is_shown_and_json_is_ascii() -> None:
     assert json.loads(result.stdout) == {"name": "Сказкина"}
 
 
-WORDS = st.text("ab 1.-—«»№…ёЖщé", min_size=1, max_size=9)
-
-
-@given(st.lists(st.tuples(WORDS, WORDS, st.just("") | WORDS), min_size=1, max_size=5))
-def test_a_simple_table_is_drawn_as_rich_draws_it(lines: list[tuple[str, str, str]]) -> None:
-    """The slow package rich is loaded only for a table that has to be folded."""
-    table = Table(columns=lines[0], rows=lines[1:])
-    assert output._plain_table_text(table, io.StringIO()) == output._rich_table_text(table, io.StringIO())
-
-
-@pytest.mark.parametrize("cell", ["漢字", "e\u0301", "a\tb", "x" * output.PIPE_WIDTH])
-def test_a_table_of_other_widths_is_left_to_rich(cell: str) -> None:
+def test_the_columns_of_a_table_line_up_with_letters_of_any_width() -> None:
     """These letters take two columns of a terminal, or none."""
-    assert output._plain_table_text(Table(columns=["a", "b"], rows=[[cell, ""]]), io.StringIO()) is None
+    table = Table(columns=["name", "mark"], rows=[["漢字", 5], ["e\u0301", 4], ["[b]Ёж", 3]])
+    lines = [line.rstrip() for line in _shown({}, table).stdout.splitlines()]
+    assert lines == ["name   mark", "漢字   5", "e\u0301      4", "[b]Ёж  3"]
 
 
 def test_a_pipe_gets_whole_lines() -> None:
