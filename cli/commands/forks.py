@@ -8,32 +8,27 @@ letter.
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import click
 
 from cli.terminal import output
 from cli.terminal.options import ADDRESS, EXISTING_FILE, FILE, HEX32, command, directory_option, group
-from ledger.errors import MissingData, VerificationError
-from ledger.forks.evidence import Fork, SuspectKeys, check_evidence, parse_evidence
+from ledger.errors import MissingData
+from ledger.forks.evidence import Fork, SuspectKeys, accused_key, check_evidence, parse_evidence
 from ledger.log.layout import EVIDENCE_BYTES_MAX
-from ledger.origin import Origin, check_name, is_era, parse_origin
+from ledger.origin import Origin, check_name, is_era
 from ledger.verify.ledger import open_agencies
 from ledger.verify.rosters import read_checked_rosters
-from node.directory.config import FILE_NAME, load_config
-from node.gossip.fork_pulls import fetch_pieces
-from node.reconcile.repair import branches_of
-from node.service.health import open_cosignature_history
-from node.witness.cosignature_history import CosignatureHistory
 from pledger.answer import Part, Table
 from pledger.base.files import PUBLIC_MODE, read_file, replace_file
 from pledger.base.workers import verify_many
-from pledger.client.http_client import HttpClient
 from pledger.dossier.addresses import open_source
 from pledger.errors import Usage
-from pledger.protocol.procedures import fetch_json
+
+if TYPE_CHECKING:  # an auditor's ``forks check`` loads no server code
+    from node.admin.forks import ForkReport
 
 _PROVES = {
     "size": "two checkpoints of {index} entries with different roots, both signed by the log key of {origin}",
@@ -41,40 +36,6 @@ _PROVES = {
     "opening": "two openings of {origin} with different log keys, both signed by the agency's root key",
 }
 """Kind of evidence to a sentence that explains it."""
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class ForkReport:
-    """The known facts about the forks of an era; ``evidence`` has the order in which it was stored."""
-
-    origin: Origin
-    evidence: Sequence[bytes]
-    unexplained: int
-    """Number of checkpoints whose leaves are missing. They prove nothing yet."""
-    branches: Sequence[dict[str, Any]]
-    contested_from: int | None
-    newest: Origin
-    """The newest era of the same agency."""
-    is_open: bool
-    """Whether no later era has repaired the fork. An era repairs the fork only when the era is certified."""
-
-    @property
-    def value(self) -> dict[str, Any]:
-        """The report on a log's forks as a JSON value."""
-        return {
-            "origin": str(self.origin),
-            "is_proven": bool(self.evidence),
-            "accused": _accused_key(self.evidence),
-            "evidence": [
-                {"kind": evidence.kind, "index": evidence.index}
-                for evidence in map(parse_evidence, self.evidence)
-            ],
-            "unexplained": self.unexplained,
-            "branches": list(self.branches),
-            "contested_from": self.contested_from,
-            "newest_era": self.newest.era,
-            "is_open": self.is_open,
-        }
 
 
 url_option = click.option("--url", help="Ask the node at this address instead of reading files.")
@@ -88,13 +49,12 @@ def list_command(url: str | None, directory: Path) -> None:
     forks = _known_forks(url, directory)
     rows = [
         (
-            *(
-                fork.origin,
-                _accused_key(fork.evidence) or "unexplained",
-                len(fork.evidence),
-                fork.unexplained,
-            ),
-            *(len(fork.branches), "" if fork.contested_from is None else fork.contested_from),
+            fork.origin,
+            accused_key(fork.evidence) or "unexplained",
+            len(fork.evidence),
+            fork.unexplained,
+            len(fork.branches),
+            "" if fork.contested_from is None else fork.contested_from,
         )
         for fork in forks
     ]
@@ -173,17 +133,10 @@ def suspects_of(keys: str, ledger_id: bytes, origin: Origin) -> SuspectKeys:
 
     ``keys`` is a node's directory or any source of logs. Raises `VerificationError` for another ledger.
     """
-    if (Path(keys) / FILE_NAME).is_file():
-        with open_cosignature_history(load_config(Path(keys))) as cosignature_history:
-            suspects = cosignature_history.forks.suspects(origin)
-        if suspects.ledger_id != ledger_id:
-            raise VerificationError(
-                "{keys} belongs to ledger {ledger_id}, not {other_ledger_id}",
-                keys,
-                suspects.ledger_id.hex(),
-                ledger_id.hex(),
-            )
-        return suspects
+    if (Path(keys) / "node.toml").is_file():
+        from node.admin.forks import stored_suspects
+
+        return stored_suspects(Path(keys), ledger_id, origin)
     with open_source(keys) as source:
         rosters = read_checked_rosters(source, ledger_id)
         agencies = open_agencies(source, ledger_id, rosters, verify_many)
@@ -206,52 +159,9 @@ def suspects_of(keys: str, ledger_id: bytes, origin: Origin) -> SuspectKeys:
 
 def _known_forks(url: str | None, directory: Path) -> list[ForkReport]:
     """Return the known forks: from the node at ``url``, or from the files in ``directory``."""
-    if url is not None:
-        with HttpClient(url) as client:
-            return list(_reported_forks(client))
-    with open_cosignature_history(load_config(directory)) as cosignature_history:
-        origins = map(parse_origin, cosignature_history.store.origins())
-        return [
-            _stored_forks(cosignature_history, origin)
-            for origin in origins
-            if cosignature_history.forks.count(origin)
-        ]
+    from node.admin.forks import known_forks
 
-
-def _reported_forks(client: HttpClient) -> Iterator[ForkReport]:
-    """Yield a report for each forked log in a running node's status. The evidence is not checked yet."""
-    logs = client.run(fetch_json("/v1/status")).get("logs", ())
-    certified = {parse_origin(log["origin"]): log["certified_size"] for log in logs}
-    for log in logs:
-        fork = log.get("fork")
-        if fork:
-            origin = parse_origin(log["origin"])
-            later = [held for held in certified if held.agency == origin.agency and held.era > origin.era]
-            yield ForkReport(
-                origin=origin,
-                evidence=client.run(fetch_pieces(origin, "evidence")),
-                unexplained=fork["unexplained"],
-                branches=[{"era": origin.era, "name": name} for name in ("", *fork["branches"])],
-                contested_from=fork["contested_from"],
-                newest=max(later, key=lambda held: held.era, default=origin),
-                is_open=not any(certified[held] for held in later),
-            )
-
-
-def _stored_forks(cosignature_history: CosignatureHistory, origin: Origin) -> ForkReport:
-    """Build the report on a log's forks (evidence, branches, repaired or not) from a node's databases."""
-    newest = max(cosignature_history.logs.eras(origin.agency), key=lambda held: held.era, default=origin)
-    evidence, name = cosignature_history.forks.evidence, str(origin)
-    branches = [part.value for part in branches_of(cosignature_history, newest) if part.era == origin.era]
-    return ForkReport(
-        origin=origin,
-        evidence=evidence.pieces(name),
-        unexplained=len(evidence.unexplained(name)),
-        branches=branches,
-        contested_from=cosignature_history.forks.contested_from(origin),
-        newest=newest,
-        is_open=newest == origin or "open" in {branch["status"] for branch in branches},
-    )
+    return known_forks(url, directory)
 
 
 def _find_fork(log: str, known: Sequence[ForkReport]) -> ForkReport:
@@ -295,13 +205,6 @@ def _describe_fork(report: ForkReport) -> Iterator[Part]:
     yield "  no other log is affected; no entry is lost: both branches are kept and served"
 
 
-def _accused_key(evidence: Sequence[bytes]) -> str:
-    """Return the accused key: "root key" if any evidence accuses the root key, else "log key"; "" without
-    evidence."""
-    kinds = {parse_evidence(piece).kind for piece in evidence}
-    return "root key" if "opening" in kinds else "log key" if kinds else ""
-
-
 def _explanation(fork: Fork) -> str:
     """Return a sentence that says what the evidence of a fork proves."""
     return _PROVES[fork.kind].format(index=fork.index, origin=fork.origin)
@@ -310,5 +213,5 @@ def _explanation(fork: Fork) -> str:
 def _fork_value(fork: Fork) -> dict[str, Any]:
     """Return a proven fork for ``--json``: the log's name, the sort of fork, its index, and the accused
     key."""
-    accused = _accused_key([fork.evidence])
+    accused = accused_key([fork.evidence])
     return {"origin": str(fork.origin), "kind": fork.kind, "index": fork.index, "accused": accused}

@@ -412,3 +412,10 @@ def _contradicting_pair(cosigned: list[tuple[Checkpoint, Note, Branch]]) -> tupl
             return smaller[-1][1], note
         smaller.append((checkpoint, note))
     return None
+
+
+def accused_key(evidence: Sequence[bytes]) -> str:
+    """Return the accused key: "root key" if any evidence accuses the root key, else "log key"; "" without
+    evidence."""
+    kinds = {parse_evidence(piece).kind for piece in evidence}
+    return "root key" if "opening" in kinds else "log key" if kinds else ""
