@@ -151,7 +151,7 @@ def passphrase(
     type=LOG_PLACE,
     help="Cancel the grants that the removed registrars made from this place on.",
 )
-@click.option("--url", "urls", multiple=True, help="The node's new address.")
+@click.option("--url", "urls", multiple=True, help="The node's new URL.")
 @click.option("-o", "target", required=True, type=FILE, help="The draft, for `pledger agency sign`.")
 @directory_option
 @passphrase_option
@@ -209,7 +209,7 @@ def sign(
 
 @command("post", "pledger agency post card.entry --dir district-7")
 @click.argument("entry_file", type=EXISTING_FILE)
-@click.option("--url", help="The node, if not at the address in node.toml.")
+@click.option("--url", help="The node, if not at the URL in node.toml.")
 @directory_option
 def post(entry_file: Path, url: str | None, directory: Path) -> None:
     """Send an entry that the root key signed to the node, which appends it to the log."""

@@ -247,7 +247,7 @@ def _time_text(seconds: int) -> str:
     help="A second empty database for the keys, best on another server.",
 )
 def copy(directory: Path, log_store: str, key_store: str) -> None:
-    """Move a stopped node to a PostgreSQL server, or without addresses back into files.
+    """Move a stopped node to a PostgreSQL server, or without URLs back into files.
 
     The copy is read back and compared before the node uses it.
     """

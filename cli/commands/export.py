@@ -45,7 +45,7 @@ FROM = click.option(
     type=ADDRESS,
     multiple=True,
     required=True,
-    help="A node (or directory, dossier, address) to copy.",
+    help="A node (or directory, dossier, URL) to copy.",
 )
 LEDGER = click.option("--ledger", "ledger_id", type=HEX32, help="The ledger id, to refuse any other ledger.")
 

@@ -40,7 +40,7 @@ from pledger.workspace.public_log import read_log
     "--keys",
     type=ADDRESS,
     required=True,
-    help="Where the log is: a node's address, a dossier or a directory.",
+    help="Where the log is: a node's URL, a dossier or a directory.",
 )
 @click.option("--ledger", "ledger_id", type=HEX32, required=True, help="The ledger id (64 hex digits).")
 def check_command(path: Path, other: Path | None, keys: str, ledger_id: bytes) -> None:

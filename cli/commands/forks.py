@@ -38,7 +38,7 @@ _PROVES = {
 """Kind of evidence to a sentence that explains it."""
 
 
-url_option = click.option("--url", help="Ask the node at this address instead of reading files.")
+url_option = click.option("--url", help="Ask the node at this URL instead of reading files.")
 
 
 @command("list", "pledger forks list --dir district-7", "pledger forks list --url http://127.0.0.1:8700")

@@ -135,7 +135,7 @@ def connect_command(url: str, home: Path) -> None:
 
 @command("list", "pledger staff list", "pledger staff list --agency-dir district")
 @click.option("--agency-dir", type=FOLDER, help="Ask this agency's node.")
-@click.option("--node", "url", metavar="URL", help="Another address of the node.")
+@click.option("--node", "url", metavar="URL", help="Another URL of the node.")
 @home_option
 def list_command(agency_dir: Path | None, url: str | None, home: Path) -> None:
     """Show who was granted and revoked, from the agency's public log (checked as it is read)."""
@@ -214,7 +214,7 @@ def agency_options(function: Decorated) -> Decorated:
     """Add ``--agency-dir`` and ``--node``, the options of commands for registrars."""
     directory = click.Path(path_type=Path, file_okay=False, exists=True)
     for option in (
-        click.option("--node", "url", metavar="URL", help="The node, if not at the address in node.toml."),
+        click.option("--node", "url", metavar="URL", help="The node, if not at the URL in node.toml."),
         click.option("--agency-dir", type=directory, required=True, help="The agency directory."),
     ):
         function = option(function)

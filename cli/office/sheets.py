@@ -26,7 +26,7 @@ LETTER = (
         "The school keeps final marks, awards and attendance. With this slip you see them on your phone, and "
         "who has looked at them."
     ),
-    Sentence("1. Point your camera at the code below. You need a pen."),
+    Sentence("1. Point your camera at the QR code below. You need a pen."),
     Sentence("2. The page shows 16 digits: write them into the boxes."),
     Sentence("3. Keep the lower half as you keep a document. You may throw the upper half away."),
     Sentence(
@@ -40,7 +40,7 @@ LETTER_TO_PUPIL = (
     Sentence("You need not do anything: nothing changes at school. No phone? Ask at the office."),
 )
 CODE = (
-    Sentence("Point your camera at the code"),
+    Sentence("Point your camera at the QR code"),
     Sentence("Or type the address and these numbers. Open the slip by {day}."),
 )
 SECRET = Sentence("Tell these 16 digits to nobody")

@@ -10,7 +10,7 @@ From bottom to top: ``shown`` and ``owner_hash`` give the record hash. ``path`` 
 the leaf to a checkpoint that the log's key signed. The owner part with the pseudonym is not shown. Only
 records of private entries are shown in this way: public records stand in the log itself.
 
-A record proof for the child's own family has the whole owner part, ``owner``, in the place of ``owner_hash``.
+A record proof for the child's own family has the whole owner part, ``owner``, in place of ``owner_hash``.
 The family compares the record with the records that the node says it has of the child
 (``ledger.verify.inventory``).
 """

@@ -46,13 +46,13 @@ class Clocks:
     def observe_time(self, agency: str, now_s: int) -> None:
         """Note the time that an agency's clock shows now, in seconds since 1970.
 
-        Earlier time stamps of the agency are forgotten: the clock may have been corrected since.
+        Earlier timestamps of the agency are forgotten: the clock may have been corrected since.
         """
         self._offsets[agency] = now_s - self._counter()
         self._passed.pop(agency, None)
 
     def observe_stamp(self, agency: str, stamp_s: int) -> None:
-        """Note the time stamp of an agency's cosignature, in seconds since 1970.
+        """Note the timestamp of an agency's cosignature, in seconds since 1970.
 
         The cosignature may be old. So the stamp only shows that the agency's clock is at least as late.
         """

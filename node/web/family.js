@@ -107,14 +107,14 @@ function whichSlip() {
     value: tab.node
   });
   const content = [
-    ...paragraphs(t("The slip from the school has 8 groups of 6 digits, beside the square code.")),
+    ...paragraphs(t("The slip from the school has 8 groups of 6 digits, beside the QR code.")),
     field("slip", t("Digits of the slip"), t("With or without spaces. You can also paste the whole address."), {
       rows: 3,
       inputmode: "text"
     }),
     isFile ? node : el("details", {}, el("summary", {}, t("The slip names another address")), node)
   ];
-  const form = formOf(content, t("Go on"), takeSlip);
+  const form = formOf(content, t("Continue"), takeSlip);
   form.elements.slip.value = slips.some((slip) => slip.seed) ? "" : location.hash.slice(1);
   return [heading(t("What is printed on your slip?")), form, ...refusal()];
 }
@@ -221,7 +221,7 @@ function slipPage() {
   const said = (title, ...texts) => [heading(title), ...paragraphs(...texts)];
   switch (state) {
     case undefined:
-      return [heading(slip), buttons(button(t("Go on"), askState)), ...refusal()];
+      return [heading(slip), buttons(button(t("Continue"), askState)), ...refusal()];
     case "ready":
       return [
         ...said(
@@ -946,7 +946,7 @@ function shareStep(at, said) {
       choices(at === 2 ? "checkbox" : "radio", legend, options),
       ...(at ? [] : tab.seen.shares.map(shared))
     ],
-    t("Go on"),
+    t("Continue"),
     async (form) => {
       const all = said.concat([chosen(form)]);
       const number = drawDigits(); // the same when it is tried again
@@ -1004,7 +1004,7 @@ function restrict() {
       ...paragraphs(t("Nobody outside the school sees anything unless you share it. If you forbid nothing, nothing changes.")),
       choices("radio", t("From now on"), scopes())
     ],
-    t("Go on"),
+    t("Continue"),
     async (form) => {
       const scope = chosen(form)[0];
       go(() =>
@@ -1056,7 +1056,7 @@ function erase() {
           .concat([[ALL, t("Everything that no law requires, including future records")]])
       )
     ],
-    t("Go on"),
+    t("Continue"),
     async (form) => {
       const some = chosen(form);
       if (some.includes(ALL)) return go(() => eraseSure(tab.seen.erasable, ""));
@@ -1081,7 +1081,7 @@ function eraseYears(kinds, years) {
         years.map((year) => [year, year]).concat([["", t("All years, and those to come")]])
       )
     ],
-    t("Go on"),
+    t("Continue"),
     async (form) => {
       const year = chosen(form)[0];
       go(() => eraseSure(kinds, year));

@@ -5,7 +5,7 @@ function mayShow(record) {
   return kinds.includes(record.kind) && record.state === "live" && !record.disputed && !record.is_hidden;
 }
 
-// The page in the place of another, while the family forbids to show records.
+// The page in place of another, while the family forbids to show records.
 function forbidden() {
   if (!tab.seen.records.some((one) => one.fields.scope === "showing" && one.state === "live")) return null;
   return [
@@ -30,7 +30,7 @@ function takeAlong() {
     question(
       t("What do you want to take along?"),
       [choices("checkbox", t("Records"), options)],
-      t("Go on"),
+      t("Continue"),
       async (form) => {
         const names = chosen(form);
         await showSome(some.filter((record) => names.includes(nameOf(record))));
@@ -66,7 +66,7 @@ function howToShow(records, secret) {
       choices("radio", t("What you get"), ways),
       field("child", t("The child's name"), t("As on the slip. It is not sent to the school's computer."), {value: tab.child || ""})
     ],
-    t("Go on"),
+    t("Continue"),
     async (form) => {
       const [way] = chosen(form);
       await (way === WALLET ? saveAward(records[0]) : makeLink(records, secret, way, form.elements.child));

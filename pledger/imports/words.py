@@ -309,7 +309,7 @@ NO_MARK = re.compile(
     r"|excused|снята?|дискв"
     r"|dns|dnf|dsq|отсутствовала?|освобожден[ао]?|не ?аттестован[ао]?|н/?атт\.?|зв\.?"
 )
-"""Texts that stand in the place of a missing mark."""
+"""Texts that stand in place of a missing mark."""
 GONE = re.compile(
     r"(?<!\w)(?:выбыл|отчисл|отмен|переведен|withdrawn|left school|leaver|inactive|cancel|to ?be ?deleted"
     r"|deleted|void|trasladad|anulad|abgemeldet"

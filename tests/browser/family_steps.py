@@ -74,9 +74,9 @@ def ask_to_erase(browser: Browser) -> None:
     begin(browser, "Erase", "What is to be erased?")
     assert not browser.driver.find_elements("css selector", ":checked")
     browser.choose("GTO fitness badge")
-    browser.press("Go on", "For which school year?")
+    browser.press("Continue", "For which school year?")
     browser.choose("2025/2026")
-    browser.press("Go on", "Erase this?")
+    browser.press("Continue", "Erase this?")
 
 
 def with_slip(agency: Agency, seed: bytes, **fields: str) -> None:

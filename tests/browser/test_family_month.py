@@ -119,9 +119,9 @@ def test_a_mother_s_objection_reaches_the_school_and_her_erasure_the_father(
     mother.press("Do not show, or erase", "Do not show, or erase")
     mother.press("Have records erased", "What is to be erased?")
     browser.wait(lambda: browser.one("[name=choice]")).click()
-    mother.press("Go on", "For which school year?")
+    mother.press("Continue", "For which school year?")
     browser.wait(lambda: browser.one("[name=choice]")).click()
-    mother.press("Go on", "Erase this?")
+    mother.press("Continue", "Erase this?")
     mother.press("Erase", "The records are hidden")
     mother.press("Back", "Records of your child")
     assert say("hidden; destroyed when the other parent agrees") in browser.text

@@ -41,7 +41,7 @@ def choose_first(browser: Browser, button: str, heading: str) -> None:
 
 @pytest.fixture
 def address(nodes: Nodes, tmp_path: Path) -> str:
-    """The address in the square code of a new slip."""
+    """The address in the QR code of a new slip."""
     node, seed = nodes.serve(found_agencies(tmp_path)["district"]), os.urandom(16)
     with_slip(node.agency, seed)
     return f"{node.url}{FAMILY_PATH}#{seed.hex()}"
@@ -59,7 +59,7 @@ def test_a_family_opens_its_slip_sees_disputes_and_undoes(browser: Browser, addr
     browser.press("Back", HOME)
     assert marks(browser) == {"disputed"}
     begin(browser, "Say no", "What do you want to forbid?")
-    choose_first(browser, "Go on", "Forbid this?")
+    choose_first(browser, "Continue", "Forbid this?")
     browser.press("Forbid it", "It is forbidden")
     browser.press("Back", HOME)
     undo_all(browser)
@@ -84,8 +84,8 @@ def test_an_undone_erasure_hides_nothing_and_new_digits_end_the_old_digits(
 ) -> None:
     old = open_first(browser, address)
     begin(browser, "Erase", "What is to be erased?")
-    choose_first(browser, "Go on", "For which school year?")
-    choose_first(browser, "Go on", "Erase this?")
+    choose_first(browser, "Continue", "For which school year?")
+    choose_first(browser, "Continue", "Erase this?")
     browser.press("Erase", "The records are hidden")
     browser.press("Back", HOME)
     undo_all(browser)
@@ -114,7 +114,7 @@ def test_a_family_shares_by_a_number_and_sees_it(browser: Browser, address: str)
         ("90 days", "Share this?"),
     ):
         browser.choose(choice)
-        browser.press("Go on", heading)
+        browser.press("Continue", heading)
     browser.press("Share", "Give them this number")
     number = browser.one(".tell").text.partition("\n")[2]
     url = address.partition(FAMILY_PATH)[0]

@@ -56,7 +56,7 @@ def test_a_thousand_errors_do_not_fill_the_terminal(computer: Computer) -> None:
 
 
 def test_a_file_without_anything_for_the_ledger_says_so(computer: Computer) -> None:
-    """These files have single tasks, codes in the place of pupils, or only strangers."""
+    """These files have single tasks, codes in place of pupils, or only strangers."""
     nothing = "The program found nothing to record in this file"
     for name in ("gibbon-markbook.xlsx", "google-classroom.csv", "vpr-protocol.xlsx"):
         assert nothing in computer.type("import", LISTS / name, "--yes", "--offline", code=3).output

@@ -74,7 +74,7 @@ def enrolled(new_computer: Computer) -> Computer:
 
 @pytest.fixture
 def script(world: World, enrolled: Computer, monkeypatch: pytest.MonkeyPatch) -> Iterator[Script]:
-    """A function that puts a node with these answers in the place of the network."""
+    """A function that puts a node with these answers in place of the network."""
     log = world.logs[AGENCY]
 
     def script(*answers: Answer) -> ScriptedNode:

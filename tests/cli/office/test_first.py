@@ -70,7 +70,7 @@ def test_without_a_network_the_key_is_made_and_connected_later(
     assert "The node does not answer" in office.press("Make the key", **paper(agency))
     said = office.press("Make the key without the node", agency="district")
     assert "Give this page to the registrar" in said
-    assert "Connect to the agency's node once" in office.follow("Go on")
+    assert "Connect to the agency's node once" in office.follow("Continue")
     assert "no answer from" in office.press("Connect", url=agency.url)
     nodes.serve(agency)
     assert "Begin with the list" in office.press("Connect", url=agency.url)

@@ -81,7 +81,7 @@ def test_a_wrong_mark_is_shown_in_its_cell_and_the_others_are_signed(
 def test_a_changed_role_of_a_column_is_remembered_for_the_next_file(
     computer: Computer, office: OfficeClient
 ) -> None:
-    """ "Read the file afresh" forgets the role."""
+    """ "Read the file again" forgets the role."""
     text = "Ученик;Первая;Вторая\nВыдумкина Варвара;2;5\nСказкина Алёна;3;4\n".encode()
 
     def change(column: str, role: str) -> None:
@@ -95,7 +95,7 @@ def test_a_changed_role_of_a_column_is_remembered_for_the_next_file(
     office.press("Sign 2 marks")
     assert computer.marks("term", "value") == [("7a-01", "q1", "4"), ("7a-03", "q1", "5")]
     assert "as you chose for an earlier file" in choose(office, "marks.csv", text)
-    assert "as you chose" not in office.press("Read the file afresh")
+    assert "as you chose" not in office.press("Read the file again")
 
 
 def test_a_stranger_is_named_and_keeps_nobody_from_signing(computer: Computer, office: OfficeClient) -> None:
@@ -141,7 +141,7 @@ def test_a_corrected_file_keeps_the_facts_and_asks_for_its_pupils(office: Office
     read(office, f"Выдумкина Варвара;7\n{rows}")
     office.press("Next", **{"pupil-0": "5b-09", "pupil-1": "-"})
     text = office.press(
-        "Read the file afresh", files={"file": ("marks.csv", f"Ученик;Отметка\n{rows}".encode())}
+        "Read the file again", files={"file": ("marks.csv", f"Ученик;Отметка\n{rows}".encode())}
     )
     assert "Who is it? Тридевятов Иван" in text and "Which term is it?" not in text
 
@@ -269,7 +269,7 @@ def test_a_file_that_is_no_list_is_refused_and_a_name_may_have_semicolons(office
 def test_a_network_that_asks_to_log_in_loses_nothing(
     office: OfficeClient, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """A hotel's login page answers in the place of the node."""
+    """A hotel's login page answers in place of the node."""
     welcome = Response(status=200, body=b"<h1>Welcome</h1>", content_type="text/html")
     hotel = OtherAnswer("http://hotel.example", welcome)
     read(office, "Выдумкина Варвара;5\nСказкина Алёна;4\n")

@@ -56,7 +56,7 @@ def session_with(answer: object = None, unit: str = "school-1") -> Session:
 
 
 def sheets_with(text: str) -> list[PrintedSheet]:
-    """Return a sheet of each sort, with this text in the place of every foreign value."""
+    """Return a sheet of each sort, with this text in place of every foreign value."""
     pupil = Pupil(local_id=text, pseudonym=bytes(32), name=text)
     made = EnteredRequest(record=b"\1" * 32)
     wish = wish_sheet(session_with(unit=text), pupil, [describe_request(erasure(text))], made)

@@ -59,9 +59,9 @@ def test_a_refusal_advises_to_ask_the_registrar_and_names_no_command(
 
 def test_throwing_away_is_asked_about_first(clerk: Clerk, office: OfficeClient) -> None:
     office.get("signed")
-    assert "Throw this away?" in office.press("Throw away")
+    assert "Discard this?" in office.press("Discard")
     assert len(clerk.entries()) == 1
-    assert "Nothing was signed" in office.press("Throw away")
+    assert "Nothing was signed" in office.press("Discard")
     assert clerk.entries() == [] and not clerk.settled().pupils
 
 
@@ -140,9 +140,9 @@ def test_a_clerk_can_go_on_without_a_silent_node(clerk: Clerk, office: OfficeCli
     office.get("classes")
     with socket.create_server(("127.0.0.1", clerk.agency.port)):
         office.is_patient = False
-        assert "Go on without the node" in office.press("Send now")
+        assert "Continue without the node" in office.press("Send now")
         office.is_patient = True
-        said = office.press("Go on without the node")
+        said = office.press("Continue without the node")
     assert "You chose to work offline" in said and "6 records wait" in said
     assert clerk.states() == ["waiting"]
 

@@ -104,7 +104,7 @@ def test_below_the_quorum_nothing_is_certified(four: WitnessNodes) -> None:
 
 
 def test_a_witness_that_signs_twice_counts_once(four: WitnessNodes) -> None:
-    """Two time stamps of a key, or the key under another name, count as a single cosignature."""
+    """Two timestamps of a key, or the key under another name, count as a single cosignature."""
     note = newest(four)
     flood = note + b"".join(
         [

@@ -293,9 +293,7 @@ LIES: dict[str, Callable[[], FilePeer]] = {
     "a bundle that is not there": _missing_bundle,
     "a bundle longer than the signed size": _bundle_of_a_longer_log,
     "a leaf left out": lambda: _other_leaves(lambda leaves: leaves[:4] + leaves[5:]),
-    "a leaf in the place of another": lambda: _other_leaves(
-        lambda leaves: [*leaves[:7], leaves[6], leaves[8]]
-    ),
+    "a leaf in place of another": lambda: _other_leaves(lambda leaves: [*leaves[:7], leaves[6], leaves[8]]),
     "two leaves exchanged": lambda: _other_leaves(lambda leaves: [*leaves[:-2], leaves[-1], leaves[-2]]),
     "a checkpoint of another key": lambda: _with(grown(7), checkpoint=_signed(grown(7), by="sport log")),
     "a checkpoint of the root key": lambda: _with(grown(7), checkpoint=_signed(grown(7), by="district root")),

@@ -325,7 +325,7 @@ def test_a_file_that_may_not_be_read_is_undecided(tmp_path: Path) -> None:
 
 
 def test_a_dossier_appears_whole_or_not_at_all(world: World, archive: bytes, tmp_path: Path) -> None:
-    """A source that breaks off leaves no file, and leaves an older dossier unchanged."""
+    """A source that is interrupted leaves no file, and leaves an older dossier unchanged."""
     path = tmp_path / "dossier.zip"
 
     def broken() -> Iterator[tuple[str, bytes]]:

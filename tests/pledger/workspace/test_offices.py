@@ -31,7 +31,7 @@ def office(tmp_path: Path, school: Clerk) -> Clerk:
 
 
 @pytest.mark.slow
-def test_an_office_adds_its_results_and_corrects_them(school: Clerk, office: Clerk) -> None:
+def test_an_issuer_adds_its_results_and_corrects_them(school: Clerk, office: Clerk) -> None:
     """The list names no school, so the class register says which school keeps each portfolio."""
     exams = office.file("exams.csv", EXAMS)
     assert office.ask("import", exams, "--yes")["recorded"] == 2
@@ -44,7 +44,7 @@ def test_an_office_adds_its_results_and_corrects_them(school: Clerk, office: Cle
 
 
 @pytest.mark.slow
-def test_an_office_neither_reads_nor_changes_what_the_school_recorded(school: Clerk, office: Clerk) -> None:
+def test_an_issuer_neither_reads_nor_changes_what_the_school_recorded(school: Clerk, office: Clerk) -> None:
     """The school cannot change the office's records either."""
     [mark, _] = school.entries()[-1].records
     office.type("import", office.file("exams.csv", EXAMS), "--yes")
