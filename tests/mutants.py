@@ -220,7 +220,6 @@ def main(names: Sequence[str]) -> int:
 
 
 def _run(words: Sequence[str], tree: Path) -> subprocess.CompletedProcess[str]:
-    """Run a program with the modules of a copy."""
     environment = os.environ | {
         "PYTHONPATH": str(tree),
         "HYPOTHESIS_STORAGE_DIRECTORY": str(tree / ".hypothesis"),

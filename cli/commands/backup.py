@@ -54,7 +54,6 @@ from pledger.errors import Usage
 
 
 def _keys_option(*, is_required: bool = True) -> Callable[[Decorated], Decorated]:
-    """Return the decorator that adds ``--keys`` to a command."""
     help_text = "The copy of the node's keys folder; keep it apart from the backups."
     return click.option("--keys", required=is_required, type=FOLDER, help=help_text)
 

@@ -353,7 +353,6 @@ def _hash_text(roster: Roster) -> str:
 
 
 def _roster_value(roster: Roster) -> dict[str, Any]:
-    """Return a roster as a JSON value."""
     named = {"ledger_id": roster.hash.hex()} if roster.version == 1 else {}
     return {
         "ledger": roster.ledger,

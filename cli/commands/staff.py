@@ -160,7 +160,6 @@ def list_command(agency_dir: Path | None, url: str | None, home: Path) -> None:
 
 
 def _make_new_workspace(home: Path, settings: Settings, passphrase_file: Path | None) -> Workspace:
-    """Make a workspace with a new key. A person chooses the passphrase."""
     passphrase = take_passphrase(passphrase_file, say("the new staff key in {home}", home), is_new=True)
     return make_workspace(home, settings, passphrase, os.urandom)
 
@@ -189,7 +188,6 @@ def _show_workspace(workspace: Workspace) -> None:
 
 
 def _grant_rows(authority: Authority, key: bytes) -> list[list[object]]:
-    """Return a table row for each grant of a key."""
     revoked = authority.revoked.get(key)
     return [
         [

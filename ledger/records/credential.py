@@ -195,7 +195,6 @@ def _rdf_name(node: Mapping[str, Any]) -> str:
 
 
 def _as_list(value: Any) -> Sequence[Any]:
-    """Return a list unchanged, and any other value as a list."""
     return value if isinstance(value, list) else [value]
 
 

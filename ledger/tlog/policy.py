@@ -79,7 +79,6 @@ class _PolicyParser:
     """Collects the definitions of a policy, line by line."""
 
     def __init__(self) -> None:
-        """Start with an empty policy."""
         self.logs: dict[str, NoteVerifier] = {}
         self.witnesses: dict[str, NoteVerifier] = {}
         self.groups: dict[str, WitnessGroup] = {}

@@ -184,7 +184,6 @@ def extend_plain(state: ChainState, plain_leaves: PlainLeaves) -> ChainState | N
 
 
 def _may_write(state: ChainState, key: bytes, day: int) -> bool:
-    """Return whether the author with this key may write private entries on this day."""
     author = judge_author(state.authority, key, day=day, index=state.size)
     return isinstance(author, Author) and not key_role_violations(
         author, state.authority, is_public=False, day=day, index=state.size

@@ -145,7 +145,6 @@ def _with_level_problem(report: Report, size: int, index: int, level: Level) -> 
 
 
 def _checkpoint_of(proof: TlogProof) -> Checkpoint:
-    """Return the checkpoint of a proof, before anything is checked."""
     return parse_checkpoint(parse_note(proof.checkpoint).text)
 
 

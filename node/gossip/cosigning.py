@@ -142,7 +142,6 @@ class CosignatureCollector:
     """Does the database work for gathering cosignatures on the own log, in the thread of the databases."""
 
     def __init__(self, witnessing: Witnessing) -> None:
-        """Gather cosignatures for the own log of ``witnessing``."""
         self._witnessing, self._replicas, self._own = witnessing, witnessing.replicas, witnessing.own
         self._stores, self._rosters = witnessing.stores, witnessing.rosters
         self._pending_checkpoint: PendingCheckpoint | None = None

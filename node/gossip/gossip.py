@@ -584,7 +584,6 @@ class Gossip:
         )
 
     def _now_s(self) -> int:
-        """Return the time in seconds since 1970."""
         return max(0, self._env.now_ms() // 1000)
 
 

@@ -171,7 +171,6 @@ class Awards:
         return int(row[0])
 
     def _list_url(self, number: int) -> str:
-        """Return the public URL of the list of revoked awards with this number."""
         return f"{self.url.rstrip('/')}{STATUS_PATH}{number + 1}"
 
 
@@ -183,7 +182,6 @@ def _titles() -> dict[str, dict[str, str | list[str]]]:
 
 
 def _name_and_description(record: Record, language: str) -> tuple[str, str]:
-    """Return the name and the description of the award for a record, in a language."""
 
     def title(sort: str, word: object) -> str:
         """Return a word in the language of the award."""

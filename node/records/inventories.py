@@ -61,7 +61,6 @@ class Inventories:
         return {"inventory": signed, "proofs": rows}
 
     def _head(self) -> tuple[int, bytes]:
-        """Return the size and the root of the log."""
         tree = self._access.sequencer.state.tree
         return tree.size, tree.root()
 

@@ -249,5 +249,4 @@ _NOTHING_WAITS = Sentence("nothing waits under this number: it was confirmed alr
 
 
 def _refused(text: str) -> Refused:
-    """Return the error that refuses a request with this reason."""
     return Refused((violation("record.request", text),))

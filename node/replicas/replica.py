@@ -464,11 +464,9 @@ class NewestReplicas(Mapping[str, Replica]):
         return self._copies.newest(agency)
 
     def __iter__(self) -> Iterator[str]:
-        """Iterate over the names of the agencies."""
         return iter(self._agencies)
 
     def __len__(self) -> int:
-        """Return the number of agencies."""
         return len(self._agencies)
 
 

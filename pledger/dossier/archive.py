@@ -151,7 +151,6 @@ def eras_of(source: Source, first: Origin, rosters: Iterable[Roster]) -> list[Or
 
 
 def _checkpoint_path(origin: Origin) -> LogPath:
-    """Return the path of the checkpoint of a log's main branch."""
     return LogPath(origin.agency, origin.era, "", "checkpoint")
 
 

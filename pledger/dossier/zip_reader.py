@@ -149,5 +149,4 @@ def _read_record(stream: BinaryIO, place: int, signature: bytes, form: struct.St
 
 
 def _damaged() -> Malformed:
-    """Return the error for a damaged ZIP."""
     return Malformed("not a ZIP, or damaged")

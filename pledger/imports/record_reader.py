@@ -117,7 +117,6 @@ class RecordReader:
     def _marks_of(
         self, reader: ColumnReader, number: int, scale: str, faults: Mapping[str, str]
     ) -> Iterator[Row]:
-        """Yield a record for each mark of a row."""
         pupil, texts = self._table.pupils[number].local_id, self._table.grid.rows[number]
         for column in reader.columns:
             text = texts[column.place]
@@ -315,5 +314,4 @@ class RecordReader:
 
 
 def _without_empty(cells: Mapping[str, str | None]) -> dict[str, str]:
-    """Return the cells that are not empty."""
     return {name: text for name, text in cells.items() if text}

@@ -193,7 +193,6 @@ class _PageReader:
         self._cell = None
 
     def _end_row(self) -> None:
-        """Add the open row to the sheet."""
         self._end_cell()
         if self._row is not None:
             self._add_row(self._row)

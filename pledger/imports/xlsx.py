@@ -74,7 +74,6 @@ class Package:
             )
 
     def __contains__(self, path: str) -> bool:
-        """Return whether the archive has a file with this path."""
         return _normal_path(path) in self._parts
 
     def unpack(self, path: str) -> bytes:

@@ -200,7 +200,6 @@ class HeadListHistory:
     """Keeps the present and the last heads of a node, to answer clients with changes only."""
 
     def __init__(self, ledger_id: bytes) -> None:
-        """Begin with an empty list of logs for this ledger."""
         self._ledger_id = ledger_id
         self._rows: tuple[HeadRow, ...] = ()
         self._by_log: dict[tuple[str, int], HeadRow] = {}

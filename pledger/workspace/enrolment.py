@@ -277,7 +277,6 @@ class _ChildFinder:
         return row._replace(cells={**defaults, **cells, **follows})
 
     def _find_in_class(self, name: str, class_name: str) -> Pupil | None:
-        """Return the enrolled pupil with this name in this class."""
         called = (pupil for pupil in self._namesakes.called(name) if is_named(pupil.name, name))
         classmates = (
             pupil for pupil in called if loose(pupil.class_name) == loose(class_name) and not pupil.alias_of

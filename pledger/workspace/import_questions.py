@@ -170,7 +170,6 @@ def _word_question(
 
 
 def _column(question: Question) -> str:
-    """Return the name of the column that a question is about."""
     place = question.about.partition("!")[2]
     if question.word:
         return say("column {column} «{word}»", place, question.word)
@@ -178,7 +177,6 @@ def _column(question: Question) -> str:
 
 
 def _yes_no_text(question: Question) -> str:
-    """Return the text of a question with the answers yes and no."""
     if question.field == "column":
         return say("Does {column} have the final marks?", _column(question))
     if question.field == "rows":
@@ -189,7 +187,6 @@ def _yes_no_text(question: Question) -> str:
 
 
 def _value_question_text(question: Question, reading: Reading) -> str:
-    """Return the text of a question about the value of a field."""
     name, word = question.field, question.word
     table, mark, place = question.about.partition("!")
     if question.about == EMPTY:

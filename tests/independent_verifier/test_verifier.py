@@ -407,7 +407,6 @@ def test_a_log_of_two_bundles_is_judged_alike() -> None:
 
 
 def _verify_zip(path: Path, ledger_id: bytes) -> Report:
-    """Verify a ZIP as the command does."""
     try:
         return verify(sources.open_path(path), ledger_id)
     except Malformed as error:

@@ -291,7 +291,6 @@ class OfficeClient:
             self._runner.run(asyncio.wait_for(self._pressing(button), after_s))
 
     def _form_of(self, button: str) -> PageForm:
-        """Return the form that has a button with this text or value."""
         return next(
             form
             for form in self.page.forms

@@ -121,7 +121,6 @@ def test_no_agency_has_others_take_eras_without_end(database: SqliteDatabase) ->
 
 
 def _depth() -> int:
-    """Return the depth of the call stack."""
     frame, depth = sys._getframe(), 0
     while frame.f_back is not None:
         frame, depth = frame.f_back, depth + 1
