@@ -37,7 +37,9 @@ def found(directory: Path) -> Config:
     assert not files_in(directory)
     public = apply_agency(plan, PASSPHRASE, ROOT_PASSPHRASE).public
     recovery_key = SigningKey(bytes(32)).public_key
-    changes = DraftChanges(public=[public], record_schema=None, recovery_key=recovery_key, sunset=None)
+    changes = DraftChanges(
+        public=[public], record_schema=None, recovery_key=recovery_key, last_write_day=None
+    )
     config, roster = load_config(directory), first_roster(changes)
     root = read_root_key(plan.root_key_file, ROOT_PASSPHRASE)
     before = files_in(directory)
