@@ -17,9 +17,9 @@ from cli.terminal.options import (
     take_assignments,
 )
 from cli.terminal.prompts import open_session
+from pledger.drafts.cells import clean
 from pledger.errors import ListRefused, Usage
 from pledger.i18n import say
-from pledger.imports.cells import clean
 from pledger.workspace.precheck import second_numbers, who_left, withdrawn_before
 from pledger.workspace.submit import record_drafts, typed_draft
 

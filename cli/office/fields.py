@@ -20,9 +20,9 @@ from ledger.records.record_types import (
     parse_record_schema,
     school_year,
 )
+from pledger.drafts.rows import UNIT_FIELD
+from pledger.drafts.values import NAMED_FIELDS
 from pledger.errors import ListRefused
-from pledger.imports.rows import UNIT_FIELD
-from pledger.imports.values import NAMED_FIELDS
 from pledger.spoken import UNTOLD, spoken, texts, value_text
 from pledger.workspace.outbox import OutboxEntry
 

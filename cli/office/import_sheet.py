@@ -7,11 +7,11 @@ from dataclasses import dataclass, field, replace
 from itertools import groupby
 
 from cli.office.drawing import field_name, word
+from pledger.drafts.rows import Draft
 from pledger.i18n import say, translated
 from pledger.imports.columns import VALUE, Column
 from pledger.imports.lines import NAME_FIELDS
 from pledger.imports.questions import CLASS_LIST, RESULTS
-from pledger.imports.rows import Draft
 from pledger.imports.table import TableReading
 from pledger.imports.words import plain
 from pledger.spoken import value_text

@@ -1,1 +1,1 @@
-"""Reads a school's file, and makes records of its rows."""
+"""Reads a school's file, and finds the rows of records in it."""

@@ -17,11 +17,11 @@ from itertools import pairwise
 from typing import Literal, NamedTuple
 
 from ledger.sentence import Sentence
+from pledger.drafts.names import PupilFinder, loose
 from pledger.imports import words
 from pledger.imports.grid import Grid
 from pledger.imports.lines import NAME_FIELDS, NAME_PARTS, Block, Lines, is_name
 from pledger.imports.marks import Scales, look_of_mark, mark_of
-from pledger.imports.names import PupilFinder, loose
 from pledger.imports.subjects import NOTHING, Subjects
 from pledger.imports.words import field_called, plain
 

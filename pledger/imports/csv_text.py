@@ -20,8 +20,8 @@ from types import MappingProxyType
 from typing import NamedTuple
 
 from ledger.sentence import Sentence
+from pledger.drafts.cells import clean
 from pledger.errors import no_list
-from pledger.imports.cells import clean
 
 ENCODINGS = (
     *("utf-8", "utf-16", "windows-1251", "windows-1250", "windows-1252", "koi8-r", "cp866", "mac-cyrillic"),

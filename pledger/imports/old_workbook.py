@@ -22,7 +22,7 @@ from typing import Any, NamedTuple
 import xlrd
 from xlrd import biffh
 
-from pledger.imports.cells import clean
+from pledger.drafts.cells import clean
 from pledger.imports.compound_file import read_stream
 from pledger.imports.sheet import (
     FIRST_DAYS,

@@ -7,8 +7,8 @@ from collections.abc import Container, Iterable
 from itertools import combinations
 
 from ledger.sentence import Sentence
+from pledger.drafts.names import KnownPupil, is_called, loose
 from pledger.imports import columns, words
-from pledger.imports.names import KnownPupil, is_called, loose
 from pledger.imports.questions import LATER, ReadingContext, UnsurePupil
 from pledger.imports.subjects import NOTHING
 from pledger.imports.table import TableReading

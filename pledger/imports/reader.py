@@ -16,8 +16,8 @@ from typing import Protocol
 
 from ledger.sentence import Sentence
 from pledger.base.files import disk_errors
+from pledger.drafts.cells import shown_value
 from pledger.errors import CellProblem, ListMalformed, no_list
-from pledger.imports.cells import shown_value
 from pledger.imports.compound_file import MARK as OLD_MARK
 from pledger.imports.csv_text import DELIMITERS, CsvLine, declared_delimiter, decode, split_text
 from pledger.imports.sheet import Merge, Sheet

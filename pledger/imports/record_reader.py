@@ -12,12 +12,12 @@ from datetime import date
 
 from ledger.records.record_types import Kind, school_year
 from ledger.sentence import Sentence
+from pledger.drafts.rows import NO_FAULTS, Row
 from pledger.imports import columns, words
 from pledger.imports.columns import VALUE, Column, ColumnReader
 from pledger.imports.marks import LETTERS, look_of_mark, mark_of
 from pledger.imports.pupil_chooser import PupilChooser
 from pledger.imports.questions import ATTENDANCE, CLASS_LIST, FACT, MARKS, RESULTS, FileFact, ReadingContext
-from pledger.imports.rows import NO_FAULTS, Row
 from pledger.imports.subjects import NOTHING
 from pledger.imports.table import TableReading
 from pledger.imports.words import plain

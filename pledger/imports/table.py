@@ -6,12 +6,12 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
 
+from pledger.drafts.names import KnownPupil
+from pledger.drafts.rows import NO_FAULTS, Row
 from pledger.imports.columns import Column, ColumnReader
 from pledger.imports.grid import Grid
 from pledger.imports.lines import Lines, TitleFact
-from pledger.imports.names import KnownPupil
 from pledger.imports.questions import FACT
-from pledger.imports.rows import NO_FAULTS, Row
 from pledger.imports.words import plain
 
 _LONG = (0.6, 0.75)

@@ -15,8 +15,8 @@ from itertools import pairwise
 from typing import NoReturn
 
 from ledger.sentence import Sentence
+from pledger.drafts.cells import clean
 from pledger.errors import ListMalformed, no_list
-from pledger.imports.cells import clean
 from pledger.imports.csv_text import COLUMNS_MAX, CsvLine
 from pledger.imports.sheet import SHEET_ROWS_MAX, Merge, Sheet
 

@@ -25,8 +25,8 @@ from urllib.parse import unquote
 from xml.parsers import expat
 
 from ledger.sentence import Sentence
+from pledger.drafts.cells import clean
 from pledger.errors import no_list
-from pledger.imports.cells import clean
 from pledger.imports.sheet import (
     FIRST_DAYS,
     Merge,

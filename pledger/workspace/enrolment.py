@@ -22,10 +22,10 @@ from ledger.records.record import PSEUDONYM_BYTES
 from ledger.records.record_types import RecordSchema
 from ledger.records.rights import is_kept_by, new_portfolio
 from pledger.answer import Part, Table
+from pledger.drafts.names import is_named, loose
+from pledger.drafts.rows import LOCAL_ID, Draft, Row, SimilarIds, draft_row
 from pledger.errors import CellProblem, Usage
 from pledger.i18n import LANGUAGES, Language, headings, say
-from pledger.imports.names import is_named, loose
-from pledger.imports.rows import LOCAL_ID, Draft, Row, SimilarIds, draft_row
 from pledger.workspace.outbox import OutboxEntry
 from pledger.workspace.pupil import LEVEL, Namesakes, Pupil, stage_of
 from pledger.workspace.register import PupilNames

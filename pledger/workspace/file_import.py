@@ -12,11 +12,11 @@ from datetime import date
 
 from ledger.records.record_types import school_year
 from pledger.answer import Answer
-from pledger.imports.names import KnownPupil, PupilFinder
+from pledger.drafts.names import KnownPupil, PupilFinder
+from pledger.drafts.rows import draft_rows
 from pledger.imports.questions import CLASS_LIST, YES, Answers, SchoolData
 from pledger.imports.reader import parse_sheets
 from pledger.imports.reading import Reading, read_file
-from pledger.imports.rows import draft_rows
 from pledger.imports.subjects import Subjects
 from pledger.workspace.enrolment import Enrolment, Notice, forget_refused, read_enrolment
 from pledger.workspace.import_memory import ImportMemory, read_import_memory, write_import_memory

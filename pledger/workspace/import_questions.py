@@ -12,6 +12,7 @@ from typing import Literal, TypeAlias
 
 from ledger.records.record_types import Kind, check_fields, school_year
 from ledger.sentence import Sentence
+from pledger.drafts.values import code_of, value_of
 from pledger.errors import Usage
 from pledger.i18n import current, say, translated
 from pledger.imports.columns import VALUE
@@ -28,7 +29,6 @@ from pledger.imports.questions import (
 )
 from pledger.imports.reading import Reading
 from pledger.imports.subjects import NOTHING, curricula
-from pledger.imports.values import code_of, value_of
 from pledger.spoken import spoken, texts
 
 Sort: TypeAlias = Literal["select", "date", "number", "text"]

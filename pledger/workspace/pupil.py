@@ -18,9 +18,9 @@ from typing import Literal, TypeAlias
 
 from ledger.errors import Malformed
 from ledger.records.record import PSEUDONYM_BYTES
+from pledger.drafts.cells import clean, look_of
+from pledger.drafts.names import is_called, own_words, plain_name
 from pledger.i18n import say_word
-from pledger.imports.cells import clean, look_of
-from pledger.imports.names import is_called, own_words, plain_name
 
 
 def search_pupils(pupils: Iterable[Pupil], typed: str) -> list[Pupil]:

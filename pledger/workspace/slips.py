@@ -34,8 +34,8 @@ from ledger.records.slip import (
 )
 from pledger.answer import Answer
 from pledger.base.files import read_file, replace_file
+from pledger.drafts.rows import Draft, make_records
 from pledger.errors import Usage
-from pledger.imports.rows import Draft, make_records
 from pledger.protocol.signed_request import ask_staff
 from pledger.workspace.paper import EnteredRequest, enter
 from pledger.workspace.pupil import Pupil

@@ -9,10 +9,10 @@ from typing import Any
 
 from ledger.records.record import Record
 from pledger.answer import Answer, Part, Table, cell_problem
+from pledger.drafts.cells import shown_value
+from pledger.drafts.rows import LOCAL_ID, UNIT_FIELD, Draft, Row, draft_row
 from pledger.errors import CellProblem, ListRefused, advice_on
 from pledger.i18n import headings, say, say_label, translated_under
-from pledger.imports.cells import shown_value
-from pledger.imports.rows import LOCAL_ID, UNIT_FIELD, Draft, Row, draft_row
 from pledger.protocol.messages import ReportedViolation
 from pledger.workspace.delivery import Delivery, Outcome, is_repetition
 from pledger.workspace.outbox import OutboxEntry

@@ -11,8 +11,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from pledger.drafts.cells import CELL_CHARS_MAX, clean, is_formula
 from pledger.errors import ListMalformed
-from pledger.imports.cells import CELL_CHARS_MAX, clean, is_formula
 from pledger.imports.reader import parse_sheets
 
 
@@ -64,7 +64,7 @@ def test_a_text_of_accents_without_end_is_never_brought_into_one_form(
         lengths.append(len(text))
         return unicodedata.normalize(form, text)
 
-    monkeypatch.setattr("pledger.imports.cells.normalize", normalize)
+    monkeypatch.setattr("pledger.drafts.cells.normalize", normalize)
     accents = "a" + "\u0301\u0323" * 4_000
     assert cells(f"name;value\n{accents};5\n")[1] == [accents, "5"]
     assert max(lengths) <= CELL_CHARS_MAX

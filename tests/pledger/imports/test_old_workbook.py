@@ -15,8 +15,8 @@ import xlwt
 from hypothesis import given
 from hypothesis import strategies as st
 
+from pledger.drafts.cells import clean
 from pledger.errors import ListMalformed
-from pledger.imports.cells import clean
 from pledger.imports.compound_file import MARK
 from pledger.imports.reader import FileRows, parse_sheets
 from tests.support.damaged_bytes import truncated

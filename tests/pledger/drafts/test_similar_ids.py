@@ -1,4 +1,4 @@
-"""pledger.imports.rows: a local id that was changed on its way makes no second child."""
+"""pledger.drafts.rows: a local id that was changed on its way makes no second child."""
 
 from __future__ import annotations
 
@@ -8,9 +8,9 @@ from typing import Any
 
 import pytest
 
+from pledger.drafts.rows import SimilarIds
 from pledger.i18n import say
 from pledger.imports.reader import parse_sheets
-from pledger.imports.rows import SimilarIds
 from tests.support.list_files import WRITER, book, judge
 
 ALIKE = (

@@ -15,7 +15,7 @@ from dataclasses import dataclass, field
 from functools import cached_property, lru_cache
 from itertools import combinations
 
-from pledger.imports.cells import look_of
+from pledger.drafts.cells import look_of
 
 _HYPHEN = re.compile(r"\s*[-\u2010-\u2015\u2212]\s*")
 _APOSTROPHE = re.compile("['’‘`´ʼ]")
