@@ -173,9 +173,9 @@ def extend_plain(state: ChainState, plain_leaves: PlainLeaves) -> ChainState | N
     )
     if not is_at_place or not state.size or state.undecided_at is not None or is_moving:
         return None
-    if plain_leaves.hours[0] < state.hour or not all(
-        _may_write(state, *writer) for writer in plain_leaves.writers
-    ):
+    if plain_leaves.hours[0] < state.hour:
+        return None
+    if not all(_may_write(state, *writer) for writer in plain_leaves.writers):
         return None
     tree = state.tree.copy()
     for hash_ in split(plain_leaves.hashes):

@@ -89,11 +89,11 @@ def make_slips(
     signed no address for families.
     """
     seeds = [os.urandom(SEED_BYTES) for _ in pupils]
-    slip_signatures = [
+    signatures = [
         slip_key(seed).sign(SLIP_DOMAIN + pupil.pseudonym) for pupil, seed in zip(pupils, seeds, strict=True)
     ]
     drafts = []
-    for pupil, seed, slip_signature in zip(pupils, seeds, slip_signatures, strict=True):
+    for pupil, seed, signature in zip(pupils, seeds, signatures, strict=True):
         cells = {
             "key": slip_key(seed).public_key.hex(),
             "holder": holder,
@@ -102,7 +102,7 @@ def make_slips(
             "who": _who(pupil, seed).hex(),
         }
         draft = typed_draft(session, KEY_KIND, pupil.local_id, cells, pupil.local_id)
-        drafts.append(draft._replace(slip_signature=slip_signature))
+        drafts.append(draft._replace(slip_signature=signature))
     records = make_records(drafts, os.urandom)
     takes_two = [verdict.rule == "record.family_key" for verdict in session.check(records)]
     url = address_for_families(session)
@@ -122,21 +122,13 @@ def make_slips(
             confirm_printed(session, numbers)
             return answer, []
     slips = []
-    for pupil, seed, slip_signature, is_further in zip(
-        pupils, seeds, slip_signatures, takes_two, strict=True
-    ):
+    for pupil, seed, signature, is_further in zip(pupils, seeds, signatures, takes_two, strict=True):
         if is_further and not with_further:
             continue
         key, entered = slip_key(seed).public_key, EnteredRequest()
         if is_further:
-            details = {
-                "key": key,
-                "slip_signature": slip_signature,
-                "holder": holder,
-                "scope": scope,
-                "who": _who(pupil, seed),
-            }
-            entered = enter(session, pupil, "slip", **details)
+            details = {"holder": holder, "scope": scope, "who": _who(pupil, seed)}
+            entered = enter(session, pupil, "slip", key=key, slip_signature=signature, **details)
         link = f"{url}{PAGE}#{seed.hex()}+{_encode_names(pupil.name, school)}"
         slips.append(Slip(pupil=pupil, seed=seed, link=link, entered=entered))
     return answer, slips
