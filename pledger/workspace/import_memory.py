@@ -15,6 +15,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from ledger.crypto import SigningKey
+from ledger.errors import Malformed
 from pledger.imports.questions import Answers
 from pledger.imports.reading import Reading
 from pledger.workspace.locked_file import read_locked, write_locked
@@ -85,7 +86,12 @@ def headers_of(reading: Reading) -> str:
 def read_import_memory(path: Path, signer: SigningKey) -> ImportMemory:
     """Decrypt the user's answers to questions about earlier imports; raise `Malformed` or `VerificationError`
     for a damaged file."""
-    return read_locked(path, signer, ImportMemory, bytes_max=BYTES_MAX)
+    try:
+        return read_locked(path, signer, ImportMemory, bytes_max=BYTES_MAX)
+    except Malformed:
+        raise Malformed(
+            "{path} is not a file of answers: delete it, and the questions are asked again", path
+        ) from None
 
 
 def write_import_memory(path: Path, memory: ImportMemory, signer: SigningKey) -> None:

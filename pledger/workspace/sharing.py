@@ -10,7 +10,6 @@ from __future__ import annotations
 
 import datetime
 import hashlib
-import json
 import re
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
@@ -19,10 +18,10 @@ from typing import Any
 from ledger.errors import LedgerError, Malformed
 from ledger.records.slip import share_mark, share_of
 from ledger.sentence import Sentence
-from pledger.base.files import read_file, replace_file
 from pledger.errors import Usage
 from pledger.i18n import current, say, translated
 from pledger.protocol.signed_request import Query, QueryWord, ask_query, ask_scopes
+from pledger.workspace.json_file import read_json, write_json
 from pledger.workspace.session import Session
 
 FILE = "queries.json"
@@ -98,11 +97,9 @@ def query(session: Session, number: str, agency: str) -> dict[str, Any]:
 def asked_before(session: Session) -> list[AnsweredQuery]:
     """Read the earlier queries for shared records whose notes staff have not yet reported as destroyed."""
     path = session.workspace.home / FILE
-    if not path.exists():
-        return []
     try:
-        return [AnsweredQuery(**row) for row in json.loads(read_file(path, bytes_max=BYTES_MAX))]
-    except (ValueError, TypeError):
+        return read_json(path, list[AnsweredQuery], bytes_max=BYTES_MAX)
+    except Malformed:
         raise Malformed(
             "{path}: damaged; delete it, and destroy your notes of other families", path
         ) from None
@@ -179,8 +176,7 @@ def _ask(session: Session, agency: str, share: bytes, word: QueryWord) -> dict[s
 
 def _save_queries(session: Session, asked: Sequence[AnsweredQuery]) -> None:
     """Replace the workspace's file of queries for records that families share."""
-    rows = [{name: getattr(query_, name) for name in AnsweredQuery.__slots__} for query_ in asked]
-    replace_file(session.workspace.home / FILE, json.dumps(rows).encode())
+    write_json(session.workspace.home / FILE, list(asked))
 
 
 def destroy_reminder(asked: AnsweredQuery) -> str:

@@ -9,7 +9,6 @@ that the family does not open ends with the school year, and then has to be made
 from __future__ import annotations
 
 import base64
-import json
 import os
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
@@ -33,10 +32,10 @@ from ledger.records.slip import (
     slip_key,
 )
 from pledger.answer import Answer
-from pledger.base.files import read_file, replace_file
 from pledger.drafts.rows import Draft, make_records
 from pledger.errors import Usage
 from pledger.protocol.signed_request import ask_staff
+from pledger.workspace.json_file import read_json, write_json
 from pledger.workspace.paper import EnteredRequest, enter
 from pledger.workspace.pupil import Pupil
 from pledger.workspace.session import Session
@@ -208,13 +207,12 @@ def address_for_families(session: Session) -> str:
 def _numbers(home: Path, name: str) -> frozenset[str]:
     """Read the numbers of families' access slips from the workspace's JSON file ``name``; none if the file is
     missing."""
-    path = home / name
-    return frozenset(json.loads(read_file(path, bytes_max=NUMBERS_BYTES_MAX)) if path.exists() else ())
+    return read_json(home / name, frozenset[str], bytes_max=NUMBERS_BYTES_MAX)
 
 
 def _save(session: Session, name: str, numbers: Iterable[str]) -> None:
     """Overwrite the workspace's JSON file ``name`` with these numbers of families' access slips."""
-    replace_file(session.workspace.home / name, json.dumps(sorted(numbers)).encode())
+    write_json(session.workspace.home / name, sorted(numbers))
 
 
 def _record_keys(session: Session, drafts: Sequence[Draft], records: Sequence[Record]) -> Answer:

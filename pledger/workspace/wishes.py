@@ -6,41 +6,38 @@ result and the day of the objection. The records themselves are in the outbox.
 
 from __future__ import annotations
 
-import json
 from collections.abc import Mapping
+from dataclasses import dataclass, field
 from pathlib import Path
-from typing import NamedTuple
 
-from pledger.base.files import read_file, replace_file
+from ledger.errors import Malformed
 from pledger.protocol.signed_request import Objection
+from pledger.workspace.json_file import read_json, write_json
 
 FILE = "wishes.json"
 BYTES_MAX = 4 * 1024 * 1024
 
 
-class Wishes(NamedTuple):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Wishes:
     """Hashes of records that families dispute or want to have erased."""
 
-    disputed: Mapping[bytes, Objection]
-    hidden: frozenset[bytes]
+    disputed: Mapping[bytes, Objection] = field(default_factory=dict)
+    hidden: frozenset[bytes] = frozenset()
     """Records whose erasure a parent has requested."""
 
 
 def read_wishes(home: Path) -> Wishes:
     """Read which records families dispute or want to have erased, as stored from the node's last answer."""
-    path = home / FILE
-    if not path.exists():
-        return Wishes({}, frozenset())
-    value = json.loads(read_file(path, bytes_max=BYTES_MAX))
-    disputed = {bytes.fromhex(name): Objection(*said) for name, said in value["disputed"].items()}
-    return Wishes(disputed, frozenset(map(bytes.fromhex, value["hidden"])))
+    return read_json(home / FILE, Wishes, bytes_max=BYTES_MAX)
 
 
 def keep_wishes(home: Path, wishes: Wishes) -> int:
     """Store which records families dispute or want to have erased; return the count of new disputes."""
-    before = read_wishes(home)
+    try:
+        before = read_wishes(home)
+    except Malformed:  # the node's answer replaces all that the file had
+        before = None
     if wishes != before:
-        disputed = {name.hex(): said for name, said in sorted(wishes.disputed.items())}
-        value = {"disputed": disputed, "hidden": sorted(name.hex() for name in wishes.hidden)}
-        replace_file(home / FILE, json.dumps(value).encode())
-    return len(wishes.disputed.keys() - before.disputed.keys())
+        write_json(home / FILE, wishes)
+    return len(wishes.disputed.keys() - (before.disputed if before else ()))

@@ -174,6 +174,14 @@ def test_no_settings_give_a_traceback(text: str) -> None:
         assert parse_settings(format_settings(settings)) == settings
 
 
+@pytest.mark.parametrize(
+    ("line", "form"), [("url = 1", "a text"), ('card = "1"', "a number"), ("earlier_logs = [1]", "a list")]
+)
+def test_a_setting_of_the_wrong_type_is_named_in_words(line: str, form: str) -> None:
+    with pytest.raises(Malformed, match=f"{line.split()[0]} must be {form}"):
+        parse_settings(f'ledger_id = "{"ab" * 32}"\nagency = "a"\nunit = "u"\n{line}\n'.encode())
+
+
 @pytest.mark.parametrize("line", ["unti = 1", 'unit = ""', 'unit = "a b"', "unit = 5", 'url = ["x"]', "= "])
 def test_a_wrong_setting_is_told(line: str) -> None:
     unit = "" if line.startswith("unit ") else 'unit = "u"'

@@ -25,7 +25,7 @@ def recorded(clerk: Clerk) -> list[str]:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("_marks", "rows"), [("all opened", 1), ("index", 2)], indirect=["_marks"])
+@pytest.mark.parametrize("rows", [1, 2])
 def test_withdrawn_rows_are_refused_on_every_computer_without_again(clerk: Clerk, rows: int) -> None:
     colleague = colleague_of(clerk)
     clerk.type("withdraw", *recorded(clerk), "--reason", "decision_changed", "--yes")
