@@ -46,8 +46,8 @@ def test_an_import_opens_no_earlier_entry_to_find_withdrawn_rows(
     clerk.type("withdraw", recorded(clerk)[0], "--reason", "court", "--yes")
     opened, read = list[OutboxEntry](), Outbox._read
 
-    def note_read(outbox: Outbox, path: Path, data: bytes) -> OutboxEntry:
-        opened.append(read(outbox, path, data))
+    def note_read(outbox: Outbox, name: str, stage: str, sealed: object) -> OutboxEntry:
+        opened.append(read(outbox, name, stage, sealed))
         return opened[-1]
 
     monkeypatch.setattr(Outbox, "_read", note_read)
