@@ -22,8 +22,12 @@ from datetime import UTC, datetime
 from ledger.errors import StoreError
 from ledger.governance.roster import quorum_of
 from ledger.sentence import Sentence
+from node.directory.rosters import Rosters
+from node.own_log.gate import Cause
+from node.own_log.own_log import OwnLog
 from node.own_log.sequencer import clock_fault
-from pledger.protocol.environment import HOUR_MS
+from pledger.base import jsonlog
+from pledger.protocol.environment import HOUR_MS, Environment
 
 ASTRAY_S = 2 * 3600
 """Difference in seconds from which a clock is wrong. Leaves have the hour of their receipt, and a clock set
@@ -106,6 +110,35 @@ class Clocks:
             if passed >= max(-ASTRAY_S, heard.get(name, -ASTRAY_S)):
                 heard[name] = passed
         return heard
+
+
+class NodeClock(Clocks):
+    """This node's clock. Each reading tells the gate whether the other clocks confirm the time."""
+
+    def __init__(self, rosters: Rosters, own: OwnLog, env: Environment) -> None:
+        """Read the time from ``env``, and compare it with the other agencies and with the own log."""
+        super().__init__(env.elapsed_s)
+        self._rosters = rosters
+        self._own = own
+        self._env = env
+
+    def now_ms(self) -> int:
+        """Return the milliseconds since 1970 by this node's clock."""
+        now_ms = self._env.now_ms()
+        fault = self.reason_to_wait(now_ms, self._rosters[-1].agencies, self._own.sequencer.state.hour)
+        is_confirmed = self.trusted_ms(now_ms) == now_ms
+        if is_confirmed == bool(self._own.gate.reason(Cause.CLOCK_UNCONFIRMED)):
+            jsonlog.event("clock.confirmed" if is_confirmed else "clock.unconfirmed")
+        self._own.gate.set_clock(fault, is_confirmed=is_confirmed)
+        return now_ms
+
+    def hour(self) -> int:
+        """Return the hours since 1970 by this node's clock."""
+        return self.now_ms() // HOUR_MS
+
+    def trusted_ms(self, now_ms: int) -> int:
+        """Return ``now_ms`` if another clock confirms it, else an estimate; see `Clocks.confirmed_ms`."""
+        return self.confirmed_ms(now_ms, self._rosters[-1].agencies, self._own.sequencer.state.hour)
 
 
 def is_near(sent_s: float | None, now_ms: int) -> bool:

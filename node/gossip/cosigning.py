@@ -16,7 +16,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import re
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
 from ledger.errors import LedgerError, Malformed, MissingData, VerificationError
@@ -26,9 +26,15 @@ from ledger.tlog.checkpoint import Checkpoint
 from ledger.tlog.cosignature import cosignature_time
 from ledger.tlog.merkle import prove_consistency
 from ledger.tlog.note import NoteVerifier, SignatureLine, encode_base64, parse_line, parse_note
-from node.gossip.gossip import Gossip
-from node.gossip.pull_schedule import retry_after_s
+from node.directory.rosters import Rosters
+from node.gossip.clock_check import NodeClock
+from node.gossip.head_server import HeadServer
+from node.gossip.peer_client import PeerClient
+from node.gossip.pull_schedule import loop_time, retry_after_s
+from node.own_log.own_log import OwnLog
 from node.replicas.certification import is_good
+from node.replicas.replicas import Replicas
+from node.store.stores import Stores
 from node.witness.pinning import can_certify
 from node.witness.witness import ADD_CHECKPOINT_PATH
 from node.witness.witnessing import Witnessing
@@ -141,9 +147,14 @@ def _signature_lines(body: bytes) -> list[SignatureLine]:
 class CosignatureCollector:
     """Does the database work for gathering cosignatures on the own log, in the thread of the databases."""
 
-    def __init__(self, witnessing: Witnessing) -> None:
-        self._witnessing, self._replicas, self._own = witnessing, witnessing.replicas, witnessing.own
-        self._stores, self._rosters = witnessing.stores, witnessing.rosters
+    def __init__(
+        self, rosters: Rosters, stores: Stores, own: OwnLog, replicas: Replicas, witnessing: Witnessing
+    ) -> None:
+        self._rosters = rosters
+        self._stores = stores
+        self._own = own
+        self._replicas = replicas
+        self._witnessing = witnessing
         self._pending_checkpoint: PendingCheckpoint | None = None
         self._cosigned = -1
         self.certified_size = 0
@@ -261,19 +272,31 @@ class CosignatureCollector:
 class Cosigning:
     """Asks the witnesses in a loop. Each witness has its own pauses."""
 
-    def __init__(self, witnessing: Witnessing, env: Environment, gossip: Gossip) -> None:
-        """Prepare the loop. ``gossip`` sends the requests; a `CosignatureCollector` uses the databases."""
+    def __init__(
+        self,
+        new_collector: Callable[[], CosignatureCollector],
+        witnessing: Witnessing,
+        *,
+        client: PeerClient,
+        head_server: HeadServer,
+        clock: NodeClock,
+        env: Environment,
+    ) -> None:
+        """Prepare the loop. ``new_collector`` returns the part that uses the databases, once for each era."""
+        self._new_collector = new_collector
         self._witnessing = witnessing
-        self._gossip = gossip
+        self._client = client
+        self._head_server = head_server
+        self._clock = clock
         self._env = env
-        self._collector = CosignatureCollector(witnessing)
+        self._collector = new_collector()
         self._peers: dict[str, _WitnessState] = {}
         self._woken = asyncio.Event()
-        self._told = ""
+        self._failure = jsonlog.LastingFault("cosigning.failed")
 
     def restart(self) -> None:
         """Forget the state of all witnesses, because the own log is a new log for them after a repair."""
-        self._collector = CosignatureCollector(self._witnessing)
+        self._collector = self._new_collector()
         self._peers = {}
 
     def wake(self) -> None:
@@ -289,18 +312,17 @@ class Cosigning:
 
     async def run(self) -> None:
         """Gather cosignatures until the task is cancelled."""
-        loop = asyncio.get_running_loop()
         async with asyncio.TaskGroup() as group:
             while True:
                 self._woken.clear()
-                pending = await self._choose(loop.time())
+                pending = await self._choose(loop_time())
                 if pending is not None:
-                    for agency, peer in self._due_witnesses(pending, loop.time()):
+                    for agency, peer in self._due_witnesses(pending, loop_time()):
                         peer.is_busy = True
                         group.create_task(self._ask(agency, peer, pending))
                 # not wait_for: before Python 3.12 it loses a cancellation that comes with the event
                 with contextlib.suppress(TimeoutError):
-                    async with asyncio.timeout(self._pause_s(pending, loop.time())):
+                    async with asyncio.timeout(self._pause_s(pending, loop_time())):
                         await self._woken.wait()
 
     async def _choose(self, at: float) -> PendingCheckpoint | None:
@@ -308,21 +330,15 @@ class Cosigning:
         try:
             now_s = self._env.now_ms() // 1000
             pending = await self._env.run_in_db_thread(self._collector.choose, at, now_s)
-            self._log_once(self._collector.own_delay)
+            self._failure.note(self._collector.own_delay)
             for agency in self._collector.unpinned:
                 self._note_delay(
                     agency, RetryAnswer(0, "no answer has brought its card yet, so it is not pinned")
                 )
         except LedgerError as error:
-            self._log_once(error)
+            self._failure.note(error)
             return None
         return pending
-
-    def _log_once(self, error: LedgerError | None) -> None:
-        """Log the reason why this node does not cosign. The same reason is logged only once in a row."""
-        if error is not None and str(error) != self._told:
-            jsonlog.fault("cosigning.failed", error)
-        self._told = "" if error is None else str(error)
 
     def _due_witnesses(self, pending: PendingCheckpoint, at: float) -> list[tuple[str, _WitnessState]]:
         """Return the witnesses to ask now, in the order of the roster."""
@@ -354,7 +370,7 @@ class Cosigning:
             peer.failures += 1
             wait_s = min(RETRY_MAX_S, RETRY_MIN_S * 2 ** min(peer.failures - 1, 10))
             wait_s = max(answer.after_s, wait_s * (0.5 + self._env.random.random() / 2))
-            peer.due = asyncio.get_running_loop().time() + wait_s
+            peer.due = loop_time() + wait_s
             size = pending.checkpoint.size
             if peer.failures == TOLD_AT:
                 jsonlog.event("cosigning.later", agency=agency, size=size, reason=answer.reason[:200])
@@ -380,7 +396,7 @@ class Cosigning:
             if peer.old > size:  # a newer checkpoint is cosigned, and the next pending one is newer still
                 return None
             body = await self._env.run_in_db_thread(self._collector.body, pending, peer.old)
-            response = await self._gossip.drive(agency, lambda body=body: add_checkpoint(body))  # type: ignore[misc]
+            response = await self._client.drive(agency, lambda body=body: add_checkpoint(body))  # type: ignore[misc]
             answer = read_answer(response, peer.old)
             if isinstance(answer, RetryAnswer):
                 return answer
@@ -399,9 +415,9 @@ class Cosigning:
         certified_size = self._collector.certified_size
         stamp_s = await self._env.run_in_db_thread(self._collector.add_cosignature, agency, pending, lines)
         if self._collector.certified_size != certified_size:
-            await self._gossip.publish_heads()  # at once: other nodes wait, and the time reveals nothing
+            await self._head_server.publish()  # at once: other nodes wait, and the time reveals nothing
         if stamp_s is None:
             return RetryAnswer(0, "its answer has no good cosignature of its own")
-        self._gossip.clocks.observe_stamp(agency, stamp_s)
+        self._clock.observe_stamp(agency, stamp_s)
         peer.old = pending.checkpoint.size
         return None

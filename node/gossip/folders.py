@@ -23,7 +23,8 @@ from ledger.log.layout import LogPath, RosterPath, Source, read_file
 from ledger.log.state import ChainState
 from ledger.origin import Origin
 from ledger.verify.rosters import read_rosters
-from node.directory.rosters import SignedRoster
+from node.directory.config import Config
+from node.directory.rosters import Rosters, SignedRoster
 from node.gossip.fork_pulls import Ask, ForkPulls
 from node.replicas.replica import Replica, fetch_opening, pull, pull_certified
 from node.replicas.replicas import Replicas
@@ -42,61 +43,172 @@ _TELLING = re.compile("roster/[0-9]+[.]json|log/.+/(checkpoint|(evidence|unexpla
 """Files that show whether a folder has changed: every new content changes at least one of them."""
 
 
-async def pull_forever(witnessing: Witnessing, env: Environment) -> None:
-    """Fetch the logs in all folders of ``node.toml``, whenever a folder has changed."""
-    begun = set[Path]()
-    async with asyncio.TaskGroup() as tasks:  # a disk that hangs delays only its own folder
+class FolderPulls:
+    """Fetches logs, rosters, forks and cosignatures from the folders in ``node.toml``."""
+
+    def __init__(
+        self, config: Config, rosters: Rosters, replicas: Replicas, witnessing: Witnessing, env: Environment
+    ) -> None:
+        """Prepare the loop. No folder is read before `run`."""
+        self._config = config
+        self._rosters = rosters
+        self._replicas = replicas
+        self._witnessing = witnessing
+        self._env = env
+
+    async def run(self) -> None:
+        """Fetch the logs in all folders of ``node.toml``, whenever a folder has changed."""
+        begun = set[Path]()
+        async with asyncio.TaskGroup() as tasks:  # a disk that hangs delays only its own folder
+            while True:
+                for folder in self._config.folders:
+                    if folder not in begun:
+                        begun.add(folder)
+                        tasks.create_task(self._pull_folder_forever(folder))
+                await asyncio.sleep(self._config.pull_interval_s)
+
+    async def _pull_folder_forever(self, folder: Path) -> None:
+        """Fetch the logs in a single folder whenever the folder has changed."""
+        source, seen = DirectorySource(folder), ""
+        tell = partial(jsonlog.event, "folder.slow", level=logging.WARNING, folder=str(folder))
         while True:
-            for folder in witnessing.config.folders:
-                if folder not in begun:
-                    begun.add(folder)
-                    tasks.create_task(_pull_folder_forever(witnessing, env, folder))
-            await asyncio.sleep(witnessing.config.pull_interval_s)
+            alarm = asyncio.get_running_loop().call_later(SLOW_S, tell)
+            try:
+                shown = await self._env.run_in_thread(_folder_digest, source)
+                if shown != seen:
+                    new = await self._pull_logs(source)
+                    jsonlog.event("folder.took", folder=str(folder), leaves=new)
+            except LedgerError as error:
+                shown = f"failed: {error}"  # tried again, but logged only once
+                if shown != seen:
+                    jsonlog.fault("folder.failed", error, folder=str(folder))
+            finally:
+                alarm.cancel()
+            seen = shown
+            await asyncio.sleep(self._config.pull_interval_s)
 
+    async def _pull_logs(self, source: Source) -> int:
+        """Fetch all logs, rosters and forks that are new in a folder; return the number of new leaves.
 
-async def _pull_folder_forever(witnessing: Witnessing, env: Environment, folder: Path) -> None:
-    """Fetch the logs in a single folder whenever the folder has changed."""
-    source, seen = DirectorySource(folder), ""
-    tell = partial(jsonlog.event, "folder.slow", level=logging.WARNING, folder=str(folder))
-    while True:
-        alarm = asyncio.get_running_loop().call_later(SLOW_S, tell)
+        After that this node cosigns the logs of the other agencies. If a log cannot be fetched, the node's
+        status shows the reason. Raises `VerificationError` for a folder of another ledger.
+        """
+
+        async def ask(work: Callable[[], Procedure[Any]]) -> Any:
+            """Run a client procedure over the files, in a thread."""
+            return await self._env.run_in_thread(run_on_files, work(), source)
+
+        pairs = await self._env.run_in_thread(_rosters_in, source, self._rosters.ledger_id)
+        await self._env.run_in_db_thread(self._add_rosters, pairs)
+        await self._check_own_log(source)
+        new = 0
+        for replica in await self._env.run_in_db_thread(self._pulled_replicas):
+            new += await self._pull_log(replica, ask)
+        new += await self._pull_forks(source, ask)
+        for origin in await self._env.run_in_db_thread(self._replicas.logs):
+            await self._exchange_cosignatures(origin, source, ask)
+        return new
+
+    def _add_rosters(self, pairs: list[SignedRoster]) -> None:
+        """Store the roster versions that this node does not have yet."""
+        for pair in pairs[len(self._rosters) :]:
+            self._replicas.add_roster(pair)
+
+    async def _check_own_log(self, source: Source) -> None:
+        """Compare a folder's checkpoint of the own log with the database; stop writing if the folder has
+        more.
+
+        In that case the node was restored from a backup.
+        """
         try:
-            shown = await env.run_in_thread(_folder_digest, source)
-            if shown != seen:
-                new = await pull_logs(witnessing, source, env)
-                jsonlog.event("folder.took", folder=str(folder), leaves=new)
+            note = await self._env.run_in_thread(_checkpoint, source, self._replicas.own_origin)
+            if note is not None:
+                await self._env.run_in_db_thread(self._replicas.check_own_checkpoint, "a folder", note)
+        except (Malformed, VerificationError) as error:  # not signed by this node, so it proves nothing
+            _log_fault(str(self._replicas.own_origin), str(error))
+
+    def _pulled_replicas(self) -> list[Replica]:
+        """Return the copies of the other agencies' logs, and of the own log while it is being restored."""
+        return [
+            replica
+            for origin in self._replicas.logs()
+            if (replica := self._replicas.replica_of(origin)) is not None
+        ]
+
+    async def _exchange_cosignatures(self, origin: Origin, source: Source, ask: Ask) -> None:
+        """Store a folder's cosignatures for a log. Then cosign the log, unless it is this node's own log."""
+        # Errors are ignored, because leaves do not depend on cosignatures.
+        with contextlib.suppress(Malformed, MissingData, VerificationError):
+            note = await self._env.run_in_thread(_checkpoint, source, origin)
+            missing = (
+                await self._env.run_in_db_thread(self._replicas.add_cosigned, origin, [note])
+                if note is not None
+                else None
+            )
+            if missing is not None:
+                notes = await ask(lambda: pull_certified(origin, missing))
+                await self._env.run_in_db_thread(self._replicas.add_cosigned, origin, notes)
+        if origin != self._replicas.own_origin:
+            await self._env.run_in_db_thread(
+                self._witnessing.cosign_newest, origin, self._env.now_ms() // 1000
+            )
+
+    async def _pull_forks(self, source: Source, ask: Ask) -> int:
+        """Import a folder's fork evidence, branches and repaired logs; return the repaired logs' new leaves.
+
+        The eras are fetched in their order, because each era builds on the era before.
+        """
+        new, pulls = 0, ForkPulls(self._replicas, self._env.run_in_db_thread)
+        agencies = dict.fromkeys(name for roster in self._rosters for name in roster.agencies)
+        for origin, branches in await self._env.run_in_thread(
+            _eras_in, source, self._replicas.own_origin.ledger, agencies
+        ):
+            with self._noting_pull_error(origin):
+                if await self._env.run_in_db_thread(self._replicas.is_missing, origin):
+                    opening = await ask(partial(fetch_opening, origin))
+                    if opening is None:
+                        continue
+                    begun = await self._env.run_in_db_thread(self._replicas.begin_replica, origin, opening)
+                    new += await self._pull_log(begun, ask)
+                await pulls.fetch_branch(ask, origin)
+                await pulls.fetch_forks(ask, origin, branches)
+        return new
+
+    async def _pull_log(self, replica: Replica, ask: Ask) -> int:
+        """Fetch the leaves of a log that this node does not have yet; return their number."""
+
+        def resume_point() -> tuple[ChainState, int]:
+            """Return the state of the copy, and the stored bytes of its newest bundle."""
+            current = (
+                self._replicas.replica_of(replica.origin) or replica
+            )  # another folder may have begun the same era
+            return current.state, current.held_bytes()
+
+        new = 0
+        with self._noting_pull_error(replica.origin):
+            while True:
+                state, held_bytes = await self._env.run_in_db_thread(resume_point)
+                pulled = await ask(partial(pull, state, held_bytes))
+                if pulled is None:
+                    break
+                new += await self._env.run_in_db_thread(
+                    self._replicas.append_leaves, replica.origin, pulled, verify_many, replica
+                )
+                if not pulled.leaves:
+                    break
+        return new
+
+    @contextlib.contextmanager
+    def _noting_pull_error(self, origin: Origin) -> Iterator[None]:
+        """Note why a log cannot be fetched, for the node's status. The other logs are fetched all the
+        same."""
+        try:
+            yield
+        except StoreError:
+            raise
         except LedgerError as error:
-            shown = f"failed: {error}"  # tried again, but logged only once
-            if shown != seen:
-                jsonlog.fault("folder.failed", error, folder=str(folder))
-        finally:
-            alarm.cancel()
-        seen = shown
-        await asyncio.sleep(witnessing.config.pull_interval_s)
-
-
-async def pull_logs(witnessing: Witnessing, source: Source, env: Environment) -> int:
-    """Fetch all logs, rosters and forks that are new in a folder; return the number of new leaves.
-
-    After that this node cosigns the logs of the other agencies. If a log cannot be fetched, the node's status
-    shows the reason. Raises `VerificationError` for a folder of another ledger.
-    """
-
-    async def ask(work: Callable[[], Procedure[Any]]) -> Any:
-        """Run a client procedure over the files, in a thread."""
-        return await env.run_in_thread(run_on_files, work(), source)
-
-    replicas = witnessing.replicas
-    pairs = await env.run_in_thread(_rosters_in, source, replicas.rosters.ledger_id)
-    await env.run_in_db_thread(_add_rosters, replicas, pairs)
-    await _check_own_log(replicas, source, env)
-    new = 0
-    for replica in await env.run_in_db_thread(_copies, replicas):
-        new += await _pull_log(replicas, replica, ask, env)
-    new += await _pull_forks(replicas, source, ask, env)
-    for origin in await env.run_in_db_thread(replicas.logs):
-        await _exchange_cosignatures(witnessing, origin, source, ask, env)
-    return new
+            self._replicas.set_pull_error(origin, f"from a folder: {error}")
+            _log_fault(str(origin), str(error))
 
 
 def _folder_digest(source: Source) -> str:
@@ -120,112 +232,15 @@ def _rosters_in(source: Source, ledger_id: bytes) -> list[SignedRoster]:
     return [(roster.raw, note or b"") for roster, note in zip(rosters, notes, strict=True)]
 
 
-def _add_rosters(replicas: Replicas, pairs: list[SignedRoster]) -> None:
-    """Store the roster versions that this node does not have yet."""
-    for pair in pairs[len(replicas.rosters) :]:
-        replicas.add_roster(pair)
-
-
 def _checkpoint(source: Source, origin: Origin) -> bytes | None:
     """Return the checkpoint of a log in a folder; None if the folder does not have the log."""
     return read_file(source, LogPath(origin.agency, origin.era, "", "checkpoint"))
-
-
-async def _check_own_log(replicas: Replicas, source: Source, env: Environment) -> None:
-    """Compare a folder's checkpoint of the own log with the database; stop writing if the folder has more.
-
-    In that case the node was restored from a backup.
-    """
-    try:
-        note = await env.run_in_thread(_checkpoint, source, replicas.own.origin)
-        if note is not None:
-            await env.run_in_db_thread(replicas.check_own_checkpoint, "a folder", note)
-    except (Malformed, VerificationError) as error:  # not signed by this node, so it proves nothing
-        _log_fault(str(replicas.own.origin), str(error))
-
-
-def _copies(replicas: Replicas) -> list[Replica]:
-    """Return the copies of the other agencies' logs, and of the own log while it is being restored."""
-    return [replica for origin in replicas.logs() if (replica := replicas.replica_of(origin)) is not None]
-
-
-async def _exchange_cosignatures(
-    witnessing: Witnessing, origin: Origin, source: Source, ask: Ask, env: Environment
-) -> None:
-    """Store a folder's cosignatures for a log. Then cosign the log, unless it is this node's own log."""
-    replicas = witnessing.replicas
-    # Errors are ignored, because leaves do not depend on cosignatures.
-    with contextlib.suppress(Malformed, MissingData, VerificationError):
-        note = await env.run_in_thread(_checkpoint, source, origin)
-        missing = (
-            await env.run_in_db_thread(replicas.add_cosigned, origin, [note]) if note is not None else None
-        )
-        if missing is not None:
-            notes = await ask(lambda: pull_certified(origin, missing))
-            await env.run_in_db_thread(replicas.add_cosigned, origin, notes)
-    if origin != replicas.own.origin:
-        await env.run_in_db_thread(witnessing.cosign_newest, origin, env.now_ms() // 1000)
-
-
-async def _pull_forks(replicas: Replicas, source: Source, ask: Ask, env: Environment) -> int:
-    """Import a folder's fork evidence, branches and repaired logs; return the repaired logs' new leaves.
-
-    The eras are fetched in their order, because each era builds on the era before.
-    """
-    new, pulls = 0, ForkPulls(replicas, env.run_in_db_thread)
-    agencies = dict.fromkeys(name for roster in replicas.rosters for name in roster.agencies)
-    for origin, branches in await env.run_in_thread(_eras_in, source, replicas.own.origin.ledger, agencies):
-        with _noting_pull_error(replicas, origin):
-            if await env.run_in_db_thread(replicas.is_missing, origin):
-                opening = await ask(partial(fetch_opening, origin))
-                if opening is None:
-                    continue
-                begun = await env.run_in_db_thread(replicas.begin_replica, origin, opening)
-                new += await _pull_log(replicas, begun, ask, env)
-            await pulls.fetch_branch(ask, origin)
-            await pulls.fetch_forks(ask, origin, branches)
-    return new
 
 
 def _eras_in(source: Source, ledger: str, agencies: Iterable[str]) -> list[tuple[Origin, list[str]]]:
     """List the logs (agency and era) that a folder has files of, each with the names of its branches."""
     origins = [Origin(ledger, agency, era) for agency in agencies for era in listed_eras(source, agency)]
     return [(origin, listed_branches(source, origin)) for origin in origins]
-
-
-async def _pull_log(replicas: Replicas, replica: Replica, ask: Ask, env: Environment) -> int:
-    """Fetch the leaves of a log that this node does not have yet; return their number."""
-
-    def resume_point() -> tuple[ChainState, int]:
-        """Return the state of the copy, and the stored bytes of its newest bundle."""
-        copy = replicas.replica_of(replica.origin) or replica  # another folder may have begun the same era
-        return copy.state, copy.held_bytes()
-
-    new = 0
-    with _noting_pull_error(replicas, replica.origin):
-        while True:
-            state, held_bytes = await env.run_in_db_thread(resume_point)
-            pulled = await ask(partial(pull, state, held_bytes))
-            if pulled is None:
-                break
-            new += await env.run_in_db_thread(
-                replicas.append_leaves, replica.origin, pulled, verify_many, replica
-            )
-            if not pulled.leaves:
-                break
-    return new
-
-
-@contextlib.contextmanager
-def _noting_pull_error(replicas: Replicas, origin: Origin) -> Iterator[None]:
-    """Note why a log cannot be fetched, for the node's status. The other logs are fetched all the same."""
-    try:
-        yield
-    except StoreError:
-        raise
-    except LedgerError as error:
-        replicas.set_pull_error(origin, f"from a folder: {error}")
-        _log_fault(str(origin), str(error))
 
 
 def _log_fault(origin: str, detail: str) -> None:

@@ -5,24 +5,31 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping, Sequence
 
 from ledger.origin import Origin
+from node.directory.rosters import Rosters
 from node.replicas.replicas import Replicas
+from node.store.stores import Stores
 from pledger.protocol.heads import HeadListHistory, HeadRow
 
 
 class Heads:
     """The list of sizes and roots by which nodes find out what the other lacks."""
 
-    def __init__(self, replicas: Replicas, cosigned: Callable[[], Mapping[str, int]]) -> None:
+    def __init__(
+        self, rosters: Rosters, stores: Stores, replicas: Replicas, cosigned: Callable[[], Mapping[str, int]]
+    ) -> None:
         """``cosigned`` returns the size that this node has cosigned of each log."""
-        self._replicas, self._cosigned = replicas, cosigned
-        self.head_list = HeadListHistory(replicas.rosters.ledger_id)
+        self._rosters = rosters
+        self._stores = stores
+        self._replicas = replicas
+        self._cosigned = cosigned
+        self.head_list = HeadListHistory(rosters.ledger_id)
         self._seen_changes = (-1, -1, -1)
         self.show_head_list()
 
     def show_head_list(self) -> bool:
         """Update the published list of each log's size and root; return whether it has changed."""
-        newest = self._replicas.rosters[-1]
-        changes = (self._replicas.stores.database.changes, self._replicas.published.changes, newest.version)
+        newest = self._rosters[-1]
+        changes = (self._stores.database.changes, self._replicas.published.changes, newest.version)
         if changes == self._seen_changes:
             return False
         self._seen_changes = changes
@@ -33,7 +40,7 @@ class Heads:
     def _head_rows(self) -> Iterator[HeadRow]:
         """Yield size, root, certified size and fork state of each stored log, with few queries."""
         certified, cosigned, marks = (
-            self._replicas.stores.leaves.certified_sizes(),
+            self._stores.leaves.certified_sizes(),
             self._cosigned(),
             self._replicas.forks.marks(),
         )
@@ -55,9 +62,7 @@ class Heads:
         history or cosignatures that this node lacks.
         """
         return [
-            row
-            for row in rows
-            if row.size and self._is_news(Origin(self._replicas.config.ledger, *row.log), row)
+            row for row in rows if row.size and self._is_news(Origin(self._rosters[0].ledger, *row.log), row)
         ]
 
     def is_ahead(self, row: HeadRow) -> bool:
@@ -65,7 +70,7 @@ class Heads:
 
         Reads only the memory, because the function is called each time that pulls are scheduled.
         """
-        origin = Origin(self._replicas.config.ledger, *row.log)
+        origin = Origin(self._rosters[0].ledger, *row.log)
         replica, own_row = self._replicas.replica_of(origin), self.head_list.row(row.log)
         if replica is None:
             return self._replicas.is_missing(origin)
@@ -75,10 +80,10 @@ class Heads:
 
     def _is_news(self, origin: Origin, row: HeadRow) -> bool:
         """Return whether a peer's row shows leaves, a history or a certified size that this node lacks."""
-        if origin != self._replicas.own.origin and self._replicas.replica_of(origin) is None:
+        if origin != self._replicas.own_origin and self._replicas.replica_of(origin) is None:
             return self._replicas.is_missing(origin)
         own_row = self.head_list.row(row.log)
         is_shown = own_row is not None and (own_row.size, own_row.root) == (row.size, row.root)
-        if not is_shown and self._replicas.stores.histories.holding(origin, row.size, row.root) is None:
+        if not is_shown and self._stores.histories.holding(origin, row.size, row.root) is None:
             return True
         return own_row is not None and row.certified_size > own_row.certified_size

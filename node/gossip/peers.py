@@ -1,4 +1,4 @@
-"""The nodes of the other agencies: their addresses and keys, and how the last requests to them failed."""
+"""Knows the nodes of the other agencies: their addresses and keys, and how requests to them have failed."""
 
 from __future__ import annotations
 
@@ -6,7 +6,9 @@ import logging
 from collections.abc import Mapping
 
 from ledger.errors import LedgerError
-from node.directory.config import is_url
+from node.directory.config import Config, is_url
+from node.directory.rosters import Rosters
+from node.own_log.own_log import OwnLog
 from node.replicas.replicas import Replicas
 from pledger.base import jsonlog
 
@@ -14,13 +16,22 @@ from pledger.base import jsonlog
 class Peers:
     """How to reach the other nodes. Mappings are replaced, because two threads read them."""
 
-    def __init__(self, replicas: Replicas) -> None:
+    def __init__(self, config: Config, rosters: Rosters, own: OwnLog, replicas: Replicas) -> None:
         """Read addresses and keys from the cards in ``replicas``."""
+        self._config = config
+        self._rosters = rosters
+        self._own = own
         self._replicas = replicas
+        self.asked_since_ms: int | None = None
+        """Since when this node asks the others what they hold of its log; None before the start."""
         self.wrong_servers: Mapping[str, Mapping[str, str]] = {}
         """For each agency, the addresses where something else than its node answered last."""
         self.peer_errors: Mapping[str, str] = {}
         """For each agency that did not say what it holds of this log: the last error."""
+
+    def note_start(self, now_ms: int) -> None:
+        """Note the time at which this node begins to ask the others."""
+        self.asked_since_ms = now_ms
 
     def note_error(self, agency: str, error: LedgerError) -> None:
         """Store why an agency did not say what it holds of this log."""
@@ -39,14 +50,14 @@ class Peers:
     @property
     def own_addresses(self) -> tuple[str, ...]:
         """Addresses of this node: the address in the configuration, then the addresses on the card."""
-        card = self._replicas.own.card
-        return tuple(dict.fromkeys((self._replicas.config.url, *(card.urls if card else ()))))
+        card = self._own.card
+        return tuple(dict.fromkeys((self._config.url, *(card.urls if card else ()))))
 
     def addresses(self, agency: str) -> tuple[str, ...]:
         """Return the addresses of an agency's node: from the configuration, then from its newest card."""
         replica = self._replicas.newest_replica(agency)
         card = replica.state.authority.card if replica else None
-        urls = (*self._replicas.config.peers.get(agency, ()), *(card.card.urls if card else ()))
+        urls = (*self._config.peers.get(agency, ()), *(card.card.urls if card else ()))
         return tuple(dict.fromkeys(filter(is_url, urls)))
 
     def node_key(self, agency: str) -> bytes | None:
@@ -56,4 +67,4 @@ class Peers:
         """
         replica = self._replicas.newest_replica(agency)
         card = replica.state.authority.card if replica else None
-        return card.card.node_key if card and agency in self._replicas.rosters[-1].agencies else None
+        return card.card.node_key if card and agency in self._rosters[-1].agencies else None

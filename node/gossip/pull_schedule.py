@@ -37,6 +37,11 @@ DOUBLINGS_MAX = 16
 """Most doublings of a pause. 2^16 seconds are longer than every pause."""
 
 
+def loop_time() -> float:
+    """Return the seconds of the event loop's clock, which only grows."""
+    return asyncio.get_running_loop().time()
+
+
 def jitter(random: Random, seconds: float) -> float:
     """Return a random time between 0.5 and 1.5 times ``seconds``."""
     return seconds * (0.5 + random.random())
@@ -184,7 +189,7 @@ class Pulls:
 
     def _start_due(self) -> float | None:
         """Start all pulls that may start now; return the seconds after which to look again, or None."""
-        now, later = _now(), list[float]()
+        now, later = loop_time(), list[float]()
         of_peer = Counter(agency for agency, _ in self._running)
         for pair in self._wanted() if len(self._running) < PULLS_MAX else ():
             if len(self._running) >= PULLS_MAX:
@@ -260,7 +265,7 @@ class Pulls:
             if new > 0 or claim is None or not self._is_news(claim) or pair in self._errands:
                 self._pairs.clear(pair)
             else:  # the agency does not have the leaves that its heads name
-                self._pairs.fail(pair, _now())
+                self._pairs.fail(pair, loop_time())
 
     def _end(self, pair: PeerAndLog, task: asyncio.Task[None]) -> None:
         """Remove a finished pull. Keep its exception, if there is one, for `run`."""
@@ -273,9 +278,9 @@ class Pulls:
         agency, origin = pair
         if self._pairs.failures(pair) == 0:
             jsonlog.fault("pull.failed", error, origin=str(origin), agency=agency)
-        self._pairs.fail(pair, _now(), pause_min_s=retry_after_s(error))
+        self._pairs.fail(pair, loop_time(), pause_min_s=retry_after_s(error))
         if isinstance(error, Unreachable):
-            self._peers.fail(agency, _now())
+            self._peers.fail(agency, loop_time())
             if until_answered:
                 self.send(agency, origin, until_answered=True)
 
@@ -285,8 +290,3 @@ def retry_after_s(error: LedgerError) -> float:
     answer = error.problem if isinstance(error, ProblemAnswer) else error
     text = answer.headers.get("Retry-After", "") if isinstance(answer, ProblemDocument | OtherAnswer) else ""
     return float(text) if text.isascii() and text.isdigit() and len(text) < 6 else 0.0
-
-
-def _now() -> float:
-    """Return the time of the event loop in seconds."""
-    return asyncio.get_running_loop().time()

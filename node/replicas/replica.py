@@ -171,6 +171,10 @@ class Replica:
         """The name (agency and era) of the copied log."""
         return self.state.origin
 
+    def use_rosters(self, rosters: Sequence[Roster]) -> None:
+        """Judge leaves by these roster versions from now on."""
+        self.state = with_rosters(self.state, rosters)
+
     def held_bytes(self) -> int:
         """Return how many bytes of the newest bundle are stored. The next pull continues after them."""
         size = self.state.size
@@ -400,8 +404,8 @@ class ReplicaIndex:
         """
         name = name_of(first)
         if start == 0:
-            copy = self.begin(origin, first)
-            return Replica(self._database, self._store, copy.state, branch=name, before=copy.is_before)
+            replica = self.begin(origin, first)
+            return Replica(self._database, self._store, replica.state, branch=name, before=replica.is_before)
         state = self._logs.state(origin, parent, start)
         below = list(self._logs.history(origin, parent))[1:]
         before = self._logs.seen([BranchPrefix(origin, parent, start), *below])
@@ -428,13 +432,13 @@ class ReplicaIndex:
         If the agency already has `ERAS_MAX` excluded eras, raise `VerificationError` for another excluded
         era.
         """
-        copy = self.begin(origin, opening)
+        replica = self.begin(origin, opening)
         excluded = sum(era in self._cut_off for era in self._eras.get(origin.agency, ()))
         if excluded >= ERAS_MAX:
-            opened, _ = extend(copy.state, [opening], copy.is_before)
+            opened, _ = extend(replica.state, [opening], replica.is_before)
             if is_era_cut_off(origin, opened.authority.roster, rosters):
                 raise VerificationError("{origin}: a roster version ends the log before this era", origin)
-        return copy
+        return replica
 
     def register(self, replica: Replica) -> None:
         """Register the copy of a log, unless a copy of that log is registered already."""
@@ -446,22 +450,22 @@ class ReplicaIndex:
     def use_rosters(self, rosters: Sequence[Roster]) -> None:
         """Judge leaves by these roster versions from now on."""
         for replica in self._replicas.values():
-            replica.state = with_rosters(replica.state, rosters)
+            replica.use_rosters(rosters)
 
 
 class NewestReplicas(Mapping[str, Replica]):
     """The copy of each agency's newest era, by agency. Each access looks for the newest era again."""
 
-    def __init__(self, agencies: Collection[str], copies: ReplicaIndex) -> None:
-        """Map each of ``agencies`` to its newest copy in ``copies``."""
+    def __init__(self, agencies: Collection[str], index: ReplicaIndex) -> None:
+        """Map each of ``agencies`` to its newest copy in ``index``."""
         self._agencies = agencies
-        self._copies = copies
+        self._index = index
 
     def __getitem__(self, agency: str) -> Replica:
         """Return the copy of an agency's current log; raise `KeyError` for an unknown agency."""
         if agency not in self._agencies:
             raise KeyError(agency)
-        return self._copies.newest(agency)
+        return self._index.newest(agency)
 
     def __iter__(self) -> Iterator[str]:
         return iter(self._agencies)

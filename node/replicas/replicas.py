@@ -1,4 +1,4 @@
-"""All logs that this node holds and shows: copies, forks, cosignatures and published files."""
+"""Owns all logs that this node holds and shows: replicas, forks, cosignatures and published files."""
 
 from __future__ import annotations
 
@@ -14,7 +14,8 @@ from ledger.origin import Origin, witness_key_name
 from ledger.tlog.checkpoint import open_checkpoint, parse_checkpoint
 from ledger.tlog.merkle import EMPTY_ROOT
 from ledger.tlog.note import Note, SignatureLine, parse_note
-from node.directory.rosters import SignedRoster, ended_size, with_rosters
+from node.directory.config import Config
+from node.directory.rosters import Rosters, SignedRoster, ended_size
 from node.own_log.gate import Cause
 from node.own_log.own_log import HeldByPeer, OwnLog
 from node.replicas.certification import Certification
@@ -22,38 +23,46 @@ from node.replicas.forks import Forks
 from node.replicas.published import PublishedFiles
 from node.replicas.replica import NewestReplicas, PulledLeaves, Replica, ReplicaIndex
 from node.store import lease
+from node.store.stores import Stores
 
 
 class Replicas:
     """Takes in what other agencies show of any log. It tells the own log what concerns that log."""
 
-    def __init__(self, own: OwnLog) -> None:
+    def __init__(self, config: Config, rosters: Rosters, stores: Stores, own: OwnLog) -> None:
         """Open the stored copies and forks, and publish the newest checkpoint of every log."""
-        self.own, self.config, self.rosters, self.stores = own, own.config, own.rosters, own.stores
-        database, store, stored = own.stores.database, own.stores.leaves, own.stores.histories
+        self._config = config
+        self._rosters = rosters
+        self._stores = stores
+        self._own = own
+        database, store, stored = stores.database, stores.leaves, stores.histories
         self.pull_errors: dict[str, str] = {}
         self._own_replica: Replica | None = None
         """Copy of the own log, fetched back from the others after the own log has stopped."""
-        self.index = ReplicaIndex(database, store, stored, self.config.ledger)
-        self.forks = Forks(database, store, stored, self.index, lambda: self.rosters)
+        self.index = ReplicaIndex(database, store, stored, self._config.ledger)
+        self.forks = Forks(database, store, stored, self.index, lambda: rosters, self._stop_if_forked)
         self.certification = Certification(database, store, stored, self.states)
-        self.index.load(self.config.agency, own=own.origin)
+        self.index.load(self._config.agency, own=own.origin)
         self._open_replicas()
         self.forks.load()
-        self.forks.on_change = self.stop_if_forked
-        self.stop_if_forked(own.origin)
-        first = witness_key_name(self.config.ledger, self.config.agency)
+        self._stop_if_forked(own.origin)
+        first = witness_key_name(self._config.ledger, self._config.agency)
         self.published = PublishedFiles(
-            store, self.forks.evidence, self.config.ledger, self.rosters.pairs, first=first
+            store, self.forks.evidence, self._config.ledger, self._rosters.pairs, first=first
         )
         self.publish()
         for replica in self.index.all():
             self.published.publish(replica.origin)
 
+    @property
+    def own_origin(self) -> Origin:
+        """The name of the own log, in the era that this node writes."""
+        return self._own.origin
+
     def follow_era(self, before: Origin) -> None:
         """Treat the own era ``before`` as a copy from now on, and publish the era that follows it."""
         self._own_replica = None
-        self.index.load(self.config.agency, own=self.own.origin)
+        self.index.load(self._config.agency, own=self._own.origin)
         self.published.publish(before)
         self.publish()
 
@@ -62,33 +71,33 @@ class Replicas:
 
         Logs of agencies that have left the ledger are still served.
         """
-        agencies = dict.fromkeys(name for roster in self.rosters for name in roster.agencies)
-        agencies.pop(self.config.agency, None)
+        agencies = dict.fromkeys(name for roster in self._rosters for name in roster.agencies)
+        agencies.pop(self._config.agency, None)
         for name in agencies:
             self.index.load(name)
-        self.index.note_cut_off(self.rosters)
+        self.index.note_cut_off(self._rosters)
         self.newest: Mapping[str, Replica] = NewestReplicas(agencies, self.index)
         """The copy of the newest era of each agency except this agency."""
 
     def newest_replica(self, agency: str) -> Replica | None:
         """Return the copy of another agency's current log; None for this agency and for unknown agencies."""
-        is_other = agency != self.config.agency and self.index.of_agency(agency)
+        is_other = agency != self._config.agency and self.index.of_agency(agency)
         return self.index.newest(agency) if is_other else None
 
     def state_of(self, agency: str) -> ChainState | None:
         """Return the state of an agency's log; None if the newest roster does not name the agency."""
-        if agency == self.config.agency:
-            return self.own.sequencer.state
-        replica = self.newest_replica(agency) if agency in self.rosters.others else None
+        if agency == self._config.agency:
+            return self._own.sequencer.state
+        replica = self.newest_replica(agency) if agency in self._rosters.others else None
         return replica.state if replica else None
 
     def logs(self) -> list[Origin]:
         """Return the names (agency and era) of all stored logs, the own log first."""
-        return [self.own.origin, *(replica.origin for replica in self.index.all())]
+        return [self._own.origin, *(replica.origin for replica in self.index.all())]
 
     def states(self) -> dict[str, ChainState]:
         """Return each stored log's current state (size, root, who may write) by name, the own log first."""
-        own = self._own_replica.state if self._own_replica else self.own.sequencer.state
+        own = self._own_replica.state if self._own_replica else self._own.sequencer.state
         return {str(own.origin): own} | self.index.states()
 
     def replica_of(self, origin: Origin) -> Replica | None:
@@ -97,20 +106,20 @@ class Replicas:
         The node copies the own log only if this node can never write in the present era again. The log of an
         agency that has left is copied up to the end.
         """
-        if origin != self.own.origin:
-            copy = self.index.of(origin)
-            is_wanted = origin.agency in self.rosters[-1].agencies or (
-                copy is not None and copy.state.size < ended_size(self.rosters, origin)
+        if origin != self._own.origin:
+            replica = self.index.of(origin)
+            is_wanted = origin.agency in self._rosters[-1].agencies or (
+                replica is not None and replica.state.size < ended_size(self._rosters, origin)
             )
-            return copy if is_wanted else None
-        if self._own_replica is None and self.own.gate.stopped is not None:
+            return replica if is_wanted else None
+        if self._own_replica is None and self._own.gate.stopped is not None:
             self._own_replica = Replica(
-                self.stores.database,
-                self.stores.leaves,
-                self.own.sequencer.state,
-                before=self.own.sequencer.is_before,
+                self._stores.database,
+                self._stores.leaves,
+                self._own.sequencer.state,
+                before=self._own.sequencer.is_before,
             )
-            self.own.fetched_back = self._own_replica.state.size
+            self._own.note_fetched_back(self._own_replica.state.size)
         return self._own_replica
 
     def is_missing(self, origin: Origin) -> bool:
@@ -118,15 +127,15 @@ class Replicas:
 
         Only agencies in the newest roster count. The number of eras for each agency is limited.
         """
-        is_own = origin.agency == self.config.agency
-        if origin.agency not in self.rosters[-1].agencies or (is_own and origin.era <= self.own.origin.era):
+        is_own = origin.agency == self._config.agency
+        if origin.agency not in self._rosters[-1].agencies or (is_own and origin.era <= self._own.origin.era):
             return False
         return self.index.of(origin) is None and self.index.is_within_reach(origin)
 
     def begin_replica(self, origin: Origin, opening: bytes) -> Replica:
         """Return the copy of a repaired log, given its first leaf ``opening``; see `ReplicaIndex.begin`."""
-        copy = self.index.of(origin)
-        return copy or self.index.begin_within_bounds(origin, opening, self.rosters)
+        replica = self.index.of(origin)
+        return replica or self.index.begin_within_bounds(origin, opening, self._rosters)
 
     def append_leaves(
         self, origin: Origin, pulled: PulledLeaves, check_signatures: VerifyMany, begun: Replica | None = None
@@ -140,18 +149,18 @@ class Replicas:
         if replica is None:
             return 0
         if replica is begun:  # a new roster version may have arrived since
-            replica.state = with_rosters(replica.state, self.rosters)
-        if origin.agency == self.config.agency and pulled.leaves:
+            replica.use_rosters(self._rosters)
+        if origin.agency == self._config.agency and pulled.leaves:
             lease.store_stop_reason(
-                self.stores.database, self.own.gate.stopped or "it was fetched back from others", origin.era
+                self._stores.database, self._own.gate.stopped or "it was fetched back from others", origin.era
             )
         new = replica.append_leaves(pulled, check_signatures)
         if replica is self._own_replica:
-            self.own.fetched_back = replica.state.size
+            self._own.note_fetched_back(replica.state.size)
         if new and replica is begun:
             self.index.register(replica)
-            self.index.note_cut_off(self.rosters)
-            self.stop_if_forked(origin)
+            self.index.note_cut_off(self._rosters)
+            self._stop_if_forked(origin)
         self.set_pull_error(origin, None)
         if new:
             if self.forks.evidence.unexplained(str(origin)):
@@ -177,7 +186,7 @@ class Replicas:
 
     def store_cosignatures(self, note: Note, lines: Sequence[SignatureLine]) -> None:
         """Store valid cosignatures on a checkpoint of the own log; see `Certification.store_cosignatures`."""
-        with self.stores.database.transaction():
+        with self._stores.database.transaction():
             self.certification.store_cosignatures(note, lines)
 
     def add_roster(self, pair: SignedRoster) -> Roster:
@@ -185,12 +194,12 @@ class Replicas:
 
         On return the version is safe on disk. If the version is refused, raise the error and change nothing.
         """
-        roster = self.rosters.add(pair)
+        roster = self._rosters.add(pair)
         self.published.add_roster(roster.version, pair)
-        self.own.sequencer.state = with_rosters(self.own.sequencer.state, self.rosters)
-        self.index.use_rosters(self.rosters)
+        self._own.sequencer.use_rosters(self._rosters)
+        self.index.use_rosters(self._rosters)
         if self._own_replica is not None:
-            self._own_replica.state = with_rosters(self._own_replica.state, self.rosters)
+            self._own_replica.use_rosters(self._rosters)
         self._open_replicas()
         return roster
 
@@ -199,15 +208,15 @@ class Replicas:
         if text is None:
             self.pull_errors.pop(str(origin), None)
         else:
-            self.pull_errors[str(origin)] = self.config.without_folders(text)
+            self.pull_errors[str(origin)] = self._config.without_folders(text)
 
     def publish(self) -> bool:
         """Publish the newest checkpoint of the own log; return whether the checkpoint is new.
 
         Before that, the state of the log is written into the rollback guard.
         """
-        self.own.sequencer.report_commit()
-        return self.published.publish(self.own.origin)
+        self._own.sequencer.report_commit()
+        return self.published.publish(self._own.origin)
 
     def card_entries(self) -> bytes:
         """Return a file of the entries with agencies' public keys (cards), which readers need for receipts.
@@ -215,7 +224,7 @@ class Replicas:
         The file has the cards that the own log pins, the agency's newest card, and the first card of each
         recent era.
         """
-        own = self.own.sequencer.state.authority
+        own = self._own.sequencer.state.authority
         first = [placed.hash for placed in own.cards if placed.place.index == 0][-OPENINGS_MAX:]
         pins = own.adopt.adopt.cards.values() if own.adopt else ()
         wanted = {pin[1] for pin in pins if pin} | ({own.card.hash} if own.card else set()) | set(first)
@@ -225,21 +234,21 @@ class Replicas:
             for placed in state.authority.cards
             if placed.hash in wanted
         }
-        leaves = (self.stores.histories.leaf(*place) for place in places.values())
+        leaves = (self._stores.histories.leaf(*place) for place in places.values())
         return format_card_entries(leaf.entry for leaf in leaves if leaf is not None)
 
-    def stop_if_forked(self, origin: Origin) -> None:
+    def _stop_if_forked(self, origin: Origin) -> None:
         """Stop all writing if the own log has forked or was repaired elsewhere."""
-        if origin.agency != self.config.agency or self.own.gate.stopped:
+        if origin.agency != self._config.agency or self._own.gate.stopped:
             return
-        if origin.era <= self.own.origin.era:
-            cause = Cause.FORKED if self.forks.is_forked(self.own.origin) else Cause.RESTORED
-            self.own.gate.stop(cause, self.forks.reason_to_stop(self.own.origin))
-        elif self.stores.leaves.size(str(origin)) and not self.stores.histories.is_cut_off(
-            origin, self.rosters
+        if origin.era <= self._own.origin.era:
+            cause = Cause.FORKED if self.forks.is_forked(self._own.origin) else Cause.RESTORED
+            self._own.gate.stop(cause, self.forks.reason_to_stop(self._own.origin))
+        elif self._stores.leaves.size(str(origin)) and not self._stores.histories.is_cut_off(
+            origin, self._rosters
         ):
-            reason = f"{origin} is about, a later era of this log: this database was restored or rebuilt"
-            self.own.gate.stop(Cause.RESTORED, reason)
+            reason = f"{origin}, a later era of this log, exists: this database was restored or rebuilt"
+            self._own.gate.stop(Cause.RESTORED, reason)
 
     def check_peer_checkpoint(self, agency: str, note: bytes | None) -> None:
         """Check another agency's checkpoint of the own log, and count the agency as having answered.
@@ -249,7 +258,7 @@ class Replicas:
         """
         if agency in self.newest:
             self.check_own_checkpoint(agency, note)
-            self.own.gate.heard(agency)
+            self._own.gate.heard(agency)
 
     def check_own_checkpoint(self, who: str, note: bytes | None) -> None:
         """Compare a peer's checkpoint of the own log with the database; stop on a conflict.
@@ -259,11 +268,11 @@ class Replicas:
         """
         answer = HeldByPeer(size=0, root=EMPTY_ROOT)
         if note is not None:
-            checkpoint, _ = open_checkpoint(note, self.own.verifier)
+            checkpoint, _ = open_checkpoint(note, self._own.verifier)
             answer = HeldByPeer(size=checkpoint.size, root=checkpoint.root)
-            if self.own.sequencer.state.size and checkpoint.size:
+            if self._own.sequencer.state.size and checkpoint.size:
                 self.forks.note_checkpoint(note)
-        self.own.compare(who, answer)
+        self._own.compare(who, answer)
         if note is not None:
             with contextlib.suppress(LedgerError):  # another history: the gate is closed already
                 self.certification.add_cosigned(note)

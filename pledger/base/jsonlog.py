@@ -52,3 +52,19 @@ def event(name: str, *, level: int = logging.INFO, **fields: Any) -> None:
 def fault(name: str, error: BaseException, **fields: Any) -> None:
     """Write an event about an error."""
     event(name, level=logging.WARNING, error=type(error).__name__, detail=str(error)[:500], **fields)
+
+
+class LastingFault:
+    """Logs the error of work that is tried again and again, but not the same line twice in a row."""
+
+    def __init__(self, name: str) -> None:
+        """``name`` is the name of the event."""
+        self._name = name
+        self._logged: str | None = None
+
+    def note(self, error: Exception | None) -> None:
+        """Note the outcome of an attempt: its error, or None."""
+        text = None if error is None else str(error)
+        if error is not None and text != self._logged:
+            fault(self._name, error)
+        self._logged = text

@@ -50,7 +50,7 @@ async def _serve(config: Config, stop: asyncio.Event) -> None:
         async with _session_at(config.host) as session:
             service = Service(node, Machine(config, session, session, thread), lambda: None)
             runner = await server.start_server(
-                server.make_application(service.answer, service.find_author), listening
+                server.make_application(service.answer, service.submissions.find_author), listening
             )
             stopping = asyncio.create_task(_pass_on(stop, service.stop))
             await service.run(runner.cleanup)

@@ -16,7 +16,7 @@ from typing import Any
 import pytest
 
 from ledger.verify.ledger import quiet, verify
-from node.gossip.folders import pull_forever
+from node.gossip.folders import FolderPulls
 from node.service.node import Node
 from node.service.process import open_machine
 from pledger.dossier.publishing import publish
@@ -160,7 +160,8 @@ def test_a_folder_that_hangs_delays_no_other(apart: Net, monkeypatch: pytest.Mon
     async def run(thread: ThreadPoolExecutor) -> int:
         async with open_machine(config, thread) as machine, asyncio.timeout(DEADLINE_S / 2):
             node = await machine.run_in_db_thread(start)
-            taking, held = asyncio.create_task(pull_forever(node.witnessing, machine)), 0
+            folders = FolderPulls(config, node.rosters, node.replicas, node.witnessing, machine)
+            taking, held = asyncio.create_task(folders.run()), 0
             while not held:
                 await asyncio.sleep(0.01)
                 held = await machine.run_in_db_thread(node.stores.leaves.size, "test/sport/1")

@@ -1,0 +1,71 @@
+"""Shows this node's heads to the other nodes, and holds their long polls until a head changes."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+
+from node.gossip.heads import Heads
+from pledger.protocol.environment import Environment
+from pledger.protocol.heads import parse_query
+from pledger.protocol.messages import MSGPACK, Response
+
+POLLS_OF_PEER_MAX = 3
+"""Most long polls of an agency that wait here at a time. Further polls are answered at once."""
+
+
+class HeadServer:
+    """Answers ``GET /v1/heads``."""
+
+    def __init__(self, heads: Heads, env: Environment) -> None:
+        """Serve the list in ``heads``."""
+        self._heads = heads
+        self._env = env
+        self._changed = asyncio.Event()
+        self._polling: dict[str, int] = {}
+        self._is_ending = False
+
+    def end_waiting(self) -> None:
+        """Answer all waiting polls, and let no new polls wait, because the node stops."""
+        self._is_ending = True
+        self._changed.set()
+
+    async def publish(self) -> None:
+        """Update the published size and root of each log. If they have changed, answer the waiting polls."""
+        if await self._env.run_in_db_thread(self._heads.show_head_list):
+            self._changed.set()
+            self._changed = asyncio.Event()
+
+    async def answer(self, query: str, asker: str | None) -> Response:
+        """Answer a request for the size and root of each log here; a long poll waits for a change.
+
+        Only a known agency (``asker``) may wait for news. Raises `Malformed` for an invalid query.
+        """
+        since, wait_s = parse_query(query)
+        await self.publish()
+        changed = self._changed
+        body = await self._env.run_in_db_thread(
+            self._heads.head_list.answer, since, max(0, self._env.now_ms() // 1000)
+        )
+        is_free = asker is not None and self._polling.get(asker, 0) < POLLS_OF_PEER_MAX
+        if body is None and wait_s and asker is not None and is_free and not self._is_ending:
+            await self._wait_for(changed, asker, wait_s)
+            body = await self._env.run_in_db_thread(
+                self._heads.head_list.answer, since, max(0, self._env.now_ms() // 1000)
+            )
+        if body is None:
+            return Response(status=304, headers={"Cache-Control": "no-store"})
+        headers = {"Cache-Control": "no-store"}
+        return Response(status=200, body=body, content_type=MSGPACK, headers=headers)
+
+    async def _wait_for(self, changed: asyncio.Event, asker: str, wait_s: int) -> None:
+        """Hold a long poll until ``changed`` is set or ``wait_s`` seconds pass; count it as open for
+        ``asker``.
+        """
+        self._polling[asker] = self._polling.get(asker, 0) + 1
+        try:
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(wait_s):
+                    await changed.wait()
+        finally:
+            self._polling[asker] -= 1

@@ -1,0 +1,99 @@
+"""Sends this node's signed requests to the other nodes, and backs off from nodes that fail."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import TypeVar
+
+from ledger.errors import (
+    LedgerError,
+)
+from node.directory.config import Config
+from node.directory.rosters import Rosters
+from node.gossip.clock_check import NodeClock
+from node.gossip.peers import Peers
+from node.gossip.pull_schedule import (
+    Backoff,
+    loop_time,
+    retry_after_s,
+)
+from node.own_log.own_log import OwnLog
+from pledger.protocol.environment import Environment, drive
+from pledger.protocol.messages import OtherAnswer, Procedure, Request, Unreachable
+from pledger.protocol.procedures import fetch_head_list
+from pledger.protocol.signed_request import authenticated
+
+PEER_PAUSE_MAX_S = 60.0
+"""Longest pause for an agency that does not answer. The pause ends when the agency asks this node."""
+Result = TypeVar("Result")
+
+
+class PeerClient:
+    """Runs client procedures against the nodes of other agencies."""
+
+    def __init__(
+        self, config: Config, rosters: Rosters, own: OwnLog, peers: Peers, clock: NodeClock, env: Environment
+    ) -> None:
+        """Reach the nodes at the addresses in ``peers``, and sign with the node key of ``own``."""
+        self._config = config
+        self._rosters = rosters
+        self._own = own
+        self._peers = peers
+        self._clock = clock
+        self._env = env
+        base_s = min(1.0, config.pull_interval_s)
+        self.backoff: Backoff[str] = Backoff(env.random, base_s=base_s, pause_max_s=PEER_PAUSE_MAX_S)
+        """The pause of each agency that has failed."""
+        self._silent: dict[str, bool] = {}
+        """Whether an agency gave no answer at its last failure. False means a wrong answer."""
+
+    async def drive(self, agency: str, procedure: Callable[[], Procedure[Result]]) -> Result:
+        """Run a client procedure with an agency's node, and return the result.
+
+        The addresses of the agency are tried until the node answers. This node signs every request
+        (``signed_request``). Raises `Unreachable` if no address answers, or the errors of the procedure. If a
+        different server answers at an address, the status shows this.
+        """
+        failed, others = list[Unreachable](), dict[str, str]()
+        try:
+            for url in self._peers.addresses(agency):
+                try:
+                    return await drive(
+                        lambda url, request: self._env.exchange(url, self._signed(agency, request)),
+                        url,
+                        procedure(),
+                    )
+                except Unreachable as error:
+                    failed.append(error)
+                    if isinstance(error, OtherAnswer):
+                        others[url] = str(error)
+            raise failed[0] if failed else Unreachable("no address of {agency} is known", agency)
+        finally:
+            self._peers.note_wrong_servers(agency, others)
+
+    async def ask_time(self, agency: str) -> None:
+        """Ask an agency's node for its time, which is compared with the clock of this node."""
+        head_list = await self.drive(agency, lambda: fetch_head_list(None, 0))
+        assert head_list is not None, "only who names a digest hears that nothing is new"
+        self._clock.observe_time(agency, head_list.now_s)
+
+    def fail(self, agency: str, error: LedgerError) -> None:
+        """Back off from an agency after an error, and note whether it gave no answer at all."""
+        self.backoff.fail(agency, loop_time(), pause_min_s=retry_after_s(error))
+        self._silent[agency] = isinstance(error, Unreachable)
+
+    def heard_from(self, agency: str) -> None:
+        """End the pause of an agency that did not answer, because its node has just sent a request."""
+        if self._silent.pop(agency, False):
+            self.backoff.clear(agency)
+
+    def _signed(self, agency: str, request: Request) -> Request:
+        """Return a request with this node's signature for an agency."""
+        return authenticated(
+            request,
+            ledger_id=self._rosters.ledger_id,
+            sender=self._config.agency,
+            recipient=agency,
+            signer=self._own.node_signer,
+            now_s=max(0, self._env.now_ms() // 1000),
+        )

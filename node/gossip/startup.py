@@ -1,0 +1,140 @@
+"""Asks the other agencies, after a start, what they hold of this node's log.
+
+The log may have continued on another machine. The answers go to the gate (`node.own_log.gate`), which lets
+the node write once enough of them agree with the database.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import Sequence
+
+from ledger.errors import LedgerError, VerificationError
+from node.directory.config import Config
+from node.gossip.clock_check import NodeClock
+from node.gossip.peer_client import PEER_PAUSE_MAX_S, PeerClient
+from node.gossip.peers import Peers
+from node.gossip.pull_schedule import jitter, loop_time
+from node.own_log.gate import Cause
+from node.own_log.own_log import OwnLog, is_copy
+from node.reconcile.eras import Eras
+from node.replicas.replica import fetch_opening
+from node.replicas.replicas import Replicas
+from pledger.base import jsonlog
+from pledger.protocol.environment import Environment, drive
+from pledger.protocol.procedures import fetch_checkpoint, fetch_json
+
+RESUME_MAX_S = 10.0
+"""Seconds to wait for the first answers of other agencies. A server that accepts connections but never
+answers must not delay the start."""
+
+
+class StartupCheck:
+    """Compares the own log with the other agencies' replicas, and opens the log if it is new."""
+
+    def __init__(
+        self,
+        config: Config,
+        own: OwnLog,
+        replicas: Replicas,
+        eras: Eras,
+        peers: Peers,
+        *,
+        process: str,
+        client: PeerClient,
+        clock: NodeClock,
+        env: Environment,
+    ) -> None:
+        """``process`` is the id by which this process tells itself from a duplicate."""
+        self._config = config
+        self._own = own
+        self._replicas = replicas
+        self._eras = eras
+        self._peers = peers
+        self._process = process
+        self._client = client
+        self._clock = clock
+        self._env = env
+
+    async def run_once(self) -> None:
+        """Ask the other agencies at the start for their copies of this log; begin the log if it is new."""
+        self._peers.note_start(self._env.now_ms())
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(RESUME_MAX_S):
+                await self._ask_peers(self._own.gate.unheard)
+        await self._open_log()
+        reason = await self._env.run_in_db_thread(lambda: self._own.waiting)
+        if reason is not None:
+            jsonlog.event("sequencing.waits", reason=reason)
+
+    async def run(self) -> None:
+        """Ask silent agencies again for their copies of this log; open a new log when nothing forbids this.
+
+        That may be later than the last answer, for example after the clock was corrected. Gossip pauses for
+        an agency that gives false answers. This method still asks the agency every minute, because the agency
+        may have this log.
+        """
+        interval_s = self._config.pull_interval_s
+        asked_at = dict.fromkeys(self._own.gate.unheard, loop_time())
+        while True:
+            await asyncio.sleep(jitter(self._env.random, interval_s))
+            now = loop_time()
+            due = {name: self._client.backoff.due_at(name) for name in self._own.gate.unheard}
+            unheard = [
+                name for name, at in due.items() if min(at, asked_at.get(name, 0) + PEER_PAUSE_MAX_S) <= now
+            ]
+            asked_at |= dict.fromkeys(unheard, now)
+            try:
+                await self._ask_peers(unheard)
+                await self._open_log()
+            except LedgerError as error:  # a full disk: tried again with the next round
+                jsonlog.fault("founding.failed", error)
+
+    async def _ask_peers(self, agencies: Sequence[str]) -> None:
+        """Ask agencies for their copies of this log.
+
+        If the database was moved, ask only when no other process answers as this node.
+        """
+        is_moved = self._own.gate.reason(Cause.PLACE_UNCONFIRMED) is not None
+        duplicate_at = await self._find_duplicate_node() if is_moved else None
+        self._own.gate.set_duplicate(duplicate_at)
+        if duplicate_at is None:
+            await asyncio.gather(*(self._ask_peer(name) for name in agencies))
+        if is_moved:
+            await self._env.run_in_db_thread(self._own.confirm_place)
+
+    async def _find_duplicate_node(self) -> str | None:
+        """Return the address at which another process answers as this node, or None."""
+        for url in self._peers.own_addresses:
+            with contextlib.suppress(LedgerError):
+                status = await drive(self._env.exchange, url, fetch_json("/v1/status"))
+                if is_copy(status, self._config.agency, self._process):
+                    return url
+        return None
+
+    async def _ask_peer(self, agency: str) -> None:
+        """Fetch an agency's newest checkpoint of the own log, and compare it with this database.
+
+        First ask for the agency's time. After enough answers this node's own clock may date entries.
+        """
+        try:
+            await self._client.ask_time(agency)
+            answer = await self._client.drive(agency, lambda: fetch_checkpoint(self._own.origin))
+            try:
+                await self._env.run_in_db_thread(
+                    self._replicas.check_peer_checkpoint, agency, answer[0] if answer else None
+                )
+            except VerificationError:
+                opening = await self._client.drive(agency, lambda: fetch_opening(self._own.origin))
+                if opening is not None and self._own.sequencer.state.size == 0:
+                    await self._env.run_in_db_thread(self._own.check_own_first_leaf, agency, opening)
+                raise
+        except LedgerError as error:
+            self._peers.note_error(agency, error)
+            self._client.fail(agency, error)
+
+    async def _open_log(self) -> None:
+        """Write the log's first entry, if the log is empty and the gate allows it."""
+        if await self._env.run_in_db_thread(self._eras.start_log, self._clock.hour()):
+            jsonlog.event("log.founded", origin=str(self._own.origin))
