@@ -61,21 +61,21 @@ class OutboxSender:
                 client.run(fetch_json("/v1/status"))
             with office.session(signer, shown, 0) as session:
                 findings = session.look_after().findings
-                office.alarms = tuple(finding for finding in findings if finding.word in ALARMS)
+                office.note_alarms(finding for finding in findings if finding.word in ALARMS)
                 self._refresh_rights(session)
                 stopped = session.send().stopped if office.has_rights and session.outbox.waiting() else None
                 if office.has_rights and stopped is None:
                     exchange(session)
             if stopped is not None:
                 raise stopped
-            office.fault = None
+            office.note_fault(None)
         except (Unreachable, ProblemAnswer):
             if not shown.line.is_cancelled:
                 office.note_contact(is_there=False)
         except Conflict:  # a command has locked the workspace, and will send the entries
             pass
         except Exception as error:  # any error: the pages show why nothing is sent
-            office.fault = error
+            office.note_fault(error)
 
     def _refresh_rights(self, session: Session) -> None:
         """Ask the node whether the staff key has rights. If so, requeue entries refused for lack of them."""
@@ -83,6 +83,6 @@ class OutboxSender:
         refused = session.outbox.waiting(with_refused=True)
         without = [stored for stored in refused if stored.reason.partition(":")[0] in WITHOUT_RIGHTS]
         if without or not had_rights or office.is_alone:
-            office.keys = session.colleagues()
+            office.fetch_keys(session)
         if office.has_rights:
             session.outbox.let_wait(without)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, TypeAlias
 
 from ledger.errors import StoreError
 from node.store.database import Database, Schema
@@ -12,6 +12,9 @@ from node.store.sqlite import SqliteDatabase
 
 if TYPE_CHECKING:
     from node.store.postgres import PostgresDatabase
+
+ServerDatabase: TypeAlias = "PostgresDatabase"
+"""The type of a database on a server, for modules that must not load its optional driver."""
 
 
 def open_database(place: Path | str, schemas: Sequence[Schema]) -> Database:
