@@ -19,7 +19,7 @@ from pledger.workspace.enrolment import ListedChild
 from pledger.workspace.file_import import Preview
 
 FIRST_ROWS = 25
-"""Number of rows without doubts that are shown at first."""
+"""Number of rows without doubts that are shown at first. A row with a checkbox is always shown."""
 Places = Mapping[tuple[str, str], str]
 """File and cell, as in `Draft.where`, to a text about the cell."""
 
@@ -78,7 +78,7 @@ class SheetTable:
     headings: Sequence[Heading]
     rows: Sequence[SheetRow]
     hidden: int
-    """Number of hidden rows. Nothing in them is in doubt."""
+    """Number of hidden rows. Nothing in them is in doubt, or left to choose."""
     is_taken: bool
 
 
@@ -127,7 +127,8 @@ def _shows_meaning(text: str, meaning: str) -> bool:
 
 
 def tables_of(preview: Preview, *, shows_all: bool) -> list[SheetTable]:
-    """Return the tables of a file. A long table is cut to the first rows and all rows with a remark."""
+    """Return the tables of a file. A long table is cut to the first rows, and all with a remark or
+    checkbox."""
     cells = cells_of(preview)
     return [
         _sheet_table(table, preview.reading.kind, cells, shows_all=shows_all)
@@ -141,8 +142,9 @@ def _sheet_table(table: TableReading, kind: str, cells: CellVerdicts, *, shows_a
     sure, shown = 0, list[SheetRow]()
     for row in rows:
         is_sure = row.sort == "pupil" and not row.note and not any(cell.notes for cell in row.cells)
-        sure += is_sure
-        if shows_all or not is_sure or sure <= FIRST_ROWS:
+        may_hide = is_sure and not (row.child and (row.child.has_tick or row.child.text))
+        sure += may_hide
+        if shows_all or not may_hide or sure <= FIRST_ROWS:
             shown.append(row)
     return SheetTable(
         title=table.grid.sheet,

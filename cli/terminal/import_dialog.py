@@ -141,7 +141,7 @@ def _ask_until_answered(
             typed = output.ask_choice(
                 f"{child.row.cells['name']}: {child.text}", {YES: say("enrol"), NOTHING: say("do not enrol")}
             )
-            answers["enrol", child.row.cell] = typed or NOTHING
+            answers["enrol", child.row.address] = typed or NOTHING
         for rows in () if questions else unsure:
             choices = {pupil.local_id: f"{pupil.name}, {pupil.class_name}" for pupil in rows.pupils}
             answers[rows.key] = output.ask_choice(
@@ -262,6 +262,8 @@ def _open_problems(preview: Preview, today: datetime.date) -> Iterator[CellProbl
 def _pupil_question(unsure: UnsurePupil) -> str:
     """Return the question that asks which pupil some rows mean, with row numbers, name and reason."""
     rows = ", ".join(map(str, unsure.rows[:MARKS_SHOWN]))
+    if (more := len(unsure.rows) - MARKS_SHOWN) > 0:
+        rows += " " + say("and {count} more", more)
     return f"{say('row {row}', rows)}: {unsure.name}. {translated(unsure.why)}"
 
 

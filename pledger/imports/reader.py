@@ -64,13 +64,14 @@ def _split_csv(text: str, start: int, delimiters: Sequence[str], file: str) -> l
     first = {delimiter: islice(split_text(text, delimiter, start), _FIRST) for delimiter in delimiters}
     best = max(delimiters, key=lambda delimiter: _delimiter_score(first[delimiter]))
     lines = list(split_text(text, best, start))
-    if broken := [line for line in lines if line.fault][:_BROKEN_MAX]:
-        raise ListMalformed(
-            [
-                CellProblem(file=file, row=line.number, value=shown_value(line.cells[0]), text=line.fault)
-                for line in broken
-            ]
-        )
+    if broken := [line for line in lines if line.fault]:
+        problems = [
+            CellProblem(file=file, row=line.number, value=shown_value(line.cells[0]), text=line.fault)
+            for line in broken[:_BROKEN_MAX]
+        ]
+        if (more := len(broken) - _BROKEN_MAX) > 0:
+            problems.append(CellProblem(file=file, text=Sentence("and {count} more", more)))
+        raise ListMalformed(problems)
     return lines
 
 

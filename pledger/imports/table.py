@@ -110,4 +110,4 @@ class TableReading:
     ) -> Row:
         """Build the `Row` for a record from its ``cells``, with the address of its source in the sheet."""
         row, column = self.grid.cell_of(number, place)
-        return Row(row, cells, faults, file=self.grid.file, cell=f"{column}{row}")
+        return Row(row, cells, faults, file=self.grid.file, cell=f"{column}{row}", table=self.number)

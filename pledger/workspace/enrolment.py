@@ -156,8 +156,8 @@ def read_enrolment(
 ) -> Enrolment:
     """Compare a class list with the class register; return each child's state, and drafts for new children.
 
-    ``said`` contains the choices of a person: cell to whether the child is enrolled. With ``again`` the
-    children in the class register are enrolled again.
+    ``said`` contains the choices of a person: `Row.address` to whether the child is enrolled. With ``again``
+    the children in the class register are enrolled again.
     """
     refused = [
         stored
@@ -330,7 +330,7 @@ class _ChildFinder:
         self._namesakes.add(pupil)
         self._seen.add(local_id)
         if not namesakes:
-            return ListedChild(row=row, state="new", pupil=pupil, is_chosen=self._said.get(row.cell, True))
+            return ListedChild(row=row, state="new", pupil=pupil, is_chosen=self._said.get(row.address, True))
         namesake = namesakes[0]
         where = (
             say("left: {left}", namesake.left)
@@ -349,7 +349,7 @@ class _ChildFinder:
         self, row: Row, state: ChildState, pupil: Pupil, text: str, *, is_usual: bool
     ) -> ListedChild:
         """Build a list entry that a person ticks for enrolment; without a choice, ``is_usual`` decides."""
-        choice = self._said.get(row.cell, self._said.get(pupil.local_id))
+        choice = self._said.get(row.address, self._said.get(pupil.local_id))
         return ListedChild(
             row=row,
             state=state,

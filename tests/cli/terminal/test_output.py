@@ -201,6 +201,15 @@ def test_the_columns_of_a_table_line_up_with_letters_of_any_width() -> None:
     assert lines == ["name   mark", "漢字   5", "e\u0301      4", "[b]Ёж  3"]
 
 
+@pytest.mark.parametrize("size", [35, 1000])
+def test_a_long_list_of_answers_says_how_many_are_not_shown(size: int) -> None:
+    """So does the list of the answers that fit a typed text. Each answer can be chosen."""
+    choices = {f"id-{number}": f"Pupil {number}" for number in range(1, size + 1)}
+    with CliRunner().isolation(input=f"pupil\n{size}\n") as (_, errors, _):
+        assert output.ask_choice("Who?", choices) == f"id-{size}"
+        assert errors.getvalue().decode().count(f"and {size - output.CHOICES_SHOWN} more") == 2
+
+
 def test_a_pipe_gets_whole_lines() -> None:
     long = "x" * 300
     assert long in _shown({}, Table(columns=["hash"], rows=[[long]])).stdout
