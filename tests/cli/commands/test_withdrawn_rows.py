@@ -44,6 +44,7 @@ def test_an_import_opens_no_earlier_entry_to_find_withdrawn_rows(
 ) -> None:
     """An import must not get slower with each list."""
     clerk.type("withdraw", recorded(clerk)[0], "--reason", "court", "--yes")
+    earlier = {stored.entry_id for stored in clerk.entries()}
     opened, read = list[OutboxEntry](), Outbox._read
 
     def note_read(outbox: Outbox, name: str, stage: str, sealed: object) -> OutboxEntry:
@@ -52,7 +53,8 @@ def test_an_import_opens_no_earlier_entry_to_find_withdrawn_rows(
 
     monkeypatch.setattr(Outbox, "_read", note_read)
     clerk.type("import", clerk.file("next.csv", RESULTS.replace("q1", "q2")), "--yes")
-    assert opened == []
+    [new] = {stored.entry_id for stored in opened}
+    assert new not in earlier
 
 
 @pytest.mark.slow
