@@ -209,11 +209,13 @@ def test_no_piece_of_an_erased_entry_stays_in_the_folder(sender: Sender) -> None
     old = pieces()
     sender.outbox.update(*(accepted(stored, b"receipt") for stored in entries))
     old |= pieces()
+    with writing(sender.path) as database:  # SQLite leaves such a stale copy only now and then
+        database.execute("PRAGMA secure_delete = OFF")
+        database.execute("INSERT INTO notes VALUES ('copy', ?)", [b"".join(old) * 50])
+        database.execute("DELETE FROM notes WHERE name = 'copy'")
     assert sender.outbox.forget([stored.records[0].hash for stored in entries]) == 35
     on_disk = b"".join(path.read_bytes() for path in sender.folder.iterdir())
     assert not [piece for piece in old if piece in on_disk]
-    with reading(sender.path) as database:
-        assert database.execute("PRAGMA freelist_count").fetchone() == (0,)
 
 
 def test_the_node_is_not_asked_about_an_entry_whose_records_are_all_erased(sender: Sender) -> None:
