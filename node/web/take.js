@@ -92,7 +92,7 @@ async function makeLink(records, secret, way, input) {
   const sealing = await sharedSecret((await sha512(key.seed)).slice(0, 32), BASE_POINT);
   await ask(tab.key, "link", {
     key: key.publicKey,
-    sealed_name: await seal(sealing, encode([nameSecret, name])),
+    sealed_name: await seal("name", sealing, encode([nameSecret, name])),
     records: joined(...records.map((record) => record.record)),
     until: Date.parse(tab.seen.today) / 86400000 + Number(way === PAPER ? PAPER_DAYS : way),
     is_paper: way === PAPER ? 1 : 0

@@ -60,7 +60,7 @@ def seal_colleague_file(file: ColleagueFile, writer: SigningKey, reader: bytes) 
     """Sign the file and encrypt it for the key ``reader``; return the bytes."""
     entries = [format_stored(entry) for entry in file.entries]
     content = _Content(made_ms=file.made_ms, entries=entries, pupils=file.pupils, no_marks=file.no_marks)
-    sealed = crypto.seal(crypto.sealing_key_of(reader), codec.dump(content))
+    sealed = crypto.seal(crypto.Sealed.COLLEAGUE_FILE, crypto.sealing_key_of(reader), codec.dump(content))
     signed = codec.encode([VERSION, writer.public_key, reader, sealed])
     return codec.encode([signed, writer.sign(_DOMAIN + signed)])
 
@@ -79,7 +79,7 @@ def open_colleague_file(data: bytes, reader: SigningKey) -> ColleagueFile:
     writer, wanted, sealed = _parse_signed(data)
     if wanted != reader.public_key:
         raise VerificationError("the file is for another key: ask your colleague to save one for yours")
-    plain = crypto.open_sealed(crypto.sealing_seed_of(reader), sealed)
+    plain = crypto.open_sealed(crypto.Sealed.COLLEAGUE_FILE, crypto.sealing_seed_of(reader), sealed)
     content = codec.load(
         _Content, plain, Sentence("a colleague's file holds made_ms, entries, pupils and no_marks")
     )

@@ -54,7 +54,9 @@ def local(local: LocalAgency) -> LocalAgency:
 
 def submission_of(agency: Agency, entry: Entry, plain: Any, *, sealing: str = "sealing") -> bytes:
     """Return the bytes of a submission with any value as the sealed part."""
-    sealed = crypto.seal(sealing_public_key(seed(f"{agency.name} {sealing}")), codec.encode(plain))
+    sealed = crypto.seal(
+        crypto.Sealed.SUBMISSION, sealing_public_key(seed(f"{agency.name} {sealing}")), codec.encode(plain)
+    )
     return codec.encode([1, entry.header.raw, entry.signature, list(entry.bodies), sealed])
 
 
@@ -438,7 +440,7 @@ def test_garbage_is_a_client_error(local: LocalAgency, value: object) -> None:
     raw = _encodable(value)
     if raw is None:
         return
-    sealed = crypto.seal(sealing_public_key(seed("district sealing")), raw)
+    sealed = crypto.seal(crypto.Sealed.SUBMISSION, sealing_public_key(seed("district sealing")), raw)
     entry = local.agency.enrol("boris").entry
     inside = codec.encode([1, entry.header.raw, entry.signature, [], sealed])
     for response in local.post(raw, inside, b"", raw * 3):

@@ -89,7 +89,9 @@ def test_who_has_a_link_sees_the_records_and_the_name_that_the_school_meant(
     found = link.open()
     assert isinstance(found, dict) and (found["agency"], found["school"]) == ("district", "school-1")
     assert [seen["kind"] for seen in found["records"]] == ["subject_result"] and found["missing"] == 0
-    secret, name = codec.decode(crypto.open_sealed(crypto.sealing_seed_of(link.signer), found["sealed_name"]))
+    secret, name = codec.decode(
+        crypto.open_sealed(crypto.Sealed.NAME, crypto.sealing_seed_of(link.signer), found["sealed_name"])
+    )
     assert name == NAME and name_hash(name, secret).hex() == found["who"]
     school.restart()
     link.node = school.node
