@@ -1,1 +1,1 @@
-"""What nodes ask of each other."""
+"""Talks to the other nodes: polls heads, pulls logs, gathers cosignatures, compares clocks."""

@@ -99,9 +99,16 @@ class StartupCheck:
         is_moved = self._own.gate.reason(Cause.PLACE_UNCONFIRMED) is not None
         duplicate_at = await self._find_duplicate_node() if is_moved else None
         self._own.gate.set_duplicate(duplicate_at)
-        if duplicate_at is None:
-            await asyncio.gather(*(self._ask_peer(name) for name in agencies))
-        if is_moved:
+        if duplicate_at is not None:
+            return
+
+        async def ask(agency: str) -> None:
+            await self._ask_peer(agency)
+            if is_moved:  # with the last answer that is needed: a slow agency must not delay this
+                await self._env.run_in_db_thread(self._own.confirm_place)
+
+        await asyncio.gather(*map(ask, agencies))
+        if is_moved:  # all may have answered a poll before
             await self._env.run_in_db_thread(self._own.confirm_place)
 
     async def _find_duplicate_node(self) -> str | None:

@@ -1,1 +1,1 @@
-"""The log that this node writes."""
+"""The log that this node writes, and the gate that says when it may."""
