@@ -1,1 +1,1 @@
-"""An agency's node, with its configuration and key files."""
+"""An agency's server, in parts that each own their state."""

@@ -1,1 +1,1 @@
-"""Reading and erasing private records."""
+"""Shows and erases private records, and writes down who has read them."""

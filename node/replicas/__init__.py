@@ -1,1 +1,1 @@
-"""All logs that this node holds."""
+"""All logs that this node holds, with their forks, cosignatures and published files."""

@@ -1,1 +1,1 @@
-"""The running node: gossip and other loops, and the process around them."""
+"""Connects the parts, and runs them: loops, process, status, health and metrics."""

@@ -1,1 +1,1 @@
-"""Cosigns other agencies' logs, and counts the cosignatures of each log."""
+"""Cosigns other agencies' logs, and pins their cards."""

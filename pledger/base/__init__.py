@@ -1,1 +1,1 @@
-"""Files, keys, logging and workers."""
+"""Files, key files, logging and worker threads."""

@@ -1,1 +1,1 @@
-"""The HTTP client."""
+"""The HTTP client, which runs these procedures."""

@@ -1,1 +1,1 @@
-"""A ledger as files: reading, writing and publishing."""
+"""A ledger as files: reads, writes and publishes folders and ZIP files."""

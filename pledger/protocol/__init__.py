@@ -1,1 +1,1 @@
-"""Messages and procedures, without I/O."""
+"""Messages between nodes, staff and auditors, and their procedures, without I/O."""

@@ -11,7 +11,7 @@ import pytest
 from cli.main import pledger
 from tests.support.source_texts import ROOT
 
-FOLDERS = ("docs", "docker", "cli", "node", "ledger")
+FOLDERS = ("docs", "docker", "cli", "node", "pledger", "ledger")
 ENDINGS = {".md", ".py", ".toml", ".html", ".js", ".po", ".sh", ".yaml", ".service", ".timer"}
 FILES = [ROOT / "README.md", ROOT / "Makefile"] + [
     path for folder in FOLDERS for path in (ROOT / folder).rglob("*") if path.suffix in ENDINGS

@@ -47,7 +47,7 @@ def worked_out_once() -> Iterator[None]:
     """Replace the functions with their cached versions in every module that has imported them."""
     with contextlib.ExitStack() as stack:
         for name, module in list(sys.modules.items()):
-            if name.startswith(("ledger.", "node.")):
+            if name.startswith(("ledger.", "pledger.", "node.")):
                 for function, remembered in _REMEMBERED.items():
                     if getattr(module, function.__name__, None) is function:
                         stack.enter_context(patch.object(module, function.__name__, remembered))

@@ -105,7 +105,7 @@ ASKING = {"prompt", "confirm", "getchar", "pause", "input", "getpass", "Prompt",
 def test_questions_are_asked_in_one_place_and_each_has_a_flag() -> None:
     asked: set[str] = set()
     for path, tree in trees().items():
-        for function in walk(tree) if path.startswith("cli/") else ():
+        for function in walk(tree) if path.startswith(("cli/", "pledger/", "node/admin/")) else ():
             if isinstance(function, ast.FunctionDef) and any(map(is_question, walk(function))):
                 assert path == "cli/terminal/output.py", f"{path}: {function.name} asks something"
                 asked.add(function.name)
@@ -131,7 +131,11 @@ def test_every_command_that_needs_a_passphrase_takes_it_from_a_file() -> None:
     """The demo is left out, because its keys have no passphrase."""
     asking = {"take_passphrase", "open_session", "_made", "_sign_and_submit", "read_root_key"}
     for path, tree in trees().items():
-        for function in walk(tree) if re.match("cli/(?!commands/demo.py)", path) else ():
+        for function in (
+            walk(tree)
+            if re.match("cli/(?!commands/demo.py)|pledger/(workspace|imports|drafts)|node/admin", path)
+            else ()
+        ):
             if not isinstance(function, ast.FunctionDef):
                 continue
             called = {texts.called(syntax) for syntax in walk(function) if isinstance(syntax, ast.Call)}
