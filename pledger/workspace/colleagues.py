@@ -4,8 +4,9 @@ Each accepted entry goes to every colleague in a file that only the colleague's 
 through a folder that both computers see, or on a USB stick. The colleague's computer accepts an entry only if
 the agency's log has the entry, so nobody can add a false mark. The copies are kept apart from the outbox.
 
-The shared folder has a subfolder for each reader. The reader deletes a file after reading it. The writer
-deletes a file if a record in it was erased, or if nobody has read the file for a month.
+The shared folder has a subfolder for each reader. The reader replaces a file by a signed acknowledgement
+after reading it. The writer writes a file again if it is gone without an acknowledgement. The writer deletes
+a file if a record in it was erased, or if nobody has read the file for a month.
 """
 
 from __future__ import annotations
@@ -18,7 +19,7 @@ from datetime import date
 from pathlib import Path
 
 from ledger import codec
-from ledger.crypto import SigningKey, sealing_key_of
+from ledger.crypto import SIGNATURE_BYTES, SigningKey, is_signature, sealing_key_of
 from ledger.errors import Malformed, StoreError, VerificationError
 from ledger.records.entry import records_root
 from ledger.records.rights import is_kept_by
@@ -48,6 +49,9 @@ COLLEAGUES_MAX = 64
 KEPT_DAYS = 30
 """Days that a file waits in the folder for the reader."""
 _SUFFIX = ".pledger"
+_READ_SUFFIX = ".read"
+"""Suffix of an acknowledgement: the reader's signature over the hash of the file with the same name."""
+_READ_DOMAIN = b"pledger/colleague-file-read/v1\x00"
 _HERE = "here"
 """The reader's program updates this file each time it looks into the folder."""
 _NAMES = "names"
@@ -71,6 +75,8 @@ class Colleague:
     """When the colleague was added (seconds since 1970)."""
     given: Mapping[bytes, int] = field(default_factory=dict, repr=False)
     """Entries that the colleague got, each with the number of records that were erased at that time."""
+    unread: Mapping[str, bytes] = field(default_factory=dict, repr=False)
+    """Name (without suffix) to SHA-256 of each file that the colleague has not acknowledged yet."""
     names_given: bytes = b""
     """Digest of the class register that the colleague got last."""
     lines_taken: Mapping[bytes, bytes] = field(default_factory=dict, repr=False)
@@ -413,7 +419,7 @@ def exchange(session: Session) -> int:
         if colleague.key in sharing:
             updated = _write_for_colleague(session, colleague, _subfolder(folder, colleague.key))
         else:  # if the colleague gets the rights again, all files are written again
-            updated = replace(colleague, given={}, names_given=b"")
+            updated = replace(colleague, given={}, unread={}, names_given=b"")
         current = read_colleagues(session.workspace.home, session.signer)
         if updated != colleague:
             write_colleagues(session.workspace.home, current.with_colleague(updated), session.signer)
@@ -467,6 +473,8 @@ def _take_all(session: Session, folder: Path, sharing: Collection[bytes]) -> int
             continue
         with suppress(Malformed, VerificationError):
             count += take_file(session, data, sharing=sharing).entries
+            signature = session.signer.sign(_READ_DOMAIN + hashlib.sha256(data).digest())
+            replace_file(path.with_suffix(_READ_SUFFIX), signature, mode=PUBLIC_MODE)
             remove_files(path)
     replace_file(folder / _HERE, b"")
     return count
@@ -481,13 +489,46 @@ def _files_in(folder: Path) -> list[Path]:
         return sorted(path for path in folder.glob(f"*{_SUFFIX}") if path.is_file())
 
 
+def _with_acknowledgements(colleague: Colleague, folder: Path, mark: str) -> Colleague:
+    """Read and delete a colleague's acknowledgements; count files that vanished without one as never given.
+
+    ``mark`` is the suffix of the own files.
+    """
+    given, unread, names_given = dict(colleague.given), dict(colleague.unread), colleague.names_given
+    present = set(_files_in(folder))  # first, because the reader acknowledges a file before deleting it
+    for name, digest in colleague.unread.items():
+        path = folder / f"{name}{mark}"
+        if path in present:
+            continue
+        del unread[name]
+        if _is_acknowledged(path.with_suffix(_READ_SUFFIX), digest, colleague.key):
+            continue
+        if not name.startswith(_NAMES):
+            given.pop(bytes.fromhex(name), None)
+        elif name.endswith(names_given.hex()):
+            names_given = b""
+    read = colleague.unread.keys() - unread.keys()
+    remove_files(*((folder / f"{name}{mark}").with_suffix(_READ_SUFFIX) for name in read))
+    return replace(colleague, given=given, unread=unread, names_given=names_given)
+
+
+def _is_acknowledged(path: Path, digest: bytes, reader: bytes) -> bool:
+    """Return whether the file at ``path`` has the reader's signature over the hash of a colleague's file."""
+    try:
+        signature = read_file(path, bytes_max=SIGNATURE_BYTES) if path.is_file() else b""
+    except StoreError:
+        return False
+    return len(signature) == SIGNATURE_BYTES and is_signature(reader, _READ_DOMAIN + digest, signature)
+
+
 def _write_for_colleague(session: Session, colleague: Colleague, folder: Path) -> Colleague:
     """Write new entries and changed names into a colleague's folder, and delete old files.
 
     Returns the colleague with the updated list of entries.
     """
-    now_s, given = session.now().timestamp(), dict(colleague.given)
-    mark = _file_suffix(session.signer.public_key)
+    now_s, mark = session.now().timestamp(), _file_suffix(session.signer.public_key)
+    colleague = _with_acknowledgements(colleague, folder, mark)
+    given, unread = dict(colleague.given), dict(colleague.unread)
     own_files = {path.name.removesuffix(mark): path for path in _files_in(folder) if path.name.endswith(mark)}
     waiting = {entry_id for entry_id in given if entry_id.hex() in own_files}
     erased = {stored.entry_id: len(stored.gone) for stored in _accepted_entries(session, waiting)}
@@ -505,6 +546,7 @@ def _write_for_colleague(session: Session, colleague: Colleague, folder: Path) -
         sealed = seal_colleague_file(file, session.signer, colleague.key)
         # The reader may be another user of this computer.
         replace_file(folder / f"{name}{mark}", sealed, mode=PUBLIC_MODE)
+        unread[name] = hashlib.sha256(sealed).digest()
 
     ids = {*session.outbox.accepted_ids(), *session.shared.accepted_ids()} - given.keys()
     for stored in _accepted_entries(session, ids):
@@ -518,7 +560,7 @@ def _write_for_colleague(session: Session, colleague: Colleague, folder: Path) -
         remove_files(*(path for name, path in own_files.items() if name.startswith(_NAMES)))
         write(f"{_NAMES}-{digest.hex()}", names)  # with a new name: the reader may be deleting the old file
         colleague = replace(colleague, names_given=digest, lines_given=_pupil_digests(names.pupils))
-    return replace(colleague, given=given)
+    return replace(colleague, given=given, unread=unread)
 
 
 def _age_s(path: Path, now_s: float) -> float:
