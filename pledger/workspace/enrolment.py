@@ -14,7 +14,6 @@ import re
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from itertools import count
 from typing import Literal, TypeAlias
 
 from ledger.errors import Malformed
@@ -239,6 +238,8 @@ class _ChildFinder:
         }
         self._similar, self._namesakes = SimilarIds(register.pupils), Namesakes(register.pupils.values())
         self._seen = set[str]()
+        self._last_numbers: dict[str, int] = {}
+        """Class name to the number of the last local id that was made. All smaller numbers are taken."""
 
     def find(self, row: Row) -> ListedChild:
         """Compare a class list's row with the register: the child is known, back again, new, or an error."""
@@ -361,8 +362,11 @@ class _ChildFinder:
 
     def _next_id(self, class_name: str) -> str:
         """Return the next free local id in a class, for lists without local ids."""
-        ids = (f"{class_name}-{number:03}" for number in count(1))
-        return next(local_id for local_id in ids if not self._similar.fault(local_id))
+        number = self._last_numbers.get(class_name, 1)
+        while self._similar.fault(local_id := f"{class_name}-{number:03}"):
+            number += 1
+        self._last_numbers[class_name] = number
+        return local_id
 
     def _pseudonym_for(self, local_id: str, name: str) -> bytes:
         """Return the pseudonym for a child: new, or from a refused or withdrawn enrolment.
