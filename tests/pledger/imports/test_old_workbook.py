@@ -179,8 +179,8 @@ def test_the_declared_size_of_a_sheet_is_ignored(rows: int) -> None:
 
 def test_many_sheets_in_one_place_are_refused() -> None:
     """A thousand names for the same large sheet would make a thousand copies."""
-    name = record(0x0085, struct.pack("<IHBB", 500, 0, 1, 0) + b"a")
-    assert "damaged" in refusal(in_file(record(0x0809, b"\x00\x06") + name * 2 + record(0x000A)))
+    name = record(0x0085, struct.pack("<IHBB", len(BOF + EOF) + 2 * 13, 0, 1, 0) + b"a")
+    assert "BOUNDSHEET" in refusal(in_file(BOF + name * 2 + EOF + BOF + WORD + EOF))
 
 
 BOF, EOF = record(0x0809, struct.pack("<HH", 0x0600, 5)), record(0x000A)
