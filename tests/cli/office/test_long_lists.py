@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from itertools import islice, product
+from itertools import cycle, islice, product
 from typing import Any
 
 import pytest
@@ -25,7 +25,8 @@ ENROL = "Enrol the children with a tick"
 def names(size: int) -> list[str]:
     """Return different names, in alphabetical order."""
     surnames = ("".join(parts) + "нов" for parts in product("БВГЖКЛМНПР", "аиоуя", "бгдклмрстх", "ау"))
-    return [f"{surname} Пётр" for surname in islice(surnames, size)]
+    first_names = cycle(["Пётр", "Глеб", "Марк", "Илья", "Юрий", "Олег", "Иван", "Егор", "Артём", "Фёдор"])
+    return [f"{surname} {next(first_names)}" for surname in islice(surnames, size)]
 
 
 def choose_children(office: OfficeClient, size: int) -> str:
