@@ -27,8 +27,8 @@ _PLACE = struct.Struct("<116xII")
 def read_stream(data: bytes, names: Collection[str]) -> bytes:
     """Return the first stream with a name from ``names`` (capitals) in the OLE container of an XLS file.
 
-    Raises `ValueError`, `LookupError` or `struct.error` if the file is damaged or has no stream with such a
-    name.
+    Raises `ValueError`, `LookupError` or an error of `struct` if the file is damaged or has no stream with
+    such a name.
     """
     shift, directory, length_min, small_table, more_tables, tables = _HEADER.unpack_from(data)
     if shift not in _SECTOR_SHIFTS:
