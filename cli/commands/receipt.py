@@ -26,6 +26,7 @@ from pledger.dossier.sources import HttpSource
 from pledger.errors import Usage
 from pledger.i18n import say
 from pledger.protocol.messages import Procedure
+from pledger.workspace.database import DATABASE_FILE
 from pledger.workspace.outbox import entry_named
 from pledger.workspace.receipts import Cards, ProvenPlace, fetch_place, read_cards
 from pledger.workspace.settings import open_workspace
@@ -97,7 +98,7 @@ def _entry_id(entry: str, home: Path) -> bytes:
         return parse_leaf(leaf).header.entry_id
     if len(entry) == 64:
         return HEX32.convert(entry, None, None)
-    return entry_named(home / "outbox", entry.lower())
+    return entry_named(home / DATABASE_FILE, entry.lower())
 
 
 def _receipt_value(place: ProvenPlace, entry_id: bytes, target: Path) -> dict[str, Any]:

@@ -347,7 +347,7 @@ def lost_command(key: bytes | None, since: datetime.date | None, set_aside: bool
         raise Usage("{home} does not contain the lost key, so it was not archived", home)
     written = _find_entries_of(workspace, lost, since) if since else None
     suspect = f"{written.start.era}:{written.start.index}" if written else ""
-    unsent = count_unsent(workspace.outbox_path) if lost == own_key else None
+    unsent = count_unsent(workspace.database_path) if lost == own_key else None
     kept = put_aside(workspace) if set_aside else None
     steps = _steps_after_loss(workspace.settings, lost.hex(), suspect)
     output.show(

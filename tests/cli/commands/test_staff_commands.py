@@ -376,7 +376,7 @@ def test_a_workspace_whose_files_are_gone_or_odd_gives_errors_and_no_traceback(e
         home / "staff.toml",
         home / "register.sealed",
         home / "staff.key",
-        home / "outbox/outbox.db",
+        home / "workspace.db",
     ):
         data = path.read_bytes()
         for broken in (b"", b"\x00" * 40, data[: len(data) // 2]):

@@ -6,6 +6,7 @@ import pytest
 
 from pledger.errors import ListRefused, Usage
 from pledger.workspace.colleagues import file_for, take_file
+from pledger.workspace.database import writing
 from pledger.workspace.file_import import school_of
 from pledger.workspace.import_memory import ImportMemory
 from pledger.workspace.outbox import refused
@@ -199,7 +200,8 @@ def test_a_lost_outbox_is_made_good_by_enrolling_again(new_clerk: Clerk, nodes: 
     pseudonyms = new_clerk.register().pseudonyms()
     with at_work(new_clerk) as session:
         data = file_for(session, session.signer.public_key)
-    (new_clerk.workspace.outbox_path / "outbox.db").unlink()
+    with writing(new_clerk.workspace.database_path) as database:
+        database.execute("DELETE FROM entries")
     assert new_clerk.register().pseudonyms() == {}
     with at_work(new_clerk) as session:
         take_file(session, data)

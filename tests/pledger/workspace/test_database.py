@@ -17,7 +17,7 @@ from pledger.workspace.database import read_note, reading, write_note, writing
 
 @pytest.fixture
 def path(tmp_path: Path) -> Path:
-    return tmp_path / "d'Artagnan? #1" / "outbox.db"
+    return tmp_path / "d'Artagnan? #1" / "workspace.db"
 
 
 def store(path: Path, value: str) -> None:
@@ -38,7 +38,7 @@ def test_reading_creates_nothing(path: Path) -> None:
 def test_only_the_owner_can_read_folder_file_and_journal(path: Path) -> None:
     with writing(path) as database:
         write_note(database, "note", "text")
-        files = [path.parent, path, path.with_name("outbox.db-journal")]
+        files = [path.parent, path, path.with_name("workspace.db-journal")]
         assert [file.stat().st_mode & 0o777 for file in files] == [0o700, 0o600, 0o600]
 
 
@@ -67,9 +67,9 @@ def test_a_damaged_file_is_named_and_left_as_it_is(path: Path) -> None:
     newer = whole[:60] + (99).to_bytes(4) + whole[64:]  # the place of user_version
     for data in (b"", b"no database" * 20, whole[: len(whole) // 2], whole[:100].ljust(len(whole)), newer):
         path.write_bytes(data)
-        with pytest.raises(StoreError, match=r"outbox\.db: .*is damaged.*backup"):
+        with pytest.raises(StoreError, match=r"workspace\.db: .*is damaged.*backup"):
             stored(path)
-        with pytest.raises(StoreError, match=r"outbox\.db: .*is damaged.*backup"):
+        with pytest.raises(StoreError, match=r"workspace\.db: .*is damaged.*backup"):
             store(path, "new")
         assert path.read_bytes() == data
 

@@ -16,10 +16,9 @@ from ledger.records.record import Record
 from pledger.errors import Usage
 from pledger.protocol.messages import ProblemDocument, Response, Unreachable
 from pledger.protocol.submission import Submission
-from pledger.workspace.database import reading, writing
+from pledger.workspace.database import DATABASE_FILE, reading, writing
 from pledger.workspace.delivery import Delivery, send_waiting, sign_records
 from pledger.workspace.outbox import (
-    DATABASE_FILE,
     EntryCache,
     Outbox,
     OutboxEntry,
@@ -28,6 +27,7 @@ from pledger.workspace.outbox import (
     entry_named,
     refused,
 )
+from pledger.workspace.sealed import SealedStore
 from tests.ledger.records.test_portfolio import withdrawal
 from tests.pledger.workspace.test_register import change, enrolment, pupil
 from tests.support.damaged_bytes import flipped, truncated
@@ -43,6 +43,7 @@ from tests.support.staff_workspace import (
     receipt,
     repetition,
     staff_key,
+    store_in,
     target,
 )
 
@@ -56,7 +57,7 @@ class Sender:
 
     def __post_init__(self) -> None:
         self.random = randomness()
-        self.outbox = Outbox(self.folder, staff_key(), self.random)
+        self.outbox = Outbox(store_in(self.folder))
         self.author = author(staff_key(), self.world, self.random)
 
     @property
@@ -113,7 +114,7 @@ def test_nothing_of_a_pupil_can_be_read_from_the_disk_without_the_staff_key(send
     canaries = (b"subject_result", b"school-1", stored.records[0].pseudonym, b"list.csv")
     assert not any(canary in data for canary in canaries)
     with pytest.raises(VerificationError, match="another staff key"):
-        Outbox(sender.folder, key("stranger"), sender.random).entries()
+        Outbox(SealedStore(sender.path, key("stranger"))).entries()
 
 
 def test_a_changed_row_is_never_read_as_an_entry(sender: Sender) -> None:
@@ -124,7 +125,7 @@ def test_a_changed_row_is_never_read_as_an_entry(sender: Sender) -> None:
     for spoiled in [*list(flipped(sealed))[::401], *list(truncated(sealed))[::401], "text"]:
         with writing(sender.path) as database:
             database.execute("UPDATE entries SET sealed = ?", [spoiled])
-        with pytest.raises(VerificationError, match=f"outbox.db: entry {stored.entry_id.hex()} is damaged"):
+        with pytest.raises(VerificationError, match=f"workspace.db: .*{stored.entry_id.hex()}.* damaged"):
             sender.outbox.entries()
 
 
@@ -142,7 +143,7 @@ def test_a_list_is_kept_whole_or_not_at_all(sender: Sender, monkeypatch: pytest.
     [small] = sign_records([record()], [""], sender.author)
     [large] = sign_records([record(number=number) for number in range(1, 301)], [""] * 300, sender.author)
     with monkeypatch.context() as patch:
-        patch.setattr("pledger.workspace.database._PRAGMAS", ["PRAGMA max_page_count = 12"])
+        patch.setattr("pledger.workspace.database._PRAGMAS", ["PRAGMA max_page_count = 16"])
         with pytest.raises(StoreError, match="free some space"):
             sender.outbox.put(small, large)
         assert sender.outbox.waiting() == []
@@ -192,8 +193,8 @@ def test_an_accepted_entry_never_waits_again(sender: Sender) -> None:
 def test_entries_are_counted_and_named_without_the_key(sender: Sender) -> None:
     [first], [second], _ = (sender.sign(1, number=number) for number in range(3))
     sender.outbox.update(accepted(first, b"receipt"), refused(second, "why"))
-    assert count_unsent(sender.folder) == 2
-    assert entry_named(sender.folder, first.entry_id.hex()[:8]) == first.entry_id
+    assert count_unsent(sender.path) == 2
+    assert entry_named(sender.path, first.entry_id.hex()[:8]) == first.entry_id
 
 
 def test_no_piece_of_an_erased_entry_stays_in_the_folder(sender: Sender) -> None:
@@ -243,17 +244,15 @@ def test_a_list_takes_one_signature_for_each_4096_records(sender: Sender) -> Non
     records = [record(number=number) for number in range(RECORDS_MAX + 1)]
     entries = sign_records(records, [f"7 row {number}" for number in range(len(records))], sender.author)
     sender.outbox.put(*entries)
-    waiting = Outbox(sender.folder, staff_key(), sender.random).waiting()
+    waiting = Outbox(store_in(sender.folder)).waiting()
     assert [len(stored.records) for stored in waiting] == [RECORDS_MAX, 1]
     assert [stored.entry_id for stored in waiting] == [stored.entry_id for stored in entries]
-    assert [
-        len(stored.records) for stored in Outbox(sender.folder, staff_key(), sender.random).entries()
-    ] == [RECORDS_MAX, 1]
+    assert [len(stored.records) for stored in Outbox(store_in(sender.folder)).entries()] == [RECORDS_MAX, 1]
 
 
 def test_entries_are_sent_in_the_order_of_signing_despite_the_clock(sender: Sender) -> None:
     signed = [entry for number in range(0, 60, 10) for entry in sender.sign(1, number=number)]
-    sender.outbox = Outbox(sender.folder, staff_key(), sender.random)
+    sender.outbox = Outbox(store_in(sender.folder))
     sender.author = replace(sender.author, now_ms=0)
     signed += sender.sign(1, number=90)
     assert [entry.entry_id for entry in sender.outbox.waiting()] == [entry.entry_id for entry in signed]
@@ -375,7 +374,7 @@ def test_a_new_era_is_asked_about_an_entry_of_which_a_record_was_erased(sender: 
 def test_an_erased_record_leaves_the_cache_too(sender: Sender) -> None:
     """The office caches entries for days."""
     cache: EntryCache = {}
-    outbox = Outbox(sender.folder, staff_key(), sender.random, cache=cache)
+    outbox = Outbox(store_in(sender.folder), cache=cache)
     [stored] = sender.sign(2)
     for state in (stored, accepted(stored, b"receipt"), accepted(stored, b"receipt", cosigned=("sport",))):
         outbox.update(state)

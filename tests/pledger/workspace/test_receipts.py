@@ -26,14 +26,24 @@ from pledger.protocol.messages import (
     format_problem,
 )
 from pledger.protocol.submission import open_submission
-from pledger.workspace.database import writing
+from pledger.workspace.database import DATABASE_FILE, writing
 from pledger.workspace.delivery import sign_records
-from pledger.workspace.outbox import DATABASE_FILE, Outbox, OutboxEntry, accepted
+from pledger.workspace.outbox import Outbox, OutboxEntry, accepted
 from pledger.workspace.receipts import Renewal, read_cards, renew
 from pledger.workspace.settings import Target
 from tests.support.damaged_bytes import flipped
 from tests.support.memory_ledger import Log, World, key, record, seed
-from tests.support.staff_workspace import AGENCY, author, conflict, down, drive, randomness, staff_key, target
+from tests.support.staff_workspace import (
+    AGENCY,
+    author,
+    conflict,
+    down,
+    drive,
+    randomness,
+    staff_key,
+    store_in,
+    target,
+)
 
 QUORUM = ("centre", "sport", AGENCY)
 Answer = Response | Exception
@@ -121,7 +131,7 @@ class ReceiptHolder:
     @property
     def outbox(self) -> Outbox:
         """The outbox as the next command opens it."""
-        return Outbox(self.folder, staff_key(), self.random)
+        return Outbox(store_in(self.folder))
 
     def accept(self, *records: Record) -> OutboxEntry:
         """Sign an entry and let the node take it, with a plain receipt."""
@@ -332,7 +342,7 @@ def test_a_disk_that_takes_nothing_is_told(holder: ReceiptHolder, monkeypatch: p
         raise StoreError(f"{path}: no space left")
 
     with monkeypatch.context() as patch:
-        patch.setattr("pledger.workspace.outbox.writing", full)
+        patch.setattr("pledger.workspace.sealed.writing", full)
         with pytest.raises(StoreError):
             holder.look()
     assert holder.only() == plain
