@@ -428,7 +428,7 @@ def _let_family_decide(run: DemoRun) -> str:
 
         def enter_form(action: str, **arguments: Any) -> bytes:
             """Enter and confirm a form. Return the hash of its record."""
-            form = {"scan": os.urandom(32), "signed_on": today.isoformat(), "slip": slip.number}
+            form = {"scan": os.urandom(32), "signed_on": today.isoformat(), "slip": slip.id}
             entered = enter(clerk, pupil, PAPER, action=action, arguments=arguments, **form)
             if entered.number:  # forms that show or erase records need two clerks
                 entered = countersign(colleague, find_waiting(colleague, entered.number))

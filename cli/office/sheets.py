@@ -71,7 +71,7 @@ WISHES = (
 SIGNED = (
     Sentence("Signed by"),
     Sentence("Name, day, signature:"),
-    Sentence("The number on my slip, if I have one:"),
+    Sentence("The number on my slip, if I have one and have never opened it:"),
 )
 KNOW = (
     Sentence("You need not sign anything: then nothing changes at school"),

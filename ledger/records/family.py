@@ -34,6 +34,7 @@ from ledger.records.requests import (
     PortfolioRecords,
     envelope_of,
     request_value,
+    slip_of,
 )
 from ledger.records.rights import last_day_of, may_ask, may_take_back
 from ledger.sentence import Sentence
@@ -97,6 +98,14 @@ def act_of(asked: Envelope, held: PortfolioRecords) -> RequestedRecord | None:
     return make(asked, held, key)
 
 
+def act_request(asked: Envelope, held: PortfolioRecords) -> dict[str, Any]:
+    """Return the map that an act stores under ``request``: the signed request, and the id of its key's slip.
+
+    `act_of` must have accepted the request.
+    """
+    return request_value(asked) | {"slip": slip_of(held.keys()[asked.key])}
+
+
 def act_fault(record: Record, held: PortfolioRecords) -> str:
     """Return why the family's signed request in a record does not justify the record; "" if it does.
 
@@ -110,10 +119,11 @@ def act_fault(record: Record, held: PortfolioRecords) -> str:
     try:
         asked = envelope_of(record)
         asked.check()
-        act = act_of(asked, held.including_ended)
+        ever = held.including_ended
+        act = act_of(asked, ever)
     except LedgerError as error:
         return Sentence("{problem}", error)
-    if act != (record.kind, record.fields, record.supersedes) or record.request != request_value(asked):
+    if act != (record.kind, record.fields, record.supersedes) or record.request != act_request(asked, ever):
         return Sentence("the family's request does not say this")
     if any(request.id == asked.id for act_record, request in held.acts() if act_record.hash != record.hash):
         return Sentence("the family's request is in another record already")
@@ -136,7 +146,8 @@ def _open_slip(asked: Envelope, _: PortfolioRecords, key: Record | None) -> Requ
     is_slip = key.fields["made_by"] == "agency"
     if is_slip and asked.day > last_day_of(key):
         return None
-    return RequestedRecord(KEY_KIND, {**key.fields, "key": new.hex(), "made_by": "family"}, key.hash)
+    fields = {**key.fields, "key": new.hex(), "made_by": "family", "slip": slip_of(key)}
+    return RequestedRecord(KEY_KIND, fields, key.hash)
 
 
 def _dispute(asked: Envelope, held: PortfolioRecords, _: Record | None) -> RequestedRecord | None:

@@ -11,8 +11,10 @@ action        arguments                                    record
               signed_on, slip}``                           create
 ``slip``      ``{pseudonym, key, slip_signature, holder,   ``family_key``, made by the agency
               scope, who}``
-``end_slip``  ``{pseudonym, record, reason}``              ends a ``family_key``
+``end_slip``  ``{pseudonym, slip, reason}``                ends the newest ``family_key`` of the slip
 ============  ===========================================  ==============================================
+
+``slip`` is the id of a slip. A form names the unopened slip of its signer, or no slip ("").
 
 One member of staff may enter an objection or restriction, and may end a slip. All other requests need a
 second member, who signs ``confirm`` over the id of the first request. So no clerk alone speaks for a family,
@@ -36,8 +38,10 @@ from ledger.records.requests import (
     envelope_of,
     request_value,
     second_of,
+    slip_number,
+    slip_of,
 )
-from ledger.records.rights import SLIP_DOMAIN, needs_confirmation
+from ledger.records.rights import SLIP_DOMAIN, has_full_rights, may_take_back_on_paper, needs_confirmation
 from ledger.sentence import Sentence
 
 ON_PAPER = ("dispute", "restrict", "allow", "erase", "withdraw")
@@ -86,6 +90,13 @@ def request_fault(record: Record, held: PortfolioRecords) -> str:
         return Sentence("this request of the staff is in another record already")
     if first.name == PAPER and any(scan_of(other) == scan_of(record) for other, _ in others):
         return Sentence("this form is recorded already: the family must sign a new one")
+    taken_back = held.live.get(record.supersedes or b"") if first.name == PAPER else None
+    if taken_back is not None and not may_take_back_on_paper(taken_back, held):
+        return Sentence(
+            "slip {number} asked for this, and only this slip can take it back: if the slip is lost, end it "
+            "first",
+            slip_number(held.asker_of(taken_back)),
+        )
     return TAKES_TWO if second is None and needs_confirmation(first, act.kind, act.fields) else ""
 
 
@@ -142,12 +153,14 @@ def _record_of_form(first: Envelope, held: PortfolioRecords, last: Envelope) -> 
             "arguments": dict(arguments),
             "scan": bytes(scan),
             "signed_on": str(signed_on),
-            "slip": str(),
+            "slip": str(slip),
             **rest,
         } if not rest and name in ON_PAPER and len(scan) == HASH_BYTES:
             _check_signed_on(signed_on, first)
         case _:
             raise Malformed("paper has {pseudonym, action, arguments, scan, signed_on, slip}")
+    if slip:
+        _check_named_slip(slip, name, held)
     asked = replace(first, arguments=arguments, created_ms=last.created_ms)
     act = ACTIONS[name](asked, held, None)
     if act is None:
@@ -156,6 +169,21 @@ def _record_of_form(first: Envelope, held: PortfolioRecords, last: Envelope) -> 
             "wrong"
         )
     return act
+
+
+def _check_named_slip(slip: str, action: str, held: PortfolioRecords) -> None:
+    """Raise `Malformed` unless a form with this action may name the slip with the id ``slip``."""
+    printed = held.printed(slip)
+    if printed is None or printed.hash not in held.live:
+        if held.was_opened(slip) and slip in held.slips():
+            raise Malformed(
+                "slip {number} was opened, so no form speaks for it: its holder uses the family's page, or "
+                "has the slip ended as lost, or signs a form without a number",
+                slip_number(slip),
+            )
+        raise Malformed("there is no such slip in force")
+    if action != "dispute" and not has_full_rights(printed):
+        raise Malformed("slip {number} is for viewing only", slip_number(slip))
 
 
 def _check_signed_on(text: str, first: Envelope) -> None:
@@ -197,16 +225,21 @@ def _record_of_slip(first: Envelope, _: PortfolioRecords, __: Envelope) -> Reque
 
 
 def _end_slip(first: Envelope, held: PortfolioRecords, _: Envelope) -> RequestedRecord:
-    """Build the record that cancels a family's access slip; raise `Malformed` if the slip is not in force."""
+    """Build the record that cancels a family's access slip; raise `Malformed` if the slip is not in force.
+
+    The request names the slip and not its key, which a barred parent could change again and again.
+    """
     match first.arguments:
-        case {"pseudonym": bytes(), "record": bytes(name), "reason": str(reason), **rest} if (
+        case {"pseudonym": bytes(), "slip": str(slip), "reason": str(reason), **rest} if (
             not rest and reason in _REASONS
         ):
-            old = held.live.get(name)
-            if old is None or old.kind != KEY_KIND:
+            keys = [key for key in held.all_keys() if slip_of(key) == slip]
+            replaced = {key.supersedes for key in keys}
+            newest = next((key for key in keys if key.hash in held.live and key.hash not in replaced), None)
+            if newest is None:
                 raise Malformed("there is no such slip in force")
-            return RequestedRecord(KEY_KIND, {"reason_code": reason}, name)
-    raise Malformed("end_slip has {pseudonym, record, reason}")
+            return RequestedRecord(KEY_KIND, {"reason_code": reason}, newest.hash)
+    raise Malformed("end_slip has {pseudonym, slip, reason}")
 
 
 _MAKE = {PAPER: _record_of_form, "slip": _record_of_slip, "end_slip": _end_slip}

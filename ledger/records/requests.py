@@ -31,6 +31,8 @@ MS_PER_DAY = 86_400_000
 KEY_KIND = "family_key"
 PAPER = "paper"
 """Name of the request by which staff enter a form that the family signed."""
+SLIP_NUMBER_DIGITS = 8
+"""Hex digits of a slip's id that people read out and compare."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -175,32 +177,31 @@ class PortfolioRecords:
             if old is not None and old.kind == KEY_KIND and after.fields.get("made_by") != "family":
                 yield old, after
 
-    def slip_of(self, key: bytes) -> Record | None:
-        """Return the record of the printed access slip from which a family's key descends, or None.
+    def all_keys(self) -> list[Record]:
+        """Return every record that registered an access key for the pupil's family, current or replaced."""
+        return [record for record in self.known.values() if record.kind == KEY_KIND]
 
-        A slip gets a new key when the family opens the slip or chooses new digits. All keys of the slip have
-        the same result.
-        """
-        known = self.known
-        records = (record for record in known.values() if record.fields.get("key") == key.hex())
-        record = next(records, None)
-        while record is not None and record.fields["made_by"] == "family":
-            record = known.get(record.supersedes or b"")
-        return record
+    def key_record(self, key: bytes) -> Record | None:
+        """Return the record, current or replaced, that registered a public key; None if there is none."""
+        return next((record for record in self.all_keys() if record.fields["key"] == key.hex()), None)
+
+    def slips(self) -> set[str]:
+        """Return the ids of the slips that are neither ended nor stolen."""
+        return {slip_of(key) for key in self.keys().values()}
+
+    def printed(self, slip: str) -> Record | None:
+        """Return the record by which staff registered the slip with this id; None if there is none."""
+        printed = (key for key in self.all_keys() if key.fields["made_by"] == "agency")
+        return next((key for key in printed if slip_of(key) == slip), None)
+
+    def was_opened(self, slip: str) -> bool:
+        """Return whether a family has ever chosen digits for the slip with this id."""
+        return any(key.fields["made_by"] == "family" and slip_of(key) == slip for key in self.all_keys())
 
     def is_stolen(self, key: Record) -> bool:
         """Return whether a family's key descends from an access slip that a stolen staff key registered."""
-        slip = self.slip_of(bytes.fromhex(key.fields["key"])) if self.stolen else None
+        slip = self.printed(slip_of(key)) if self.stolen else None
         return slip is not None and slip.hash in self.stolen
-
-    def number_of_slip(self, key: bytes) -> str:
-        """Return the number printed on the access slip from which a family's public key descends."""
-        slip = self.slip_of(key)
-        return number_of(key if slip is None else bytes.fromhex(slip.fields["key"]))
-
-    def number_of_key(self, key: Record) -> str:
-        """Return the number printed on the access slip from which the key in this record descends."""
-        return self.number_of_slip(bytes.fromhex(key.fields["key"]))
 
     def acts(self) -> Iterator[tuple[Record, Envelope]]:
         """Yield each record, current or not, that a family's or staff's request created, with the request."""
@@ -209,20 +210,52 @@ class PortfolioRecords:
                 yield record, envelope_of(record)
 
     def asker_of(self, act: Record) -> str:
-        """Return who asked for the record ``act``: the number of that family member's access slip.
+        """Return the id of the slip whose voice the record ``act`` is, or `PAPER`.
 
-        For a paper form this is the number that the form names, or `PAPER` if the form names no slip.
+        Nothing proves who has signed a form. So a form is the voice of the slip that it names only until
+        somebody opens this slip. From then on only the slip's key speaks for the slip.
         """
-        asked = envelope_of(act)
-        if asked.name == PAPER:
-            return str(asked.arguments["slip"]) or PAPER
-        return self.number_of_slip(asked.key)
+        slip = named_slip(act)
+        is_form = envelope_of(act).name == PAPER
+        return PAPER if not slip or (is_form and self.was_opened(slip)) else slip
 
 
-def number_of(key: bytes) -> str:
-    """Hash a family's public key to the 8 hex digits that are printed on the access slip to identify the
-    key."""
-    return hashlib.sha256(key).hexdigest()[:8]
+def slip_id(printed_key: bytes) -> str:
+    """Return the id of the slip on which staff printed this public key: its SHA-256 in 64 hex digits.
+
+    The id is not the hash of the slip's record, so that it stays the same if staff have to register the slip
+    again after a restore.
+    """
+    return hashlib.sha256(printed_key).hexdigest()
+
+
+def slip_of(key: Record) -> str:
+    """Return the id of the slip to which the record of a family's access key belongs.
+
+    The node copies the id into each key that a family chooses. The chosen key has no influence on the id.
+    """
+    if key.fields["made_by"] == "family":
+        return str(key.fields["slip"])
+    return slip_id(bytes.fromhex(key.fields["key"]))
+
+
+def named_slip(act: Record) -> str:
+    """Return the id of the slip whose key signed the request in a record, or which the staff's request names.
+
+    Returns "" if there is none. `PortfolioRecords.asker_of` decides whether the act is this slip's voice.
+    """
+    slip = (act.request or {}).get("slip") or envelope_of(act).arguments.get("slip")
+    return slip if type(slip) is str else ""
+
+
+def slip_number(slip: str) -> str:
+    """Shorten a slip's id to the number that is printed on the slip. The number decides nothing."""
+    return slip[:SLIP_NUMBER_DIGITS]
+
+
+def number_of(printed_key: bytes) -> str:
+    """Return the number that is printed on the slip with this public key."""
+    return slip_number(slip_id(printed_key))
 
 
 def request_value(envelope: Envelope, second: Envelope | None = None) -> dict[str, Any]:
@@ -248,6 +281,6 @@ def second_of(record: Record) -> Envelope | None:
 def _envelope(value: object) -> Envelope:
     """Parse a signed request from the stored map ``{raw, signature}``; raise `Malformed` if invalid."""
     match value:
-        case {"raw": bytes(raw), "signature": bytes(signature), **rest} if set(rest) <= {"second"}:
+        case {"raw": bytes(raw), "signature": bytes(signature), **rest} if set(rest) <= {"second", "slip"}:
             return parse_envelope(raw, signature)
     raise Malformed("a record's request is {raw, signature}")

@@ -17,7 +17,7 @@ from ledger.records.family import RequestedRecord
 from ledger.records.paper import CONFIRM, DAYS_TO_CONFIRM, NUMBER_DIGITS, TAKES_TWO, paper_act, pseudonym_of
 from ledger.records.portfolio import Portfolio, RecordAuthor, judge, portfolio_records
 from ledger.records.record import Record
-from ledger.records.requests import KEY_KIND, PAPER, Envelope, envelope_of, request_value
+from ledger.records.requests import KEY_KIND, PAPER, Envelope, envelope_of, request_value, slip_of
 from ledger.records.rights import is_coming_of_age_slip, may_confirm, may_speak_for
 from ledger.rules import violation
 from ledger.sentence import Sentence
@@ -107,7 +107,7 @@ class PaperRequests:
             journal.expire_unconfirmed(first.id)
         if record.kind == KEY_KIND:
             held = portfolio_records(self.access.portfolio(pseudonym))
-            journal.forget_visits(pseudonym, [held.number_of_key(key) for key, _ in held.ended_keys()])
+            journal.forget_visits(pseudonym, [slip_of(key) for key, _ in held.ended_keys()])
         return {"record": record.hash}
 
     def _confirm(self, asked: SignedRequest, author: Author, request: bytes, hour: int) -> dict[str, Any]:

@@ -483,7 +483,7 @@ async function act(action, details) {
 // This slip's acts, and the one that is to be undone.
 function recordStatus(record) {
   const acts = tab.seen.records.filter(
-    (one) => one.asked_by === tab.seen.key.number || (record && hex(one.record) === hex(record))
+    (one) => one.asked_by === tab.seen.key.slip || (record && hex(one.record) === hex(record))
   );
   return acts
     .map((one) => hex(one.record) + one.state)
@@ -563,9 +563,9 @@ function newLine(record) {
 function wishesToErase() {
   const {records, key} = tab.seen;
   const open = records.filter(
-    (act) => act.state === "live" && ![key.number, "paper"].includes(act.asked_by) && hides(act) && !hides(act).destroyed_on
+    (act) => act.state === "live" && act.asked_by !== key.slip && hides(act) && !hides(act).destroyed_on
   );
-  const isMine = (kind) => records.some((act) => act.state === "live" && act.asked_by === key.number && (act.fields.kinds || []).includes(kind));
+  const isMine = (kind) => records.some((act) => act.state === "live" && act.asked_by === key.slip && (act.fields.kinds || []).includes(kind));
   return key.scope === "full"
     ? open
         .filter((act) => !act.fields.kinds.every(isMine))
@@ -603,7 +603,7 @@ function news() {
   const {visits, today, records, looks, key} = tab.seen;
   const day = visits.map(dayOf).filter((one) => one < today).pop();
   if (!day) return [];
-  const fresh = records.filter((record) => record.on >= day && record.state === "live" && record.asked_by !== key.number);
+  const fresh = records.filter((record) => record.on >= day && record.state === "live" && record.asked_by !== key.slip);
   const asked = fresh.filter((record) => record.asked_by);
   const kinds = grouped(fresh.filter((record) => !record.asked_by), (record) => record.kind);
   const askers = grouped(looks.filter((look) => dayOf(look.hour) >= day).sort((one, other) => one.hour - other.hour), whoText);
@@ -806,12 +806,12 @@ function authorText(author) {
   return [titleOf("role", author.role), unitName(author.school)].filter(Boolean).join(", ");
 }
 
-function askerText(number) {
-  if (number === "paper") return t("the family, on paper");
-  if (number === tab.seen.key.number) return t("you");
-  const others = tab.seen.keys.filter((key) => key.holder === "guardian" && key.number !== tab.seen.key.number);
-  const isParent = others.length === 1 && others[0].number === number && !others[0].is_ended; // not an own slip that was lost
-  return isParent ? t("the other parent") : t("the family, {number}", {number});
+function askerText(slip) {
+  if (slip === "paper") return t("the family, on paper");
+  if (slip === tab.seen.key.slip) return t("you");
+  const others = tab.seen.keys.filter((key) => key.holder === "guardian" && key.slip !== tab.seen.key.slip);
+  const isParent = others.length === 1 && others[0].slip === slip && !others[0].is_ended; // not an own slip that was lost
+  return isParent ? t("the other parent") : t("the family, {number}", {number: slip.slice(0, 8)});
 }
 
 function readerText([role, pairs]) {
@@ -877,7 +877,7 @@ function looked() {
       "li",
       {},
       [
-        key.number === tab.seen.key.number ? tab.slipNumber + " (" + t("this one") + ")" : key.number,
+        key.slip === tab.seen.key.slip ? tab.slipNumber + " (" + t("this one") + ")" : key.number,
         titleOf("holder", key.holder),
         titleOf("scope", key.scope),
         key.is_open ? t("opened") : t("not opened yet"),
@@ -1135,7 +1135,7 @@ function hides(act) {
 // What becomes of a record that somebody wants erased: no parent destroys it alone.
 function fate(hidden) {
   if (hidden.destroyed_on) return t("hidden, destroyed on {day}", {day: dayText(hidden.destroyed_on)});
-  const own = tab.seen.records.filter((act) => act.state === "live" && act.asked_by === tab.seen.key.number);
+  const own = tab.seen.records.filter((act) => act.state === "live" && act.asked_by === tab.seen.key.slip);
   return own.some((act) => act.kind === "request" && act.fields.kinds.includes(hidden.kind))
     ? t("hidden; destroyed when the other parent agrees")
     : t("hidden");
@@ -1173,8 +1173,8 @@ function wishes() {
 // Each slip takes back its own; one that decides also what has records shown or erased, and what one clerk entered.
 function mayUndo(act) {
   const {key} = tab.seen;
-  const isOpenToAll = key.holder === "pupil" || act.asked_by === "paper" || ["request", "consent"].includes(act.kind);
-  return act.asked_by === key.number || (key.scope === "full" && isOpenToAll);
+  const isOpenToAll = key.holder === "pupil" || act.staff.length === 1 || ["request", "consent"].includes(act.kind);
+  return act.asked_by === key.slip || (key.scope === "full" && isOpenToAll);
 }
 
 function undo(wish) {

@@ -14,7 +14,7 @@ from typing import Any
 from ledger.errors import Malformed
 from ledger.records.paper import CONFIRM, NUMBER_DIGITS, pseudonym_of
 from ledger.records.record_types import RecordSchema
-from ledger.records.requests import PAPER, Envelope, parse_envelope
+from ledger.records.requests import PAPER, Envelope, number_of, parse_envelope, slip_number
 from ledger.records.slip import draw_digits
 from ledger.records.vocabulary import PURPOSES
 from ledger.sentence import Sentence, joined
@@ -104,6 +104,20 @@ def family_of(session: Session, pupil: Pupil) -> dict[str, Any]:
     return _ask(session, "family", pseudonym=pupil.pseudonym)
 
 
+def find_slip(session: Session, pupil: Pupil, number: str) -> str:
+    """Return the id of the pupil's slip with the number that is written on a form; "" for no number.
+
+    The family sees this query. Raises `Usage` if the pupil has no such slip in force.
+    """
+    if not number:
+        return ""
+    slips = (slip for slip in family_of(session, pupil)["slips"] if not slip["is_ended"])
+    ids = [str(slip["slip"]) for slip in slips if slip_number(slip["slip"]) == number.lower()]
+    if len(ids) != 1:
+        raise Usage("this pupil has no slip {number} in force: compare the number, or leave it out", number)
+    return ids[0]
+
+
 def pupil_of(session: Session, waiting: UnconfirmedRequest) -> Pupil:
     """Return the pupil whom a colleague's unconfirmed request is about; raise `Usage` if the class register
     lacks the pupil.
@@ -154,15 +168,34 @@ def sentences_for_family(
 
 
 def describe_request(request: Envelope) -> Sentence:
-    """Return a sentence about a colleague's request, for the second member of staff."""
+    """Return all that decides in a colleague's request, for the second member of staff."""
     arguments = request.arguments
     if request.name == PAPER:
-        return describe_wish(arguments["action"], arguments["arguments"])
-    if arguments["scope"] != "full":
-        return Sentence("a further slip for viewing only")
-    if arguments["holder"] == "pupil":
-        return Sentence("a slip for the pupil, who is eighteen; the parents' slips end")
-    return Sentence("a further slip for a parent")
+        wish = describe_wish(arguments["action"], arguments["arguments"])
+        return joined(" ", [wish, describe_signer(arguments["slip"])])
+    return Sentence("{slip}; its number is {number}", _describe_slip(arguments), number_of(arguments["key"]))
+
+
+def describe_signer(slip: str) -> Sentence:
+    """Return the sentence that says for whom a form counts. ``slip`` is the id of a slip, or ""."""
+    if not slip:
+        return Sentence("The form names no slip, and replaces the request of no parent who has a slip.")
+    return Sentence(
+        "The form counts for the holder of slip {number}, who must have signed it and shown the slip.",
+        slip_number(slip),
+    )
+
+
+def _describe_slip(arguments: Mapping[str, Any]) -> Sentence:
+    """Return for whom a further slip is, and with which rights."""
+    match arguments["holder"], arguments["scope"]:
+        case "pupil", "full":
+            return Sentence("a slip for the pupil, who is eighteen; the parents' slips end")
+        case "pupil", _:
+            return Sentence("a slip for the pupil, for viewing only")
+        case _, "full":
+            return Sentence("a further slip for a parent")
+    return Sentence("a further slip for a parent, for viewing only")
 
 
 def describe_wish(action: str, arguments: Mapping[str, Any]) -> Sentence:

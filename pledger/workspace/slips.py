@@ -19,7 +19,7 @@ from urllib.parse import urlsplit
 from ledger.days import day_number
 from ledger.records.record import Record
 from ledger.records.record_types import school_year
-from ledger.records.requests import KEY_KIND, number_of
+from ledger.records.requests import KEY_KIND, number_of, slip_id, slip_number
 from ledger.records.rights import SLIP_DOMAIN
 from ledger.records.slip import (
     SECRET_BYTES,
@@ -66,9 +66,14 @@ class Slip:
         return format_seed(self.seed)
 
     @property
+    def id(self) -> str:
+        """The id by which requests name the slip."""
+        return slip_id(slip_key(self.seed).public_key)
+
+    @property
     def number(self) -> str:
         """The number by which school and family name the slip."""
-        return number_of(slip_key(self.seed).public_key)
+        return slip_number(self.id)
 
 
 def make_slips(

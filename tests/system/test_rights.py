@@ -61,6 +61,7 @@ TERMS = {"kinds": ["subject_result"], "purpose": "admission", "text": "ab" * 32,
 TERMS |= {"until": (TODAY + datetime.timedelta(days=30)).isoformat()}
 FORM = {"signed_on": TODAY.isoformat(), "slip": ""}
 NO = {"action": "restrict", "arguments": {"scope": "showing"}}
+MARKS = {"kinds": ["subject_result"], "period": ""}
 NUMBERS = ("1234567890123452", "0000000000000000")
 """The numbers by which other agencies find the records that a parent shares."""
 STAFF = {"anna7": OLD, "boris7": OLD, "clara8": SCHOOLS[0], "vera9": SCHOOLS[1]}
@@ -144,9 +145,10 @@ class SchoolDistrict:
         """Return a member of the staff."""
         return Caller(self.agency, key(f"district {name}"), name)
 
-    def opened_slip(self, school: str, *staff: str) -> Caller:
+    def opened_slip(self, school: str, *staff: str, printed: SigningKey | None = None) -> Caller:
         """Let one or two members of staff print a slip of Kim's; return the parent who opened it."""
-        printed, fields = SigningKey(os.urandom(32)), {"holder": "guardian", "scope": "full"}
+        printed = printed or SigningKey(os.urandom(32))
+        fields = {"holder": "guardian", "scope": "full"}
         if len(staff) == 1:
             fields |= {"key": printed.public_key.hex(), "made_by": "agency"}
             slip = record("family_key", pseudonym="kim", school=school, printed=printed, **fields)
@@ -167,6 +169,14 @@ class SchoolDistrict:
         done = self.staff(staff[1]).enter("confirm", request=asked["waits"])
         assert isinstance(done, dict), done
         return done
+
+    def form(self, action: str, arguments: Mapping[str, Any], slip: str = "") -> object:
+        """Let two of the staff enter a form about Kim; return the last answer, which may be a refusal."""
+        form = FORM | {"pseudonym": portfolio_of("kim", OLD), "scan": os.urandom(32), "slip": slip}
+        asked = self.staff("anna7").enter("paper", **form, action=action, arguments=dict(arguments))
+        if isinstance(asked, ProblemDocument):
+            return asked
+        return self.staff("boris7").enter("confirm", request=asked["waits"])
 
     def share(self, parent: Caller, recipient: str) -> bytes:
         """Let a parent show the marks to another agency; return the consent."""
@@ -304,11 +314,8 @@ def test_what_a_barred_parent_shared_ends_with_the_slip(town: SchoolDistrict) ->
     """One clerk ends the slip when a court has decided; what the other parent shares stays."""
     mother, father = town.opened_slip(OLD, "anna7"), town.opened_slip(OLD, "anna7", "boris7")
     consents = [town.share(mother, "north"), town.share(father, "south")]
-    number, portfolio = father.do("see")["key"]["number"], {"pseudonym": portfolio_of("kim", OLD)}
-    slips = town.staff("anna7").enter("family", **portfolio)
-    assert isinstance(slips, dict)
-    [slip] = [slip["record"] for slip in slips["slips"] if slip["number"] == number]
-    assert isinstance(town.staff("anna7").enter("end_slip", **portfolio, record=slip, reason="court"), dict)
+    ending = {"pseudonym": portfolio_of("kim", OLD), "slip": father.do("see")["key"]["slip"]}
+    assert isinstance(town.staff("anna7").enter("end_slip", **ending, reason="court"), dict)
     assert father.ask("see") == {"ended": 1, "stolen": 0}
     assert [is_shared(mother, consent) for consent in consents] == [True, False]
 
@@ -333,6 +340,61 @@ def test_no_name_of_another_sort_silences_a_family(town: SchoolDistrict) -> None
     assert [shown["disputed"] for shown in mother.do("see")["records"] if shown["record"] == wrong.hash] == [
         1
     ]
+
+
+# One parent against the other.
+
+
+def rekey(parent: Caller, new: SigningKey) -> dict[str, Any] | ProblemDocument:
+    """Ask for new digits with a key of the parent's choice, and go on with this key if the node takes it."""
+    key_signature = new.sign(OPEN_DOMAIN + parent.signer.public_key)
+    answer = parent.ask("open", key=new.public_key, key_signature=key_signature)
+    if answer == {"opened": ""}:
+        parent.signer = new
+    return answer
+
+
+def days_of_destruction(parent: Caller) -> list[str]:
+    """Return the day on which each hidden record is destroyed; "" while a parent has not agreed."""
+    return [shown["destroyed_on"] for shown in parent.do("see")["records"] if shown["is_hidden"]]
+
+
+@pytest.mark.parametrize("spent", ["printed", "first digits"])
+def test_no_parent_takes_the_others_place_with_a_spent_key(town: SchoolDistrict, spent: str) -> None:
+    """The father has seen the mother's paper, or the digits that she has changed since."""
+    printed = SigningKey(os.urandom(32))
+    mother, father = town.opened_slip(OLD, "anna7", printed=printed), town.opened_slip(OLD, "anna7", "boris7")
+    known = printed if spent == "printed" else mother.signer
+    assert rekey(mother, SigningKey(os.urandom(32))) == {"opened": ""}
+    town.share(mother, "north")
+    no, own = mother.do("restrict", scope="showing")["record"], father.do("see")["key"]
+    assert refusal(rekey(father, known)) == "node.unreadable"
+    seen = father.do("see")
+    assert seen["key"] == own and not any("recipient" in shown["fields"] for shown in seen["records"])
+    assert refusal(father.ask("withdraw", record=no)) == "node.unreadable"
+    father.do("erase", **MARKS)
+    assert days_of_destruction(mother) == [""]
+
+
+def test_no_form_speaks_for_the_other_parents_opened_slip(town: SchoolDistrict) -> None:
+    """The father writes her slip's number or id on a form, or nothing. The staff are honest."""
+    mother, father = town.opened_slip(OLD, "anna7"), town.opened_slip(OLD, "anna7", "boris7")
+    father.do("erase", **MARKS)
+    seen = father.do("see")
+    [hers] = [slip for slip in seen["keys"] if slip != seen["key"]]
+    for name in ("number", "slip"):
+        answer = town.form("erase", MARKS, slip=hers[name])
+        assert days_of_destruction(mother) == [""] and refusal(answer) == "record.request"
+    assert isinstance(town.form("erase", MARKS), dict) and days_of_destruction(mother) == [""]
+    mother.do("erase", **MARKS)
+    assert days_of_destruction(mother) > [""]
+
+
+def test_no_form_takes_back_the_no_of_a_slip_in_force(town: SchoolDistrict) -> None:
+    mother = town.opened_slip(OLD, "anna7")
+    no = mother.do("restrict", scope="showing")["record"]
+    assert refusal(town.form("withdraw", {"record": no})) == "record.request"
+    assert no in live_records(mother)
 
 
 # Twin worlds: in one the child moves to school-8, in the other to school-9.

@@ -11,7 +11,7 @@ from ledger.forks.repair import FirstPlace, add_moved, add_rejected, is_displace
 from ledger.records.family import OPEN_DOMAIN
 from ledger.records.portfolio import portfolio_records
 from ledger.records.record import Record, make_record
-from ledger.records.requests import request_value
+from ledger.records.requests import request_value, slip_of
 from ledger.records.rights import SLIP_DOMAIN
 from tests.ledger.records.test_portfolio import (
     CLERK,
@@ -194,7 +194,7 @@ def test_a_slip_that_staff_ended_stays_ended_though_it_had_new_digits() -> None:
     (kept, closed), own = two_branches(), key("new digits")
     key_signature = own.sign(OPEN_DOMAIN + key("anna family").public_key)
     digits = asked_by(key("anna family"), "open", {"key": own.public_key, "key_signature": key_signature})
-    court = {"pseudonym": slip.pseudonym, "record": opened.hash, "reason": "court"}
+    court = {"pseudonym": slip.pseudonym, "slip": slip_of(slip), "reason": "court"}
     again, ended = (
         make_record(
             pseudonym=slip.pseudonym,
@@ -204,11 +204,11 @@ def test_a_slip_that_staff_ended_stays_ended_though_it_had_new_digits() -> None:
             basis=slip.basis,
             salts=(b"1" * 16, b"2" * 16),
             supersedes=opened.hash,
-            request=request_value(asked),
+            request=request,
         )
-        for fields, asked in (
-            ({**opened.fields, "key": own.public_key.hex()}, digits),
-            ({"reason_code": "court"}, asked_by(key("clerk"), "end_slip", court)),
+        for fields, request in (
+            ({**opened.fields, "key": own.public_key.hex()}, request_value(digits) | {"slip": slip_of(slip)}),
+            ({"reason_code": "court"}, request_value(asked_by(key("clerk"), "end_slip", court))),
         )
     )
     kept.take(again, SYSTEM)

@@ -52,7 +52,7 @@ TABLE = {
     "certificate": ("type document_no date registry_ref?", "type document_no"),
     "reference": ("registry_code opaque_handle valid_until", "registry_code"),
     "notice": ("text_hash lang shown_on channel", "text_hash shown_on"),
-    "family_key": ("key holder scope made_by who", "key"),
+    "family_key": ("key holder scope made_by slip? who", "key"),
     "handover": ("date", "date"),
     "alias": ("other_pseudonym", "other_pseudonym"),
     "consent": ("purpose kinds recipient valid_from valid_until text_hash lang share", "share"),

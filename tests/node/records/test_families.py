@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from ledger.crypto import SigningKey
-from ledger.records.family import OPEN_DOMAIN, act_fault, act_of
+from ledger.records.family import OPEN_DOMAIN, act_fault, act_of, act_request
 from ledger.records.portfolio import portfolio_records
 from ledger.records.record import Basis, Record
 from ledger.records.requests import KEY_KIND, number_of, request_value
@@ -174,7 +174,7 @@ def test_the_system_key_writes_what_the_family_signed_and_nothing_else(
             Basis(act=held.record_schema.kinds[act.kind].act),
             replace(asked, signature=signature),
         )
-        more = {"period": ANNA[0].period, "basis": basis, "request": request_value(request)}
+        more = {"period": ANNA[0].period, "basis": basis, "request": act_request(request, held)}
         return odd_record(act.kind, {**act.fields, **fields}, **more)
 
     assert act_fault(written(asked.signature), held) == ""
@@ -332,14 +332,14 @@ def test_clerks_write_no_act_even_with_the_slips_key(school: School) -> None:
         OfFamily(name="open", arguments={"key": new.public_key, "key_signature": key_signature})
     )
     old = record(KEY_KIND, number=0, **slip_fields(slip))
-    fields = {**old.fields, "key": new.public_key.hex(), "made_by": "family"}
+    fields = {**old.fields, "key": new.public_key.hex(), "made_by": "family", "slip": slip.slip}
     made = odd_record(
         KEY_KIND,
         fields,
         period=old.period,
         basis=old.basis,
         supersedes=old.hash,
-        request=request_value(asked),
+        request=request_value(asked) | {"slip": slip.slip},
     )
     with pytest.raises(Exception, match="family"):
         school.enter(made, number=85)
@@ -438,7 +438,7 @@ def test_a_family_is_told_slips_by_the_numbers_printed_on_them(school: School, p
     for slip, number in zip((parent, father), printed, strict=True):
         seen = slip.see()
         assert seen["key"]["number"] == number and {key["number"] for key in seen["keys"]} == set(printed)
-        assert {record["asked_by"] for record in seen["records"]} == {"", printed[0]}
+        assert {record["asked_by"] for record in seen["records"]} == {"", parent.slip}
 
 
 def test_one_parents_no_does_not_stand_in_the_others_way(school: School) -> None:

@@ -93,9 +93,9 @@ def test_a_family_takes_back_by_its_slip_what_it_asked_for_on_paper(
 ) -> None:
     """A deciding slip ends any consent on paper, and any restriction that a single clerk entered."""
     father = school.print_slip("anna", "father", by_two=True, scope="see_only")
-    printed = number_of(slip_key(parent.seed).public_key)
+    unopened = school.print_slip("anna", "unopened", by_two=True)
     assert father.open() == {"opened": ""}
-    own, others = office.clerk.form(NO, slip=printed), office.clerk.form(NO, "father's")
+    own, others = office.clerk.form(NO, slip=unopened.slip), office.clerk.form(NO, "father's")
     given = office.both(office.clerk.form(YES, "yes"))
     assert isinstance(own, dict) and isinstance(others, dict) and isinstance(given, dict)
     assert father.ask("withdraw", record=others["record"]) == "node.unreadable"
@@ -118,12 +118,17 @@ def test_a_no_that_two_of_the_staff_entered_takes_two_again(
 
 def test_a_no_of_a_slip_ends_by_paper_with_two(office: OfficeStaff, school: School, parent: Parent) -> None:
     """A family that lost its slip is not bound for ever, but a single clerk cannot unbind the family."""
-    assert isinstance(parent.ask("allow", **SHARED), dict)
+    assert isinstance(office.both(office.clerk.form(YES, "yes")), dict)
     no = parent.ask("restrict", scope="showing")
     assert isinstance(no, dict)
-    asked = office.clerk.form({"action": "withdraw", "arguments": {"record": no["record"]}})
+    back = {"action": "withdraw", "arguments": {"record": no["record"]}}
+    assert "only this slip can take it back" in str(office.clerk.form(back))
+    end_slip(school, key_record(school, parent))
+    asked = office.clerk.form(back)
     assert not school.shows_marks()
     assert isinstance(office.both(asked), dict) and school.shows_marks()
+    office.later(hours=1)
+    assert not school.node.records.requests.access.journal.waiting()
 
 
 def test_a_further_slip_takes_two_and_the_others_see_it(
@@ -145,7 +150,7 @@ def test_a_slip_that_staff_end_learns_only_that(office: OfficeStaff, school: Sch
     found = office.clerk.ask("family", pseudonym=ANNA[0].pseudonym)
     assert isinstance(found, dict)
     [slip] = found["slips"]
-    ended = office.clerk.ask("end_slip", pseudonym=ANNA[0].pseudonym, record=slip["record"], reason="court")
+    ended = office.clerk.ask("end_slip", pseudonym=ANNA[0].pseudonym, slip=slip["slip"], reason="court")
     assert isinstance(ended, dict)
     assert parent.ask("see") == parent.ask("restrict", scope="showing") == {"ended": 1, "stolen": 0}
     assert parent.open() == {"ended": 1, "stolen": 0}
@@ -485,7 +490,7 @@ def test_nobody_gives_parents_a_slip_of_a_pupil_of_age(
 
 
 def test_no_two_slips_have_one_number(school: School) -> None:
-    """The number has only 32 bits and decides which restrictions a slip may undo."""
+    """The number has only 32 bits, and people tell slips apart by it."""
     keys = [slip_key(number.to_bytes(16)) for number in (25475, 71156)]
     fields = {"made_by": "agency", "holder": "guardian", "scope": "full"}
     slips = [
@@ -494,7 +499,7 @@ def test_no_two_slips_have_one_number(school: School) -> None:
     ]
     assert len({number_of(printed.public_key) for printed in keys}) == 1
     school.take(school.agency.entry(slips[:1], number=50))
-    with pytest.raises(Exception, match="was on a slip before"):
+    with pytest.raises(Exception, match="has the same number"):
         school.take(school.agency.entry(slips[1:], number=51))
 
 
