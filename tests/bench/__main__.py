@@ -19,10 +19,12 @@ from types import ModuleType
 
 from tests.bench import report, scale
 from tests.bench.libsodium import CORES
-from tests.bench.measuring import Size, scratch_folder
+from tests.bench.measuring import Result, Size, scratch_folder
 from tests.support.agencies import REPOSITORY
 
-PARTS = ("importing", "large_log", "verifying", "replicating", "storing", "appending", "starting")
+SCHOOL = "old_school"
+"""The part with what users wait for, which has a table of its own."""
+PARTS = (SCHOOL, "importing", "large_log", "verifying", "replicating", "storing", "appending", "starting")
 """Modules with ``prepare(scratch, size)``, which writes files, and ``works(scratch, size)``, which yields the
 lines to measure. Parts with a long preparation come first."""
 GOSSIP = "gossiping"
@@ -40,16 +42,20 @@ def main() -> None:
     parts = [options.only] if options.only else PARTS
     for package in ("ledger", "pledger", "node", "cli"):  # an installed package has its bytecode too
         compileall.compile_dir(REPOSITORY / package, quiet=1)
-    results = []
+    results = dict[str, list[Result]]()
     with scratch_folder(options.scratch) as scratch:
         _prepare(parts, Path(scratch), size)
         for part in parts:
             with closing(_module(part).works(Path(scratch) / part, size)) as works:
-                results += report.measure_aloud(works, size)
+                results[part] = report.measure_aloud(works, size)
     is_kept = size == "full" and options.only in (None, GOSSIP)
-    report.publish(options.only or "bench", results, is_kept=is_kept)
-    if not options.only:
-        scale.publish(results, is_kept=is_kept)
+    if options.only:
+        report.publish(options.only, results[options.only], is_kept=is_kept)
+        return
+    report.publish(SCHOOL, results.pop(SCHOOL), is_kept=is_kept)
+    others = [result for of_part in results.values() for result in of_part]
+    report.publish("bench", others, is_kept=is_kept)
+    scale.publish(others, is_kept=is_kept)
 
 
 def _prepare(parts: Sequence[str], scratch: Path, size: Size) -> None:

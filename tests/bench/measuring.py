@@ -34,6 +34,8 @@ class Measurement:
     reference_name: str = ""
     goal: float | None = None
     """Goal for the ratio to the reference, or without a reference for the figure itself."""
+    limit: float | None = None
+    """Goal for the figure itself, in a line with a reference."""
     at_least: bool = True
     rounds: int = ROUNDS
     warm_up: bool = False
@@ -82,7 +84,19 @@ def measure(work: Measurement, size: Size) -> Result:
 
 def processor_s(pid: int) -> float:
     """Return the processor time that a running process has used."""
-    return sum(map(int, _stat(pid)[11:13])) / os.sysconf("SC_CLK_TCK")
+    return time.clock_gettime(~pid << 3 | 2)  # the id that clock_getcpuclockid returns on Linux
+
+
+def children_s() -> float:
+    """Return the processor time of all child processes that have ended."""
+    usage = resource.getrusage(resource.RUSAGE_CHILDREN)
+    return usage.ru_utime + usage.ru_stime
+
+
+def peak_mb(pid: int) -> float:
+    """Return the most memory that a running process has used."""
+    lines = Path(f"/proc/{pid}/status").read_text().splitlines()
+    return next(int(line.split()[1]) for line in lines if line.startswith("VmHWM:")) / 1024
 
 
 def scratch_folder(parent: Path | None) -> tempfile.TemporaryDirectory[str]:

@@ -63,18 +63,24 @@ def say(text: str) -> None:
 
 def _row(result: Result) -> tuple[str, ...]:
     """Return the cells of a row, in the order of `HEAD`."""
-    work, reference, ratio, goal = result.work, "", "", ""
+    work, reference, ratio, goals = result.work, "", "", list[str]()
     shown = "{:.2f}".format if result.reference else _figure
     if result.reference:
         reference = f"{_figure(statistics.median(result.reference))} ({work.reference_name})"
         ratio = shown(result.value)
+    if work.limit is not None:
+        goals.append(_verdict(statistics.median(result.ours), work.limit, f" {work.unit}", work))
     if work.goal is not None:
-        is_met = result.value >= work.goal if work.at_least else result.value <= work.goal
-        goal = f"{'≥' if work.at_least else '≤'} {work.goal:g}: {'met' if is_met else 'missed'}"
+        goals.append(_verdict(result.value, work.goal, " times" if result.reference else "", work))
     ours = f"{_figure(statistics.median(result.ours))} {work.unit}"
     spread = " to ".join(map(shown, result.spread)) if len(result.ours) > 1 else ""
     load = "" if work.unit in UNTIMED or result.load is None else f"{result.load:.2f}"
-    return work.name, ours, reference, ratio, spread, goal, load
+    return work.name, ours, reference, ratio, spread, "; ".join(goals), load
+
+
+def _verdict(value: float, goal: float, unit: str, work: Measurement) -> str:
+    is_met = value >= goal if work.at_least else value <= goal
+    return f"{'≥' if work.at_least else '≤'} {goal:g}{unit}: {'met' if is_met else 'missed'}"
 
 
 def _line(cells: Sequence[str]) -> str:

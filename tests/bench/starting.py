@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 import re
-import resource
 import subprocess
 import sys
 import tempfile
@@ -13,7 +12,7 @@ from functools import partial
 from pathlib import Path
 from urllib.request import HTTPCookieProcessor, ProxyHandler, build_opener
 
-from tests.bench.measuring import Measurement, Size, processor_s
+from tests.bench.measuring import Measurement, Size, children_s, processor_s
 from tests.support.agencies import REPOSITORY
 
 IMPORT_HELP = ("-m", "cli.main", "import", "--help")
@@ -38,11 +37,10 @@ def works(scratch: Path, size: Size) -> Iterator[Measurement]:
 
 def run_python(tree: Path, *arguments: str, libraries: Path | None = None) -> float:
     """Run Python with the code in ``tree``, and return its processor time."""
-    before = resource.getrusage(resource.RUSAGE_CHILDREN)
+    before_s = children_s()
     command = [sys.executable, *arguments]
     subprocess.run(command, cwd=tree, env=environment(tree, libraries), stdout=subprocess.DEVNULL, check=True)
-    after = resource.getrusage(resource.RUSAGE_CHILDREN)
-    return after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime
+    return children_s() - before_s
 
 
 def environment(tree: Path, libraries: Path | None = None) -> dict[str, str]:
