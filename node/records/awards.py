@@ -13,7 +13,7 @@ from __future__ import annotations
 import json
 import uuid
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta
 from functools import cache
 from typing import Any
@@ -60,6 +60,8 @@ class Awards:
     """Address of the node for the public."""
     stolen_keys: frozenset[bytes]
     """Stolen node keys, whose signatures prove nothing any more."""
+    _lists: dict[int, tuple[tuple[int, bytes], Document]] = field(default_factory=dict, init=False)
+    """The signed lists that have awards, by number, each after its hour and the key that signed it."""
 
     @property
     def issuer(self) -> str:
@@ -121,14 +123,23 @@ class Awards:
         return credential.issuer_document(self.issuer, [key for key in keys if key not in self.stolen_keys])
 
     def status_list(self, number: int, hour: int) -> Document:
-        """Build and sign the revocation list with this number, dated at ``hour`` (since 1970)."""
-        query = "SELECT place FROM award WHERE place >= ? AND place < ? AND record IS NOT NULL"
+        """Return the signed revocation list with this number, dated at ``hour`` (since 1970).
+
+        Anybody may ask. So the awards are read only once an hour, and after a change.
+        """
+        version = hour, self.signer().public_key
+        if number in self._lists and self._lists[number][0] == version:
+            return self._lists[number][1]
+        query = "SELECT place, record IS NOT NULL FROM award WHERE place >= ? AND place < ?"
         rows = self.access.database.rows(query, (number * LIST_SIZE, (number + 1) * LIST_SIZE))
         now = datetime.fromtimestamp(hour * 3600, UTC)
         valid = f"{now:%Y-%m-%dT%H:%M:%SZ}", f"{now + timedelta(days=LIST_DAYS):%Y-%m-%dT%H:%M:%SZ}"
-        in_force = [place % LIST_SIZE for (place,) in rows]
+        in_force = [place % LIST_SIZE for place, is_valid in rows if is_valid]
         document = credential.status_list(self.issuer, self._list_url(number), in_force, valid)
-        return credential.signed(document, self.issuer, self.signer(), valid[0])
+        signed = credential.signed(document, self.issuer, self.signer(), valid[0])
+        if rows:  # an empty list costs little, and a stranger can ask for thousands of them
+            self._lists[number] = version, signed
+        return signed
 
     def revoke_outdated(self, hour: int) -> None:
         """Revoke the signed awards whose records were corrected, withdrawn or erased.
@@ -139,6 +150,7 @@ class Awards:
         query = "SELECT record FROM award WHERE hour = ? AND record IS NOT NULL"
         names = [name for (name,) in database.rows(query, (hour % _HOURS_A_DAY,))]
         if ended := [(name,) for name in names if not self._is_in_force(name)]:
+            self._lists.clear()
             with database.transaction():
                 database.write_many("UPDATE award SET record = NULL WHERE record = ?", ended)
 
@@ -164,6 +176,7 @@ class Awards:
                 [(count,)] = database.rows("SELECT count(*) FROM award")
                 drawn = int.from_bytes(self.access.random(4)) % LIST_SIZE
                 place = count // (LIST_SIZE // 2) * LIST_SIZE + drawn
+                self._lists.pop(place // LIST_SIZE, None)
                 database.write(
                     "INSERT INTO award (place, hour, record) VALUES (?, ?, ?) ON CONFLICT (place) DO NOTHING",
                     (place, drawn % _HOURS_A_DAY, record),
