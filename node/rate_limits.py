@@ -1,8 +1,9 @@
-"""Limits the requests of each client and the reads of each log, before any work is done.
+"""Limits the requests of each client, the reads of each log, and the time that a client's requests take.
 
 The limits stop floods, and do not affect normal use: an auditor can read a tree of a million entries as fast
 as this node can send it. A client above a limit is told when to try again (429, Retry-After). Each limit is a
-token bucket.
+token bucket. Requests and bytes are counted before any work is done (`Limits`). Time is known only
+afterwards, so it is charged as a debt, and the next request is refused until the debt is paid (`TimeLimits`).
 """
 
 from __future__ import annotations
@@ -10,6 +11,8 @@ from __future__ import annotations
 from collections import OrderedDict
 from collections.abc import Hashable
 from dataclasses import dataclass
+
+from ledger.errors import LedgerError
 
 KEYS_MAX = 4096
 """Most clients that are remembered. An attacker gets new addresses for nothing, and a bucket takes 200
@@ -35,6 +38,22 @@ STRANGER_BATCHED = Rate(per_second=200.0, burst=512.0)
 """Submissions in batches from a network without a known key. Each takes up to a millisecond."""
 LOG_REQUESTS = Rate(per_second=2_000.0, burst=40_000.0)
 """Reads of a log by all clients together: 88 nodes that fetch the log at once."""
+STRANGER_REFUSALS = Rate(per_second=1.0, burst=16.0)
+"""Refused submissions of a network without a known key. Beyond them its submissions do not go first."""
+ADDRESS_TIME = Rate(per_second=0.5, burst=30.0)
+"""Processor seconds on the thread of the databases for a network. A whole town may share an address."""
+KEY_TIME = Rate(per_second=0.05, burst=10.0)
+"""Processor seconds for the key of a slip or a link, from all addresses together: the largest portfolio a
+hundred times at once, and then every two seconds."""
+
+
+class OverLimit(LedgerError):
+    """A client has used up its share of the node, and may ask again after ``pause_s`` seconds."""
+
+    def __init__(self, pause_s: float) -> None:
+        """Keep the seconds to wait."""
+        super().__init__("too many requests: try again later")
+        self.pause_s = pause_s
 
 
 class TokenBuckets:
@@ -51,18 +70,54 @@ class TokenBuckets:
         A cost above the size of the bucket counts as a full bucket. Otherwise such a request would be refused
         for ever.
         """
-        left, at = self._left.pop(key, (self._rate.burst, now))
-        left = min(self._rate.burst, left + max(0.0, now - at) * self._rate.per_second)
-        cost = min(cost, self._rate.burst)
+        left, cost = self._tokens(key, now), min(cost, self._rate.burst)
         is_enough = left >= cost
-        self._left[key] = (left - cost if is_enough else left, now)
+        self.charge(key, cost if is_enough else 0.0, now)
+        return 0.0 if is_enough else (cost - left) / self._rate.per_second
+
+    def charge(self, key: Hashable, cost: float, now: float) -> None:
+        """Take ``cost`` tokens, even if this leaves a debt."""
+        self._left[key] = (self._tokens(key, now) - cost, now)
+        self._left.move_to_end(key)
         while len(self._left) > KEYS_MAX:
             self._left.popitem(last=False)
-        return 0.0 if is_enough else (cost - left) / self._rate.per_second
+
+    def debt_s(self, key: Hashable, now: float) -> float:
+        """Return the seconds until the key's debt is paid; 0.0 without a debt."""
+        return max(0.0, -self._tokens(key, now)) / self._rate.per_second
+
+    def _tokens(self, key: Hashable, now: float) -> float:
+        left, at = self._left.get(key, (self._rate.burst, now))
+        return min(self._rate.burst, left + max(0.0, now - at) * self._rate.per_second)
+
+
+class TimeLimits:
+    """The processor time that each address and each key may still use."""
+
+    def __init__(self) -> None:
+        """Begin without debts."""
+        self._addresses = TokenBuckets(ADDRESS_TIME)
+        self._keys = TokenBuckets(KEY_TIME)
+
+    def check_address(self, address: str, now: float) -> None:
+        """Raise `OverLimit` if a network has used up its time."""
+        if pause_s := self._addresses.debt_s(address, now):
+            raise OverLimit(pause_s)
+
+    def check_key(self, key: bytes, now: float) -> None:
+        """Raise `OverLimit` if a key has used up its time."""
+        if pause_s := self._keys.debt_s(key, now):
+            raise OverLimit(pause_s)
+
+    def charge(self, address: str, key: bytes | None, used_s: float, now: float) -> None:
+        """Charge the seconds that a request took to its network, and to its key if the node knows the key."""
+        self._addresses.charge(address, used_s, now)
+        if key is not None:
+            self._keys.charge(key, used_s, now)
 
 
 class Limits:
-    """All token buckets of a node."""
+    """The token buckets that count requests and bytes."""
 
     def __init__(self) -> None:
         """Create the token buckets for requests, bytes, batches and reads of each log."""
@@ -71,6 +126,16 @@ class Limits:
         self._strangers = TokenBuckets(STRANGER_BYTES)
         self._batched = TokenBuckets(STRANGER_BATCHED)
         self._logs = TokenBuckets(LOG_REQUESTS)
+        self._refusals = TokenBuckets(STRANGER_REFUSALS)
+
+    def count_refusals(self, network: Hashable, refusals: int, now: float) -> None:
+        """Count the refused submissions that a network has sent without a known key."""
+        if refusals:
+            self._refusals.charge(network, refusals, now)
+
+    def is_often_refused(self, network: Hashable, now: float) -> bool:
+        """Return whether more of a network's submissions were refused lately than honest mistakes explain."""
+        return self._refusals.debt_s(network, now) > 0
 
     def batch_pause_s(self, network: Hashable, submissions: int, now: float) -> float:
         """Count an unsigned batch against its network's rate limit; return 0.0, or the seconds to wait."""

@@ -21,6 +21,7 @@ from node.replicas.forks import ForkPoint
 from node.replicas.replica import Replica, fetch_opening, pull
 from node.replicas.replicas import Replicas
 from node.store.logs import MAIN
+from node.turns import RunInDbThread
 from pledger.base.workers import verify_many
 from pledger.protocol.messages import Procedure
 from pledger.protocol.procedures import (
@@ -38,8 +39,6 @@ PARTS_MAX = 1024
 
 Ask = Callable[[Callable[[], Procedure[Any]]], Awaitable[Any]]
 """Function that runs a client procedure against the other node, or against the files."""
-RunInDbThread = Callable[..., Awaitable[Any]]
-"""Function that runs another function on the store's thread."""
 
 
 class ForkPulls:
@@ -66,6 +65,7 @@ class ForkPulls:
             await self._fetch_cosignatures(ask, origin, branch, note)
             return False
         opening = await self._fetch_first_leaf(ask, origin, branch) if met == "foreign" else None
+        fork_point: ForkPoint | None
         try:
             if opening is not None:
                 fork_point = await self._run_in_db_thread(self._replicas.forks.part_by_opening, note, opening)
@@ -111,7 +111,7 @@ class ForkPulls:
         tiles = FetchedTiles(size)
         while True:
             try:
-                return await self._run_in_db_thread(self._replicas.forks.find_fork_point, note, tiles)  # type: ignore[no-any-return]
+                return await self._run_in_db_thread(self._replicas.forks.find_fork_point, note, tiles)
             except MissingTile as missing:
                 tile = missing.tile
             await ask(lambda tile=tile: fetch_tile(origin, tile, tiles, branch))  # type: ignore[misc]
@@ -137,8 +137,8 @@ class ForkPulls:
         if fork_point.evidence is None:
             if fork_point.parent == MAIN:
                 return branch != MAIN and await self._extend_main(ask, origin, branch)
-            replica = await self._run_in_db_thread(copies.branch, origin, fork_point.parent)
-            return await self._extend_branch(ask, replica, replica.append_leaves, branch)
+            parent = await self._run_in_db_thread(copies.branch, origin, fork_point.parent)
+            return await self._extend_branch(ask, parent, parent.append_leaves, branch)
         if fork_point.start == 0 and opening is None:
             opening = await self._fetch_first_leaf(ask, origin, branch)
         state, held_bytes = await self._run_in_db_thread(forks.start_of, origin, fork_point, opening)

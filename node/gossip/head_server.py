@@ -6,6 +6,7 @@ import asyncio
 import contextlib
 
 from node.gossip.heads import Heads
+from node.turns import RunInDbThread
 from pledger.protocol.environment import Environment
 from pledger.protocol.heads import parse_query
 from pledger.protocol.messages import MSGPACK, Response
@@ -32,27 +33,26 @@ class HeadServer:
 
     async def publish(self) -> None:
         """Update the published size and root of each log. If they have changed, answer the waiting polls."""
-        if await self._env.run_in_db_thread(self._heads.show_head_list):
+        await self._publish(self._env.run_in_db_thread)
+
+    async def _publish(self, run: RunInDbThread) -> None:
+        if await run(self._heads.show_head_list):
             self._changed.set()
             self._changed = asyncio.Event()
 
-    async def answer(self, query: str, asker: str | None) -> Response:
+    async def answer(self, query: str, asker: str | None, run: RunInDbThread) -> Response:
         """Answer a request for the size and root of each log here; a long poll waits for a change.
 
         Only a known agency (``asker``) may wait for news. Raises `Malformed` for an invalid query.
         """
         since, wait_s = parse_query(query)
-        await self.publish()
+        await self._publish(run)
         changed = self._changed
-        body = await self._env.run_in_db_thread(
-            self._heads.head_list.answer, since, max(0, self._env.now_ms() // 1000)
-        )
+        body = await run(self._heads.head_list.answer, since, max(0, self._env.now_ms() // 1000))
         is_free = asker is not None and self._polling.get(asker, 0) < POLLS_OF_PEER_MAX
         if body is None and wait_s and asker is not None and is_free and not self._is_ending:
             await self._wait_for(changed, asker, wait_s)
-            body = await self._env.run_in_db_thread(
-                self._heads.head_list.answer, since, max(0, self._env.now_ms() // 1000)
-            )
+            body = await run(self._heads.head_list.answer, since, max(0, self._env.now_ms() // 1000))
         if body is None:
             return Response(status=304, headers={"Cache-Control": "no-store"})
         headers = {"Cache-Control": "no-store"}

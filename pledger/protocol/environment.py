@@ -42,6 +42,10 @@ class Environment(Protocol):
         """Return seconds from a clock that never goes back, and that also counts while the machine sleeps."""
         ...
 
+    def thread_time_s(self) -> float:
+        """Return the processor seconds that the calling thread has used so far."""
+        ...
+
     async def exchange(self, url: str, request: Request) -> Response:
         """Send a request to the node at ``url`` and return the response, as `Exchange` specifies."""
         ...

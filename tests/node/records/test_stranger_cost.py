@@ -1,0 +1,79 @@
+"""A stranger's request causes the same work however much the node holds. Work is counted, not timed."""
+
+from __future__ import annotations
+
+import base64
+import gzip
+import json
+import os
+from collections.abc import Callable
+
+from ledger.records.record import Record
+from pledger.protocol.signed_request import Check
+from tests.support.agencies import mark
+from tests.support.memory_ledger import HOUR
+from tests.support.school import ANNA, OfficeStaff, Parent, School, slip_of
+from tests.support.work import steps_of
+
+
+def work_of(ask: Callable[[], object]) -> int:
+    """Return the steps of a request, once the caches are filled."""
+    ask()
+    return steps_of(ask)
+
+
+def test_an_unknown_key_is_not_compared_with_all_that_waits(
+    school: School, office: OfficeStaff, parent: Parent
+) -> None:
+    """Slips wait for a colleague, and access records for the hourly entry."""
+    stranger = Parent(school.agency, school.node, seed=bytes(16))
+    before = work_of(lambda: stranger.ask("slip_state"))
+    drawn = [os.urandom(16) for _ in range(35)]
+    for seed in drawn:
+        assert "waits" in office.clerk.ask("slip", **slip_of(seed), holder="guardian", scope="full")
+        assert isinstance(office.clerk.read(ANNA[2].hash), Record)
+    assert work_of(lambda: stranger.ask("slip_state")) < 1.05 * before
+    assert stranger.ask("slip_state") == "node.unreadable"
+    assert Parent(school.agency, school.node, seed=drawn[20]).ask("slip_state")["state"] == "waits"
+
+
+def test_a_strangers_check_is_refused_before_its_records_are_parsed(school: School) -> None:
+    stranger = school.person("stranger")
+
+    def work(count: int) -> int:
+        records = tuple(mark("anna", f"subject{number}", number=number) for number in range(count))
+        request = stranger.sign(Check(records=records))
+        assert stranger.post(request).status == 403
+        return steps_of(lambda: stranger.post(request))
+
+    assert work(200) - work(100) < 100 * 100, "parsing a record takes some hundred steps"
+
+
+def valid_places(school: School) -> int:
+    """Return how many awards the first status list calls valid."""
+    packed = json.loads(school.get("/award/status/1").body)["credentialSubject"]["encodedList"]
+    bits = gzip.decompress(base64.urlsafe_b64decode(packed[1:] + "=="))
+    return 8 * len(bits) - int.from_bytes(bits).bit_count()
+
+
+def test_the_status_list_is_not_made_for_each_reader(school: School) -> None:
+    empty = work_of(lambda: school.get("/award/status/1"))
+    database = school.node.stores.database
+    with database.transaction():
+        rows = [(2 * number, os.urandom(32)) for number in range(3000)]
+        database.write_many("INSERT INTO award (place, hour, record) VALUES (?, 0, ?)", rows)
+    assert work_of(lambda: school.get("/award/status/1")) <= empty
+    assert valid_places(school) == 3000
+
+
+def test_the_status_list_shows_each_change_at_once(school: School, parent: Parent) -> None:
+    awards, second = school.node.records.requests.awards, mark("anna", "art", number=4)
+    school.enter(second, number=4)
+    for count, record in enumerate((ANNA[2], second), start=1):
+        assert isinstance(parent.ask("award", record=record.hash, lang="en"), dict)
+        assert valid_places(school) == count
+    school.enter(mark("anna", number=5, supersedes=ANNA[2].hash, value="4"), number=5)
+    for hour in range(24):
+        awards.revoke_outdated(HOUR + hour)
+    assert valid_places(school) == 1
+    assert awards.status_list(0, HOUR + 1)["validFrom"] > awards.status_list(0, HOUR)["validFrom"]
