@@ -23,15 +23,28 @@ import aiohttp
 from aiohttp import web
 
 from ledger.governance.events import Grant, format_governance, scope_commitment
+from ledger.records.record import Record
 from pledger.protocol.submission import ENTRIES_PATH, Submission
 from tests.bench import filled
 from tests.bench.measuring import Measurement, Size
-from tests.support.agencies import REPOSITORY, Agency, Nodes, found_agencies, mark, records_of
+from tests.support.agencies import (
+    REPOSITORY,
+    Agency,
+    Nodes,
+    found_agencies,
+    mark,
+    open_client,
+    post,
+    records_of,
+)
 from tests.support.memory_ledger import DAY, key
 
 CLIENTS = 64
 PUPILS_OF_CLERK = 64
 GRANTS_OF_ENTRY = 16
+LIST_PUPILS, LIST_SUBJECTS = 30, 10
+LIST_RECORDS = LIST_PUPILS * LIST_SUBJECTS
+"""Marks in a class list."""
 
 
 def prepare(scratch: Path, size: Size) -> None:
@@ -48,10 +61,11 @@ def works(scratch: Path, size: Size) -> Iterator[Measurement]:
             yield Measurement(
                 name=f"append over HTTP, {CLIENTS} clients",
                 unit="entries/s",
-                goal=0.40,
+                limit=400,
                 ours=lambda: school.append(count),
                 reference=lambda: post_all(echo.url, school.sent or school.bodies(count)),
                 reference_name="an echo",
+                rounds=3,
                 warm_up=True,
             )
     finally:
@@ -94,6 +108,16 @@ class BusySchool:
         bodies = self.bodies(count)
         return post_all(self.agency.url + ENTRIES_PATH, bodies)
 
+    def append_lists(self, count: int) -> float:
+        """Sign, seal and append ``count`` class lists, one after the other; return the marks a second."""
+        lists = {number: _class_list(number) for number in itertools.islice(self.numbers, count)}
+        with open_client(self.agency, "clerk 0") as client:
+            start = time.perf_counter()
+            for number, records in lists.items():
+                answer = post(client, self.agency, self.agency.entry(records, by="clerk 0", number=number))
+                assert isinstance(answer, bytes), answer
+            return count * LIST_RECORDS / (time.perf_counter() - start)
+
     def bodies(self, count: int) -> list[bytes]:
         """Return ``count`` different sealed submissions, each with a mark."""
         self.sent = [self.agency.seal(self.mark(next(self.numbers))) for _ in range(count)]
@@ -129,6 +153,12 @@ class BusySchool:
 
 def _pupil(clerk: int, number: int) -> str:
     return f"pupil {clerk} {number}"
+
+
+def _class_list(number: int) -> list[Record]:
+    """Return marks of the first clerk's pupils, in subjects that only the list with this number has."""
+    cells = itertools.product(range(LIST_PUPILS), range(LIST_SUBJECTS))
+    return [mark(_pupil(0, pupil), f"l{number}s{subject}", number=number) for pupil, subject in cells]
 
 
 def _parts(values: Sequence[str], size: int) -> Iterator[Sequence[str]]:

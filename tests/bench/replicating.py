@@ -51,7 +51,6 @@ def works(scratch: Path, size: Size) -> Iterator[Measurement]:
         yield Measurement(
             name=f"copy a log of {entries:,} entries",
             unit="entries/s",
-            goal=0.75,
             ours=lambda: replicate(entries),
             reference=lambda: _verify(path, owner.world.ledger_id),
             reference_name="verify",

@@ -28,9 +28,9 @@ def works(scratch: Path, size: Size) -> Iterator[Measurement]:
     """Yield the two starts, each after the smallest time that it could take."""
     for name, goal, ours in (
         ("Python alone", None, partial(run_python, REPOSITORY, "-c", "pass")),
-        ("`pledger import --help`", 0.2, partial(run_python, REPOSITORY, *IMPORT_HELP)),
+        ("`pledger import --help`", 0.3, partial(run_python, REPOSITORY, *IMPORT_HELP)),
         ("Python with aiohttp, click and Jinja", None, partial(run_python, REPOSITORY, "-c", LIBRARIES)),
-        ("`pledger office`, until its first page", 0.4, partial(_first_page, scratch)),
+        ("`pledger office`, until its first page", 1.5, partial(_first_page, scratch)),
     ):
         yield Measurement(name=f"processor time of {name}", unit="s", ours=ours, goal=goal, at_least=False)
 

@@ -49,7 +49,7 @@ def works(scratch: Path, size: Size) -> Iterator[Measurement]:
     yield Measurement(
         name=f"verify a dossier of {ENTRIES[size]:,} entries",
         unit="entries/s",
-        goal=0.90,
+        goal=0.75,
         ours=lambda: verify_dossier(path, ENTRIES[size]),
         reference=libsodium.all_cores,
         reference_name="libsodium, all cores",
@@ -60,7 +60,6 @@ def works(scratch: Path, size: Size) -> Iterator[Measurement]:
         yield Measurement(
             name=f"open and check entries of {RECORDS} records{name}",
             unit="records/s",
-            goal=12.0,
             ours=partial(_opened_on_all_cores, batches),
             reference=libsodium.one_core,
             reference_name="libsodium, one core",

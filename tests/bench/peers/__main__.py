@@ -10,6 +10,7 @@ import argparse
 import sys
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
@@ -21,6 +22,8 @@ from tests.bench.peers.node_peer import LeftOut, NodePeer
 ENTRIES: dict[Size, int] = {"quick": 2_000, "full": 100_000}
 APPENDED: dict[Size, int] = {"quick": 512, "full": 4_096}
 """Entries that are appended singly, which can take a millisecond each."""
+LISTS: dict[Size, int] = {"quick": 4, "full": 50}
+"""Class lists that are appended one after the other."""
 HYPERCORE = NodePeer("hypercore.js", ("hypercore@11.37.1", "fs-native-extensions@1.5.1"))
 """The newest fs-native-extensions (1.6.0) crashes Node 20."""
 SSB = NodePeer(
@@ -51,7 +54,7 @@ def main(words: list[str]) -> None:
 
 
 def _works(scratch: Path, size: Size, stack: ExitStack) -> Iterator[Measurement]:
-    """Yield the lines for copying, verifying and appending."""
+    """Yield the lines for copying, verifying, and appending single entries and class lists."""
     count, few = ENTRIES[size], APPENDED[size]
     here = [peer for peer in (HYPERCORE, SSB) if _is_ready(peer, scratch, count)]
     for name in ("replicating", "appending"):
@@ -75,6 +78,11 @@ def _works(scratch: Path, size: Size, stack: ExitStack) -> Iterator[Measurement]
     school = stack.enter_context(appending.serving(scratch / "appending"))
     for appender in [*(peer.append(few) for peer in here), rows.append(scratch / "rows.db", few)]:
         yield _beside("append", partial(school.append, few), appender)
+    lists, length = LISTS[size], appending.LIST_RECORDS
+    in_table = rows.append_lists(scratch / "rows.db", lists, length)
+    for appender in [*(peer.append_lists(lists, length) for peer in here), in_table]:
+        name = f"store class lists of {length} records durably"
+        yield replace(_beside(name, partial(school.append_lists, lists), appender), unit="records/s")
 
 
 def _beside(name: str, ours: Callable[[], float], peer: Peer, goal: float | None = None) -> Measurement:

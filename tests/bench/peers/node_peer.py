@@ -58,6 +58,11 @@ class NodePeer:
         name = f"{self._name}, not durable"
         return name, lambda: self._run("append", f"new-{next(self._numbers)}", entries, BYTES)
 
+    def append_lists(self, lists: int, length: int) -> tuple[str, Callable[[], float]]:
+        """Return the measurement of batches of ``length`` records. Each is on the disk before the next."""
+        sizes = lists * length, BYTES, length
+        return self._name, lambda: self._run("lists", f"new-{next(self._numbers)}", *sizes)
+
     def verify(self) -> tuple[str, Callable[[], float]]:
         """Return the measurement of verifying the whole log."""
         return self._name, lambda: self._run("verify", "log", self._count)

@@ -1,5 +1,6 @@
 // ssb-db2 as an application uses it: one feed, each message signed and linked, of BYTES of text.
 // node ssb-db2.js append FOLDER COUNT BYTES   create messages one after the other; fill is the same
+// node ssb-db2.js lists FOLDER COUNT BYTES LENGTH   sign and add LENGTH at a time, each batch on the disk before the next
 // node ssb-db2.js verify FOLDER COUNT         read the log from disk, validate every message from the first
 // node ssb-db2.js serve FOLDER COUNT          offer the feed, print {"address", "feed"}, until killed
 // node ssb-db2.js pull FOLDER COUNT ADDRESS FEED   replicate it (ssb-ebt) into an empty database
@@ -28,6 +29,7 @@ function open () {
     .use(require('ssb-ebt'))({
       path: folder,
       keys,
+      db2: work === 'lists' ? { writeTimeout: 1 } : {}, // else each batch would wait a quarter of a second
       timeout: HOUR_MS,
       timers: { inactivity: -1, handshake: HOUR_MS },
       connections: { incoming, outgoing: { net: [{ transform: 'shs' }] } }
@@ -41,6 +43,17 @@ const works = {
       await create({ keys: ssb.config.keys, content: { type: 'mark', text: String(number).padEnd(Number(bytes), 'x') } })
     }
     await promisify(ssb.db.getLog().onDrain)()
+  },
+  async lists (ssb, bytes, length) {
+    let state = validate.initial()
+    for (let start = 0; start < count; start += Number(length)) {
+      for (let number = start; number < start + Number(length); number++) {
+        const content = { type: 'mark', text: String(number).padEnd(Number(bytes), 'x') }
+        state = validate.appendNew(state, null, ssb.config.keys, content, Date.now())
+      }
+      await promisify(ssb.db.addBatch)(state.queue.splice(0).map(message => message.value))
+      await promisify(ssb.db.getLog().onDrain)() // the log calls fsync before it has drained
+    }
   },
   async verify (ssb) {
     let state = validate.initial()
