@@ -274,7 +274,7 @@ def _parse_answers(session: Session, assignments: Sequence[str]) -> Answers:
     """
     if not assignments:
         return {}
-    school = school_of(session, read_import_memory(session.workspace.answers_path, session.signer))
+    school = school_of(session, read_import_memory(session.store))
     answers = {}
     for name, value in take_assignments(assignments).items():
         field_name, _, about = name.partition(":")

@@ -19,7 +19,7 @@ from datetime import date
 from pathlib import Path
 
 from ledger import codec
-from ledger.crypto import SIGNATURE_BYTES, SigningKey, is_signature, sealing_key_of
+from ledger.crypto import SIGNATURE_BYTES, is_signature, sealing_key_of
 from ledger.errors import Malformed, StoreError, VerificationError
 from ledger.records.entry import records_root
 from ledger.records.rights import is_kept_by
@@ -36,15 +36,13 @@ from pledger.workspace.colleague_file import (
     seal_colleague_file,
     writer_of,
 )
-from pledger.workspace.locked_file import read_locked, write_locked
 from pledger.workspace.no_marks import note_no_marks, read_no_marks
 from pledger.workspace.outbox import OutboxEntry
 from pledger.workspace.pupil import Fact, Movement, Pupil
 from pledger.workspace.register import merge_pupils, with_own_ids
+from pledger.workspace.sealed import SealedStore, SealedValue
 from pledger.workspace.session import Session
 
-FILE = "colleagues.locked"
-BYTES_MAX = 64 * 1024 * 1024
 COLLEAGUES_MAX = 64
 KEPT_DAYS = 30
 """Days that a file waits in the folder for the reader."""
@@ -118,15 +116,17 @@ class Colleagues:
         return replace(self, all=tuple(colleague for colleague in self.all if colleague.key != key))
 
 
-def read_colleagues(home: Path, signer: SigningKey) -> Colleagues:
-    """Return the colleagues from the workspace; raise `Malformed` or `VerificationError` for a damaged
-    file."""
-    return read_locked(home / FILE, signer, Colleagues, bytes_max=BYTES_MAX)
+_COLLEAGUES = SealedValue("colleagues", Colleagues)
 
 
-def write_colleagues(home: Path, colleagues: Colleagues, signer: SigningKey) -> None:
+def read_colleagues(store: SealedStore) -> Colleagues:
+    """Return the colleagues of the workspace."""
+    return _COLLEAGUES.read(store)
+
+
+def write_colleagues(store: SealedStore, colleagues: Colleagues) -> None:
     """Write the colleagues to the workspace, durable on return."""
-    write_locked(home / FILE, signer, colleagues)
+    _COLLEAGUES.write(store, colleagues)
 
 
 def add_colleague(session: Session, key: bytes, name: str, until: str = "") -> Colleagues:
@@ -139,7 +139,7 @@ def add_colleague(session: Session, key: bytes, name: str, until: str = "") -> C
         until = until and date.fromisoformat(until).isoformat()
     except ValueError:  # typed in a browser without a calendar; text would compare as later than every date
         raise Usage("{text} is not a date: type it like {example}", repr(until), "2027-05-31") from None
-    existing = read_colleagues(session.workspace.home, session.signer)
+    existing = read_colleagues(session.store)
     if key == session.signer.public_key:
         raise Usage("this is your own key: type the key from your colleague's settings")
     if key not in _keys_of_school(session):
@@ -148,7 +148,7 @@ def add_colleague(session: Session, key: bytes, name: str, until: str = "") -> C
         raise Usage("you have {count} colleagues already: remove one of them first", COLLEAGUES_MAX)
     colleague = Colleague(key=key, name=name, until=until, since_s=int(session.now().timestamp()))
     colleagues = existing.with_colleague(colleague)
-    write_colleagues(session.workspace.home, colleagues, session.signer)
+    write_colleagues(session.store, colleagues)
     return colleagues
 
 
@@ -171,7 +171,7 @@ def file_for(session: Session, reader: bytes) -> bytes:
     right to the records, or if the colleague's last day is over.
     """
     colleague_keys = () if reader == session.signer.public_key else (reader,)
-    colleague = read_colleagues(session.workspace.home, session.signer).called(reader)
+    colleague = read_colleagues(session.store).called(reader)
     if colleague_keys and reader not in _keys_of_school(session):
         raise Usage(_NO_RIGHT)
     if colleague and not _is_exchange_open(session, colleague):
@@ -242,7 +242,7 @@ def _register_file(session: Session) -> ColleagueFile:
         writer=session.signer.public_key,
         made_ms=_now_ms(session),
         pupils=(*session.register.pupils.values(), *session.register.withdrawn),
-        no_marks=read_no_marks(session.workspace.home, session.signer),
+        no_marks=read_no_marks(session.store),
     )
 
 
@@ -278,8 +278,8 @@ def take_file(
     keys that may still change names: from all other writers only entries are accepted, because the agency's
     log proves them. Raises `Malformed` or `VerificationError` for an invalid file, and then changes nothing.
     """
-    writer, home = writer_of(data), session.workspace.home
-    colleagues = read_colleagues(home, session.signer)
+    writer = writer_of(data)
+    colleagues = read_colleagues(session.store)
     colleague, is_own = colleagues.called(writer), writer == session.signer.public_key
     if not (colleague or is_own or writer == named):
         raise VerificationError(
@@ -300,14 +300,14 @@ def take_file(
     is_newest = colleague is not None and file.made_ms > colleague.names_ms
     pupils = _take_pupils(session, file.pupils, colleague if is_newest else None, new, is_own=is_own)
     session.shared.update(*map(_for_colleague, new))
-    note_no_marks(home, session.signer, file.no_marks)
+    note_no_marks(session.store, file.no_marks)
     if colleague:
         changed = replace(colleague, taken=colleague.taken + len(new))
         if file.pupils and is_newest:
             lines_taken = {**colleague.lines_taken, **_pupil_digests(file.pupils)}
             names_ms = min(file.made_ms, _now_ms(session))
             changed = replace(changed, lines_taken=lines_taken, names_ms=names_ms)
-        write_colleagues(home, colleagues.with_colleague(changed), session.signer)
+        write_colleagues(session.store, colleagues.with_colleague(changed))
     return ColleagueFileSummary(entries=len(new), pupils=pupils)
 
 
@@ -398,7 +398,7 @@ def exchange(session: Session) -> int:
 
     Raises `StoreError` if the folder cannot be read or written.
     """
-    colleagues = read_colleagues(session.workspace.home, session.signer)
+    colleagues = read_colleagues(session.store)
     if not colleagues.folder:
         return 0
     folder, own_key, rights = Path(colleagues.folder), session.signer.public_key, _keys_of_school(session)
@@ -415,14 +415,14 @@ def exchange(session: Session) -> int:
     count = _take_all(session, _subfolder(folder, own_key), sharing)
     if count:
         session.hear_of_families()
-    for colleague in read_colleagues(session.workspace.home, session.signer).all:
+    for colleague in read_colleagues(session.store).all:
         if colleague.key in sharing:
             updated = _write_for_colleague(session, colleague, _subfolder(folder, colleague.key))
         else:  # if the colleague gets the rights again, all files are written again
             updated = replace(colleague, given={}, unread={}, names_given=b"")
-        current = read_colleagues(session.workspace.home, session.signer)
+        current = read_colleagues(session.store)
         if updated != colleague:
-            write_colleagues(session.workspace.home, current.with_colleague(updated), session.signer)
+            write_colleagues(session.store, current.with_colleague(updated))
     return count
 
 

@@ -76,7 +76,7 @@ def look_at(
     read.
     """
     sources = parse_sheets(file.data, file.name, encoding=file.encoding, sheet=file.sheet)
-    remembered = read_import_memory(session.workspace.answers_path, session.signer)
+    remembered = read_import_memory(session.store)
     school = school_of(session, remembered)
     reading = read_file(sources, school, file.answers)
     column_answers = {} if file.is_anew else remembered.answers(reading)
@@ -110,11 +110,11 @@ def sign(session: Session, file: ImportedFile, preview: Preview, *, offline: boo
     if not answer.is_refused:
         if preview.enrolment:
             forget_refused(session, preview.enrolment)
-        remembered = read_import_memory(session.workspace.answers_path, session.signer)
+        remembered = read_import_memory(session.store)
         after = (remembered.without(preview.reading) if file.is_anew else remembered).after(
             preview.reading, file.answers
         )
-        write_import_memory(session.workspace.answers_path, after, session.signer)
+        write_import_memory(session.store, after)
     return answer
 
 

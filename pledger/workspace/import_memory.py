@@ -12,16 +12,11 @@ import hashlib
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
-from pathlib import Path
 
-from ledger.crypto import SigningKey
-from ledger.errors import Malformed
 from pledger.imports.questions import Answers
 from pledger.imports.reading import Reading
-from pledger.workspace.locked_file import read_locked, write_locked
+from pledger.workspace.sealed import SealedStore, SealedValue
 
-BYTES_MAX = 4 * 1024 * 1024
-"""Ten thousand words need 1 MB."""
 USED_MAX = 1000
 """Most values to remember for a field. A sports federation records thousands of contests."""
 _OF_WORDS = ("subject_code", "event_code", "sport_code", "programme_code", "provider", "school")
@@ -83,17 +78,14 @@ def headers_of(reading: Reading) -> str:
     return hashlib.sha256("\n".join(lines).encode()).hexdigest()
 
 
-def read_import_memory(path: Path, signer: SigningKey) -> ImportMemory:
-    """Decrypt the user's answers to questions about earlier imports; raise `Malformed` or `VerificationError`
-    for a damaged file."""
-    try:
-        return read_locked(path, signer, ImportMemory, bytes_max=BYTES_MAX)
-    except Malformed:
-        raise Malformed(
-            "{path} is not a file of answers: delete it, and the questions are asked again", path
-        ) from None
+_MEMORY = SealedValue("import_memory", ImportMemory)
 
 
-def write_import_memory(path: Path, memory: ImportMemory, signer: SigningKey) -> None:
-    """Encrypt the user's answers to questions about imports into the file ``path``, durable on return."""
-    write_locked(path, signer, memory)
+def read_import_memory(store: SealedStore) -> ImportMemory:
+    """Return the user's answers to questions about earlier imports."""
+    return _MEMORY.read(store)
+
+
+def write_import_memory(store: SealedStore, memory: ImportMemory) -> None:
+    """Store the user's answers to questions about imports, durable on return."""
+    _MEMORY.write(store, memory)

@@ -1,7 +1,7 @@
-"""Keeps the class register: which child has which local id and which portfolio. Only this file has the names.
+"""Keeps the class register: which child has which local id and which portfolio. Only the register has names.
 
-The file is encrypted with the staff key, and the version number grows with each write. Pupils come from
-entries that the node has accepted (`Register.after`) and from the class registers of colleagues
+The register is an encrypted row of the database, and the version number grows with each write. Pupils come
+from entries that the node has accepted (`Register.after`) and from the class registers of colleagues
 (`merge_pupils`). Both functions keep every pupil, and never give a pupil the portfolio of another child.
 
 Enrolments, transfers, aliases and slips change the register. The changes are computed when an entry is signed
@@ -16,18 +16,15 @@ from dataclasses import dataclass, field, replace
 from itertools import chain, count
 from pathlib import Path
 
-from ledger.codec import MapForm
-from ledger.crypto import SigningKey
 from ledger.errors import Conflict, Malformed
 from ledger.records.portfolio import order_in_entry
 from ledger.records.record import Record
 from ledger.records.record_types import is_misfiled, is_withdrawal
 from ledger.records.requests import KEY_KIND, number_of
-from pledger.workspace.locked_file import read_locked, write_locked
+from pledger.workspace.database import Database, read_note, reading, write_note
 from pledger.workspace.pupil import Change, Fact, Movement, Pupil
+from pledger.workspace.sealed import SealedStore, SealedValue
 
-FILE_BYTES_MAX = 64 * 1024 * 1024
-"""100,000 pupils with three enrolments each need 50 MB."""
 PUPILS_MAX = 100_000
 
 
@@ -91,46 +88,62 @@ def _add(pupils: dict[str, Pupil], line: Pupil) -> None:
     pupils[line.local_id] = line
 
 
-class _StoredRegister(MapForm, frozen=True):
-    """A `Register` in its file. A pupil's movements say whether the pupil is enrolled or withdrawn."""
+_PUPILS = SealedValue("register", list[Pupil])
+"""All lines. A pupil's movements say whether the pupil is enrolled or withdrawn."""
+_VERSION = "register"
+"""Name of the note with the version, which can be read without decrypting thousands of lines."""
 
-    version: int = 0
-    pupils: tuple[Pupil, ...] = ()
+
+def has_register(path: Path) -> bool:
+    """Return whether the database at ``path`` has a class register. Needs no key."""
+    with reading(path) as database:
+        return _version_in(database) > 0
 
 
-def read_register(path: Path, signer: SigningKey) -> Register:
-    """Return the class register, or an empty register if the file does not exist.
+def _version_in(database: Database) -> int:
+    version = read_note(database, _VERSION)
+    return int(version) if version.isdecimal() else 0
 
-    Raises `Malformed` or `VerificationError` if the file was changed or belongs to another staff key.
+
+def read_register(store: SealedStore, known: Register | None = None) -> Register:
+    """Return the class register, which is empty before the first write.
+
+    ``known`` is an earlier result, which is returned again if the version is still the same. Raises
+    `VerificationError` if the register was changed or belongs to another staff key.
     """
-    stored = read_locked(path, signer, _StoredRegister, bytes_max=FILE_BYTES_MAX)
-    enrolled = {pupil.local_id: pupil for pupil in stored.pupils if pupil.is_enrolled}
-    withdrawn = tuple(pupil for pupil in stored.pupils if not pupil.is_enrolled)
+    with store.reading() as database:
+        version = _version_in(database)
+        if known is not None and known.version == version:
+            return known
+        pupils = _PUPILS.read(store)
+    enrolled = {pupil.local_id: pupil for pupil in pupils if pupil.is_enrolled}
+    withdrawn = tuple(pupil for pupil in pupils if not pupil.is_enrolled)
     pseudonyms = {pupil.pseudonym for pupil in (*enrolled.values(), *withdrawn)}
-    if len(pseudonyms) != len(stored.pupils):
+    if len(pseudonyms) != len(pupils):
         raise Malformed("a register names each local id and each pseudonym once")
-    return Register(version=stored.version, pupils=enrolled, withdrawn=withdrawn)
+    return Register(version=version, pupils=enrolled, withdrawn=withdrawn)
 
 
-def write_register(path: Path, register: Register, signer: SigningKey) -> Register:
+def write_register(store: SealedStore, register: Register) -> Register:
     """Write the next version of the register, durable on return; return that version.
 
-    Raises `Conflict` if the file has a different version than ``register``, because another program has
+    Raises `Conflict` if the database has a different version than ``register``, because another program has
     written it.
     """
-    on_disk = read_register(path, signer)
-    if on_disk.version != register.version:
-        raise Conflict(
-            "{path}: another command has written version {version} in the meantime; type the command again",
-            path,
-            on_disk.version,
-        )
     if len(register.pupils) > PUPILS_MAX:
         raise Malformed("a register has at most {pupils} pupils", PUPILS_MAX)
-    version = register.version + 1
-    pupils = (*register.pupils.values(), *register.withdrawn)
-    write_locked(path, signer, _StoredRegister(version=version, pupils=pupils))
-    return replace(register, version=version)
+    with store.writing() as database:
+        version = _version_in(database)
+        if version != register.version:
+            raise Conflict(
+                "{path}: another command has written version {version} in the meantime; type the command "
+                "again",
+                store.path,
+                version,
+            )
+        _PUPILS.write(store, [*register.pupils.values(), *register.withdrawn])
+        write_note(database, _VERSION, str(version + 1))
+    return replace(register, version=version + 1)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

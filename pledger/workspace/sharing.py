@@ -1,8 +1,8 @@
 """Shares a family's records with another agency, and asks other agencies for records that families share.
 
 The staff of the other agency type the number that the family gave them, and the child's node shows the
-records. This computer does not keep the records. It keeps only the day and a hash of the number, in
-``queries.json``. So it can ask later whether the family has ended the sharing, and can tell the staff to
+records. This computer does not keep the records. It keeps only the day and a hash of the number.
+So it can ask later whether the family has ended the sharing, and can tell the staff to
 destroy their notes.
 """
 
@@ -15,17 +15,15 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
-from ledger.errors import LedgerError, Malformed
+from ledger.errors import LedgerError
 from ledger.records.slip import share_mark, share_of
 from ledger.sentence import Sentence
 from pledger.errors import Usage
 from pledger.i18n import current, say, translated
 from pledger.protocol.signed_request import Query, QueryWord, ask_query, ask_scopes
-from pledger.workspace.json_file import read_json, write_json
+from pledger.workspace.sealed import SealedValue
 from pledger.workspace.session import Session
 
-FILE = "queries.json"
-BYTES_MAX = 1024 * 1024
 _ENDING = 4
 """Number of last digits that are kept. Staff find them on their notes."""
 
@@ -76,10 +74,13 @@ class AnsweredQuery:
     """The day on which the family ended the sharing; an empty text until the day is known."""
 
 
+QUERIES = SealedValue("queries", list[AnsweredQuery])
+
+
 def query(session: Session, number: str, agency: str) -> dict[str, Any]:
     """Return the records that a family shares under ``number``, or ``{ended}`` if the sharing has ended.
 
-    The query is noted in ``queries.json``. Raises `ProblemAnswer` if the node refuses.
+    The query is noted in the workspace. Raises `ProblemAnswer` if the node refuses.
     """
     share = share_of(number, session.workspace.ledger_id, agency)
     answer = _ask(session, agency, share, "query")
@@ -88,21 +89,16 @@ def query(session: Session, number: str, agency: str) -> dict[str, Any]:
         asked = AnsweredQuery(
             agency=agency, share=share.hex(), ending=ending, day=session.now().date().isoformat()
         )
-        _save_queries(
-            session, [*(earlier for earlier in asked_before(session) if earlier.share != asked.share), asked]
+        QUERIES.write(
+            session.store,
+            [*(earlier for earlier in asked_before(session) if earlier.share != asked.share), asked],
         )
     return answer
 
 
 def asked_before(session: Session) -> list[AnsweredQuery]:
     """Read the earlier queries for shared records whose notes staff have not yet reported as destroyed."""
-    path = session.workspace.home / FILE
-    try:
-        return read_json(path, list[AnsweredQuery], bytes_max=BYTES_MAX)
-    except Malformed:
-        raise Malformed(
-            "{path}: damaged; delete it, and destroy your notes of other families", path
-        ) from None
+    return QUERIES.read(session.store)
 
 
 def look_for_ended(session: Session) -> tuple[list[AnsweredQuery], list[LedgerError]]:
@@ -118,7 +114,7 @@ def look_for_ended(session: Session) -> tuple[list[AnsweredQuery], list[LedgerEr
                 queries[place] = replace(asked, ended=_fetch_end_day(session, asked))
             except LedgerError as error:
                 faults.append(error)
-    _save_queries(session, queries)
+    QUERIES.write(session.store, queries)
     return [asked for asked in queries if asked.ended], faults
 
 
@@ -142,7 +138,7 @@ def tell_destroyed(session: Session, ending: str) -> AnsweredQuery:
                 "the family still shares these records: type this command after the family has ended the "
                 "share"
             )
-    _save_queries(session, [asked for asked in asked_before(session) if asked not in matches])
+    QUERIES.write(session.store, [asked for asked in asked_before(session) if asked not in matches])
     return matches[0]
 
 
@@ -172,11 +168,6 @@ def _ask(session: Session, agency: str, share: bytes, word: QueryWord) -> dict[s
     own_agency = session.workspace.settings.agency
     question = Query(word=word, agency=own_agency, share=share, scopes=scopes)
     return session.ask_other(agency, lambda asker: ask_query(question, asker))
-
-
-def _save_queries(session: Session, asked: Sequence[AnsweredQuery]) -> None:
-    """Replace the workspace's file of queries for records that families share."""
-    write_json(session.workspace.home / FILE, list(asked))
 
 
 def destroy_reminder(asked: AnsweredQuery) -> str:

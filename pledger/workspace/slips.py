@@ -1,9 +1,9 @@
 """Makes slips and certificates for families. The log has a slip's key before the slip is printed.
 
 Only the paper has the secret of a slip, so a slip that the printer did not print has to be made again. The
-file ``unprinted.json`` has the numbers of all slips until somebody confirms that they are printed. A slip
-that the family does not open ends with the school year, and then has to be made again too. The file
-``opened.json`` has the numbers of slips that are known to be open.
+workspace keeps the numbers of all slips until somebody confirms that they are printed. A slip
+that the family does not open ends with the school year, and then has to be made again too. The workspace also
+keeps the numbers of slips that are known to be open.
 """
 
 from __future__ import annotations
@@ -13,7 +13,6 @@ import os
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from datetime import date, timedelta
-from pathlib import Path
 from urllib.parse import urlsplit
 
 from ledger.days import day_number
@@ -35,16 +34,16 @@ from pledger.answer import Answer
 from pledger.drafts.rows import Draft, make_records
 from pledger.errors import Usage
 from pledger.protocol.signed_request import ask_staff
-from pledger.workspace.json_file import read_json, write_json
 from pledger.workspace.paper import EnteredRequest, enter
 from pledger.workspace.pupil import Pupil
+from pledger.workspace.sealed import SealedStore, SealedValue
 from pledger.workspace.session import Session
 from pledger.workspace.submit import record_drafts, typed_draft
 
 PAGE, CERTIFICATE_PAGE = "/family", "/check"
 CERTIFICATE_DAYS = 365
-UNPRINTED_FILE, OPENED_FILE = "unprinted.json", "opened.json"
-NUMBERS_BYTES_MAX = 1024 * 1024
+UNPRINTED = SealedValue("unprinted_slips", frozenset[str])
+OPENED = SealedValue("opened_slips", frozenset[str])
 _LOOPBACK = ("localhost", "127.0.0.1", "::1")
 
 
@@ -113,12 +112,12 @@ def make_slips(
     if not with_further:  # a family that has opened a slip has the slip on paper
         opened = [pupil.slip for pupil, is_further in zip(pupils, takes_two, strict=True) if is_further]
         confirm_printed(session, opened)
-        _save(session, OPENED_FILE, _numbers(session.workspace.home, OPENED_FILE).union(opened))
+        OPENED.write(session.store, OPENED.read(session.store).union(opened))
     first = [position for position, is_further in enumerate(takes_two) if not is_further]
     answer = Answer(value={}, parts=(), errors=())
     if first:
         numbers = [number_of(slip_key(seeds[position]).public_key) for position in first]
-        _save(session, UNPRINTED_FILE, _numbers(session.workspace.home, UNPRINTED_FILE).union(numbers))
+        UNPRINTED.write(session.store, UNPRINTED.read(session.store).union(numbers))
         answer = _record_keys(
             session, [drafts[position] for position in first], [records[position] for position in first]
         )
@@ -161,16 +160,16 @@ def make_certificate(session: Session, pupil: Pupil, records: Sequence[bytes]) -
 
 def confirm_printed(session: Session, numbers: Iterable[str]) -> None:
     """Remove ``numbers`` from the workspace's list of families' access slips that are not printed yet."""
-    _save(session, UNPRINTED_FILE, _numbers(session.workspace.home, UNPRINTED_FILE).difference(numbers))
+    UNPRINTED.write(session.store, UNPRINTED.read(session.store).difference(numbers))
 
 
-def without_slip(home: Path, pupils: Iterable[Pupil], day: date) -> list[Pupil]:
+def without_slip(store: SealedStore, pupils: Iterable[Pupil], day: date) -> list[Pupil]:
     """Return the pupils whose families need a slip (a printed access code) in the school year of ``day``.
 
     They have no slip that was printed in this school year. Pupils are left out if their family is known to
     have opened an earlier slip.
     """
-    lost, opened, year = _numbers(home, UNPRINTED_FILE), _numbers(home, OPENED_FILE), school_year(day)
+    lost, opened, year = UNPRINTED.read(store), OPENED.read(store), school_year(day)
     return [
         pupil
         for pupil in pupils
@@ -207,17 +206,6 @@ def address_for_families(session: Session) -> str:
     raise Usage(
         "no slip is printed: families need an address with https://, and the agency has signed {urls}", signed
     )
-
-
-def _numbers(home: Path, name: str) -> frozenset[str]:
-    """Read the numbers of families' access slips from the workspace's JSON file ``name``; none if the file is
-    missing."""
-    return read_json(home / name, frozenset[str], bytes_max=NUMBERS_BYTES_MAX)
-
-
-def _save(session: Session, name: str, numbers: Iterable[str]) -> None:
-    """Overwrite the workspace's JSON file ``name`` with these numbers of families' access slips."""
-    write_json(session.workspace.home / name, sorted(numbers))
 
 
 def _record_keys(session: Session, drafts: Sequence[Draft], records: Sequence[Record]) -> Answer:

@@ -1,6 +1,6 @@
 """Stores which records signed here are disputed by families, and which records families want to have erased.
 
-``wishes.json`` contains the node's answer: the hashes of the records, and for each disputed record the right
+The workspace keeps the node's answer: the hashes of the records, and for each disputed record the right
 result and the day of the objection. The records themselves are in the outbox.
 """
 
@@ -8,14 +8,10 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from pathlib import Path
 
-from ledger.errors import Malformed
+from ledger.errors import VerificationError
 from pledger.protocol.signed_request import Objection
-from pledger.workspace.json_file import read_json, write_json
-
-FILE = "wishes.json"
-BYTES_MAX = 4 * 1024 * 1024
+from pledger.workspace.sealed import SealedStore, SealedValue
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -27,17 +23,20 @@ class Wishes:
     """Records whose erasure a parent has requested."""
 
 
-def read_wishes(home: Path) -> Wishes:
+_WISHES = SealedValue("wishes", Wishes)
+
+
+def read_wishes(store: SealedStore) -> Wishes:
     """Read which records families dispute or want to have erased, as stored from the node's last answer."""
-    return read_json(home / FILE, Wishes, bytes_max=BYTES_MAX)
+    return _WISHES.read(store)
 
 
-def keep_wishes(home: Path, wishes: Wishes) -> int:
+def keep_wishes(store: SealedStore, wishes: Wishes) -> int:
     """Store which records families dispute or want to have erased; return the count of new disputes."""
     try:
-        before = read_wishes(home)
-    except Malformed:  # the node's answer replaces all that the file had
+        before = read_wishes(store)
+    except VerificationError:  # the node's answer replaces all that the damaged row had
         before = None
     if wishes != before:
-        write_json(home / FILE, wishes)
+        _WISHES.write(store, wishes)
     return len(wishes.disputed.keys() - (before.disputed if before else ()))

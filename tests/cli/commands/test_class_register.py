@@ -90,7 +90,9 @@ def test_a_register_that_is_gone_is_made_again_from_the_outbox(
         patched.setattr("cli.terminal.prompts.now", lambda: now() - datetime.timedelta(days=4000))
         move_up(clerk, "7", "8", "2025-09-01")
     before = clerk.register()
-    clerk.workspace.register_path.unlink()
+    with clerk.store.writing() as database:
+        database.execute("DELETE FROM sealed_rows WHERE kind = 'register'")
+        database.execute("DELETE FROM notes WHERE name = 'register'")
     assert clerk.register().pupils == before.pupils
 
 

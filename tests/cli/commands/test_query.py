@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import datetime
-import json
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 import pytest
 
+from pledger.workspace.sharing import QUERIES, AnsweredQuery
 from tests.support.agencies import Nodes, found_agencies, wait_for
 from tests.support.clerks import RESULTS, Clerk, clerk_of, grant
 from tests.support.family_slips import HeldSlip, slips_of
@@ -68,13 +68,12 @@ def test_a_family_shares_for_one_purpose_and_ends_it(region: SharingParties) -> 
     ):
         assert "destroy all your notes" in told and f"pledger query {ending} --destroyed" in told
     assert [share["keeping"] for share in slip.ask("see")["shares"]] == [[["clerk", "school-1"]]]
-    noted = sport.home / "queries.json"
-    [own] = json.loads(noted.read_text())
-    noted.write_text(json.dumps([{**own, "share": "00" * 32}, own]))
+    [own] = QUERIES.read(sport.store)
+    other = replace(own, share="00" * 32)
+    QUERIES.write(sport.store, [other, own])
     sport.type("query", number, "--destroyed")
-    [other] = json.loads(noted.read_text())
-    assert other["share"] == "00" * 32, "another family's number ends in the same digits"
-    noted.write_text("[]")
+    assert QUERIES.read(sport.store) == [other], "another family's number ends in the same digits"
+    QUERIES.write(sport.store, [])
     assert [share["keeping"] for share in slip.ask("see")["shares"]] == [[]]
     assert sport.ask("query") == {"ended": []}
     again = sport.type("query", number).stdout
@@ -89,10 +88,10 @@ def test_wrong_numbers_and_unknown_agencies_are_explained(region: SharingParties
     assert "known are" in sport.type("query", "0" * 16, "--at", "nowhere", code=2).stderr
     assert "Ask the family" in sport.type("query", "0" * 16, "--at", "district", code=2).stderr
     assert "nothing was shown here" in sport.type("query", "3452", "--destroyed", code=2).stderr
-    noted = sport.home / "queries.json"
-    noted.write_text('[{"agency": "gone", "share": "00", "ending": "3452", "day": "2026-09-01"}]')
+    QUERIES.write(sport.store, [AnsweredQuery(agency="gone", share="00", ending="3452", day="2026-09-01")])
     sport.type("outbox", "send")
     assert "no address of agency gone" in sport.type("query", code=2).stderr
-    noted.write_text('[{"agency": 1}]')
+    with sport.store.writing() as database:
+        database.execute("UPDATE sealed_rows SET sealed = x'00' WHERE kind = 'queries'")
     sport.type("outbox", "send")
-    assert "damaged; delete it" in sport.type("query", code=None).stderr
+    assert "is damaged" in sport.type("query", code=None).stderr

@@ -21,6 +21,7 @@ from ledger.records.credential import proof_in
 from ledger.verify.record_proof import check_record_proof, parse_record_proof
 from pledger.client.http_client import HttpClient
 from pledger.protocol.messages import ProblemDocument
+from pledger.workspace.register import has_register
 from pledger.workspace.settings import (
     Settings,
     connect_workspace,
@@ -154,8 +155,8 @@ def test_the_roster_of_another_ledger_is_refused_and_nothing_is_connected(tmp_pa
 
 def test_a_roster_changed_on_the_disk_is_noticed(new_computer: Computer) -> None:
     """The roster is checked on each use, so nobody can add a kind with an editor."""
-    path = new_computer.workspace.home / "roster" / "1.json"
-    path.write_bytes(path.read_bytes().replace(b"attendance_summary", b"attendance_summery"))
+    with new_computer.store.writing() as database:
+        database.execute("UPDATE roster_files SET content = replace(content, '_summary', '_summery')")
     assert "roster.ledger_id" in new_computer.type("outbox", "list", code=1).stderr
 
 
@@ -252,7 +253,7 @@ def test_a_bad_class_list_enrols_nobody(new_computer: Computer) -> None:
     result = new_computer.type(*enrolling(new_computer, bad), code=4)
     assert "class_level" in result.stderr
     assert "is in this list twice" in result.stderr
-    assert not new_computer.workspace.register_path.exists()
+    assert not has_register(new_computer.workspace.database_path)
     assert new_computer.entries() == []
 
 
@@ -260,7 +261,7 @@ def test_no_name_leaves_the_class_register_in_the_clear(enrolled: Computer) -> N
     enrolled.type("import", enrolled.file("results.csv", RESULTS), "--yes", "--offline")
     canaries = [text.encode() for text in ("Сказкина", "Небывалов", "7a-01", "results.csv")]
     for path in enrolled.workspace.home.rglob("*"):
-        if path.is_file() and "roster" not in path.parts:
+        if path.is_file():
             data = path.read_bytes()
             assert [canary for canary in canaries if canary in data] == []
 
@@ -374,7 +375,6 @@ def test_a_workspace_whose_files_are_gone_or_odd_gives_errors_and_no_traceback(e
         opened.save_register(opened.register)
     for path in (
         home / "staff.toml",
-        home / "register.sealed",
         home / "staff.key",
         home / "workspace.db",
     ):

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import datetime
-import json
 import re
 
 import pytest
@@ -12,7 +11,7 @@ from cli.office import slips
 from ledger.records.requests import number_of
 from ledger.records.slip import slip_key
 from pledger.workspace.paper import family_of
-from pledger.workspace.slips import OPENED_FILE
+from pledger.workspace.slips import OPENED
 from tests.support.clerks import RESULTS, Clerk, colleague_of, give_names
 from tests.support.family_slips import HeldSlip, slips_of
 from tests.support.office_client import OfficeClient, unlocked_office
@@ -43,7 +42,7 @@ def test_an_opened_slip_is_not_made_again(clerk: Clerk) -> None:
         office.get("classes")
         assert "have opened a slip already" in office.press("7а: make and print 2")
         assert "7а: make and print" not in office.get("classes")
-        assert len(json.loads((clerk.home / OPENED_FILE).read_bytes())) == 2
+        assert len(OPENED.read(clerk.store)) == 2
 
 
 def test_a_family_that_wants_nothing_recorded_is_left_out(clerk: Clerk, colleague: Clerk) -> None:

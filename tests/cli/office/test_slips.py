@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import re
 from datetime import timedelta
 
@@ -10,7 +9,7 @@ import pytest
 
 from cli.terminal.options import now
 from ledger.records.requests import number_of
-from pledger.workspace.slips import OPENED_FILE, without_slip
+from pledger.workspace.slips import OPENED, without_slip
 from tests.support.clerks import Computer
 from tests.support.office_client import OfficeClient
 from tests.support.staff_workspace import PASSPHRASE
@@ -67,8 +66,8 @@ def test_a_slip_that_nobody_opened_is_made_anew_next_year(computer: Computer, of
     office.get("classes")
     office.press("7а: make and print 3")
     office.press("Yes")
-    home, today = computer.home, now().date()
+    store, today = computer.store, now().date()
     first, *others = (pupil for pupil in computer.register().pupils.values() if pupil.class_name == "7а")
-    assert not without_slip(home, [first, *others], today)
-    (home / OPENED_FILE).write_text(json.dumps([first.slip]))
-    assert without_slip(home, [first, *others], today + timedelta(days=366)) == others
+    assert not without_slip(store, [first, *others], today)
+    OPENED.write(store, frozenset([first.slip]))
+    assert without_slip(store, [first, *others], today + timedelta(days=366)) == others

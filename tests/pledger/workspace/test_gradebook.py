@@ -9,12 +9,12 @@ from pathlib import Path
 
 import pytest
 
-from ledger.errors import VerificationError
 from ledger.records.record import Record
 from pledger.workspace.gradebook import ClassMarks, Gradebook, NoMark, SchoolClass, by_level
 from pledger.workspace.no_marks import note_no_marks, read_no_marks, without_mark
 from pledger.workspace.pupil import Movement, Pupil
-from tests.support.memory_ledger import key, portfolio_of, record
+from tests.support.memory_ledger import portfolio_of, record
+from tests.support.staff_workspace import store_in
 
 YEAR = "2026/2027"
 
@@ -203,11 +203,8 @@ def test_subjects_stand_as_the_lists_of_most_classes_have_them() -> None:
 def test_the_newest_note_on_a_mark_counts_and_is_kept_encrypted(tmp_path: Path) -> None:
     """An older note may come later, from a colleague."""
     mark, other = (NoMark(portfolio_of("anna"), name, YEAR, "") for name in ("algebra", "physics"))
-    note_no_marks(tmp_path, key("clerk"), {mark: (1, True), other: (1, True)})
-    note_no_marks(tmp_path, key("clerk"), {mark: (3, False)})
-    note_no_marks(tmp_path, key("clerk"), {mark: (2, True)})
-    assert without_mark(read_no_marks(tmp_path, key("clerk"))) == {other}
-    [path] = tmp_path.iterdir()
-    assert b"algebra" not in path.read_bytes()
-    with pytest.raises(VerificationError):
-        read_no_marks(tmp_path, key("visitor"))
+    note_no_marks(store_in(tmp_path), {mark: (1, True), other: (1, True)})
+    note_no_marks(store_in(tmp_path), {mark: (3, False)})
+    note_no_marks(store_in(tmp_path), {mark: (2, True)})
+    assert without_mark(read_no_marks(store_in(tmp_path))) == {other}
+    assert b"algebra" not in store_in(tmp_path).path.read_bytes()

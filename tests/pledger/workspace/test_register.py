@@ -2,19 +2,18 @@
 
 from __future__ import annotations
 
-import os
 from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
-from ledger.errors import Conflict, Malformed, StoreError, VerificationError
+from ledger.errors import Conflict, Malformed, VerificationError
 from pledger.workspace.pupil import Change, Movement, Pupil
 from pledger.workspace.register import Register, read_register, write_register
-from tests.support.damaged_bytes import extended, flipped, truncated
+from pledger.workspace.sealed import SealedStore
 from tests.support.memory_ledger import key, portfolio_of, seed
+from tests.support.staff_workspace import store_in
 
-CLERK, STRANGER = key("clerk"), key("stranger")
 NAMES = ("Сказкина Алёна", "Небывалов Тихон")
 
 
@@ -41,40 +40,30 @@ def register(count: int = 2) -> Register:
 def test_a_register_of_10_000_pupils_is_read_back_one_version_later(tmp_path: Path) -> None:
     many = Register(pupils={}).knowing(pupil(number, "7", name="Ли Ян") for number in range(10_000))
     for number, written in enumerate((register(), many)):
-        path = tmp_path / str(number)
-        write_register(path, written, CLERK)
-        assert read_register(path, CLERK) == replace(written, version=1)
+        store = store_in(tmp_path / str(number))
+        write_register(store, written)
+        assert read_register(store) == replace(written, version=1)
 
 
 def test_nobody_is_named_on_the_disk(tmp_path: Path) -> None:
-    path = tmp_path / "register.sealed"
-    write_register(path, register(), CLERK)
-    data = path.read_bytes()
+    store = store_in(tmp_path)
+    write_register(store, register())
+    data = store.path.read_bytes()
     canaries = [
         *(line.name.encode() for line in register().pupils.values()),
         b"7a-00",
         *register().pseudonyms().values(),
     ]
     assert [canary for canary in canaries if canary in data] == []
-    assert path.stat().st_mode & 0o077 == 0
+    assert store.path.stat().st_mode & 0o077 == 0
 
 
 def test_another_key_s_register_is_not_opened(tmp_path: Path) -> None:
     """A foreign register could give a child's marks to another child."""
-    path = tmp_path / "register.sealed"
-    write_register(path, register(), STRANGER)
+    store = store_in(tmp_path)
+    write_register(SealedStore(store.path, key("stranger")), register())
     with pytest.raises(VerificationError):
-        read_register(path, CLERK)
-
-
-def test_no_changed_byte_is_read(tmp_path: Path) -> None:
-    path = tmp_path / "register.sealed"
-    write_register(path, register(1), CLERK)
-    data = path.read_bytes()
-    for spoiled in (*truncated(data), *extended(data), *list(flipped(data))[::7]):
-        path.write_bytes(spoiled)
-        with pytest.raises((Malformed, VerificationError)):
-            read_register(path, CLERK)
+        read_register(store)
 
 
 def change(of: Pupil, before: Movement | None = None, after: Movement | None = None) -> Change:
@@ -128,28 +117,22 @@ def test_a_pupil_who_comes_back_twice_keeps_a_line_for_each_stay() -> None:
 
 def test_a_write_over_a_version_not_seen_is_refused_and_changes_nothing(tmp_path: Path) -> None:
     """Otherwise two windows that both enrol would lose a class."""
-    path = tmp_path / "register.sealed"
-    first = read_register(path, CLERK)
+    store = store_in(tmp_path)
+    first = read_register(store)
     assert first == Register(pupils={})
-    write_register(path, first.knowing([pupil(0)]), CLERK)
-    before = path.read_bytes()
+    write_register(store, first.knowing([pupil(0)]))
+    before = store.path.read_bytes()
     with pytest.raises(Conflict, match="in the meantime"):
-        write_register(path, first.knowing([pupil(1)]), CLERK)
-    assert path.read_bytes() == before
+        write_register(store, first.knowing([pupil(1)]))
+    assert store.path.read_bytes() == before
 
 
-def test_a_write_that_fails_leaves_the_old_register(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    path = tmp_path / "register.sealed"
-    kept = write_register(path, register(1), CLERK)
-
-    def full(_: int) -> None:
-        raise OSError(28, "No space left on device")
-
-    monkeypatch.setattr(os, "fsync", full)
-    with pytest.raises(StoreError, match="free some space"):
-        write_register(path, kept.knowing([pupil(1)]), CLERK)
-    monkeypatch.undo()
-    assert read_register(path, CLERK) == kept
+def test_a_register_is_decrypted_again_only_after_a_change(tmp_path: Path) -> None:
+    store = store_in(tmp_path)
+    first = write_register(store, register(1))
+    assert read_register(store, first) is first
+    second = write_register(store, first.knowing([pupil(1)]))
+    assert read_register(store, first) == second
 
 
 @pytest.mark.parametrize(
@@ -162,10 +145,10 @@ def test_a_line_that_could_confuse_is_refused(changes: dict[str, object]) -> Non
 
 
 def test_one_pseudonym_for_two_children_is_refused(tmp_path: Path) -> None:
-    path = tmp_path / "register.sealed"
-    write_register(path, register(1).knowing([pupil(1, pseudonym=pupil(0).pseudonym)]), CLERK)
+    store = store_in(tmp_path)
+    write_register(store, register(1).knowing([pupil(1, pseudonym=pupil(0).pseudonym)]))
     with pytest.raises(Malformed, match="once"):
-        read_register(path, CLERK)
+        read_register(store)
 
 
 def test_a_register_that_nothing_changes_is_not_made_again() -> None:

@@ -1,4 +1,4 @@
-"""`pledger.workspace.wishes` keeps the node's last answer in a JSON file."""
+"""`pledger.workspace.wishes` keeps the node's last answer."""
 
 from __future__ import annotations
 
@@ -6,9 +6,10 @@ from pathlib import Path
 
 import pytest
 
-from ledger.errors import Malformed
+from ledger.errors import VerificationError
 from pledger.protocol.signed_request import Objection
-from pledger.workspace.wishes import FILE, Wishes, keep_wishes, read_wishes
+from pledger.workspace.wishes import Wishes, keep_wishes, read_wishes
+from tests.support.staff_workspace import store_in
 
 WISHES = Wishes(
     disputed={bytes([number]) * 32: Objection("зачёт", "2026-09-01") for number in range(35)},
@@ -17,15 +18,17 @@ WISHES = Wishes(
 
 
 def test_a_dispute_is_new_only_once(tmp_path: Path) -> None:
-    assert read_wishes(tmp_path) == Wishes()
-    assert [keep_wishes(tmp_path, WISHES) for _ in range(2)] == [35, 0]
-    assert read_wishes(tmp_path) == WISHES
+    assert read_wishes(store_in(tmp_path)) == Wishes()
+    assert [keep_wishes(store_in(tmp_path), WISHES) for _ in range(2)] == [35, 0]
+    assert read_wishes(store_in(tmp_path)) == WISHES
 
 
-@pytest.mark.parametrize("data", [b"", b"[]", b'{"hidden": [1]}', b'{"hidden": ["\xff"]}'])
-def test_a_damaged_file_is_named_until_the_next_answer_replaces_it(tmp_path: Path, data: bytes) -> None:
-    (tmp_path / FILE).write_bytes(data)
-    with pytest.raises(Malformed, match=f"{FILE} is damaged"):
-        read_wishes(tmp_path)
-    keep_wishes(tmp_path, Wishes())
-    assert read_wishes(tmp_path) == Wishes()
+def test_a_damaged_row_is_named_until_the_next_answer_replaces_it(tmp_path: Path) -> None:
+    store = store_in(tmp_path)
+    keep_wishes(store, WISHES)
+    with store.writing() as database:
+        database.execute("UPDATE sealed_rows SET sealed = x'00'")
+    with pytest.raises(VerificationError, match=r"wishes.*damaged"):
+        read_wishes(store)
+    keep_wishes(store, Wishes())
+    assert read_wishes(store) == Wishes()
