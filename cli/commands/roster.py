@@ -9,7 +9,9 @@ agencies have to sign. One node stores the finished version, and the other nodes
 from __future__ import annotations
 
 import datetime
+import os
 from collections.abc import Sequence
+from dataclasses import asdict
 from pathlib import Path
 from typing import Any
 
@@ -27,19 +29,29 @@ from cli.terminal.options import (
     directory_option,
     group,
     now,
-    passphrase_option,
     root_passphrase_option,
 )
 from cli.terminal.prompts import take_passphrase
 from ledger.days import day_number, day_of
+from ledger.governance.differences import Difference, differences
 from ledger.governance.roster import (
     Roster,
     check_usable,
 )
 from ledger.origin import Origin, is_era
+from ledger.records.record_types import Kind
+from ledger.records.retention import NOTICE_DAYS, shortenings
 from node.admin.agency import read_public_files
 from node.admin.keys import ROOT_KEY_FILE, make_recovery_key, read_recovery_key
-from node.admin.roster_drafts import DraftChanges, LogEndQuery, first_roster, next_roster, read_record_schema
+from node.admin.roster_drafts import (
+    DraftChanges,
+    LogEndQuery,
+    check_retention,
+    find_previous,
+    first_roster,
+    next_roster,
+    read_record_schema,
+)
 from node.admin.roster_votes import (
     InstallPlan,
     apply_install,
@@ -51,12 +63,30 @@ from node.admin.roster_votes import (
 )
 from node.directory.config import load_config
 from node.directory.rosters import load_rosters
-from pledger.answer import Table
+from pledger.answer import Part, Table
 from pledger.base.files import PUBLIC_MODE, replace_file
+from pledger.base.keyfile import read_passphrase
 from pledger.errors import Usage
 
 root_key_option = click.option(
     "--root-key", "root_key_file", type=EXISTING_FILE, help="The root key's file; otherwise that of --dir."
+)
+recovery_passphrase_option = click.option(
+    "--passphrase-file",
+    type=FILE,
+    help="File with the recovery key's passphrase; otherwise it is taken like a root key's.",
+)
+previous_option = click.option(
+    "--previous",
+    "previous_file",
+    type=EXISTING_FILE,
+    help="The roster version before this one, if it is not in --dir.",
+)
+shorten_option = click.option(
+    "--shorten-retention",
+    "may_shorten",
+    is_flag=True,
+    help="Agree that some records are kept for a shorter time, and older ones are destroyed.",
 )
 
 
@@ -87,6 +117,7 @@ root_key_option = click.option(
 )
 @click.option("--recovery-key", type=HEX32, help="Recovery key (hex), needed with one or two agencies.")
 @click.option("--last-write-day", type=ISO_DATE, help="Last day on which staff may write.")
+@shorten_option
 @directory_option
 def draft(
     agencies: Sequence[Path],
@@ -98,6 +129,7 @@ def draft(
     schema_source: str | None,
     recovery_key: bytes | None,
     last_write_day: datetime.date | None,
+    may_shorten: bool,
     directory: Path,
 ) -> None:
     """Draft a roster from the agencies' public files: the first of a new ledger, or the next version.
@@ -115,16 +147,18 @@ def draft(
         before = load_rosters(config)[0]
         place = LogEndQuery(url=head_from or config.url, last_eras=_parse_eras(last_eras, before[-1]))
         roster = next_roster(before, changes, leaving, place)
+        check_retention(before[-1], roster, may_shorten=may_shorten)
     elif leaving or head_from or last_eras:
         raise Usage("--leave, --head-from and --last-era are for a later version: add --next")
     else:
         before, roster = [], first_roster(changes)
     replace_file(target, roster.raw, mode=PUBLIC_MODE)
+    previous = before[-1] if before else None
     output.show(
-        _roster_value(roster) | _votes_value(before, roster),
+        _roster_value(previous, roster) | _votes_value(before, roster),
         f"drafted {target}: ledger {roster.ledger}, version {roster.version}, "
         f"{len(roster.agencies)} agencies, {len(roster.record_schema.kinds)} kinds of record",
-        *_describe_changes(before, roster),
+        *(_describe_changes(previous, roster) if previous else [f"  ledger id {roster.hash.hex()}"]),
         f"  {_describe_votes(before, roster)}",
         f"  next: each of them types pledger roster sign {target} --dir AGENCY -o AGENCY.sig",
     )
@@ -134,11 +168,17 @@ def draft(
 @click.option(
     "-o", "target", required=True, type=FILE, help="The key file, to be kept outside of all agencies."
 )
-@passphrase_option
-def recovery_key_command(target: Path, passphrase_file: Path | None) -> None:
+@directory_option
+@recovery_passphrase_option
+@root_passphrase_option
+def recovery_key_command(
+    target: Path, directory: Path, passphrase_file: Path | None, root_passphrase_file: Path | None
+) -> None:
     """Make the recovery key that a ledger of one or two agencies needs: it votes on the next roster only."""
-    passphrase = take_passphrase(passphrase_file, "the recovery key", is_new=True)
-    public = make_recovery_key(target, passphrase).hex()
+    passphrase = take_passphrase(
+        passphrase_file or root_passphrase_file, "the recovery key", is_new=True, is_root=True
+    )
+    public = make_recovery_key(target, passphrase, read_passphrase(os.environ), directory).hex()
     output.show(
         {"key_file": str(target), "recovery_key": public},
         f"made {target}; its public key is {public}",
@@ -149,7 +189,7 @@ def recovery_key_command(target: Path, passphrase_file: Path | None) -> None:
 @command(
     "sign",
     "pledger roster sign roster.json --dir district-7 --root-key /media/stick/root.key -o district-7.sig",
-    "pledger roster sign roster-2.json --recovery-key-file recovery.key -o recovery.sig",
+    "pledger roster sign next.json --previous roster.json --recovery-key-file recovery.key -o recovery.sig",
 )
 @click.argument("roster_file", type=EXISTING_FILE)
 @click.option("-o", "target", required=True, type=FILE)
@@ -158,14 +198,18 @@ def recovery_key_command(target: Path, passphrase_file: Path | None) -> None:
     type=EXISTING_FILE,
     help="Sign with the recovery key instead of an agency's root key.",
 )
+@previous_option
+@shorten_option
 @root_key_option
 @directory_option
-@passphrase_option
+@recovery_passphrase_option
 @root_passphrase_option
 def sign(
     roster_file: Path,
     target: Path,
     recovery_key_file: Path | None,
+    previous_file: Path | None,
+    may_shorten: bool,
     root_key_file: Path | None,
     directory: Path,
     passphrase_file: Path | None,
@@ -174,8 +218,19 @@ def sign(
     """Sign a drafted roster with the agency's root key, or with the recovery key."""
     roster = read_roster(roster_file)
     check_usable(roster)  # before anybody types a passphrase
+    previous = find_previous(roster, previous_file, directory)
+    if previous is not None:
+        check_retention(previous, roster, may_shorten=may_shorten)
+    elif roster.version > 1:
+        raise Usage(
+            "without version {version} nobody can see what this roster changes: give it with --previous "
+            "FILE, or an agency's directory with --dir",
+            roster.version - 1,
+        )
     if recovery_key_file is not None:
-        passphrase = take_passphrase(passphrase_file, f"the recovery key in {recovery_key_file}")
+        passphrase = take_passphrase(
+            passphrase_file or root_passphrase_file, f"the recovery key in {recovery_key_file}", is_root=True
+        )
         vote = vote_with_recovery_key(roster, read_recovery_key(recovery_key_file, passphrase))
     else:
         config = load_config(directory)
@@ -187,16 +242,13 @@ def sign(
         for name, size in vote.unchecked.items()
     ]
     output.show(
-        {
-            "signature": str(target),
-            "version": roster.version,
-            "hash": roster.hash.hex(),
-            "unchecked": remarks,
-        },
+        _roster_value(previous, roster) | {"signature": str(target), "unchecked": remarks},
         f"signed version {roster.version} for {vote.voter}: {target}",
-        _root_keys_table(roster),
+        *_describe_keys(roster),
+        *(_describe_changes(previous, roster) if previous else [_kinds_table(roster)]),
         *(f"  {remark}" for remark in remarks),
-        "  next: send it to the other agencies; with enough signatures pledger roster finish takes them",
+        "  next: if all this is agreed, send the signature to the other agencies, else delete it; with "
+        "enough signatures pledger roster finish takes them",
     )
 
 
@@ -255,27 +307,23 @@ def finish(
     )
 
 
-@command("show", "pledger roster show roster.json")
+@command("show", "pledger roster show roster.json", "pledger roster show roster-2.json --dir district-7")
 @click.argument("roster_file", type=EXISTING_FILE)
-def show(roster_file: Path) -> None:
-    """Show a roster: its agencies, and what may be recorded, by whom, under which act."""
+@previous_option
+@directory_option
+def show(roster_file: Path, previous_file: Path | None, directory: Path) -> None:
+    """Show a roster: its agencies, what may be recorded, and all that differs from the version before."""
     roster = read_roster(roster_file)
-    kinds = [
-        [
-            kind.name,
-            kind.basis,
-            f"{kind.act} {kind.article}",
-            kind.office,
-            kind.retention_months,
-            ", ".join(sorted({role for role, _ in kind.writers})),
-        ]
-        for kind in roster.record_schema.kinds.values()
-    ]
+    previous = find_previous(roster, previous_file, directory)
+    changes = _describe_changes(previous, roster) if previous else []
+    if previous is None and roster.version > 1:
+        changes = [f"not compared with version {roster.version - 1}: add --previous FILE, or --dir AGENCY"]
     output.show(
-        _roster_value(roster),
+        _roster_value(previous, roster),
         f"ledger {roster.ledger}, version {roster.version}, {_hash_text(roster)}",
-        _root_keys_table(roster),
-        Table(columns=["kind", "basis", "act", "office", "months kept", "written by"], rows=kinds),
+        *_describe_keys(roster),
+        _kinds_table(roster),
+        *changes,
     )
 
 
@@ -292,24 +340,38 @@ COMMANDS = [
 ]
 
 
-def _describe_changes(before: Sequence[Roster], roster: Roster) -> list[str]:
-    """Return a line for each difference between a drafted roster and the version before, for the signers."""
-    if not before:
-        return [f"  ledger id {roster.hash.hex()}"]
-    last = before[-1]
-    lines = [f"  {name} joins" for name in roster.agencies if name not in last.agencies]
+def _describe_changes(previous: Roster, roster: Roster) -> list[str]:
+    """Return a line for each difference from the version before, and then what the gravest of them mean."""
+    lines = [f"differences from version {previous.version}:"]
+    lines += [f"  {_difference_text(difference)}" for difference in differences(previous, roster)]
+    lines += [f"{name} joins" for name in roster.agencies if name not in previous.agencies]
     for name, end in roster.final_heads.items():
         what = "gets a new root key" if name in roster.agencies else "leaves"
-        lines.append(f"  {name} {what}; its log ends at size {end.head.size}, root {end.head.root.hex()}")
-    if roster.record_schema != last.record_schema:
-        lines.append("  another record schema")
-    if roster.last_write_day != last.last_write_day:
-        lines.append(
-            "  no last day for writing"
-            if roster.last_write_day is None
-            else f"  staff may write until {day_of(roster.last_write_day)}"
-        )
+        lines.append(f"{name} {what}; its log ends at size {end.head.size}, root {end.head.root.hex()}")
+    if roster.recovery_key not in (None, previous.recovery_key):
+        lines.append("a new recovery key: an agency that holds it can sign the next version alone")
+    if roster.last_write_day not in (None, previous.last_write_day):
+        lines.append(_last_write_text(roster))
+    lines += [
+        f"shorter retention: {change.kind} is kept {change.months_after} months instead of "
+        f"{change.months_before}; each node destroys older records {NOTICE_DAYS} days after it sees this"
+        for change in shortenings(previous.record_schema, roster.record_schema)
+    ]
     return lines
+
+
+def _difference_text(difference: Difference) -> str:
+    if difference.before is None:
+        return f"{difference.path}: added {difference.after}"
+    if difference.after is None:
+        return f"{difference.path}: removed {difference.before}"
+    return f"{difference.path}: {difference.before} -> {difference.after}"
+
+
+def _last_write_text(roster: Roster) -> str:
+    if roster.last_write_day is None or roster.last_write_day > day_number(datetime.date.max):
+        return "no last day for writing"
+    return f"staff may write until {day_of(roster.last_write_day)}"
 
 
 def _describe_votes(before: Sequence[Roster], roster: Roster) -> str:
@@ -340,11 +402,32 @@ def _next_steps(plan: InstallPlan, directory: Path) -> list[str]:
     ]
 
 
-def _root_keys_table(roster: Roster) -> Table:
-    """Return a table with the agencies' root keys. Everybody who signs the roster should compare these
-    keys."""
+def _describe_keys(roster: Roster) -> list[Part]:
+    """Return the keys that may sign the next version, which every signer should compare, and the last day."""
     rows = [[name, key.hex()] for name, key in roster.agencies.items()]
-    return Table(columns=["agency", "root key"], rows=rows)
+    recovery = [] if roster.recovery_key is None else [f"recovery key {roster.recovery_key.hex()}"]
+    return [Table(columns=["agency", "root key"], rows=rows), *recovery, _last_write_text(roster)]
+
+
+def _kinds_table(roster: Roster) -> Table:
+    """Return a table with the terms of each kind of record, and of each variant."""
+    named = list[tuple[str, Kind]]()
+    for kind in roster.record_schema.kinds.values():
+        named.append((kind.name, kind))
+        if kind.variant is not None:
+            named.append((f"{kind.name} ({', '.join(kind.variant.values)})", kind.variant.kind))
+    rows = [
+        [
+            name,
+            kind.basis,
+            f"{kind.act} {kind.article}",
+            kind.office,
+            kind.retention_months,
+            ", ".join(sorted({role for role, _ in kind.writers})),
+        ]
+        for name, kind in named
+    ]
+    return Table(columns=["kind", "basis", "act", "office", "months kept", "written by"], rows=rows)
 
 
 def _hash_text(roster: Roster) -> str:
@@ -352,7 +435,8 @@ def _hash_text(roster: Roster) -> str:
     return f"id {roster.hash.hex()}" if roster.version == 1 else f"hash {roster.hash.hex()}"
 
 
-def _roster_value(roster: Roster) -> dict[str, Any]:
+def _roster_value(previous: Roster | None, roster: Roster) -> dict[str, Any]:
+    """Return a roster as JSON. ``differences`` is null if there is no version to compare with."""
     named = {"ledger_id": roster.hash.hex()} if roster.version == 1 else {}
     return {
         "ledger": roster.ledger,
@@ -361,6 +445,8 @@ def _roster_value(roster: Roster) -> dict[str, Any]:
         "version": roster.version,
         "agencies": [{"id": name, "root_key": key.hex()} for name, key in roster.agencies.items()],
         "kinds": list(roster.record_schema.kinds),
+        "recovery_key": roster.recovery_key and roster.recovery_key.hex(),
+        "differences": previous and [asdict(difference) for difference in differences(previous, roster)],
     }
 
 

@@ -9,6 +9,7 @@ import os
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
+from unicodedata import normalize
 
 from ledger.crypto import SEED_BYTES, SigningKey
 from ledger.governance.events import Card
@@ -86,11 +87,27 @@ def make_keys(directory: Path, agency: str, passphrase: str) -> None:
         write_key_file(directory / path, agency, secrets, passphrase, os.urandom)
 
 
-def make_recovery_key(path: Path, passphrase: str) -> bytes:
-    """Write a new recovery key into a new key file, and return the public key."""
+def make_recovery_key(path: Path, passphrase: str, node_passphrase: str | None, directory: Path) -> bytes:
+    """Write a new recovery key into a new key file, and return the public key.
+
+    Raises `Usage` if ``passphrase`` is ``node_passphrase``, or opens the keys of a node in ``directory``.
+    """
+    is_known = node_passphrase is not None and normalize("NFC", node_passphrase) == normalize(
+        "NFC", passphrase
+    )
+    if is_known or any(is_passphrase_of(file, passphrase) for file in _node_key_files(directory)):
+        raise Usage(
+            "the recovery key and the node need different passphrases, because the node's is stored on the "
+            "server"
+        )
     seed = os.urandom(SEED_BYTES)
     write_key_file(path, RECOVERY, {RECOVERY: seed}, passphrase, os.urandom, cost=keyfile.OFFLINE)
     return SigningKey(seed).public_key
+
+
+def _node_key_files(directory: Path) -> list[Path]:
+    """Return the key files in an agency's directory that have the node's passphrase."""
+    return [path for name in (NODE_KEY_FILE, REGISTRAR_KEY_FILE) if (path := directory / name).is_file()]
 
 
 def read_recovery_key(path: Path, passphrase: str) -> SigningKey:
@@ -170,7 +187,7 @@ class PassphrasePlan:
 
     paths: Sequence[Path]
     is_root: bool
-    """Whether the only file is that of a root key."""
+    """Whether the only file is that of a root key or a recovery key."""
     others: Sequence[Path]
     """Key files whose passphrase has to differ from the new passphrase."""
 
@@ -180,13 +197,11 @@ def plan_passphrase_change(directory: Path, files: Sequence[Path]) -> Passphrase
 
     Raises `Usage` if there are no keys, or if a root key would share its passphrase with another file.
     """
-    node_paths = [
-        path for name in (NODE_KEY_FILE, REGISTRAR_KEY_FILE) if (path := directory / name).is_file()
-    ]
+    node_paths = _node_key_files(directory)
     paths = list(files) or node_paths
     if not paths:
         raise Usage("{directory} has no keys: name the key files", directory)
-    is_root = any(ROOT in read_public_keys(path).keys for path in paths)
+    is_root = any({ROOT, RECOVERY} & read_public_keys(path).keys.keys() for path in paths)
     if is_root and len(paths) > 1:
         raise same_passphrase_error()
     others = node_paths if is_root else root_key_files(directory / "keys")

@@ -17,6 +17,7 @@ from ledger.governance.roster import (
     ROSTER_BYTES_MAX,
     LogEnd,
     Roster,
+    check_chain,
     check_successor,
     format_roster,
     parse_roster,
@@ -24,7 +25,9 @@ from ledger.governance.roster import (
 from ledger.json_reader import parse_json
 from ledger.origin import Head, Origin
 from ledger.records.record_types import COUNTRIES, default_schema_json
+from ledger.records.retention import shortenings
 from node.admin.agency import PublicFile
+from node.directory.rosters import ROSTER_DIRECTORY
 from pledger.base.files import read_file
 from pledger.client.http_client import HttpClient
 from pledger.dossier.archive import eras_of
@@ -127,6 +130,32 @@ def next_roster(
     roster = parse_roster(raw)
     check_successor(versions, roster)
     return roster
+
+
+def find_previous(roster: Roster, file: Path | None, directory: Path) -> Roster | None:
+    """Return the version before ``roster`` from ``file``, or else from an agency's directory; None if absent.
+
+    The roster names the hash of that version, so the file may come from anybody. Raises `VerificationError`
+    if the roster does not follow the version that was found.
+    """
+    path = file or directory / ROSTER_DIRECTORY / f"{roster.version - 1}.json"
+    if file is None and not path.is_file():
+        return None
+    previous = parse_roster(read_file(path, bytes_max=ROSTER_BYTES_MAX))
+    check_chain(previous, roster, previous.agencies)
+    return previous
+
+
+def check_retention(previous: Roster, roster: Roster, *, may_shorten: bool) -> None:
+    """Raise `Usage` if ``roster`` makes the last day of any record earlier, unless ``may_shorten``."""
+    changes = shortenings(previous.record_schema, roster.record_schema)
+    if changes and not may_shorten:
+        raise Usage(
+            "version {version} shortens the months for which records are kept ({changes}), so every agency "
+            "would destroy older records. If that is meant, add --shorten-retention",
+            roster.version,
+            "; ".join(f"{one.kind}: {one.months_before} -> {one.months_after}" for one in changes),
+        )
 
 
 def read_record_schema(source: str) -> dict[str, Any]:

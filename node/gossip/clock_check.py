@@ -136,6 +136,11 @@ class NodeClock(Clocks):
         """Return the hours since 1970 by this node's clock."""
         return self.now_ms() // HOUR_MS
 
+    def is_right(self, now_ms: int) -> bool:
+        """Return whether the time ``now_ms`` is confirmed, and the other clocks do not contradict it."""
+        fault = self.reason_to_wait(now_ms, self._rosters[-1].agencies, self._own.sequencer.state.hour)
+        return fault is None and self.trusted_ms(now_ms) == now_ms
+
     def trusted_ms(self, now_ms: int) -> int:
         """Return ``now_ms`` if another clock confirms it, else an estimate; see `Clocks.confirmed_ms`."""
         return self.confirmed_ms(now_ms, self._rosters[-1].agencies, self._own.sequencer.state.hour)

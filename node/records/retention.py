@@ -1,6 +1,7 @@
 """Destroys records after their last day, as the record schema requires.
 
-The last day follows from the kind of a record, and from the day on which the log took the record. The
+The last day follows from the kind of a record, and from the day on which the log took the record
+(`ledger.records.retention`, which also delays a shorter retention). The
 databases do not store the kind, so the node has to decrypt a record to find its kind. To decrypt few records,
 the node stores a place in the log for each length of time: all records before this place were checked.
 
@@ -10,16 +11,20 @@ most in each hour.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from hashlib import sha256
 
+from ledger import codec
 from ledger.days import day_number, day_of
-from ledger.records.record_types import Kind, RecordSchema, applied_kind, kept_until
+from ledger.records.record_types import RecordSchema, kept_until
+from ledger.records.retention import SeenSchema, last_day, schemas_in_force
 from node.records.read import RecordAccess
 
 AT_ONCE_MAX = 10_000
 """Most entries and records that are checked in an hour for each length of time. They take some seconds."""
+_SCHEDULE = "schedule"
+"""Name under which the node stores the day that the schedule has reached."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -28,66 +33,81 @@ class Retention:
 
     access: RecordAccess
 
+    def note_rosters(self, day: int) -> None:
+        """Store that the node has seen its roster versions by ``day``, which another clock has confirmed.
+
+        An estimate will not do: after a long stop it is weeks behind, and the delay would be over at once.
+        """
+        self.access.bodies.note_rosters_seen(self.access.sequencer.state.authority.rosters, day)
+
+    def versions(self, day: int) -> list[SeenSchema]:
+        """Return the record schemas of all roster versions. A version without a day counts from ``day``."""
+        rosters, seen = self.access.sequencer.state.authority.rosters, self.access.bodies.rosters_seen()
+        return [
+            SeenSchema(record_schema=roster.record_schema, first_seen_day=seen.get(roster.hash, day))
+            for roster in sorted(rosters.values(), key=lambda roster: roster.version)
+        ]
+
     def destroy_due(self, day: int) -> int:
         """Destroy the records whose last day is before ``day`` (days since 1970); return their number."""
-        doomed = list[bytes]()
-        progress = list[tuple[str, int, int]]()
-        for months, kinds in sorted(_kinds_by_months(self.access.sequencer.record_schema).items()):
-            # the disk must not show which kinds are kept, so the name is a hash
-            name = sha256(f"{months} {' '.join(kinds)}".encode()).hexdigest()
-            place, done = self.access.bodies.retention(name) or (0, day)
-            until = min(day, done + 1)
-            place, expired, is_done = self._find_expired(months, place, until)
-            doomed += expired
-            progress.append((name, place, until if is_done else done))
+        _, done = self.access.bodies.retention(_SCHEDULE) or (0, day)
+        until = min(day, done + 1)
+        versions = self.versions(day)
+        doomed = set[bytes]()
+        progress = [(_SCHEDULE, 0, until)]
+        for months, name in sorted(_search_names(schemas_in_force(versions, until)).items()):
+            place, _ = self.access.bodies.retention(name) or (0, until)
+            place, expired = self._find_expired(versions, months, place, until)
+            doomed.update(expired)
+            progress.append((name, place, until))
         if doomed:
-            self.access.bodies.erase(doomed)
+            self.access.bodies.erase(sorted(doomed))
         self.access.bodies.note_retention(progress)
         return len(doomed)
 
-    def _find_expired(self, months: int, place: int, day: int) -> tuple[int, list[bytes], bool]:
-        """Find the records that are kept for ``months`` months and have expired before ``day``.
+    def _find_expired(
+        self, versions: Sequence[SeenSchema], months: int, place: int, day: int
+    ) -> tuple[int, list[bytes]]:
+        """Find the records that have expired before ``day``, in the entries older than ``months`` months.
 
-        The search begins at ``place``. Returns the place for the next search, the hashes of the records, and
-        whether the search has reached the end.
+        The search begins at ``place``. Returns the place for the next search, and the hashes of the records.
         """
         doomed, looked_at = list[bytes](), 0
         for position, entry_id in self.access.bodies.entries_from(place):
             leaf = self.access.sequencer.leaf_of(entry_id)
             if leaf is not None:  # without a leaf the entry is on a branch that the log does not have
                 if day_number(kept_until(months, day_of(leaf.day))) >= day:
-                    return position, doomed, True
+                    return position, doomed
                 records = self.access.bodies.records_of(entry_id)
-                doomed += [
-                    record_hash for _, record_hash in records if self._retention_months(record_hash) == months
-                ]
+                for _, record_hash in records:
+                    record = self.access.held(record_hash)
+                    last = None if record is None else last_day(versions, record, leaf.day)
+                    if last is not None and last < day:
+                        doomed.append(record_hash)
                 looked_at += len(records)
             looked_at, place = looked_at + 1, position + 1
             if looked_at >= AT_ONCE_MAX:
-                return place, doomed, False
-        return place, doomed, True
-
-    def _retention_months(self, record_hash: bytes) -> int:
-        """Return for how many months a record is kept; 0 for a destroyed record or an unknown kind."""
-        record = self.access.held(record_hash)
-        kind = None if record is None else self.access.sequencer.record_schema.kinds.get(record.kind)
-        return 0 if record is None or kind is None else applied_kind(kind, record.fields).retention_months
+                break
+        return place, doomed
 
 
-def _kinds_by_months(record_schema: RecordSchema) -> dict[int, list[str]]:
-    """Group the kinds of records by the number of months for which they are kept.
+def _search_names(record_schemas: Iterable[RecordSchema]) -> dict[int, str]:
+    """Return a name for the search of each number of months for which these schemas keep some records.
 
-    If a kind joins a group, the name of the group changes, and all records are checked again.
+    The name changes with the retention of any kind that the search is for, so all records are checked again.
+    It is a hash, because the disk must not show which kinds are kept.
     """
-    names: dict[int, list[str]] = {}
-    for kind in record_schema.kinds.values():
-        for months in sorted({variant.retention_months for variant in _variants(kind)}):
-            names.setdefault(months, []).append(kind.name)
-    return names
-
-
-def _variants(kind: Kind) -> Iterator[Kind]:
-    """Yield a kind of record, and its variant with other rules if it has one."""
-    yield kind
-    if kind.variant is not None:
-        yield kind.variant.kind
+    terms = dict[str, set[bytes]]()
+    kinds_by_months = dict[int, set[str]]()
+    for kind in (kind for record_schema in record_schemas for kind in record_schema.kinds.values()):
+        lengths, selector = [kind.retention_months], list[str]()
+        if kind.variant is not None:
+            lengths.append(kind.variant.kind.retention_months)
+            selector = [kind.variant.field, *kind.variant.values]
+        terms.setdefault(kind.name, set()).add(codec.encode([kind.name, lengths, selector]))
+        for months in lengths:
+            kinds_by_months.setdefault(months, set()).add(kind.name)
+    return {
+        months: sha256(codec.encode([months, [sorted(terms[name]) for name in sorted(names)]])).hexdigest()
+        for months, names in kinds_by_months.items()
+    }

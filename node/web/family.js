@@ -507,6 +507,7 @@ function home() {
       ? paragraphs(t("Left this school on {day}. This slip still works. The new school gives a slip of its own.", {day: dayText(pupil.left_on)}))
       : []),
     ...wishesToErase(),
+    ...shorterRetention(),
     ...news(),
     el("h2", {}, t("Marks")),
     ...(marks.length ? byYear(marks, (some) => markTable(some, subjectHead)) : paragraphs(t("No marks are recorded yet."))),
@@ -583,6 +584,19 @@ function wishesToErase() {
           )
         )
     : [];
+}
+
+// The agencies will keep some records for a shorter time: said while the family can still save them.
+function shorterRetention() {
+  const lines = tab.seen.shorter_retention.map(({kind, months_before, months_after, after}) =>
+    t("{kind}: the time of keeping is cut from {before} months to {now}. Older records are destroyed after {day}.", {
+      kind: titleOf("kind", kind),
+      before: months_before,
+      now: months_after,
+      day: dayText(after)
+    })
+  );
+  return lines.length ? [el("div", {class: "asks"}, ...paragraphs(...lines, t("Save the records that you want to keep.")))] : [];
 }
 
 function agree({fields}) {

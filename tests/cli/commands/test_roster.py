@@ -12,12 +12,14 @@ from ledger.errors import VerificationError
 from ledger.governance.roster import parse_roster
 from ledger.records.record_types import default_schema_json
 from ledger.verify.ledger import verify
+from node.admin.keys import make_recovery_key
 from node.directory.config import load_config
 from node.directory.rosters import check_following, load_rosters
 from pledger.client.http_client import HttpClient
 from pledger.dossier.sources import HttpSource
+from pledger.errors import Usage
 from tests.ledger.governance import test_roster
-from tests.support.agencies import Agency, Nodes, ServedNode, free_ports, wait_for
+from tests.support.agencies import PASSPHRASE, Agency, Nodes, ServedNode, free_ports, wait_for
 from tests.support.memory_ledger import key
 from tests.support.operator_commands import accept, ask, founded, public, say, write_secret
 
@@ -30,11 +32,11 @@ def drafted(by: Agency, *words: object, code: int = 0) -> Path:
     return target
 
 
-def signed(roster: Path, agencies: Iterable[Agency]) -> list[Path]:
+def signed(roster: Path, agencies: Iterable[Agency], *words: str) -> list[Path]:
     made = []
     for agency in agencies:
         made.append(roster.with_name(f"{agency.name}.sig"))
-        ask("roster", "sign", roster, "--dir", agency.directory, "-o", made[-1])
+        ask("roster", "sign", roster, "--dir", agency.directory, "-o", made[-1], *words)
     return made
 
 
@@ -143,8 +145,12 @@ def test_the_list_of_kinds_is_replaced(tmp_path: Path) -> None:
     record_schema["kinds"]["subject_result"]["retention_months"] = 7
     file = tmp_path / "kinds.json"
     file.write_text(json.dumps(record_schema))
-    roster = drafted(made["centre"], "--record-schema", file)
-    finish(roster, signed(roster, made.values()), made["centre"])
+    assert not drafted(made["centre"], "--record-schema", file, code=2).exists()
+    roster = drafted(made["centre"], "--record-schema", file, "--shorten-retention")
+    sign = ("roster", "sign", roster, "--dir", made["sport"].directory, "-o", tmp_path / "unseen.sig")
+    assert "(subject_result: 60 -> 7)" in say(*sign, code=2) and not (tmp_path / "unseen.sig").exists()
+    assert "subject_result is kept 7 months instead of 60" in say(*sign, "--shorten-retention")
+    finish(roster, signed(roster, made.values(), "--shorten-retention"), made["centre"])
     following = parse_roster(drafted(made["centre"], "--last-write-day", "2090-01-01").read_bytes())
     assert following.version == 3 and following.record_schema.kinds["subject_result"].retention_months == 7
     del record_schema["kinds"]["subject_result"]
@@ -163,9 +169,46 @@ def test_a_ledger_of_two_changes_with_its_recovery_key(tmp_path: Path) -> None:
     assert "needs 2 signatures of: test/district/root, test/sport/root, test/recovery" in said
     signatures = signed(roster, [made["district"]])
     finish(roster, signatures, made["district"], code=1)
-    ask("roster", "sign", roster, "--recovery-key-file", outside, "-o", tmp_path / "recovery.sig")
+    sign = ("roster", "sign", roster, "--recovery-key-file", outside, "-o", tmp_path / "recovery.sig")
+    assert "give it with --previous" in say(*sign, code=2)
+    assert "does not follow" in say(*sign, "--previous", roster, code=1)
+    assert "north joins" in say(*sign, "--previous", made["district"].directory / "roster" / "1.json")
     finish(roster, [*signatures, tmp_path / "recovery.sig"], made["district"])
     assert parse_roster(roster.read_bytes()).recovery_key is None
+
+
+def test_draft_show_and_sign_print_every_difference(tmp_path: Path) -> None:
+    """With a recovery key of its own, one of two agencies could remove the other."""
+    here = ("--dir", founded(tmp_path, ("district", "sport"))["district"].directory)
+    record_schema, file, roster = default_schema_json(), tmp_path / "kinds.json", tmp_path / "next.json"
+    record_schema["kinds"]["attendance_summary"]["readers"].append(["clerk", "admission"])
+    record_schema["kinds"]["subject_result"]["variant"]["retention_months"] = 61
+    file.write_text(json.dumps(record_schema))
+    old, new = key("recovery").public_key.hex(), key("district's second key").public_key.hex()
+    for words in (
+        ("draft", "--next", "--record-schema", file, "--recovery-key", new, "-o", roster),
+        ("show", roster),
+        ("sign", roster, "-o", tmp_path / "district.sig"),
+    ):
+        said = " ".join(say("roster", *words, *here).split())
+        assert f'recovery_key: "{old}" -> "{new}"' in said
+        assert 'kinds.attendance_summary.readers: added ["clerk", "admission"]' in said
+        assert "kinds.subject_result.variant.retention_months: 60 -> 61" in said
+    assert "not compared with version 1" in say("roster", "show", roster)
+
+
+def test_a_recovery_key_never_gets_the_passphrase_of_the_node(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The node's passphrase is in the operator's environment, and on the server."""
+    make = ("roster", "recovery-key", "-o", tmp_path / "recovery.key")
+    monkeypatch.delenv("PLEDGER_ROOT_PASSPHRASE")
+    assert "no passphrase for the recovery key" in say(*make, code=2)
+    monkeypatch.setenv("PLEDGER_ROOT_PASSPHRASE", PASSPHRASE)
+    assert "need different passphrases" in say(*make, code=2)
+    with pytest.raises(Usage, match="need different passphrases"):
+        make_recovery_key(make[-1], PASSPHRASE, None, founded(tmp_path)["district"].directory)
+    assert not make[-1].exists()
 
 
 def test_a_recovery_key_is_made_and_shown(tmp_path: Path) -> None:

@@ -8,9 +8,11 @@ from pathlib import Path
 
 import pytest
 
+from node.directory.rosters import save_roster
 from node.gossip.clock_check import ASTRAY_S, Clocks
 from pledger.protocol.messages import Request, Response, parse_problem
 from pledger.protocol.submission import Submission
+from tests.node.records.test_retention import keeping_marks
 from tests.support.memory_ledger import HOUR as FIRST_HOUR
 from tests.support.virtual_network import Net, Peer, net_of
 
@@ -176,3 +178,18 @@ def test_a_stranger_confirms_no_clock(lone: Net) -> None:
     assert _send(district, stranger, clock_off_s=25 * 3600).status == 403
     lone.wait(3700)
     assert district.held("district") == size
+
+
+@pytest.mark.slow
+def test_the_delay_of_a_shorter_retention_begins_only_by_a_confirmed_clock(lone: Net) -> None:
+    """After a long stop, the node's estimate of the time is the day on which it stopped."""
+    agency = lone.peers["district"].agency
+    lone.stop("district")
+    save_roster(agency.directory, 2, keeping_marks(agency, 1))
+    lone.wait(45 * 86_400)
+    district = lone.start("district", 1)
+    lone.wait(120)
+    assert agency.world.roster.hash not in district.node.stores.bodies.rosters_seen()
+    _send(district, agency.enrol("anna"))
+    lone.wait(120)
+    assert district.node.stores.bodies.rosters_seen()[agency.world.roster.hash] >= FIRST_HOUR // 24 + 45

@@ -6,8 +6,11 @@ from datetime import date
 
 import pytest
 
+from ledger.days import day_of
+from ledger.records.record_types import default_schema_json
 from node.records import retention
-from tests.support.agencies import mark
+from tests.support.agencies import Agency, mark
+from tests.support.memory_ledger import DAY
 from tests.support.school import ANNA, Parent, School
 from tests.support.staff_requests import HOUR_MS, MS_PER_DAY, NOW_MS
 
@@ -43,3 +46,47 @@ def test_a_clock_that_jumps_ahead_empties_no_node(school: School, parent: Parent
     for hour in range(3):
         school.node.records.enter_journal(last + 900 * MS_PER_DAY + hour * HOUR_MS)
     assert school.node.stores.bodies.state(ANNA[2].hash) == "held"
+
+
+def keeping_marks(agency: Agency, months: int) -> tuple[bytes, bytes]:
+    """Return the next roster version, which keeps marks for ``months`` months, and its signatures."""
+    record_schema, world = default_schema_json(), agency.world
+    record_schema["kinds"]["subject_result"]["retention_months"] = months
+    world.next_roster({name: f"{name} root" for name in world.roster.agencies}, record_schema=record_schema)
+    return world.roster.raw, world.versions[-1][1]
+
+
+def state_after(school: School, days: range) -> str:
+    """Let the node work once on each of these days after Anna's mark; return the state of the mark."""
+    for day in days:
+        school.node.records.enter_journal(NOW_MS + day * MS_PER_DAY)
+    return school.node.stores.bodies.state(ANNA[2].hash)
+
+
+def test_a_shorter_retention_is_announced_and_holds_30_days_after_the_node_saw_it(
+    school: School, parent: Parent
+) -> None:
+    """Neither an unconfirmed clock, nor a restart, nor another version brings the day forward."""
+    school.node.replicas.add_roster(keeping_marks(school.agency, 1))
+    school.node.records.enter_journal(NOW_MS, is_estimate=True)
+    assert state_after(school, range(45, 50)) == "held"
+    school.node.replicas.add_roster(keeping_marks(school.agency, 1))
+    school.restart()
+    parent.now_ms += 49 * MS_PER_DAY
+    last = day_of(DAY + 75).isoformat()
+    change = {"kind": "subject_result", "months_before": 60, "months_after": 1, "after": last}
+    assert parent.see()["shorter_retention"] == [change]
+    assert last_day_ms(parent) == (DAY + 75) * MS_PER_DAY
+    assert state_after(school, range(50, 76)) == "held"
+    assert state_after(school, range(76, 77)) == "erased"
+
+
+def test_a_shorter_retention_that_is_taken_back_in_time_destroys_nothing(
+    school: School, parent: Parent
+) -> None:
+    school.node.replicas.add_roster(keeping_marks(school.agency, 1))
+    assert state_after(school, range(1, 31)) == "held"
+    school.node.replicas.add_roster(keeping_marks(school.agency, 60))
+    parent.now_ms += 30 * MS_PER_DAY
+    assert parent.see()["shorter_retention"] == []
+    assert state_after(school, range(31, 70)) == "held"

@@ -1,0 +1,102 @@
+"""Computes the last day on which a record is kept, when roster versions change its retention.
+
+A longer retention holds at once. A shorter retention holds only `NOTICE_DAYS` after the keeper of the record
+first saw it, so that families can save their records and agencies can correct a mistake. Each node and each
+workspace counts from its own day: a date in the roster would be chosen by those who sign the roster.
+
+All days are days since 1970.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from itertools import pairwise, product
+
+from ledger.days import day_number, day_of
+from ledger.records.record import Record
+from ledger.records.record_types import Kind, RecordSchema, applied_kind, kept_until
+
+NOTICE_DAYS = 30
+"""Days between the first sight of a shorter retention and its effect: enough for a family to save its
+records, and for the agencies to sign another roster."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class SeenSchema:
+    """The record schema of a roster version, and the day on which the keeper first saw that version."""
+
+    record_schema: RecordSchema
+    first_seen_day: int
+
+
+@dataclass(frozen=True, slots=True, kw_only=True, order=True)
+class Shortening:
+    """A change by which some or all records of a kind are kept for a shorter time."""
+
+    kind: str
+    months_before: int
+    months_after: int
+
+
+def last_day(versions: Sequence[SeenSchema], record: Record, logged_day: int) -> int | None:
+    """Return the last day on which a record is kept; None if no version has the record's kind.
+
+    ``versions`` are all roster versions, oldest first. ``logged_day`` is the day of the record's leaf.
+    """
+    days = list[int]()
+    for record_schema, end in _with_ends([one for one in versions if record.kind in one.record_schema.kinds]):
+        months = applied_kind(record_schema.kinds[record.kind], record.fields).retention_months
+        day = day_number(kept_until(months, day_of(logged_day)))
+        days.append(day if end is None else min(day, end))
+    return max(days, default=None)
+
+
+def schemas_in_force(versions: Sequence[SeenSchema], day: int) -> list[RecordSchema]:
+    """Return the record schemas whose retention still protects records on ``day``."""
+    return [record_schema for record_schema, end in _with_ends(versions) if end is None or day <= end]
+
+
+def announced_shortenings(versions: Sequence[SeenSchema], day: int) -> list[tuple[Shortening, int]]:
+    """Return each shorter retention that is not in effect on ``day``, with the last day before its effect.
+
+    A shortening that a later version has taken back is left out.
+    """
+    announced = dict[Shortening, int]()
+    for record_schema, end in _with_ends(versions):
+        if end is not None and day <= end:
+            announced |= dict.fromkeys(shortenings(record_schema, versions[-1].record_schema), end)
+    return sorted(announced.items())
+
+
+def shortenings(before: RecordSchema, after: RecordSchema) -> list[Shortening]:
+    """Return each change from ``before`` to ``after`` that makes the last day of some record earlier.
+
+    Besides a smaller number of months, this can be a variant that is new, gone, or has other records.
+    """
+    found = set[Shortening]()
+    for name in before.kinds.keys() & after.kinds.keys():
+        kinds = before.kinds[name], after.kinds[name]
+        for fields in _cases(kinds):
+            old, new = (applied_kind(kind, fields).retention_months for kind in kinds)
+            if new < old:
+                found.add(Shortening(kind=name, months_before=old, months_after=new))
+    return sorted(found)
+
+
+def _with_ends(versions: Sequence[SeenSchema]) -> Iterator[tuple[RecordSchema, int | None]]:
+    """Yield each record schema with the last day on which it protects records; None for the newest."""
+    for version, following in pairwise(versions):
+        yield version.record_schema, following.first_seen_day + NOTICE_DAYS
+    if versions:
+        yield versions[-1].record_schema, None
+
+
+def _cases(kinds: Sequence[Kind]) -> Iterator[dict[str, str | None]]:
+    """Yield fields for each way in which a record can be in or outside the variants of ``kinds``."""
+    words = dict[str, set[str | None]]()
+    for kind in kinds:
+        if kind.variant is not None:
+            words.setdefault(kind.variant.field, {None}).update(kind.variant.values)
+    for chosen in product(*words.values()):
+        yield dict(zip(words, chosen, strict=True))
