@@ -1,7 +1,8 @@
 """A small model of the rights to children's records, and a search for ways around them.
 
 The model has five rules. With all five the search finds nothing; without any single rule it finds a way
-around. ``test_rights_model`` checks that, and compares the model with the product.
+around. ``test_rights_model`` checks that, and compares the model with the product. ``family_model`` goes on
+where a slip is more than its holder: with keys, new digits and paper forms.
 
 Kim goes to school-7, leaves, and is moved to school-8 for safety; later Kim may return. Lev is at school-9.
 Two clerks, a parent and another agency know every name and try everything. Everybody else is honest.
