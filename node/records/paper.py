@@ -130,7 +130,8 @@ class PaperRequests:
     ) -> dict[str, Any]:
         """Look up by number a request, or a wrong pupil's withdrawn record, that awaits confirmation.
 
-        If a colleague made the request, the family learns who saw it.
+        A form that takes an act back comes with this act. If a colleague made the request, the family learns
+        who saw it.
         """
         waiting = self.access.journal.unconfirmed(hour // _HOURS_A_DAY)
         matches = [(envelope, last) for envelope, last in waiting if envelope.id.hex().startswith(number)]
@@ -141,12 +142,15 @@ class PaperRequests:
             raise _refused(_NOTHING_WAITS)
         [(first, last)] = matches
         portfolio = self._portfolio(pseudonym_of(first), author)
+        held = portfolio_records(portfolio).including_ended
+        act = paper_act(first, held)
         if first.key != asked.key:
-            act = paper_act(first, portfolio_records(portfolio).including_ended)
             value, random = request_value(first), self.access.random
             record = record_of(act, pseudonym_of(first), portfolio, value, hour, random)
             self.access.note_confirmed(asked, author, [record], hour)
-        return {"request": [first.raw, first.signature], "until": day_of(last).isoformat()}
+        answer = {"request": [first.raw, first.signature], "until": day_of(last).isoformat()}
+        taken_back = held.live.get(act.supersedes or b"")
+        return answer | ({"taken_back": [taken_back.owner_part, taken_back.shown_part]} if taken_back else {})
 
     def _count_waiting(self, key: bytes, hour: int) -> int:
         """Return how many requests of a member of staff wait for a colleague."""

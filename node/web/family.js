@@ -1107,7 +1107,8 @@ function eraseYears(kinds, years) {
 
 function eraseSure(kinds, period) {
   const day = daysAfter(tab.seen.today, 7);
-  const isAlone = tab.seen.keys.filter((key) => key.scope === "full" && !key.is_ended).length < 2;
+  const decides = (key) => key.scope === "full" && !key.is_ended && !(key.until && key.until < day); // as at the node
+  const isAlone = tab.seen.keys.filter(decides).length < 2;
   const both = t("They are destroyed when the other parent has asked for it too.");
   const days = [
     [t("Destroyed on"), dayText(day)],

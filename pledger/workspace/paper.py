@@ -13,8 +13,17 @@ from typing import Any
 
 from ledger.errors import Malformed
 from ledger.records.paper import CONFIRM, NUMBER_DIGITS, pseudonym_of
+from ledger.records.record import parse_pair
 from ledger.records.record_types import RecordSchema
-from ledger.records.requests import PAPER, Envelope, number_of, parse_envelope, slip_number
+from ledger.records.requests import (
+    PAPER,
+    Envelope,
+    envelope_of,
+    named_slip,
+    number_of,
+    parse_envelope,
+    slip_number,
+)
 from ledger.records.slip import draw_digits
 from ledger.records.vocabulary import PURPOSES
 from ledger.sentence import Sentence, joined
@@ -80,16 +89,19 @@ def find_waiting(session: Session, number: str) -> UnconfirmedRequest:
     for an invalid answer.
     """
     match _ask(session, "waiting", number=number):
-        case {"request": [bytes(raw), bytes(signature)], "until": str(), **rest} if not rest:
+        case {"request": [bytes(raw), bytes(signature)], "until": str(), **rest} if set(rest) <= {
+            "taken_back"
+        }:
             request = parse_envelope(raw, signature)
             request.check()
             _check_kinds(request, session.workspace.record_schema())
             if request.id.hex().startswith(number):
                 pseudonym, arguments = pseudonym_of(request), request.arguments
                 form = {name: arguments[name] for name in ("signed_on", "scan") if name in arguments}
-                return UnconfirmedRequest(
-                    id=request.id, pseudonym=pseudonym, wish=describe_request(request), **form
-                )
+                wish = describe_request(request)
+                if arguments.get("action") == "withdraw":
+                    wish = joined(" ", [wish, _describe_taken_back(request, rest.get("taken_back"))])
+                return UnconfirmedRequest(id=request.id, pseudonym=pseudonym, wish=wish, **form)
         case {"misfiled": bytes(withdrawal), "pseudonym": bytes(pseudonym), "kind": str(kind), **rest} if (
             not rest and kind in session.record_schema.kinds and withdrawal.hex().startswith(number)
         ):
@@ -183,6 +195,27 @@ def describe_signer(slip: str) -> Sentence:
     return Sentence(
         "The form counts for the holder of slip {number}, who must have signed it and shown the slip.",
         slip_number(slip),
+    )
+
+
+def _describe_taken_back(request: Envelope, parts: Any) -> Sentence:
+    """Return who asked for the act that a form takes back, and what the act says.
+
+    ``parts`` are the two parts of the act's record, from the node. Raises `Malformed` unless they have the
+    hash that the colleague has signed.
+    """
+    act = parse_pair(parts)
+    if act.hash != request.arguments["arguments"]["record"]:
+        raise Malformed("the node does not show the request that this form takes back")
+    asked = envelope_of(act)
+    if asked.name == PAPER:
+        wish = describe_wish(asked.arguments["action"], asked.arguments["arguments"])
+        return Sentence("That was asked for on a form, on {day}: {wish}", asked.day.isoformat(), wish)
+    return Sentence(
+        "That was asked for with slip {number}, on {day}: {wish}",
+        slip_number(named_slip(act)),
+        asked.day.isoformat(),
+        describe_wish(asked.name, asked.arguments),
     )
 
 

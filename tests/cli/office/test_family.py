@@ -109,6 +109,40 @@ def test_of_two_slips_only_the_lost_one_ends(clerk: Clerk) -> None:
     assert lost.ask("see", signer=slip_key(lost.seed))["ended"]
 
 
+def test_the_colleague_reads_for_whom_a_form_counts(clerk: Clerk) -> None:
+    """The clerk types the number that is on the form. A wrong number is not taken."""
+    colleague, [slip] = colleague_of(clerk), slips_of(clerk, "7a-01")
+    number, form = number_of(slip_key(slip.seed).public_key), {"form": ("erase.pdf", b"erase")}
+    wish = {"kinds": ["subject_result"], "signed_on": TODAY}
+    with unlocked_office(clerk.home) as office:
+        open_alena(office, "A form the family signed", "Have records erased")
+        assert "has no slip 00000000" in office.press("Check it", form, **wish, slip="00000000")
+        open_alena(office, "A form the family signed", "Have records erased")
+        assert f"holder of slip {number}" in office.press("Check it", form, **wish, slip=number.upper())
+        waiting = re.findall("number ([0-9a-f]+)", office.press("Sign"))[0]
+    with unlocked_office(colleague.home) as office:
+        office.get("classes")
+        assert f"counts for the holder of slip {number}" in office.press("Show it", waiting=waiting)
+
+
+def test_the_colleague_reads_whose_request_a_form_takes_back(clerk: Clerk) -> None:
+    colleague, lost = colleague_of(clerk), slips_of(clerk, "7a-01")[0].open()
+    lost.ask("restrict", {"scope": "showing"})
+    with unlocked_office(clerk.home) as office:
+        open_alena(office, "Slip: lost, or one more")
+        office.press("Next", happened="court")
+        open_alena(office, "A form the family signed")
+        office.press("Show what the family asked for")
+        office.press("The family takes it back")
+        office.press("Check it", {"form": ("back.pdf", b"back")}, signed_on=TODAY)
+        [waiting] = re.findall("number ([0-9a-f]+)", office.press("Sign"))
+    with unlocked_office(colleague.home) as office:
+        office.get("classes")
+        text = office.press("Show it", waiting=waiting)
+    assert f"asked for with slip {number_of(slip_key(lost.seed).public_key)}" in text
+    assert "Show the records to nobody outside the school." in text
+
+
 def test_one_enters_it_and_another_confirms(clerk: Clerk) -> None:
     """A single clerk can open and erase nothing; the colleague must have the same form."""
     colleague = colleague_of(clerk)
@@ -152,7 +186,7 @@ def test_one_enters_it_and_another_confirms(clerk: Clerk) -> None:
     with unlocked_office(colleague.home) as office:
         office.get("classes")
         text = office.press("Show it", waiting=slip)
-        assert "Сказкина Алёна" in text and "a further slip for viewing only" in text
+        assert "Сказкина Алёна" in text and "a slip for the pupil, for viewing only" in text
         assert "Confirmed." in office.press("Confirm")
         office.press("Show it", waiting=wish)
         assert "not the form that your colleague entered" in office.press(

@@ -20,7 +20,7 @@ from pledger.workspace.pupil import Pupil
 from pledger.workspace.session import Session
 from pledger.workspace.slips import Slip
 from tests.support.list_files import RECORD_SCHEMA
-from tests.support.memory_ledger import HOUR, key
+from tests.support.memory_ledger import HOUR, asked_by, key, record
 
 TODAY = datetime.date(2026, 9, 1)
 HOSTILE = "</p><script>alert(document.body.textContent)</script><img src=x onerror=alert(1)>"
@@ -90,6 +90,19 @@ def test_no_value_becomes_part_of_the_page() -> None:
     page, plain = (drawn(text) for text in (HOSTILE, "x"))
     assert page.count("alert(document.body.textContent)") > 5
     assert PageTags(page).found == PageTags(plain).found
+
+
+def test_no_node_shows_another_request_as_the_one_that_is_taken_back() -> None:
+    """The colleague would think that a harmless wish ends, and would end the other parent's no."""
+    no, shown = (
+        record("restriction", scope=scope, **{"from": "2026-09-01"}) for scope in ("showing", "recording")
+    )
+    form = {"pseudonym": bytes(32), "action": "withdraw", "arguments": {"record": no.hash}, "slip": ""}
+    request = asked_by(key("clerk"), PAPER, form)
+    answer = {"request": [request.raw, request.signature], "until": "2026-09-08"}
+    session = session_with(answer | {"taken_back": [shown.owner_part, shown.shown_part]})
+    with pytest.raises(Malformed, match="does not show the request"):
+        find_waiting(session, request.id.hex()[:8])
 
 
 def test_a_kind_that_is_not_in_the_list_is_refused() -> None:

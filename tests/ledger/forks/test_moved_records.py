@@ -9,7 +9,7 @@ import pytest
 
 from ledger.forks.repair import FirstPlace, add_moved, add_rejected, is_displaced, judge_moved
 from ledger.records.family import OPEN_DOMAIN
-from ledger.records.portfolio import portfolio_records
+from ledger.records.portfolio import add, portfolio_records
 from ledger.records.record import Record, make_record
 from ledger.records.requests import request_value, slip_of
 from ledger.records.rights import SLIP_DOMAIN
@@ -215,6 +215,28 @@ def test_a_slip_that_staff_ended_stays_ended_though_it_had_new_digits() -> None:
     assert list(portfolio_records(kept.portfolio).keys()) == [own.public_key]
     assert set(moved(kept, ended, first(closed, SYSTEM), SYSTEM)) == {"record.displaced"}
     assert not portfolio_records(kept.portfolio).keys()
+
+
+def test_no_key_comes_from_a_closed_branch_if_the_kept_branch_has_it() -> None:
+    """The closed branch lacked the mother's slip, so the father could take its key for his new digits."""
+    (kept, closed), hers = two_branches(), key("mother's slip")
+    terms = {"holder": "guardian", "scope": "full", "made_by": "agency", "key": hers.public_key.hex()}
+    kept.portfolio = add(kept.portfolio, record("family_key", printed=hers, **terms))
+    slip, opened = family()
+    key_signature = hers.sign(OPEN_DOMAIN + key("anna family").public_key)
+    digits = asked_by(key("anna family"), "open", {"key": hers.public_key, "key_signature": key_signature})
+    taken = make_record(
+        pseudonym=slip.pseudonym,
+        kind=slip.kind,
+        period=slip.period,
+        fields={**opened.fields, "key": hers.public_key.hex()},
+        basis=slip.basis,
+        salts=(b"1" * 16, b"2" * 16),
+        supersedes=opened.hash,
+        request=request_value(digits) | {"slip": slip_of(slip)},
+    )
+    assert set(moved(kept, taken, first(closed, SYSTEM), SYSTEM)) == {"record.displaced"}
+    assert taken.hash not in kept.portfolio.live and opened.hash in kept.portfolio.live
 
 
 def test_a_rejected_record_has_no_effect_if_it_is_ordinary_or_was_invalid_in_its_branch() -> None:

@@ -30,6 +30,7 @@ from tests.support.school import (
     end_slip,
     key_record,
     opened,
+    two_parents,
 )
 from tests.support.staff_requests import HOUR_MS, MS_PER_DAY, NOW_MS, Person
 
@@ -256,3 +257,13 @@ def test_what_a_thief_of_a_staff_key_signed_is_shown_to_nobody(
     assert link.marks() == ["5"]
     assert [seen["fields"]["subject_code"] for seen in forged.open()["records"]] == ["math"]  # type: ignore[index]
     assert LinkReader(school.agency, school.node, secret=secret).open() == {"ended": 1, "stolen": 0}
+
+
+def test_no_key_is_accepted_for_a_second_link(school: School) -> None:
+    """The father has got the mother's link. Neither he nor she is told that a dead copy of it works."""
+    mother, father = two_parents(school)
+    asked = terms(b"a link's secret.") | {"is_paper": 0}
+    assert mother.ask("link", **asked) == mother.ask("link", **asked) == {}
+    assert father.ask("link", **asked) == "node.unreadable"
+    assert mother.ask("end_link", key=asked["key"]) == {}
+    assert mother.ask("link", **asked) == "node.unreadable"

@@ -15,7 +15,7 @@ from ledger.records.paper import TAKES_TWO, paper_act, request_fault
 from ledger.records.portfolio import RecordAuthor, judge, portfolio_records
 from ledger.records.record import Basis, Record
 from ledger.records.requests import KEY_KIND, number_of, request_value
-from ledger.records.rights import is_of_age
+from ledger.records.rights import SLIP_DOMAIN, is_of_age
 from ledger.records.slip import slip_key
 from node.records import paper
 from node.records.families import record_of
@@ -127,7 +127,8 @@ def test_a_no_of_a_slip_ends_by_paper_with_two(office: OfficeStaff, school: Scho
     asked = office.clerk.form(back)
     assert not school.shows_marks()
     assert isinstance(office.both(asked), dict) and school.shows_marks()
-    office.later(hours=1)
+    for hour in (1, 2):
+        office.later(hours=hour)
     assert not school.node.records.requests.access.journal.waiting()
 
 
@@ -487,6 +488,124 @@ def test_nobody_gives_parents_a_slip_of_a_pupil_of_age(
         school.print_slip("anna", "father")
     asked = office.clerk.ask("slip", **slip_of(seed("again")[:16]), holder="guardian", scope="full")
     assert isinstance(office.both(asked), dict)
+
+
+def test_a_form_speaks_for_a_slip_that_is_never_opened(office: OfficeStaff, school: School) -> None:
+    """A family without a phone has a slip too, because the school prints slips for the whole class."""
+    unopened = school.print_slip("anna")
+    assert isinstance(office.both(office.clerk.form(ERASE, slip=unopened.slip)), dict)
+    for days in (1, 8):
+        office.later(days)
+    assert school.node.stores.bodies.state(ANNA[2].hash) == "erased"
+
+
+@pytest.mark.parametrize("is_confirmed", [True, False], ids=["confirmed", "waiting"])
+def test_a_form_stops_speaking_for_a_slip_when_it_is_opened(
+    office: OfficeStaff, school: School, parent: Parent, is_confirmed: bool
+) -> None:
+    """The father has named the mother's slip on a form. She opens the slip within the hour, and is asked."""
+    mother = school.print_slip("anna", "mother", by_two=True)
+    assert isinstance(parent.ask("erase", **ERASE["arguments"]), dict)
+    asked = office.clerk.form(ERASE, slip=mother.slip)
+    if is_confirmed:
+        assert isinstance(office.both(asked), dict)
+    opened(mother)
+    if not is_confirmed:
+        assert "was opened" in str(office.both(asked))
+    for days in (1, 2, 8):
+        office.later(days)
+    assert not school.node.records.requests.access.journal.waiting()
+    assert school.node.stores.bodies.state(ANNA[2].hash) == "held"
+    assert isinstance(mother.ask("erase", **ERASE["arguments"]), dict)
+    office.later(16)
+    assert school.node.stores.bodies.state(ANNA[2].hash) == "erased"
+
+
+def test_a_parent_who_cannot_use_an_opened_slip_has_it_ended_and_signs_a_form(
+    office: OfficeStaff, school: School, parent: Parent
+) -> None:
+    """The form may be a stranger's, so the holder of the slip has 30 days to protest."""
+    end_slip(school, key_record(school, parent))
+    assert "no such slip" in str(office.clerk.form(ERASE, slip=parent.slip))
+    assert isinstance(office.both(office.clerk.form(ERASE)), dict)
+    for days, state in ((29, "held"), (30, "erased")):
+        office.later(days)
+        assert school.node.stores.bodies.state(ANNA[2].hash) == state
+
+
+def test_a_consent_on_paper_ends_with_the_slip_that_it_names(office: OfficeStaff, school: School) -> None:
+    """The father opens his slip after he has signed the form, and a court bars him later."""
+    father = school.print_slip("anna")
+    assert isinstance(office.both(office.clerk.form(YES, slip=father.slip)), dict)
+    opened(father)
+    assert school.shows_marks()
+    end_slip(school, key_record(school, father))
+    assert not school.shows_marks()
+
+
+def test_a_form_decides_nothing_for_a_slip_that_only_sees(office: OfficeStaff, school: School) -> None:
+    child = school.print_slip("anna", holder="pupil", scope="see_only")
+    assert "for viewing only" in str(office.clerk.form(ERASE, slip=child.slip))
+
+
+def test_two_parents_sign_the_same_form_on_one_day(office: OfficeStaff, school: School) -> None:
+    for name in ("mother", "father"):
+        slip = school.print_slip("anna", name).slip
+        assert isinstance(office.both(office.clerk.form(ERASE, name, slip=slip)), dict)
+    for days in (1, 8):
+        office.later(days)
+    assert school.node.stores.bodies.state(ANNA[2].hash) == "erased"
+
+
+def test_new_digits_do_not_save_a_barred_parent(office: OfficeStaff, school: School, parent: Parent) -> None:
+    """The father changes his key between the clerk's look at the slips and the clerk's request."""
+    [slip] = office.clerk.ask("family", pseudonym=ANNA[0].pseudonym)["slips"]
+    opened(opened(parent))
+    ending = {"pseudonym": ANNA[0].pseudonym, "slip": slip["slip"], "reason": "court"}
+    assert isinstance(office.clerk.ask("end_slip", **ending), dict)
+    for hour in range(1, 5):
+        office.later(hours=hour)
+        assert parent.ask("see") == {"ended": 1, "stolen": 0}
+    assert not school.node.records.requests.access.journal.waiting()
+
+
+def test_no_parent_takes_the_key_of_a_slip_that_waits(office: OfficeStaff, parent: Parent) -> None:
+    """Otherwise the father, who has seen the paper, could keep the mother from getting her slip."""
+    drawn = seed("mother")[:16]
+    asked = office.clerk.ask("slip", **slip_of(drawn), holder="guardian", scope="full")
+    assert parent.open(slip_key(drawn)) == "node.unreadable"
+    assert isinstance(office.both(asked), dict)
+
+
+@pytest.mark.parametrize("state", ["waiting", "logged", "erased"])
+@pytest.mark.parametrize("pupil", ["anna", "boris"])
+def test_no_key_is_accepted_twice(
+    office: OfficeStaff, school: School, parent: Parent, pupil: str, state: str
+) -> None:
+    """Neither a parent nor a clerk registers the key of digits that were changed, for any child."""
+    other = opened(school.print_slip(pupil, "other", by_two=True))
+    spent, old = parent.signer, key_record(school, parent)
+    opened(parent)
+    for hour in (1, 2, 3) if state != "waiting" else ():
+        office.later(hours=hour)
+    if state == "erased":
+        school.node.stores.bodies.erase([old.hash])
+        school.restart()
+        office.clerk.node = school.node
+    assert other.open(spent) == "node.unreadable"
+    pseudonym = portfolio_of(pupil)
+    slip = {
+        "pseudonym": pseudonym,
+        "key": spent.public_key,
+        "slip_signature": spent.sign(SLIP_DOMAIN + pseudonym),
+    }
+    assert "before" in str(office.clerk.ask("slip", **slip, who=bytes(32), holder="guardian", scope="full"))
+
+
+def test_no_clerk_chooses_the_id_of_a_slip(school: School) -> None:
+    mother = school.print_slip("anna", "mother")
+    with pytest.raises(Exception, match="takes its id from its key"):
+        school.print_slip("anna", "clerk's", slip=mother.slip)
 
 
 def test_no_two_slips_have_one_number(school: School) -> None:
