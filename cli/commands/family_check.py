@@ -11,7 +11,7 @@ import click
 from cli.terminal import output
 from cli.terminal.options import ADDRESS, EXISTING_FILE, FILE_OR_STDIN, HEX32, command, group
 from ledger.log.layout import Progress, Source
-from ledger.records.credential import proof_in
+from ledger.records.credential import is_award, parse_award
 from ledger.verify.inventory import (
     FILE_BYTES_MAX,
     Conviction,
@@ -60,7 +60,11 @@ def check_command(path: Path, other: Path | None, keys: str, ledger_id: bytes) -
         for file in convicted
     ]
     verdict = list(map(_accusation, convicted)) or [say("These files show no fault of the node.")]
-    output.show({"convicted": value}, *(_summary(*file) for file in files.items()), *verdict)
+    unchecked = say(
+        "Not checked: the parts of the file that have no proof, "
+        "and whether a key that signed a record was stolen."
+    )
+    output.show({"convicted": value}, *(_summary(*file) for file in files.items()), *verdict, unchecked)
     output.finish(output.FAILED if convicted else output.DONE)
 
 
@@ -69,7 +73,11 @@ def _read_saved_file(path: Path) -> bytes:
     limit."""
     if str(path) == "-":
         return sys.stdin.buffer.read(FILE_BYTES_MAX)
-    return proof_in(read_file(path, bytes_max=FILE_BYTES_MAX))
+    data = read_file(path, bytes_max=FILE_BYTES_MAX)
+    proof, award = parse_award(data) if is_award(data) else (data, None)
+    if award is not None:
+        raise Usage("{path} is an award: check it with pledger verify", path)
+    return proof
 
 
 def _summary(name: str, saved: SavedRecords) -> str:

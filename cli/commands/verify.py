@@ -15,15 +15,17 @@ import click
 
 from cli.terminal import output
 from cli.terminal.options import ADDRESS, HEX32, command
-from ledger.errors import Malformed
+from ledger.errors import LedgerError, Malformed
 from ledger.log.layout import Progress
-from ledger.records.credential import is_award, proof_in
+from ledger.records.credential import is_award
 from ledger.sentence import Sentence, joined
+from ledger.verify.award import open_award
 from ledger.verify.fast_path import JudgeAhead
 from ledger.verify.ledger import OTHER_LEDGER
 from ledger.verify.ledger import verify as verify_source
 from ledger.verify.proof import is_proof, verify_proof, verify_with_key
 from ledger.verify.report import Level, Report, problem_report
+from node.web.award_texts import award_texts
 from pledger.answer import Table
 from pledger.base.workers import judging_ahead, judging_on, verify_many
 from pledger.dossier.addresses import is_address, open_source
@@ -123,7 +125,7 @@ def _read_proof(target: str) -> bytes:
             proof = stream.read(PROOF_BYTES_MAX + 1)
     if len(proof) > PROOF_BYTES_MAX:
         raise Malformed("{path}: a proof has at most {most} bytes", target, PROOF_BYTES_MAX)
-    return proof_in(proof)
+    return proof
 
 
 def _is_proof(beginning: bytes) -> bool:
@@ -131,17 +133,21 @@ def _is_proof(beginning: bytes) -> bool:
     return is_proof(beginning) or is_award(beginning)
 
 
-def _verify_proof(proof: bytes, ledger_id: bytes, keys: str | None, level: Level) -> Report:
-    """Verify a proof with the log's key from ``keys``, and return the report."""
+def _verify_proof(data: bytes, ledger_id: bytes, keys: str | None, level: Level) -> Report:
+    """Verify a proof or an award with the log's key from ``keys``, and return the report."""
     if keys is None:
         raise Usage(
             "a proof does not contain the log's key: add --keys with a dossier, a URL or a tlog-policy"
         )
+    try:
+        proof, award = open_award(data, award_texts)
+    except LedgerError as error:
+        return problem_report(ledger_id, "record.proof", str(error))
     if not is_address(keys) and _is_policy(Path(keys)):
         text = Path(keys).read_text("utf-8", "replace")  # "replace", because this may be a damaged dossier
-        return verify_with_key(proof, ledger_id, text, level)
+        return verify_with_key(proof, ledger_id, text, level, award)
     with open_source(keys) as source:
-        return verify_proof(proof, source, ledger_id, verify_many, level)
+        return verify_proof(proof, source, ledger_id, verify_many, level, award)
 
 
 def _show_report(target: str, report: dict[str, Any]) -> None:

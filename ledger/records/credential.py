@@ -6,8 +6,8 @@ A credential is a JSON-LD document. The signature covers the document's RDF stat
 so no JSON-LD library is needed. This works only if no document has two objects without an id.
 ``tests/system/test_credentials.py`` checks the credentials with other verifiers.
 
-As evidence, the file also contains the ledger's own proof that the record is in the ledger. ``pledger
-verify`` checks only this proof.
+As evidence, the file also contains the ledger's own proof that the record is in the ledger. `parse_award`
+accepts only files that `award_document` could have built, so no member of a file goes unchecked.
 """
 
 from __future__ import annotations
@@ -18,10 +18,12 @@ import hashlib
 import json
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
 from typing import Any, TypeAlias
 
-from ledger.crypto import Signer
+from ledger.crypto import SIGNATURE_BYTES, Signer, is_signature
 from ledger.errors import Malformed
+from ledger.json_reader import parse_json
 
 Document: TypeAlias = dict[str, Any]
 
@@ -66,6 +68,81 @@ _TYPES = {
 _ESCAPED = str.maketrans({"\\": "\\\\", '"': '\\"', "\n": "\\n", "\r": "\\r"})
 _DIGITS = "123456789ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz"
 _DATA = "data:text/plain;base64,"
+_PLAIN = re.compile(r"[^\s<>]{1,2000}")
+"""An id, address or time. With other characters, two documents could have the same RDF text."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Award:
+    """All that differs between two awards. Times are like ``2026-12-21T00:00:00Z``."""
+
+    ids: tuple[str, str, str]
+    """Random URNs of the credential, of its subject, and of the achievement."""
+    issuer: str
+    agency: str
+    name: str
+    description: str
+    narrative: str
+    """The record schema's explanation of the record's kind."""
+    valid_from: str
+    valid_until: str
+    status_list: str
+    status_index: str
+    record_proof: bytes
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class SignedAward:
+    """An award from a file, with a signature that is not checked yet."""
+
+    award: Award
+    key_id: str
+    signature: bytes
+
+    def is_signed_by(self, public_key: bytes) -> bool:
+        """Return whether the file names this key, and has its signature."""
+        award = self.award
+        message = _message(_proof_options(self.key_id, award.valid_from), award_document(award))
+        is_named = self.key_id == key_id(award.issuer, public_key)
+        return is_named and is_signature(public_key, message, self.signature)
+
+
+def award_document(award: Award) -> Document:
+    """Return an award as an Open Badges credential without a signature."""
+    return {
+        "@context": [CONTEXT, BADGE_CONTEXT],
+        "id": award.ids[0],
+        "type": ["VerifiableCredential", "OpenBadgeCredential"],
+        "name": award.name,
+        "issuer": {"id": award.issuer, "type": ["Profile"], "name": award.agency},
+        "validFrom": award.valid_from,
+        "validUntil": award.valid_until,
+        "credentialSubject": {
+            "id": award.ids[1],
+            "type": ["AchievementSubject"],
+            "achievement": {
+                "id": award.ids[2],
+                "type": ["Achievement"],
+                "achievementType": "Achievement",
+                "name": award.name,
+                "description": award.description,
+                "criteria": {"narrative": award.narrative},
+            },
+        },
+        "credentialStatus": {
+            "id": f"{award.status_list}#{award.status_index}",
+            "type": "BitstringStatusListEntry",
+            "statusPurpose": "revocation",
+            "statusListIndex": award.status_index,
+            "statusListCredential": award.status_list,
+        },
+        "evidence": _evidence_of(award.record_proof),
+    }
+
+
+def proof_document(record_proof: bytes) -> Document:
+    """Wrap a record proof in JSON that says nothing else, and so needs no signature."""
+    return {"@context": [CONTEXT], "evidence": _evidence_of(record_proof)}
 
 
 def signed(document: Document, issuer: str, signer: Signer, created: str) -> Document:
@@ -73,15 +150,8 @@ def signed(document: Document, issuer: str, signer: Signer, created: str) -> Doc
 
     ``created`` is the time of signing, such as ``2026-12-21T00:00:00Z``.
     """
-    proof = {
-        "type": "DataIntegrityProof",
-        "cryptosuite": "eddsa-rdfc-2022",
-        "created": created,
-        "verificationMethod": key_id(issuer, signer.public_key),
-        "proofPurpose": "assertionMethod",
-    }
-    signature = signer.sign(_hash(proof) + _hash(document))
-    return document | {"proof": [proof | {"proofValue": _base58(signature)}]}
+    options = _proof_options(key_id(issuer, signer.public_key), created)
+    return _with_proof(document, options, signer.sign(_message(options, document)))
 
 
 def key_id(issuer: str, public_key: bytes) -> str:
@@ -134,12 +204,6 @@ def status_list(issuer: str, url: str, in_force: Iterable[int], valid: tuple[str
     }
 
 
-def evidence_of(proof: bytes) -> list[Document]:
-    """Wrap the ledger's proof of a record as the ``evidence`` member of a W3C credential."""
-    data = _DATA + base64.b64encode(proof).decode()
-    return [{"id": data, "type": ["Evidence"], "name": "Proof that the record stands in the ledger"}]
-
-
 def is_award(data: bytes) -> bool:
     """Return whether a file's first bytes look like a W3C credential in JSON, ours or a wallet's."""
     return re.match(rb'\s*\{\s*"@context"', data) is not None
@@ -150,20 +214,78 @@ def award_text(document: Document) -> str:
     return json.dumps(document, ensure_ascii=False, indent=1) + "\n"
 
 
-def proof_in(data: bytes) -> bytes:
-    """Extract the ledger's record proof from a credential's file; return all other files unchanged.
+def parse_award(data: bytes) -> tuple[bytes, SignedAward | None]:
+    """Return the record proof in a JSON file, and the award; None for a `proof_document`.
 
-    Raises `Malformed` if the award is damaged.
+    Spacing and the order of members may be a wallet's. Raises `Malformed` if a member is missing, added or
+    repeated, or differs from what this program writes.
     """
-    if not is_award(data):
-        return data
+    document = parse_json(data, "award")
     try:
-        match json.loads(data):
-            case {"evidence": [{"id": str(text)}]} if text.startswith(_DATA):
-                return base64.b64decode(text.removeprefix(_DATA), validate=True)
-    except (ValueError, RecursionError):
+        record_proof = base64.b64decode(document["evidence"][0]["id"].removeprefix(_DATA), validate=True)
+        if document == proof_document(record_proof):
+            return record_proof, None
+        found = _signed_award_in(document, record_proof)
+        options = _proof_options(found.key_id, found.award.valid_from)
+        if document == _with_proof(award_document(found.award), options, found.signature):
+            return record_proof, found
+    except (LookupError, TypeError, AttributeError, ValueError, OverflowError):  # JSON of another shape
         pass
-    raise Malformed("this award is damaged, or cut short")
+    raise Malformed("this award was changed, or has no signature")
+
+
+def _signed_award_in(document: Document, record_proof: bytes) -> SignedAward:
+    """Pick the values of an award from its JSON; raise a built-in error if a value is absent or unfit."""
+    subject, status, [proof] = document["credentialSubject"], document["credentialStatus"], document["proof"]
+    achievement = subject["achievement"]
+    award = Award(
+        ids=(_plain(document["id"]), _plain(subject["id"]), _plain(achievement["id"])),
+        issuer=_plain(document["issuer"]["id"]),
+        agency=_plain(document["issuer"]["name"]),
+        name=str(document["name"]),
+        description=str(achievement["description"]),
+        narrative=str(achievement["criteria"]["narrative"]),
+        valid_from=_plain(document["validFrom"]),
+        valid_until=_plain(document["validUntil"]),
+        status_list=_plain(status["statusListCredential"]),
+        status_index=_plain(status["statusListIndex"]),
+        record_proof=record_proof,
+    )
+    number = 0
+    for digit in _plain(proof["proofValue"])[1:]:
+        number = number * 58 + _DIGITS.index(digit)
+    return SignedAward(
+        award=award, key_id=_plain(proof["verificationMethod"]), signature=number.to_bytes(SIGNATURE_BYTES)
+    )
+
+
+def _plain(text: str) -> str:
+    if not _PLAIN.fullmatch(text):
+        raise ValueError(text)
+    return text
+
+
+def _evidence_of(record_proof: bytes) -> list[Document]:
+    data = _DATA + base64.b64encode(record_proof).decode()
+    return [{"id": data, "type": ["Evidence"], "name": "Proof that the record stands in the ledger"}]
+
+
+def _proof_options(method: str, created: str) -> Document:
+    return {
+        "type": "DataIntegrityProof",
+        "cryptosuite": "eddsa-rdfc-2022",
+        "created": created,
+        "verificationMethod": method,
+        "proofPurpose": "assertionMethod",
+    }
+
+
+def _message(options: Document, document: Document) -> bytes:
+    return _hash(options) + _hash(document)
+
+
+def _with_proof(document: Document, options: Document, signature: bytes) -> Document:
+    return document | {"proof": [options | {"proofValue": _base58(signature)}]}
 
 
 def _hash(document: Mapping[str, Any]) -> bytes:

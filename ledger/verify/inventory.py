@@ -29,7 +29,7 @@ from ledger import codec
 from ledger.crypto import Signer, is_signature
 from ledger.days import day_of
 from ledger.errors import LedgerError, Malformed, VerificationError
-from ledger.json_reader import parse_json
+from ledger.json_reader import Json, parse_json
 from ledger.log.leaf import Leaf, parse_leaf
 from ledger.origin import Place, check_name
 from ledger.records.entry import check_signature_length, records_root
@@ -147,7 +147,8 @@ def parse_saved(data: bytes) -> SavedRecords:
     """Parse a file of records and proofs that a family saved; raise `Malformed` for any other file.
 
     The file is a node's answer to ``see`` with proofs, or a record proof that says whose record it shows. The
-    answer is JSON, with bytes in hex; the parts without proofs are for people.
+    answer is JSON, with bytes in hex; the parts without proofs are for people, but must not
+    contradict the proofs.
     """
     if data.startswith(HEADER.encode()):
         shown = parse_record_proof(data)
@@ -157,8 +158,9 @@ def parse_saved(data: bytes) -> SavedRecords:
         return SavedRecords(records={record.hash: record}, proofs={record.hash: shown})
     try:
         match parse_json(data, "records"):
-            case {"inventory": list(signed), "proofs": [_, *_] as rows}:
+            case {"inventory": list(signed), "proofs": [_, *_] as rows, **rest}:
                 pairs = [_read_row(row) for row in rows if len(row) > 1]
+                _check_readable(rest.get("records", []), [proof for _, proof in pairs])
                 others = {bytes.fromhex(row[0]) for row in rows if len(row) == 1}
                 inventory = parse_inventory(*map(bytes.fromhex, signed)) if signed else None
             case _:
@@ -172,6 +174,19 @@ def parse_saved(data: bytes) -> SavedRecords:
         raise Malformed("the file has records of more than one child")
     proofs = {record.hash: proof for record, proof in pairs}
     return SavedRecords(inventory=inventory, records=records, proofs=proofs, others=others - records.keys())
+
+
+def _check_readable(readable: Json, proofs: Iterable[RecordProof]) -> None:
+    """Raise `Malformed` if a record that people read in a saved file differs from the record in its proof."""
+    proven = {proof.record_hash.hex(): proof.content for proof in proofs}
+    for item in readable:
+        match item:
+            case {"record": str(name), "kind": kind, "period": period, "fields": fields}:
+                said = {"kind": kind, "period": period, "fields": fields}
+                if proven.get(name, said) != said:
+                    raise Malformed("record {hash}… does not read as its proof does", name[:16])
+            case _:
+                raise Malformed("a record lacks its hash, kind, period or fields")
 
 
 def _read_row(row: Sequence[str]) -> tuple[Record, RecordProof]:

@@ -7,16 +7,18 @@ lists the questions that a proof cannot answer, above all whether the record is 
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
 from ledger.crypto import VerifyMany, is_signature
 from ledger.errors import LedgerError, Malformed, MissingData, VerificationError, Violation
-from ledger.governance.authorization import SignedCard
+from ledger.governance.authorization import SignedCard, gives_no_right
+from ledger.governance.roster import Roster
 from ledger.log.layout import Source
 from ledger.log.leaf import Leaf, own_violations, parse_leaf
 from ledger.log.state import JudgedLeaf
-from ledger.origin import Head, Origin, parse_origin
+from ledger.origin import Head, Origin, Place, parse_origin
+from ledger.records.credential import SignedAward
 from ledger.rules import check_none, violation
 from ledger.sentence import Sentence
 from ledger.tlog.checkpoint import Checkpoint, parse_checkpoint
@@ -24,6 +26,7 @@ from ledger.tlog.note import NoteVerifier, parse_note, verifier_of
 from ledger.tlog.policy import NO_QUORUM, check_quorum, parse_policy
 from ledger.tlog.proof import HEADER, TlogProof, check_proof, parse_proof
 from ledger.verify.agency import AgencyVerifier, ProofTarget, witnesses_of
+from ledger.verify.award import check_award
 from ledger.verify.ledger import cards_of, open_agencies
 from ledger.verify.log import LogVerifier
 from ledger.verify.record_proof import RecordProof, check_record_proof, parse_record_proof
@@ -42,6 +45,7 @@ from ledger.verify.rosters import read_rosters
 SINCE = Sentence("whether the record was corrected or withdrawn since")
 NOT_OPEN = Sentence("which pupil it is about, and on what basis it was recorded")
 GRANTED = Sentence("whether its author was allowed to write it (a dossier shows that)")
+REVOKED = Sentence("whether the award has expired or was revoked")
 
 
 def is_proof(data: bytes) -> bool:
@@ -50,13 +54,19 @@ def is_proof(data: bytes) -> bool:
 
 
 def verify_proof(
-    data: bytes, source: Source, ledger_id: bytes, check_signatures: VerifyMany, level: Level = "leaf"
+    data: bytes,
+    source: Source,
+    ledger_id: bytes,
+    check_signatures: VerifyMany,
+    level: Level = "leaf",
+    award: SignedAward | None = None,
 ) -> Report:
     """Verify a receipt or record proof (``data``) against the ledger's published files in ``source``, verify
     that agency's log too, and return the report.
 
     At the level ``certified`` the entry must be certified, by the cosignatures on the proof or by the files
     of the log. The logs of other agencies are read only for their cards, so their problems are not reported.
+    ``award`` is the award around the proof, from `ledger.verify.award.open_award`.
     """
     try:
         proof = parse_proof(data)
@@ -90,13 +100,19 @@ def verify_proof(
     own.judge("leaf", witnesses_of(cards.values()))
     if report.logs and is_asked:
         report = _with_certified_size(report, proof, own, log, cards, level)
+    report = _with_theft_problem(report, own, log.wanted_leaf, Place(origin.era, proof.index))
+    if award is not None:
+        report = _with_award_problem(report, award, own, rosters)
     return _with_log_problems(report, own, log.wanted_leaf)
 
 
-def verify_with_key(data: bytes, ledger_id: bytes, policy_text: str, level: Level = "leaf") -> Report:
+def verify_with_key(
+    data: bytes, ledger_id: bytes, policy_text: str, level: Level = "leaf", award: SignedAward | None = None
+) -> Report:
     """Verify a proof by a tlog-policy, which has the log keys and the quorum of witnesses; return the report.
 
-    A policy without a quorum (``none``) certifies nothing.
+    A policy without a quorum (``none``) certifies nothing. No policy has the key that signs an
+    ``award``, so the verdict on an award is at best incomplete.
     """
     policy = parse_policy(policy_text)
     try:
@@ -108,12 +124,41 @@ def verify_with_key(data: bytes, ledger_id: bytes, policy_text: str, level: Leve
     if key is None:
         return problem_report(ledger_id, "log.missing", f"the policy has no key of {origin}")
     report = _judge(data, ledger_id, key, None)
+    if award is not None:
+        text = Sentence("a policy lacks the key that signs awards: give --keys a dossier or a node's address")
+        report = with_problem(report, "log.missing", text)
     try:
         check_quorum(policy, parse_note(proof.checkpoint))
     except LedgerError as error:
         return with_problem(report, "log.level", str(error))
     size = 0 if policy.quorum == NO_QUORUM else _checkpoint_of(proof).size
     return _with_level_problem(report, size, proof.index, level)
+
+
+def _with_theft_problem(
+    report: Report, own: AgencyVerifier, shown: JudgedLeaf | None, place: Place
+) -> Report:
+    """Add a problem if the log says that a thief had the key that signed the record shown at ``place``."""
+    if report.presented is None or shown is None or shown.leaf is None:
+        return report
+    key = shown.leaf.header.author
+    if any(gives_no_right(log.state.authority, key, place, lambda _: True) for log in own.mains):
+        return with_problem(report, "record.proof", Sentence("the record was signed with a stolen key"))
+    return report
+
+
+def _with_award_problem(
+    report: Report, award: SignedAward, own: AgencyVerifier, rosters: Sequence[Roster]
+) -> Report:
+    """Add a problem unless the agency signed the award, and add what no file can show about an award."""
+    keys = {
+        key for log in own.mains for placed in log.state.authority.cards for key in placed.card.system_keys
+    }
+    try:
+        check_award(award, keys, (roster.record_schema for roster in rosters))
+    except LedgerError as error:
+        return with_problem(report, "record.proof", str(error))
+    return replace(report, unchecked=(*report.unchecked, REVOKED))
 
 
 def _with_certified_size(

@@ -10,12 +10,10 @@ backup, the awards that were signed after the backup are revoked, and the family
 
 from __future__ import annotations
 
-import json
 import uuid
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta
-from functools import cache
 from typing import Any
 from urllib.parse import quote, urlsplit
 
@@ -29,14 +27,12 @@ from ledger.records.record_types import applied_kind, kept_until
 from node.records.inventories import Inventories
 from node.records.read import RecordAccess
 from node.store.database import Schema
-from node.web.page import text_of
+from node.web.award_texts import award_texts
 
 STATUS_PATH = "/award/status/"
 LIST_DAYS = 7
 """Days for which a status list is valid. A node may be away for so long."""
 _HOURS_A_DAY = 24
-_UNTOLD = ("org_id", "scale", "result_type", "school_year")
-"""Fields that the short text leaves out."""
 
 SCHEMA = Schema(
     part="awards",
@@ -78,42 +74,25 @@ class Awards:
         if proof is None or not is_shown or sequencer.signed_by_thief([record]):
             return None
         kind = applied_kind(sequencer.record_schema.kinds[record.kind], record.fields)
-        name, description = _name_and_description(record, language)
+        name, description = award_texts(record.kind, record.fields, language)
         place, today = self._status_index(record.hash), day_of(hour // _HOURS_A_DAY)
-        award, pseudonym, achievement = (
-            uuid.UUID(bytes=self.access.random(16), version=4).urn for _ in range(3)
+        own, subject, achievement = (uuid.UUID(bytes=self.access.random(16), version=4).urn for _ in range(3))
+        award = credential.Award(
+            ids=(own, subject, achievement),
+            issuer=self.issuer,
+            agency=sequencer.origin.agency,
+            name=name,
+            description=description,
+            narrative=kind.explanation[language],
+            valid_from=f"{today}T00:00:00Z",
+            valid_until=f"{kept_until(kind.retention_months, today)}T00:00:00Z",
+            status_list=self._list_url(place // LIST_SIZE),
+            status_index=str(place % LIST_SIZE),
+            record_proof=proof,
         )
-        status = self._list_url(place // LIST_SIZE)
-        document: Document = {
-            "@context": [credential.CONTEXT, credential.BADGE_CONTEXT],
-            "id": award,
-            "type": ["VerifiableCredential", "OpenBadgeCredential"],
-            "name": name,
-            "issuer": {"id": self.issuer, "type": ["Profile"], "name": sequencer.origin.agency},
-            "validFrom": f"{today}T00:00:00Z",
-            "validUntil": f"{kept_until(kind.retention_months, today)}T00:00:00Z",
-            "credentialSubject": {
-                "id": pseudonym,
-                "type": ["AchievementSubject"],
-                "achievement": {
-                    "id": achievement,
-                    "type": ["Achievement"],
-                    "achievementType": "Achievement",
-                    "name": name,
-                    "description": description,
-                    "criteria": {"narrative": kind.explanation[language]},
-                },
-            },
-            "credentialStatus": {
-                "id": f"{status}#{place % LIST_SIZE}",
-                "type": "BitstringStatusListEntry",
-                "statusPurpose": "revocation",
-                "statusListIndex": str(place % LIST_SIZE),
-                "statusListCredential": status,
-            },
-            "evidence": credential.evidence_of(proof),
-        }
-        signed = credential.signed(document, self.issuer, self.signer(), f"{today}T00:00:00Z")
+        signed = credential.signed(
+            credential.award_document(award), self.issuer, self.signer(), award.valid_from
+        )
         return {"file": credential.award_text(signed)}
 
     def issuer_document(self) -> Document:
@@ -185,27 +164,3 @@ class Awards:
 
     def _list_url(self, number: int) -> str:
         return f"{self.url.rstrip('/')}{STATUS_PATH}{number + 1}"
-
-
-@cache
-def _titles() -> dict[str, dict[str, str | list[str]]]:
-    """Load the translated titles of kinds, fields and values from ``words.json``."""
-    titles: dict[str, dict[str, str | list[str]]] = json.loads(text_of("words.json"))["titles"]
-    return titles
-
-
-def _name_and_description(record: Record, language: str) -> tuple[str, str]:
-
-    def title(sort: str, word: object) -> str:
-        """Return a word in the language of the award."""
-        translation = _titles().get(sort, {}).get(str(word), str(word))
-        if isinstance(translation, list):
-            return translation[language == "ru"]
-        return translation if language == "ru" else str(word)
-
-    texts = {name: title(name, value) for name, value in record.fields.items()}
-    if texts.get("value", "")[:1].isalpha():
-        texts["value"] = f"{record.fields['value']} ({texts['value']})"
-    short = ", ".join(text for name, text in texts.items() if name not in _UNTOLD)
-    long = "; ".join(f"{title('label', name)}: {text}" for name, text in texts.items())
-    return f"{title('kind', record.kind)}: {short}", long

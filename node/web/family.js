@@ -992,7 +992,7 @@ function shareSure([[recipient], [purpose], kinds, [days]], number) {
   const text = t("You see who looks and when, and can end it on the first page whenever you like.");
   return sure(t("Share this?"), terms, text, t("Share"), async () => {
     const details = {recipient, purpose, kinds: kinds.sort(), until, lang: language, share: await shareOf(number)};
-    details.text = hex(await sha256(utf8([...terms, text].join("\n"))));
+    details.text = hex(await sha256(encode([...terms, text])));
     await act("allow", details);
     goHome(() => [
       heading(t("Give them this number")),

@@ -9,6 +9,7 @@ name of a pupil.
 from __future__ import annotations
 
 import hashlib
+import json
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
@@ -70,12 +71,12 @@ class ImportMemory:
 def headers_of(reading: Reading) -> str:
     """Return a digest of all headers in a file. Digits are ignored, so a new date makes no difference."""
     lines = [
-        re.sub(r"\d+", "0", "\t".join(table.grid.rows[number]))
+        [re.sub(r"\d+", "0", cell) for cell in table.grid.rows[number]]
         for table in reading.tables
         for number, role in table.lines.roles.items()
         if role == "header"
     ]
-    return hashlib.sha256("\n".join(lines).encode()).hexdigest()
+    return hashlib.sha256(json.dumps(lines).encode()).hexdigest()
 
 
 _MEMORY = SealedValue("import_memory", ImportMemory)

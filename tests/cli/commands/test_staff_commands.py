@@ -17,7 +17,7 @@ from cli.commands import staff
 from cli.main import pledger
 from cli.terminal import output
 from ledger.errors import LedgerError, Malformed, VerificationError
-from ledger.records.credential import proof_in
+from ledger.records.credential import parse_award
 from ledger.verify.record_proof import check_record_proof, parse_record_proof
 from pledger.client.http_client import HttpClient
 from pledger.protocol.messages import ProblemDocument
@@ -353,7 +353,7 @@ def test_a_record_is_proven_to_an_outsider(enrolled: Computer, script: Script, w
     value = enrolled.ask("import", enrolled.file("results.csv", RESULTS), "--yes")
     name, path = value["entries"][0]["records"][0], enrolled.folder / "anna.json"
     enrolled.type("prove", name, "-o", path)
-    record_proof = parse_record_proof(proof_in(path.read_bytes()))
+    record_proof = parse_record_proof(parse_award(path.read_bytes())[0])
     check_record_proof(record_proof, target(world.logs[AGENCY]).log)
     assert record_proof.record_hash.hex() == name
     assert not any(pseudonym in path.read_bytes() for pseudonym in enrolled.register().pseudonyms().values())

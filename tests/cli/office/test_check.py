@@ -17,7 +17,7 @@ from ledger.tlog.note import parse_note
 from ledger.tlog.proof import parse_proof
 from pledger.base.files import replace_file
 from tests.support.agencies import wait_for
-from tests.support.clerks import Clerk
+from tests.support.clerks import RESULTS, Clerk
 from tests.support.family_slips import in_json, slips_of
 from tests.support.list_files import archive, book
 from tests.support.office_client import OfficeClient
@@ -112,12 +112,27 @@ def test_a_family_brings_its_marks_from_another_school(clerk: Clerk, office: Off
     text = json.dumps(in_json(slips_of(clerk, "7a-01")[0].open().ask("see", {"proofs": 1})))
     mark = clerk.entries()[-1].records[-1].shown_part.hex()
     changed = text.replace(mark, mark[:-2] + ("01" if mark.endswith("00") else "00"))
-    for saved, is_changed in ((text, False), (changed, True)):
+    readable = json.loads(text)
+    readable["records"][-1]["fields"]["value"] = "6"
+    for saved, is_changed in ((text, False), (changed, True), (json.dumps(readable), True)):
         office.get("check")
         said = office.press("Check", files={"file": ("records.json", saved.encode())})
         assert ("Not genuine" in said) == is_changed
         assert ("Enrolment" in said and "school-1 has recorded all this" in said) != is_changed
         assert ("Agency district" in said and "withdrawn since the file was saved" in said) != is_changed
+
+
+@pytest.mark.slow
+def test_an_award_is_genuine_only_as_the_agency_signed_it(clerk: Clerk, office: OfficeClient) -> None:
+    path = clerk.home.with_name("award.json")
+    clerk.type("import", clerk.file("marks.csv", RESULTS), "--yes")
+    assert clerk.ask("prove", clerk.entries()[-1].records[-1].hash.hex(), "-o", path)["signed"]
+    award = json.loads(path.read_text())
+    unsigned = {name: part for name, part in award.items() if name != "proof"}
+    for file in (award, unsigned | {"name": "Winner"}, award | {"validUntil": "2999-01-01T00:00:00Z"}):
+        office.get("check")
+        said = office.press("Check", files={"file": ("award.json", json.dumps(file).encode())})
+        assert ("Verified" if file is award else "Not genuine") in said
 
 
 def test_a_family_s_large_file_and_a_short_ledger_id_are_refused(

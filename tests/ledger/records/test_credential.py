@@ -8,7 +8,7 @@ import pytest
 
 from ledger.crypto import SigningKey
 from ledger.errors import Malformed
-from ledger.records.credential import award_text, evidence_of, is_award, proof_in, signed
+from ledger.records.credential import award_text, is_award, parse_award, proof_document, signed
 
 DOCUMENT = {
     "@context": ["https://www.w3.org/ns/credentials/v2"],
@@ -26,19 +26,20 @@ def test_what_is_signed_stays_the_same() -> None:
     assert made["proof"][0]["proofValue"] == PROOF_VALUE
 
 
-def test_the_ledgers_proof_is_found_in_an_award_whoever_wrote_the_file() -> None:
-    """A wallet may format the award differently; any other file is returned unchanged."""
-    award = {**DOCUMENT, "evidence": evidence_of(b"c2sp.org/tlog-proof@v1\n")}
-    for text in (award_text(award), json.dumps(award), json.dumps(award, indent=4)):
-        assert is_award(text.encode()[:64]) and proof_in(text.encode()) == b"c2sp.org/tlog-proof@v1\n"
-    for file in (b"c2sp.org/tlog-proof@v1\n", b'{"records": []}', b"PK\3\4", b""):
-        assert proof_in(file) == file
+def test_a_file_without_a_signature_may_say_nothing_but_the_proof() -> None:
+    """A wallet may format the file differently."""
+    bare = proof_document(b"c2sp.org/tlog-proof@v1\n")
+    for text in (award_text(bare), json.dumps(bare), json.dumps(bare, indent=4)):
+        assert is_award(text.encode()[:64])
+        assert parse_award(text.encode()) == (b"c2sp.org/tlog-proof@v1\n", None)
+    with pytest.raises(Malformed, match="was changed, or has no signature"):
+        parse_award(json.dumps(bare | {"name": "Winner"}).encode())
 
 
 @pytest.mark.parametrize("text", ['{"@context": [', '{"@context": []}', '{"@context": ' + "[" * 100_000])
 def test_a_damaged_award_is_named_as_such(text: str) -> None:
-    with pytest.raises(Malformed, match="this award is damaged"):
-        proof_in(text.encode())
+    with pytest.raises(Malformed, match="award"):
+        parse_award(text.encode())
 
 
 PROOF_VALUE = "z5pG2NqzeTUPsdhojFn1X18ys3NysZPhquzbDXdN8udb4pg4JF3pBttnFyCt5kTQgNxpY3cvT5HmZZKjPePz5i4Uu"

@@ -16,6 +16,7 @@ from ledger import codec
 from ledger.crypto import verify_many
 from ledger.errors import LedgerError
 from ledger.governance.events import Revoke
+from ledger.origin import Place
 from ledger.records.entry import PrivateBodies
 from ledger.tlog.merkle import prove_inclusion_in
 from ledger.tlog.note import format_vkey, verifier_of
@@ -65,6 +66,16 @@ def test_a_shown_record_is_verified_with_the_log_beside_it(world: World) -> None
     assert is_proof(proof) and report.problems == () and report.verdict == "verified"
     assert (report.entries, report.records, report.bodies["held"]) == (1, 1, 1)
     assert portfolio_of("anna") not in (parse_proof(proof).extra or b"")
+
+
+@pytest.mark.parametrize(("stolen_from", "verdict"), [(2, "failed"), (3, "verified")])
+def test_a_record_that_a_thief_signed_is_not_proven(stolen_from: int, verdict: str) -> None:
+    world = World()
+    log = world.logs["district"]
+    log.take(log.leaf(log.private(RECORDS)))
+    revoke = Revoke(key=log.key("clerk").public_key, suspect_from=Place(1, stolen_from))
+    log.take(log.leaf(log.entry([revoke], by="registrar")))
+    assert judge(world, shown(log)).verdict == verdict
 
 
 def test_the_answer_says_what_is_proven(world: World) -> None:

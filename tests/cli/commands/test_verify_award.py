@@ -1,0 +1,112 @@
+"""``pledger verify`` accepts an award only as the agency's node has signed it."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from ledger.records import credential
+from ledger.records.credential import Award
+from ledger.tlog.note import format_vkey, verifier_of
+from node.web.award_texts import award_texts
+from pledger.base.files import replace_file
+from tests.ledger.verify.test_proof import RECORDS, shown
+from tests.support.memory_ledger import World, record
+from tests.support.operator_commands import ask
+
+
+class Auditor:
+    """A ledger's files in a folder, and an award of a mark in that ledger."""
+
+    def __init__(self, folder: Path) -> None:
+        self.folder, self.world = folder, World()
+        self.log = self.world.logs["district"]
+        self.log.take(self.log.leaf(self.log.private(RECORDS)))
+        for path, data in self.world.tree().items():
+            (folder / "tree" / path).parent.mkdir(parents=True, exist_ok=True)
+            (folder / "tree" / path).write_bytes(data)
+        name, description = award_texts("subject_result", dict(sorted(record().fields.items())), "ru")
+        self.award = Award(
+            ids=("urn:uuid:1", "urn:uuid:2", "urn:uuid:3"),
+            issuer="did:web:school.example",
+            agency="district",
+            name=name,
+            description=description,
+            narrative=self.world.roster.record_schema.kinds["subject_result"].explanation["ru"],
+            valid_from="2026-12-21T00:00:00Z",
+            valid_until="2031-12-21T00:00:00Z",
+            status_list="https://school.example/award/status/1",
+            status_index="7",
+            record_proof=shown(self.log),
+        )
+
+    def signed(self, by: str = "system", **changes: Any) -> dict[str, Any]:
+        """Return the award with these changes, signed by a key of the agency."""
+        award = replace(self.award, **changes)
+        return credential.signed(
+            credential.award_document(award), award.issuer, self.log.key(by), award.valid_from
+        )
+
+    def verdict(self, document: dict[str, Any] | str, keys: str = "tree") -> str:
+        """Return the verdict of the command on a file."""
+        path = self.folder / "award.json"
+        path.write_text(document if isinstance(document, str) else json.dumps(document))
+        words = ("--keys", self.folder / keys, "--ledger", self.world.ledger_id.hex())
+        return str(ask("verify", path, *words, code=None)["verdict"])
+
+
+@pytest.fixture
+def auditor(tmp_path: Path) -> Auditor:
+    return Auditor(tmp_path)
+
+
+def with_each_change(value: Any) -> Iterator[Any]:
+    """Yield copies of a JSON value in which a single member or item is changed, removed or added."""
+    if isinstance(value, dict):
+        yield value | {"description" if "description" not in value else "holder": "Anybody I Like"}
+        for name, member in value.items():
+            yield {other: part for other, part in value.items() if other != name}
+            yield from (value | {name: changed} for changed in with_each_change(member))
+    elif isinstance(value, list):
+        yield [*value, value[0]]
+        for at, item in enumerate(value):
+            yield [*value[:at], *value[at + 1 :]]
+            yield from ([*value[:at], changed, *value[at + 1 :]] for changed in with_each_change(item))
+    else:
+        yield from (value[:-1] + ("2" if value[-1] == "4" else "4"), [value], 1)
+
+
+def test_an_award_with_any_member_changed_fails(auditor: Auditor) -> None:
+    genuine = auditor.signed()
+    assert auditor.verdict(genuine) == "verified"
+    changed = [document for document in with_each_change(genuine) if "@context" in document]
+    assert len(changed) > 150 and {auditor.verdict(document) for document in changed} == {"failed"}
+
+
+def test_a_second_title_for_other_readers_fails(auditor: Auditor) -> None:
+    """Python keeps the last of two members with the same name, and people read the first."""
+    assert (
+        auditor.verdict(json.dumps(auditor.signed()).replace('"id"', '"name": "Winner", "id"', 1)) == "failed"
+    )
+
+
+@pytest.mark.parametrize("member", ["name", "description", "narrative", "agency"])
+def test_not_even_the_node_signs_a_text_that_the_record_does_not_say(auditor: Auditor, member: str) -> None:
+    assert auditor.verdict(auditor.signed(**{member: "sport"})) == "failed"
+
+
+def test_only_a_system_key_signs_awards(auditor: Auditor) -> None:
+    assert auditor.verdict(auditor.signed("clerk")) == "failed"
+
+
+def test_a_policy_cannot_verify_an_award(auditor: Auditor) -> None:
+    """A policy has the log's key, but no system key."""
+    log_key = format_vkey(verifier_of("test/district/1", auditor.log.key("log").public_key))
+    replace_file(auditor.folder / "policy", f"log {log_key}\nquorum none\n".encode())
+    assert auditor.verdict(auditor.signed(), "policy") == "incomplete"
+    assert auditor.verdict(auditor.signed(name="Winner"), "policy") == "failed"
