@@ -11,12 +11,13 @@ most in each hour.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass
 from hashlib import sha256
 
 from ledger import codec
 from ledger.days import day_number, day_of
+from ledger.records.record import Record
 from ledger.records.record_types import RecordSchema, kept_until
 from ledger.records.retention import SeenSchema, last_day, schemas_in_force
 from node.records.read import RecordAccess
@@ -53,37 +54,46 @@ class Retention:
         _, done = self.access.bodies.retention(_SCHEDULE) or (0, day)
         until = min(day, done + 1)
         versions = self.versions(day)
-        doomed = set[bytes]()
+        doomed = dict[bytes, Record]()
         progress = [(_SCHEDULE, 0, until)]
         for months, name in sorted(_search_names(schemas_in_force(versions, until)).items()):
             place, _ = self.access.bodies.retention(name) or (0, until)
             place, expired = self._find_expired(versions, months, place, until)
-            doomed.update(expired)
+            doomed |= {record.hash: record for record in expired}
             progress.append((name, place, until))
         if doomed:
-            self.access.bodies.erase(sorted(doomed))
+            self.destroy(doomed.values())
         self.access.bodies.note_retention(progress)
         return len(doomed)
 
+    def destroy(self, records: Collection[Record]) -> None:
+        """Destroy records, and store again those summaries of their pupils that do not depend on them.
+
+        In an old school some marks of every pupil expire in each term. Without the summaries, the next import
+        would decrypt all portfolios. A crash in between loses only that time.
+        """
+        summaries = self.access.admission().summaries_without(records, self.access.sequencer.record_schema)
+        self.access.bodies.erase(record.hash for record in records)
+        self.access.bodies.put_summaries(summaries)
+
     def _find_expired(
         self, versions: Sequence[SeenSchema], months: int, place: int, day: int
-    ) -> tuple[int, list[bytes]]:
+    ) -> tuple[int, list[Record]]:
         """Find the records that have expired before ``day``, in the entries older than ``months`` months.
 
-        The search begins at ``place``. Returns the place for the next search, and the hashes of the records.
+        The search begins at ``place``. Returns the place for the next search, and the records.
         """
-        doomed, looked_at = list[bytes](), 0
+        doomed, looked_at = list[Record](), 0
         for position, entry_id in self.access.bodies.entries_from(place):
             leaf = self.access.sequencer.leaf_of(entry_id)
             if leaf is not None:  # without a leaf the entry is on a branch that the log does not have
                 if day_number(kept_until(months, day_of(leaf.day))) >= day:
                     return position, doomed
                 records = self.access.bodies.records_of(entry_id)
-                for _, record_hash in records:
-                    record = self.access.held(record_hash)
-                    last = None if record is None else last_day(versions, record, leaf.day)
+                for record in filter(None, (self.access.held(record_hash) for _, record_hash in records)):
+                    last = last_day(versions, record, leaf.day)
                     if last is not None and last < day:
-                        doomed.append(record_hash)
+                        doomed.append(record)
                 looked_at += len(records)
             looked_at, place = looked_at + 1, position + 1
             if looked_at >= AT_ONCE_MAX:

@@ -16,6 +16,7 @@ from typing import Any
 
 from ledger.records.record import Basis, Record, make_record
 from ledger.records.record_types import school_year
+from node.records.retention import Retention
 from pledger.imports.subjects import curricula
 from pledger.workspace.delivery import sign_records
 from pledger.workspace.pupil import Pupil
@@ -28,7 +29,8 @@ from tests.support.memory_ledger import portfolio_of
 from tests.support.pupil_changes import at_work
 
 CLASS_SIZE = 30
-SUBJECTS = [names[0].lstrip("~").replace(" ", "_") for names in curricula()["ru"]][:10]
+_CODES = [names[0].lstrip("~").replace(" ", "_") for names in curricula()["ru"]]
+SUBJECTS, _OTHER_SUBJECTS = _CODES[:10], _CODES[10:20]
 TERMS = ("q1", "q2", "q3", "q4")
 YEAR = int(school_year(datetime.date.today())[:4])
 """The year in which the current school year began."""
@@ -42,23 +44,20 @@ def write(folder: Path, count: int, *, is_old: bool) -> None:
     filled.found(agency).close()
     clerk, nodes = clerk_of(agency, folder / "clerk"), Nodes()
     first = YEAR - YEARS_KEPT - 1 if is_old else YEAR
+    expired = list[bytes]()
     try:
         node = nodes.start(agency)
         for year in range(first, YEAR + 1):
             with at_work(clerk) as session:
                 enrol(session, count, f"{year}-09-01", is_first=year == first)
-                entries = [
-                    entry_id
-                    for term in (TERMS[:1] if year == YEAR else TERMS)
-                    for entry_id in _record(session, _class_lists(count, year, term))
-                ]
-            if year < YEAR - YEARS_KEPT:
-                node.stop()
-                _destroy(clerk, entries)
-                node = nodes.start(agency)
+                for term in TERMS[:1] if year == YEAR else TERMS:
+                    entry_ids = _record(session, _class_lists(count, year, term))
+                    expired += entry_ids if year < YEAR - YEARS_KEPT else []
         node.stop()
     finally:
         nodes.end()
+    if expired:
+        _destroy(clerk, expired)
 
 
 def local_id(number: int) -> str:
@@ -91,7 +90,8 @@ def enrol(session: Session, count: int, date: str, *, is_first: bool = False) ->
 def _class_lists(count: int, year: int, term: str) -> Iterator[tuple[str, list[Record]]]:
     """Yield the file name and the marks of each class.
 
-    The node takes no marks whose time is over. So those that `_destroy` removes name a later year.
+    The node takes no marks whose time is over. So those that `_destroy` removes name a later year, and other
+    subjects.
     """
     named = max(year, YEAR - YEARS_KEPT)
     fields = {"org_id": "school-1", "school_year": _period(named), "term": term}
@@ -99,7 +99,7 @@ def _class_lists(count: int, year: int, term: str) -> Iterator[tuple[str, list[R
     for first in range(0, count, CLASS_SIZE):
         marks = [
             (number, fields | {"subject_code": subject, "value": "345"[(number + column) % 3]})
-            for column, subject in enumerate(SUBJECTS)
+            for column, subject in enumerate(SUBJECTS if named == year else _OTHER_SUBJECTS)
             for number in range(first, first + CLASS_SIZE)
         ]
         records = [_make(number, "subject_result", named, "273-fz", mark) for number, mark in marks]
@@ -124,8 +124,9 @@ def _destroy(clerk: Clerk, entry_ids: Sequence[bytes]) -> None:
     """Destroy the records of these entries at the stopped node and in the workspace, as their age would."""
     with at_work(clerk) as session, closing(clerk.agency.node(found=False)) as node:
         entries = session.outbox.accepted_among(entry_ids)
-        hashes = {record.hash for entry in entries for record in entry.records}
-        node.stores.bodies.erase(hashes)
+        records = [record for entry in entries for record in entry.records]
+        Retention(access=node.records.requests.access).destroy(records)
+        hashes = {record.hash for record in records}
         session.outbox.update(*(entry.without(hashes) for entry in entries))
 
 
