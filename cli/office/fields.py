@@ -16,7 +16,6 @@ from ledger.records.record_types import (
     Kind,
     RecordSchema,
     default_schema_json,
-    is_withdrawal,
     parse_record_schema,
     school_year,
 )
@@ -24,7 +23,6 @@ from pledger.drafts.rows import UNIT_FIELD
 from pledger.drafts.values import NAMED_FIELDS
 from pledger.errors import ListRefused
 from pledger.spoken import UNTOLD, spoken, texts, value_text
-from pledger.workspace.outbox import OutboxEntry
 
 Sort: TypeAlias = Literal["radio", "select", "date", "number", "text", "file"]
 FIELD = "field-"
@@ -53,14 +51,13 @@ class Field:
 
 
 def fields_of(
-    kind: Kind, entries: Iterable[OutboxEntry], today: datetime.date, without: Sequence[str] = (UNIT_FIELD,)
+    kind: Kind, earlier: Iterable[Record], today: datetime.date, without: Sequence[str] = (UNIT_FIELD,)
 ) -> list[Field]:
     """Return the form fields for a new record of ``kind``, except the fields in ``without``.
 
-    ``entries`` are the signed entries. Their values become suggestions.
+    ``earlier`` are live records of the same kind. Their values become suggestions.
     """
-    signed = (record for stored in entries for record in stored.records if record.kind == kind.name)
-    before = [record.fields for record in signed if not is_withdrawal(record.fields)]
+    before = [record.fields for record in earlier]
     return [_field(kind, name, before, today) for name in kind.fields if name not in without]
 
 

@@ -7,11 +7,11 @@ from dataclasses import dataclass
 from cli.office.answers import in_address
 from cli.office.drawing import day, mark_text
 from cli.office.fields import line_about, value_said
-from cli.office.office import WorkspaceView
 from ledger.records.family import RESULTS
 from ledger.records.record import Record
 from pledger.i18n import say
 from pledger.workspace.pupil import Pupil
+from pledger.workspace.view import WorkspaceView
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -55,11 +55,10 @@ def disputed_record(seen: WorkspaceView, record: Record) -> DisputedRecord | Non
 
 def unanswered(seen: WorkspaceView) -> list[tuple[Pupil, DisputedRecord]]:
     """Return the disputed records that the school has neither corrected nor answered, with their pupils."""
-    open_names = seen.disputed.keys() - seen.answered.keys()
     return [
         (pupil, disputed)
-        for record in seen.live
-        if record.hash in open_names
+        for record in seen.disputed_records
+        if record.hash not in seen.answered
         if (pupil := seen.register.with_pupil(record.pseudonym))
         if (disputed := disputed_record(seen, record))
     ]

@@ -9,7 +9,7 @@ from cli.office.fields import line_about
 from cli.office.office import Office
 from ledger.records.record import Record
 from pledger.spoken import spoken
-from pledger.workspace.gradebook import DUE, is_term_mark, stay_on
+from pledger.workspace.gradebook import DUE, given_mark, is_term_mark, stay_on
 from pledger.workspace.pupil import Pupil
 
 _UNTOLD = ("enrolment", "transfer", "notice", "family_key", "alias", "reply", "attendance_summary")
@@ -37,8 +37,9 @@ class ReportCard:
 def card_of(office: Office, pupil: Pupil, year: str) -> ReportCard:
     """Return the report card of a pupil for a school year."""
     seen = office.seen()
-    book = seen.gradebook(year)
-    marks, records = book.marks_of(pupil), book.records_of(pupil)
+    book = seen.gradebook_around(pupil, year)
+    records = [held.record for held in seen.in_year([pupil], year)[pupil.pseudonym]]
+    marks = {(mark.subject, mark.term): record for record in records if (mark := given_mark(record))}
     missing = set[tuple[str, str]]()
     for end in book.term_ends():
         stay = stay_on(pupil, end.day) if office.today >= end.day - DUE else None

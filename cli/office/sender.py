@@ -43,7 +43,7 @@ class OutboxSender:
     def send_when_due(self) -> None:
         """Start to send if somebody has just opened the office, or if the pause is over."""
         signer, worker = self._office.signer, self._office.worker
-        if signer is None or not self._office.is_seen or worker.running:
+        if signer is None or self._office.first_step or worker.running:
             return
         if signer is not self._signer or time.monotonic() >= self._next_s:
             pause_s = GRANTED_S if self._office.has_rights is False else PAUSE_S

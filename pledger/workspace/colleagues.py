@@ -340,11 +340,14 @@ def _pupil_digests(pupils: Iterable[Pupil]) -> dict[bytes, bytes]:
     return digests
 
 
-def _ended_records(session: Session, new: Iterable[OutboxEntry]) -> set[bytes]:
-    """Return the hashes of records that were corrected or withdrawn, here or by colleagues."""
-    entries = [*session.outbox.entries(), *session.shared.entries(), *new]
-    live = [entry for entry in entries if entry.state != "refused"]
-    return {record.supersedes for entry in live for record in entry.records if record.supersedes}
+def _ended_movements(session: Session, pupils: Iterable[Pupil], new: Iterable[OutboxEntry]) -> set[bytes]:
+    """Return the hashes of the pupils' movements that were corrected or withdrawn, here or in ``new``."""
+    tags, replaced = session.outbox.tags, session.outbox.index.replaced()
+    replaced |= {
+        tags.record(record.supersedes) for entry in new for record in entry.records if record.supersedes
+    }
+    names = (movement.record for pupil in pupils for movement in pupil.movements)
+    return {name for name in names if tags.record(name) in replaced}
 
 
 def _take_pupils(
@@ -362,7 +365,8 @@ def _take_pupils(
     """
     if not pupils:
         return ()
-    lines, ended = _pupil_digests(pupils), _ended_records(session, new)
+    lines = _pupil_digests(pupils)
+    ended = _ended_movements(session, [*pupils, *session.register.pupils.values()], new)
     own_pupils = {name: pupil.without(ended) for name, pupil in session.register.pupils.items()}
     unchanged_pseudonyms = {
         pupil.pseudonym for name, pupil in own_pupils.items() if pupil == session.register.pupils[name]

@@ -88,7 +88,7 @@ def _add(pupils: dict[str, Pupil], line: Pupil) -> None:
     pupils[line.local_id] = line
 
 
-_PUPILS = SealedValue("register", list[Pupil])
+_PUPILS = SealedValue("register", tuple[Pupil, ...])
 """All lines. A pupil's movements say whether the pupil is enrolled or withdrawn."""
 _VERSION = "register"
 """Name of the note with the version, which can be read without decrypting thousands of lines."""
@@ -105,16 +105,13 @@ def _version_in(database: Database) -> int:
     return int(version) if version.isdecimal() else 0
 
 
-def read_register(store: SealedStore, known: Register | None = None) -> Register:
+def read_register(store: SealedStore) -> Register:
     """Return the class register, which is empty before the first write.
 
-    ``known`` is an earlier result, which is returned again if the version is still the same. Raises
-    `VerificationError` if the register was changed or belongs to another staff key.
+    Raises `VerificationError` if the register was changed or belongs to another staff key.
     """
     with store.reading() as database:
         version = _version_in(database)
-        if known is not None and known.version == version:
-            return known
         pupils = _PUPILS.read(store)
     enrolled = {pupil.local_id: pupil for pupil in pupils if pupil.is_enrolled}
     withdrawn = tuple(pupil for pupil in pupils if not pupil.is_enrolled)
@@ -141,7 +138,7 @@ def write_register(store: SealedStore, register: Register) -> Register:
                 store.path,
                 version,
             )
-        _PUPILS.write(store, [*register.pupils.values(), *register.withdrawn])
+        _PUPILS.write(store, (*register.pupils.values(), *register.withdrawn))
         write_note(database, _VERSION, str(version + 1))
     return replace(register, version=version + 1)
 

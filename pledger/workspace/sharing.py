@@ -98,7 +98,7 @@ def query(session: Session, number: str, agency: str) -> dict[str, Any]:
 
 def asked_before(session: Session) -> list[AnsweredQuery]:
     """Read the earlier queries for shared records whose notes staff have not yet reported as destroyed."""
-    return QUERIES.read(session.store)
+    return list(QUERIES.read(session.store))
 
 
 def look_for_ended(session: Session) -> tuple[list[AnsweredQuery], list[LedgerError]]:

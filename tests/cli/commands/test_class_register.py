@@ -2,14 +2,12 @@
 
 from __future__ import annotations
 
-import datetime
 import re
 from pathlib import Path
 
 import pytest
 
 from cli.office.moves import doubts_about, move_pupils
-from cli.terminal.options import now
 from pledger.errors import ListRefused
 from pledger.workspace.outbox import Outbox
 from tests.support.clerks import AWARD_FIELDS, NOTICE, Clerk, colleague_of
@@ -80,20 +78,6 @@ def test_killed_between_register_and_receipt_everything_is_done_once(
     assert clerk.states() == ["accepted", "accepted"]
     assert clerk.settled().pupils == register.pupils
     assert [len(pupil.movements) for pupil in register.pupils.values()] == [2, 2, 2]
-
-
-def test_a_register_that_is_gone_is_made_again_from_the_outbox(
-    clerk: Clerk, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    """The entries count in the order of the log, even if the clock was wrong."""
-    with monkeypatch.context() as patched:
-        patched.setattr("cli.terminal.prompts.now", lambda: now() - datetime.timedelta(days=4000))
-        move_up(clerk, "7", "8", "2025-09-01")
-    before = clerk.register()
-    with clerk.store.writing() as database:
-        database.execute("DELETE FROM sealed_rows WHERE kind = 'register'")
-        database.execute("DELETE FROM notes WHERE name = 'register'")
-    assert clerk.register().pupils == before.pupils
 
 
 # Local ids and names.

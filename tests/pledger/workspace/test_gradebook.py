@@ -10,7 +10,15 @@ from pathlib import Path
 import pytest
 
 from ledger.records.record import Record
-from pledger.workspace.gradebook import ClassMarks, Gradebook, NoMark, SchoolClass, by_level
+from pledger.workspace.gradebook import (
+    ClassMarks,
+    GivenMark,
+    Gradebook,
+    NoMark,
+    SchoolClass,
+    by_level,
+    given_mark,
+)
 from pledger.workspace.no_marks import note_no_marks, read_no_marks, without_mark
 from pledger.workspace.pupil import Movement, Pupil
 from tests.support.memory_ledger import portfolio_of, record
@@ -42,6 +50,10 @@ def marks(names: str, subjects: str, term: str, year: str = YEAR) -> list[Record
     ]
 
 
+def given(records: Iterable[Record]) -> list[GivenMark]:
+    return [mark for record in records if record.period == YEAR and (mark := given_mark(record))]
+
+
 def class_marks(
     pupils: Sequence[Pupil],
     records: Iterable[Record],
@@ -51,7 +63,7 @@ def class_marks(
     no_marks: Iterable[NoMark] = (),
 ) -> ClassMarks:
     """Return the table of a class for a term."""
-    book = Gradebook(pupils=pupils, records=[*records], year=YEAR, no_marks=frozenset(no_marks))
+    book = Gradebook(pupils=pupils, marks=given(records), year=YEAR, no_marks=frozenset(no_marks))
     end = next(term_end for term_end in book.term_ends() if term in term_end.terms)
     found = book.of_class(SchoolClass("school-1", class_name), end)
     assert found is not None
@@ -115,7 +127,7 @@ def test_a_child_who_was_enrolled_twice_stands_once_with_all_marks() -> None:
 def test_half_years_stand_beside_the_quarters_that_end_with_them() -> None:
     """The tenth class has no marks in October, and nobody misses them."""
     pupils = [pupil("anna"), in_class("olga", "10а")]
-    book = Gradebook(pupils=pupils, records=marks("anna", "algebra", "q1"), year=YEAR)
+    book = Gradebook(pupils=pupils, marks=given(marks("anna", "algebra", "q1")), year=YEAR)
     assert [term_end.terms for term_end in book.term_ends()] == [
         ("q1",),
         ("q2", "h1"),
@@ -130,7 +142,7 @@ def test_half_years_stand_beside_the_quarters_that_end_with_them() -> None:
 
 
 def test_a_class_with_trimesters_is_known_by_its_marks() -> None:
-    book = Gradebook(pupils=[pupil("anna")], records=marks("anna", "algebra", "t1"), year=YEAR)
+    book = Gradebook(pupils=[pupil("anna")], marks=given(marks("anna", "algebra", "t1")), year=YEAR)
     assert [term_end.terms for term_end in book.term_ends()] == [("t1",), ("t2",), ("t3",), ("year",)]
 
 
@@ -147,7 +159,7 @@ def test_a_class_with_trimesters_is_known_by_its_marks() -> None:
 )
 def test_the_term_of_a_day_is_that_whose_marks_are_due(day: str, terms: tuple[str, ...]) -> None:
     """Late marks come for two weeks; from June on the marks of the year are due."""
-    book = Gradebook(pupils=[pupil("anna")], records=[], year=YEAR)
+    book = Gradebook(pupils=[pupil("anna")], marks=[], year=YEAR)
     assert book.term_end_now(date.fromisoformat(day)).terms == terms
 
 
@@ -194,7 +206,7 @@ def test_a_mark_that_will_not_come_is_not_missing(term: str, missing: set[str]) 
 def test_subjects_stand_as_the_lists_of_most_classes_have_them() -> None:
     pupils = [pupil("anna"), in_class("olga", "8а"), in_class("vera", "10а")]
     known = [*marks("anna olga", "russian algebra", "q1"), *marks("vera", "algebra russian", "h1")]
-    book = Gradebook(pupils=pupils, records=known, year=YEAR)
+    book = Gradebook(pupils=pupils, marks=given(known), year=YEAR)
     assert book.subjects == ["russian", "algebra"]
     assert [school_class.name for school_class in book.classes] == ["7а", "8а", "10а"]
     assert sorted(book.classes, key=by_level) == book.classes

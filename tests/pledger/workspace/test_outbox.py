@@ -19,7 +19,6 @@ from pledger.protocol.submission import Submission
 from pledger.workspace.database import DATABASE_FILE, reading, writing
 from pledger.workspace.delivery import Delivery, send_waiting, sign_records
 from pledger.workspace.outbox import (
-    EntryCache,
     Outbox,
     OutboxEntry,
     accepted,
@@ -138,12 +137,21 @@ def test_a_row_with_another_id_or_stage_is_neither_sent_nor_skipped(sender: Send
         sender.outbox.waiting()
 
 
+def test_a_refused_record_cannot_be_shown_under_an_accepted_entry(sender: Sender) -> None:
+    [first], [second] = sender.sign(1), sender.sign(1, number=1)
+    sender.outbox.update(accepted(first, b"receipt"), refused(second, "why"))
+    with writing(sender.path) as database:
+        database.execute("UPDATE index_rows SET entry = (SELECT key FROM entries WHERE stage = 'accepted')")
+    with pytest.raises(VerificationError, match="damaged"):
+        sender.outbox.index.records([second.records[0].pseudonym])
+
+
 def test_a_list_is_kept_whole_or_not_at_all(sender: Sender, monkeypatch: pytest.MonkeyPatch) -> None:
     """The disk has room for the first entry only."""
     [small] = sign_records([record()], [""], sender.author)
     [large] = sign_records([record(number=number) for number in range(1, 301)], [""] * 300, sender.author)
     with monkeypatch.context() as patch:
-        patch.setattr("pledger.workspace.database._PRAGMAS", ["PRAGMA max_page_count = 16"])
+        patch.setattr("pledger.workspace.database._PRAGMAS", ["PRAGMA max_page_count = 24"])
         with pytest.raises(StoreError, match="free some space"):
             sender.outbox.put(small, large)
         assert sender.outbox.waiting() == []
@@ -204,7 +212,8 @@ def test_no_piece_of_an_erased_entry_stays_in_the_folder(sender: Sender) -> None
 
     def pieces() -> set[bytes]:
         with reading(sender.path) as database:
-            rows = [sealed for (sealed,) in database.execute("SELECT sealed FROM entries")]
+            query = "SELECT sealed FROM entries UNION ALL SELECT sealed FROM index_rows"
+            rows = [sealed for (sealed,) in database.execute(query)]
         return {row[start : start + 16] for row in rows for start in range(0, len(row) - 16, 128)}
 
     old = pieces()
@@ -369,21 +378,6 @@ def test_a_new_era_is_asked_about_an_entry_of_which_a_record_was_erased(sender: 
     sender.outbox.follow(2)
     sender.outbox.forget([stored.records[0].hash])
     assert [entry.entry_id for entry in sender.outbox.uncertified()] == [stored.entry_id]
-
-
-def test_an_erased_record_leaves_the_cache_too(sender: Sender) -> None:
-    """The office caches entries for days."""
-    cache: EntryCache = {}
-    outbox = Outbox(store_in(sender.folder), cache=cache)
-    [stored] = sender.sign(2)
-    for state in (stored, accepted(stored, b"receipt"), accepted(stored, b"receipt", cosigned=("sport",))):
-        outbox.update(state)
-        outbox.entries()
-    erased = stored.records[0].hash
-    outbox.forget([erased])
-    assert not any(
-        signed_record.hash == erased for _, kept in cache.values() for signed_record in kept.records
-    )
 
 
 def test_a_list_imported_twice_adds_nothing_and_leaves_nothing_behind(sender: Sender) -> None:

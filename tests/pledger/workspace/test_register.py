@@ -129,10 +129,11 @@ def test_a_write_over_a_version_not_seen_is_refused_and_changes_nothing(tmp_path
 
 def test_a_register_is_decrypted_again_only_after_a_change(tmp_path: Path) -> None:
     store = store_in(tmp_path)
-    first = write_register(store, register(1))
-    assert read_register(store, first) is first
-    second = write_register(store, first.knowing([pupil(1)]))
-    assert read_register(store, first) == second
+    write_register(store, register(1))
+    first = read_register(store)
+    assert read_register(store).pupils["7a-00"] is first.pupils["7a-00"]
+    second = write_register(store_in(tmp_path), first.knowing([pupil(1)]))
+    assert read_register(store) == second
 
 
 @pytest.mark.parametrize(
