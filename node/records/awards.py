@@ -20,7 +20,7 @@ from urllib.parse import quote, urlsplit
 from ledger.crypto import Signer
 from ledger.days import day_of
 from ledger.records import credential
-from ledger.records.access import shown_to_anybody
+from ledger.records.access import Anybody
 from ledger.records.credential import LIST_SIZE, Document
 from ledger.records.record import Record
 from ledger.records.record_types import applied_kind, kept_until
@@ -70,8 +70,8 @@ class Awards:
     def sign(self, record: Record, language: str, hour: int) -> dict[str, Any] | None:
         """Sign a record as an Open Badges credential; None if it is not logged or may not be shown to all."""
         sequencer, proof = self.access.sequencer, self.inventories.proof_of(record)
-        is_shown = record.hash in shown_to_anybody(self.access.portfolio(record.pseudonym))
-        if proof is None or not is_shown or sequencer.signed_by_thief([record]):
+        is_shown = self.access.shown_to(Anybody(), self.access.portfolio(record.pseudonym), [record])
+        if proof is None or not is_shown:
             return None
         kind = applied_kind(sequencer.record_schema.kinds[record.kind], record.fields)
         name, description = award_texts(record.kind, record.fields, language)

@@ -13,6 +13,7 @@ from typing import Any
 from ledger.days import day_number, day_of
 from ledger.errors import Malformed, Refused, Violation
 from ledger.governance.authorization import Author, judge_author
+from ledger.records.access import Anybody
 from ledger.records.family import RequestedRecord
 from ledger.records.paper import CONFIRM, DAYS_TO_CONFIRM, NUMBER_DIGITS, TAKES_TWO, paper_act, pseudonym_of
 from ledger.records.portfolio import Portfolio, RecordAuthor, judge, portfolio_records
@@ -217,7 +218,8 @@ class PaperRequests:
     ) -> dict[str, Any]:
         """Store the link by which anybody can check a printed certificate, and record who asked."""
         self._portfolio(pseudonym, author, is_clerk=True)
-        records = Links(access=self.access).add(asked, pseudonym, "", hour // _HOURS_A_DAY)
+        audience = Anybody(given_by=self.access.admission().scopes_of(author))
+        records = Links(access=self.access).add(asked, pseudonym, "", hour // _HOURS_A_DAY, audience)
         if records is None:
             raise _refused(Sentence("one of these records cannot be shown to others now: reload the page"))
         self.access.note_confirmed(asked, author, records, hour)

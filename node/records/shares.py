@@ -23,14 +23,14 @@ from ledger.errors import Refused, Violation
 from ledger.governance.authorization import judge_author
 from ledger.governance.events import parse_scope, scope_commitment
 from ledger.log.state import ChainState
-from ledger.records.access import Recipient, shared_with
+from ledger.records.access import Reader, Recipient
 from ledger.records.portfolio import Portfolio, consent_fault, portfolio_records
 from ledger.records.record import Record
 from ledger.records.rights import slip_ended_on
 from ledger.records.slip import share_mark
 from ledger.records.vocabulary import Scope
 from node.own_log.admission import SHARE_ALIAS
-from node.records.read import ACCESS, Reader, RecordAccess
+from node.records.read import ACCESS, RecordAccess
 from pledger.protocol.signed_request import Query, SignedRequest
 
 
@@ -91,7 +91,7 @@ class Shares:
         if not is_look or query.agency != consent.fields["recipient"]:
             is_noted("refused", readers[0])
             return None
-        reader, records = _shared_records(portfolio, consent, readers, day)
+        reader, records = _shared_records(self.access, portfolio, consent, readers, day)
         if not is_noted("shown", reader, records):
             return None
         return {
@@ -121,7 +121,7 @@ def shares_of(portfolio: Portfolio, day: int) -> Iterator[Mapping[str, Any]]:
 
 
 def _shared_records(
-    portfolio: Portfolio, consent: Record, readers: Sequence[Reader], day: int
+    access: RecordAccess, portfolio: Portfolio, consent: Record, readers: Sequence[Reader], day: int
 ) -> tuple[Reader, list[Record]]:
     """Return the first of ``readers`` to whom the consent shows any records, with these records.
 
@@ -130,10 +130,8 @@ def _shared_records(
     agency = consent.fields["recipient"]
     for reader in readers:
         asker = Recipient(agency=agency, role=reader.scope.role, consent=consent.hash, day=day)
-        if records := shared_with(portfolio, asker):
-            return reader, sorted(
-                records.values(), key=lambda record: (record.kind, record.period, record.hash)
-            )
+        if records := access.shown_to(asker, portfolio, portfolio.live.values()):
+            return reader, sorted(records, key=lambda record: (record.kind, record.period, record.hash))
     return readers[0], []
 
 
