@@ -9,7 +9,15 @@ import pytest
 
 from ledger.records import family, paper, rights
 from ledger.records.requests import Envelope, PortfolioRecords, request_value, slip_of
-from tests.ledger.records.family_model import FamilyState, is_destroyed, search
+from tests.ledger.records.family_model import (
+    FATHER,
+    MOTHER,
+    FamilyState,
+    choose_key,
+    first_state,
+    is_destroyed,
+    search,
+)
 
 ALONE = "the father alone has the mark destroyed"
 
@@ -28,6 +36,13 @@ def test_both_parents_together_have_the_mark_destroyed() -> None:
 
     history = {"mother chooses digits", "mother asks to erase", "father asks to erase"}
     assert set(search(3, agreed)["destroyed"]) == history
+
+
+def test_the_rules_refuse_a_spent_key_without_the_nodes_index() -> None:
+    """The repair of a fork judges records by the portfolio alone."""
+    state = choose_key(first_state(), MOTHER, "her digits")
+    assert choose_key(state, FATHER, state.keys[MOTHER][0]) is None
+    assert choose_key(state, FATHER, "his new digits") is not None
 
 
 def test_a_spent_key_is_found_if_it_decides_the_slip(monkeypatch: pytest.MonkeyPatch) -> None:
