@@ -7,7 +7,6 @@ at full size writes its tables into docs/PERFORMANCE.md and docs/SCALE.md, and s
 from __future__ import annotations
 
 import argparse
-import compileall
 import importlib
 import multiprocessing
 import time
@@ -19,8 +18,7 @@ from types import ModuleType
 
 from tests.bench import report, scale
 from tests.bench.libsodium import CORES
-from tests.bench.measuring import Result, Size, scratch_folder
-from tests.support.agencies import REPOSITORY
+from tests.bench.measuring import Result, Size, compile_packages, scratch_folder
 
 SCHOOL = "old_school"
 """The part with what users wait for, which has a table of its own."""
@@ -40,8 +38,7 @@ def main() -> None:
     options = parser.parse_args()
     size: Size = "quick" if options.quick else "full"
     parts = [options.only] if options.only else PARTS
-    for package in ("ledger", "pledger", "node", "cli"):  # an installed package has its bytecode too
-        compileall.compile_dir(REPOSITORY / package, quiet=1)
+    compile_packages()
     results = dict[str, list[Result]]()
     with scratch_folder(options.scratch) as scratch:
         _prepare(parts, Path(scratch), size)

@@ -6,6 +6,7 @@ each round. The ratio of the two medians changes much less than the figures.
 
 from __future__ import annotations
 
+import compileall
 import os
 import resource
 import statistics
@@ -15,6 +16,8 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Literal, TypeAlias
+
+from tests.support.agencies import REPOSITORY
 
 Size: TypeAlias = Literal["quick", "full"]
 """With ``quick``, a benchmark only shows that it runs."""
@@ -97,6 +100,12 @@ def peak_mb(pid: int) -> float:
     """Return the most memory that a running process has used."""
     lines = Path(f"/proc/{pid}/status").read_text().splitlines()
     return next(int(line.split()[1]) for line in lines if line.startswith("VmHWM:")) / 1024
+
+
+def compile_packages() -> None:
+    """Write the program's bytecode, which an installed program has too."""
+    for package in ("ledger", "pledger", "node", "cli"):
+        compileall.compile_dir(REPOSITORY / package, quiet=1)
 
 
 def scratch_folder(parent: Path | None) -> tempfile.TemporaryDirectory[str]:

@@ -21,7 +21,16 @@ from itertools import cycle, product
 from pathlib import Path
 
 from tests.bench import filled, report, school_years
-from tests.bench.measuring import ROUNDS, Measurement, Size, children_s, peak_mb, processor_s, scratch_folder
+from tests.bench.measuring import (
+    ROUNDS,
+    Measurement,
+    Size,
+    children_s,
+    compile_packages,
+    peak_mb,
+    processor_s,
+    scratch_folder,
+)
 from tests.bench.school_years import CLASS_SIZE, SUBJECTS, TERMS, YEAR, local_id
 from tests.support.agencies import Nodes
 from tests.support.clerks import Clerk
@@ -206,6 +215,21 @@ def _write_schools(folder: Path, pupils: int) -> None:
         school_years.write(folder / age, pupils, is_old=age == "six")
 
 
+def _copy_of_schools(folder: Path, pupils: int) -> Path:
+    """Return a fresh copy of the schools in ``folder``, which are written first if they are missing.
+
+    The copy is always at the same path, because a node whose database has moved takes no entries.
+    """
+    kept, copy = folder / str(pupils), folder / "copy"
+    shutil.rmtree(copy, ignore_errors=True)
+    if kept.exists():
+        shutil.copytree(kept, copy)
+    else:
+        _write_schools(copy, pupils)
+        shutil.copytree(copy, kept)
+    return copy
+
+
 def _works(folder: Path, pupils: int, lines: Iterable[Line]) -> Iterator[Measurement]:
     with ExitStack() as stack:
         old, young = (RunningSchool(folder / age, pupils, stack) for age in AGES)
@@ -253,14 +277,9 @@ def main() -> None:
     if options.pupils <= 0 or options.pupils % CLASS_SIZE:
         parser.error(f"--pupils is not a multiple of {CLASS_SIZE}")
     lines = [line for name, line in LINES.items() if name in (options.lines or LINES)]
+    compile_packages()
     with scratch_folder(None) as scratch:
-        schools, kept = Path(scratch, "schools"), options.keep and options.keep / str(options.pupils)
-        if kept and kept.exists():
-            shutil.copytree(kept, schools)
-        else:
-            _write_schools(schools, options.pupils)
-            if kept:
-                shutil.copytree(schools, kept)
+        schools = _copy_of_schools((options.keep or Path(scratch)).resolve(), options.pupils)
         with closing(_works(schools, options.pupils, lines)) as measurements:
             report.publish("old_school", report.measure_aloud(measurements, "full"), is_kept=False)
 
