@@ -22,7 +22,17 @@ from tests.bench.measuring import Result, Size, compile_packages, scratch_folder
 
 SCHOOL = "old_school"
 """The part with what users wait for, which has a table of its own."""
-PARTS = (SCHOOL, "importing", "large_log", "verifying", "replicating", "storing", "appending", "starting")
+PARTS = (
+    SCHOOL,
+    "importing",
+    "large_log",
+    "verifying",
+    "replicating",
+    "storing",
+    "appending",
+    "flooding",
+    "starting",
+)
 """Modules with ``prepare(scratch, size)``, which writes files, and ``works(scratch, size)``, which yields the
 lines to measure. Parts with a long preparation come first."""
 GOSSIP = "gossiping"
