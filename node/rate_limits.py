@@ -43,8 +43,8 @@ STRANGER_REFUSALS = Rate(per_second=1.0, burst=16.0)
 ADDRESS_TIME = Rate(per_second=0.5, burst=30.0)
 """Processor seconds on the thread of the databases for a network. A whole town may share an address."""
 KEY_TIME = Rate(per_second=0.05, burst=10.0)
-"""Processor seconds for the key of a slip or a link, from all addresses together: the largest portfolio a
-hundred times at once, and then every two seconds."""
+"""Processor seconds for the key of a slip or a link, from all addresses together: a page of eleven school
+years some fifty times at once, and then every four seconds."""
 
 
 class OverLimit(LedgerError):

@@ -125,7 +125,7 @@ def act_fault(record: Record, held: PortfolioRecords) -> str:
         return Sentence("{problem}", error)
     if act != (record.kind, record.fields, record.supersedes) or record.request != act_request(asked, ever):
         return Sentence("the family's request does not say this")
-    if any(request.id == asked.id for act_record, request in held.acts() if act_record.hash != record.hash):
+    if held.has_request(asked, beside=record):
         return Sentence("the family's request is in another record already")
     return ""
 

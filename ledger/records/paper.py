@@ -123,6 +123,8 @@ def pseudonym_of(request: Envelope) -> bytes:
 
 def scan_of(record: Record) -> bytes | None:
     """Return the SHA-256 of the scanned form behind a record; None if there is no form."""
+    if record.request is not None and "slip" in record.request:  # signed by a slip: spare the parsing
+        return None
     if record.request is None:
         return None
     try:

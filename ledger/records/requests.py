@@ -9,8 +9,9 @@ from __future__ import annotations
 
 import datetime
 import hashlib
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence, Set
 from dataclasses import dataclass, field, replace
+from functools import cached_property
 from typing import Any
 
 from ledger import codec
@@ -101,9 +102,12 @@ def parse_envelope(raw: bytes, signature: bytes, *, bytes_max: int = codec.BYTES
     )
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@dataclass(frozen=True, kw_only=True)
 class PortfolioRecords:
-    """The records of a portfolio that decide about the family's requests and rights."""
+    """The records of a portfolio that decide about the family's requests and rights.
+
+    Callers ask about each record or each request in turn. So whatever needs all records is computed once.
+    """
 
     record_schema: RecordSchema
     live: Mapping[bytes, Record]
@@ -112,10 +116,30 @@ class PortfolioRecords:
     stolen: frozenset[bytes] = frozenset()
     """Hashes of slips and paper forms that were entered with a stolen staff key."""
 
-    @property
-    def known(self) -> dict[bytes, Record]:
+    @cached_property
+    def known(self) -> Mapping[bytes, Record]:
         """All of the pupil's records whose content is available, current or replaced, by hash."""
-        return {name: old for name, (old, _) in self.ended.items() if old is not None} | dict(self.live)
+        return {name: old for name, (old, _) in self.ended.items() if old is not None} | dict(
+            self.live.items()
+        )
+
+    def live_of(self, kind: str) -> Sequence[Record]:
+        """Return the live records of a kind, in their order."""
+        return self._live_by_kind.get(kind, ())
+
+    @cached_property
+    def _live_by_kind(self) -> Mapping[str, Sequence[Record]]:
+        by_kind = dict[str, list[Record]]()
+        for record in self.live.values():
+            by_kind.setdefault(record.kind, []).append(record)
+        return by_kind
+
+    @cached_property
+    def withdrawn_on(self) -> Mapping[bytes, str]:
+        """The day (ISO) on which each withdrawn consent was withdrawn, by the consent's hash."""
+        withdrawals = (record.fields for record in self.live_of("consent_withdrawal"))
+        days = sorted((str(fields["received_on"]), fields["target"]) for fields in withdrawals)
+        return {bytes.fromhex(target): day for day, target in reversed(days)}
 
     def misfiled(self) -> set[bytes]:
         """Return the hashes of the records that staff entered for the wrong child and withdrew.
@@ -138,20 +162,35 @@ class PortfolioRecords:
         result includes the earlier versions of each record, which would otherwise become live again, and the
         withdrawals of the records.
         """
-        kinds, period = act.fields.get("kinds", ()), act.fields.get("period", "")
-        known, covered = self.known, dict[bytes, Record]()
-        for record in known.values():
+        covered = dict[bytes, Record]()
+        for group in self.groups_to_erase(act):
+            covered.update(self.erasable[group])
+        return list(covered.values())
+
+    def groups_to_erase(self, act: Record) -> list[tuple[str, str]]:
+        """Return the keys of `erasable` that a family's request to erase names."""
+        kinds, asked = act.fields.get("kinds", ()), act.fields.get("period", "")
+        return [(kind, period) for kind, period in self.erasable if kind in kinds and asked in ("", period)]
+
+    @cached_property
+    def erasable(self) -> Mapping[tuple[str, str], Mapping[bytes, Record]]:
+        """For each kind and school year, the records that `to_erase` returns for them, by hash."""
+        groups = dict[tuple[str, str], dict[bytes, Record]]()
+        for record in self.known.values():
             kind = self.record_schema.kinds.get(record.kind)
-            is_law = kind is not None and applied_kind(kind, record.fields).basis == "law"
-            is_meant = record.kind in kinds and period in ("", record.period) and not is_law
-            erased = record if is_meant else None
+            if kind is not None and applied_kind(kind, record.fields).basis == "law":
+                continue
+            covered = groups.setdefault((record.kind, record.period), {})
+            erased: Record | None = record
             while erased is not None and erased.hash not in covered:
                 covered[erased.hash] = erased
-                erased = known.get(erased.supersedes or b"")
-        ends = [after for name, (_, after) in self.ended.items() if name in covered]
-        return [*covered.values(), *(after for after in ends if is_withdrawal(after.fields))]
+                _, after = self.ended.get(erased.hash, (None, None))
+                if after is not None and is_withdrawal(after.fields):
+                    covered[after.hash] = after
+                erased = self.known.get(erased.supersedes or b"")
+        return groups
 
-    @property
+    @cached_property
     def including_ended(self) -> PortfolioRecords:
         """A copy in which the corrected and withdrawn records count as current too.
 
@@ -163,7 +202,7 @@ class PortfolioRecords:
     def keys(self) -> dict[bytes, Record]:
         """Map each public key with which the family can now access this portfolio to the record that
         registered the key. Stolen keys are left out."""
-        records = (record for record in self.live.values() if record.kind == KEY_KIND)
+        records = self.live_of(KEY_KIND)
         return {
             bytes.fromhex(record.fields["key"]): record for record in records if not self.is_stolen(record)
         }
@@ -173,26 +212,43 @@ class PortfolioRecords:
 
         Keys that ended because the family chose new digits for a slip are left out.
         """
-        for old, after in self.ended.values():
-            if old is not None and old.kind == KEY_KIND and after.fields.get("made_by") != "family":
-                yield old, after
+        return iter(self._ended_keys)
 
-    def all_keys(self) -> list[Record]:
+    @cached_property
+    def _ended_keys(self) -> Sequence[tuple[Record, Record]]:
+        return [
+            (old, after)
+            for old, after in self.ended.values()
+            if old is not None and old.kind == KEY_KIND and after.fields.get("made_by") != "family"
+        ]
+
+    def all_keys(self) -> Sequence[Record]:
         """Return every record that registered an access key for the pupil's family, current or replaced."""
+        return self._all_keys
+
+    @cached_property
+    def _all_keys(self) -> Sequence[Record]:
         return [record for record in self.known.values() if record.kind == KEY_KIND]
 
     def key_record(self, key: bytes) -> Record | None:
         """Return the record, current or replaced, that registered a public key; None if there is none."""
         return next((record for record in self.all_keys() if record.fields["key"] == key.hex()), None)
 
-    def slips(self) -> set[str]:
+    def slips(self) -> Set[str]:
         """Return the ids of the slips that are neither ended nor stolen."""
+        return self._slips
+
+    @cached_property
+    def _slips(self) -> Set[str]:
         return {slip_of(key) for key in self.keys().values()}
 
     def printed(self, slip: str) -> Record | None:
         """Return the record by which staff registered the slip with this id; None if there is none."""
-        printed = (key for key in self.all_keys() if key.fields["made_by"] == "agency")
-        return next((key for key in printed if slip_of(key) == slip), None)
+        return self._printed.get(slip)
+
+    @cached_property
+    def _printed(self) -> Mapping[str, Record]:
+        return {slip_of(key): key for key in reversed(self.all_keys()) if key.fields["made_by"] == "agency"}
 
     def was_opened(self, slip: str) -> bool:
         """Return whether a family has ever chosen digits for the slip with this id."""
@@ -208,6 +264,11 @@ class PortfolioRecords:
         for record in self.known.values():
             if record.request is not None:
                 yield record, envelope_of(record)
+
+    def has_request(self, asked: Envelope, *, beside: Record) -> bool:
+        """Return whether another record than ``beside``, current or not, has this request."""
+        others = (record for record in self.known.values() if record.hash != beside.hash)
+        return any(record.request is not None and record.request.get("raw") == asked.raw for record in others)
 
     def asker_of(self, act: Record) -> str:
         """Return the id of the slip whose voice the record ``act`` is, or `PAPER`.

@@ -56,12 +56,8 @@ def _current_version(portfolio: Portfolio, name: bytes) -> Record | None:
         if not is_withdrawal(after.fields):
             name = after.hash
             continue
-        same = (
-            record
-            for record in portfolio.live.values()
-            if old and (record.kind, record.fields) == (old.kind, old.fields)
-        )
-        return next(same, None)
+        of_kind = portfolio_records(portfolio).live_of(old.kind) if old else ()
+        return next((record for record in of_kind if old and record.fields == old.fields), None)
     return portfolio.live[name]
 
 
@@ -70,9 +66,16 @@ def erased_on(portfolio: Portfolio, today: datetime.date) -> dict[bytes, str]:
 
     The result maps record hashes to days (ISO). A day is "" until every parent with a slip has asked.
     """
-    held, asked = portfolio_records(portfolio), dict[bytes, list[Record]]()
-    for wish in portfolio.wishes:
-        act = portfolio.live[wish]
-        for record in held.to_erase(act) if act.kind == "request" and is_in_force(act, held) else ():
-            asked.setdefault(record.hash, []).append(act)
-    return {name: destroyed_on(acts, held, today) for name, acts in asked.items()}
+    held, asked = portfolio_records(portfolio), dict[tuple[str, str], list[Record]]()
+    for act in held.live_of("request"):
+        for group in held.groups_to_erase(act) if is_in_force(act, held) else ():
+            asked.setdefault(group, []).append(act)
+    groups_of = dict[bytes, tuple[tuple[str, str], ...]]()  # several if a correction changed the school year
+    for group in asked:
+        for name in held.erasable[group]:
+            groups_of[name] = (*groups_of.get(name, ()), group)
+    days = {
+        groups: destroyed_on([act for group in groups for act in asked[group]], held, today)
+        for groups in set(groups_of.values())
+    }
+    return {name: days[groups] for name, groups in groups_of.items()}

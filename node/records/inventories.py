@@ -17,6 +17,8 @@ The family still gets the records with their proofs, and a signed inventory with
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
+from itertools import groupby
+from operator import itemgetter
 from typing import Any
 
 from ledger.crypto import Signer
@@ -26,6 +28,7 @@ from ledger.tlog.proof import parse_proof
 from ledger.verify.inventory import sign_inventory
 from ledger.verify.record_proof import make_record_proof
 from node.records.read import RecordAccess
+from node.turns import Steps, listed
 from pledger.protocol.signed_request import SignedRequest
 
 
@@ -42,23 +45,20 @@ class Inventories:
 
     def list_with_proofs(
         self, asked: SignedRequest, pseudonym: bytes, day: int, is_shown: Callable[[Record], bool]
-    ) -> dict[str, Any]:
+    ) -> Steps[dict[str, Any]]:
         """Return a child's logged records, each with its proof, and a signed list of their hashes.
 
         The inventory is an empty list if the node must not sign now. ``is_shown`` says whether the asker may
         see a record. Hidden records are returned as a hash only, because the inventory covers them too.
         """
         self._access.sequencer.report_commit()
-        proofs = list(self._proofs(pseudonym))
+        logged = self._logged(pseudonym)
         is_today = self._access.sequencer.state.hour // 24 == day
         signed = (
-            self._sign_inventory(asked, pseudonym, [record.hash for record, _ in proofs]) if is_today else []
+            self._sign_inventory(asked, pseudonym, [record.hash for record, _ in logged]) if is_today else []
         )
-        rows = [
-            [record.owner_part, record.shown_part, proof.decode()] if is_shown(record) else [record.hash]
-            for record, proof in proofs
-        ]
-        return {"inventory": signed, "proofs": rows}
+        yield
+        return {"inventory": signed, "proofs": (yield from listed(self._rows(logged, is_shown)))}
 
     def _head(self) -> tuple[int, bytes]:
         tree = self._access.sequencer.state.tree
@@ -91,20 +91,28 @@ class Inventories:
             return None
         return make_record_proof(parse_proof(receipt), record, self._hashes(place.entry_id))
 
-    def _proofs(self, pseudonym: bytes) -> Iterator[tuple[Record, bytes]]:
-        """Yield the child's records in the log with their proofs, in the order of the log."""
-        bodies, sequencer = self._access.bodies, self._access.sequencer
-        entries: dict[bytes, tuple[bytes | None, list[bytes]]] = {}
-        for body in bodies.bodies_of(self._access.data_keys.pseudonym_tag(pseudonym)):
-            record = parse_record(body.owner, body.shown)
-            place = bodies.find(record.hash)
-            if record.pseudonym != pseudonym or place is None:  # two children can have the same tag
-                continue
-            if place.entry_id not in entries:
-                entries[place.entry_id] = sequencer.receipt(place.entry_id), self._hashes(place.entry_id)
-            receipt, hashes = entries[place.entry_id]
-            if receipt is not None:  # without a receipt the entry is on a branch that the log does not have
-                yield record, make_record_proof(parse_proof(receipt), record, hashes)
+    def _logged(self, pseudonym: bytes) -> list[tuple[Record, bytes]]:
+        """Return the child's records in the log with the ids of their entries, in the order of the log."""
+        bodies = self._access.bodies.bodies_of(self._access.data_keys.pseudonym_tag(pseudonym))
+        parsed = (parse_record(body.owner, body.shown) for body in bodies)
+        records = [record for record in parsed if record.pseudonym == pseudonym]  # a tag may be shared
+        entry_of = self._access.bodies.entries_of({record.hash for record in records})
+        # An entry may be on a branch that the log does not have.
+        in_log = {entry for entry in set(entry_of.values()) if self._access.sequencer.find(entry) is not None}
+        return [(record, entry_of[record.hash]) for record in records if entry_of.get(record.hash) in in_log]
+
+    def _rows(
+        self, logged: list[tuple[Record, bytes]], is_shown: Callable[[Record], bool]
+    ) -> Iterator[list[bytes | str]]:
+        """Yield each record with its proof, or only its hash. The records of an entry follow each other."""
+        for entry_id, pairs in groupby(logged, itemgetter(1)):
+            receipt, hashes = self._access.sequencer.receipt(entry_id), self._hashes(entry_id)
+            for record, _ in pairs:
+                if receipt is None or not is_shown(record):  # a repair may have dropped the entry meanwhile
+                    yield [record.hash]
+                else:
+                    proof = make_record_proof(parse_proof(receipt), record, hashes)
+                    yield [record.owner_part, record.shown_part, proof.decode()]
 
     def _hashes(self, entry_id: bytes) -> list[bytes]:
         """Return the hashes of all records in an entry, including padding."""

@@ -15,6 +15,7 @@ has ended before. So the asker cannot tell these cases apart.
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
@@ -84,7 +85,7 @@ class Shares:
 
         is_over = bool(consent_fault(portfolio, consent.hash, day))
         is_look = query.word == "query" and not is_over
-        if not is_look and asked.key.hex() in _askers(portfolio, consent, "shown"):
+        if not is_look and asked.key.hex() in _askers(portfolio)[consent.hash.hex(), "shown"]:
             if is_over and query.word == "destroyed" and not is_noted("destroyed", readers[0]):
                 return None
             return {"ended": _ended_on(portfolio, consent) if is_over else ""}
@@ -108,16 +109,16 @@ def shares_of(portfolio: Portfolio, day: int) -> Iterator[Mapping[str, Any]]:
 
     ``keeping`` lists the staff who still have to destroy their notes.
     """
-    for consent in portfolio.live.values():
-        if consent.kind == "consent":
-            is_over = bool(consent_fault(portfolio, consent.hash, day))
-            shown = _askers(portfolio, consent, "shown")
-            kept = shown.keys() - _askers(portfolio, consent, "destroyed").keys()
-            yield {
-                "record": consent.hash,
-                "ended": _ended_on(portfolio, consent) if is_over else "",
-                "keeping": sorted(shown[key] for key in kept) if is_over else [],
-            }
+    askers = _askers(portfolio)
+    for consent in portfolio_records(portfolio).live_of("consent"):
+        is_over = bool(consent_fault(portfolio, consent.hash, day))
+        shown = askers[consent.hash.hex(), "shown"]
+        kept = shown.keys() - askers[consent.hash.hex(), "destroyed"].keys()
+        yield {
+            "record": consent.hash,
+            "ended": _ended_on(portfolio, consent) if is_over else "",
+            "keeping": sorted(shown[key] for key in kept) if is_over else [],
+        }
 
 
 def _shared_records(
@@ -135,26 +136,19 @@ def _shared_records(
     return readers[0], []
 
 
-def _askers(portfolio: Portfolio, consent: Record, outcome: str) -> dict[str, list[str]]:
-    """Map the key of each member of staff who asked for records under a family's consent to role and school.
+def _askers(portfolio: Portfolio) -> defaultdict[tuple[str, str], dict[str, list[str]]]:
+    """Return role and school of each member of staff who asked for records, by the member's key.
 
-    Only accesses with this ``outcome`` count.
+    They are grouped by the basis of the access, such as a consent's hash in hex, and by its outcome.
     """
-    looks = [record.fields for record in portfolio.live.values() if record.kind == ACCESS]
-    return {
-        look["requester"]: [look["role"], look.get("school", "")]
-        for look in looks
-        if (look["basis_ref"], look["outcome"]) == (consent.hash.hex(), outcome)
-    }
+    askers = defaultdict[tuple[str, str], dict[str, list[str]]](dict)
+    for look in (record.fields for record in portfolio_records(portfolio).live_of(ACCESS)):
+        askers[look["basis_ref"], look["outcome"]][look["requester"]] = [look["role"], look.get("school", "")]
+    return askers
 
 
 def _ended_on(portfolio: Portfolio, consent: Record) -> str:
     """Return the last day of a consent: its withdrawal, the end of its slip, or its planned end."""
-    withdrawals = (record for record in portfolio.live.values() if record.kind == "consent_withdrawal")
-    days = [
-        str(withdrawal.fields["received_on"])
-        for withdrawal in withdrawals
-        if withdrawal.fields["target"] == consent.hash.hex()
-    ]
-    days.append(slip_ended_on(consent, portfolio_records(portfolio)))
-    return min([*filter(None, days), str(consent.fields["valid_until"])])
+    held = portfolio_records(portfolio)
+    days = held.withdrawn_on.get(consent.hash), slip_ended_on(consent, held), consent.fields["valid_until"]
+    return min(str(day) for day in days if day)

@@ -102,6 +102,18 @@ function problemText(problem) {
       return t("No answer came, and so far nothing was done. You can try again.");
     case "node.unreadable":
       return t("This slip does not allow that.");
+    case "limit.requests":
+      return t(
+        "Nothing was done: this slip has too many shares and requests to erase. End or undo one of them first. You can still object and forbid."
+      );
+    case "limit.repeats":
+      return t(
+        "Nothing was added: this slip has said this too often. What you said before still holds."
+      );
+    case "limit.today":
+      return t(
+        "Nothing was done: this slip has made too many changes of this sort. Try again tomorrow. You can still object and forbid."
+      );
     case "ended":
       return t("The school has ended this slip. If it is yours, ask there for a new one.");
     case "stolen":

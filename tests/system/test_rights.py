@@ -34,6 +34,7 @@ from ledger.records.slip import share_mark, share_of
 from node.api import routes
 from node.service.process import Machine
 from node.store.sqlite import SqliteDatabase
+from node.turns import Steps, finish
 from pledger.client.http_client import HttpClient
 from pledger.protocol.messages import ProblemAnswer, ProblemDocument, Procedure, Request, Response
 from pledger.protocol.procedures import check_receipt, submit
@@ -461,10 +462,16 @@ def counted_rows(monkeypatch: pytest.MonkeyPatch) -> Iterator[list[int]]:
 
         return answered
 
+    in_steps = routes.answer_request_in_steps
+
+    def in_one_step(*arguments: Any) -> Steps[Any]:
+        yield
+        return counting(finish)(in_steps(*arguments))
+
     with monkeypatch.context() as patch:
         patch.setattr(SqliteDatabase, "rows", rows)
-        for name in ("answer_request", "answer_submissions"):
-            patch.setattr(routes, name, counting(getattr(routes, name)))
+        patch.setattr(routes, "answer_request_in_steps", in_one_step)
+        patch.setattr(routes, "answer_submissions", counting(routes.answer_submissions))
         yield counts
 
 

@@ -15,7 +15,6 @@ from ledger.records.portfolio import portfolio_records
 from ledger.records.record import Basis, Record
 from ledger.records.requests import KEY_KIND, number_of, request_value
 from ledger.records.slip import slip_key
-from node.records import families
 from pledger.protocol.signed_request import OfFamily, format_request
 from tests.node.store.test_pupil_summaries import SummarySchool
 from tests.support.agencies import mark
@@ -454,22 +453,6 @@ def test_one_parents_no_does_not_stand_in_the_others_way(school: School) -> None
     assert [seen["disputed"] for seen in father.see()["records"] if seen["record"] == ANNA[2].hash] == [1]
     assert school.node.records.enter_journal(NOW_MS + HOUR_MS) is not None
     assert school.node.records.enter_journal(NOW_MS + 2 * HOUR_MS).kept_back == 0
-
-
-def test_nobody_fills_the_journal_by_changing_their_mind(
-    school: School, parent: Parent, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    """New digits do not reset the limit, and the limit does not bind another family."""
-    monkeypatch.setattr(families, "ACTS_WAITING_MAX", 3)
-    father = school.print_slip("boris", "father")
-    assert isinstance(parent.ask("restrict", scope="showing"), dict)
-    assert parent.open() == {"opened": ""}
-    assert parent.ask("restrict", scope="showing") == "node.unreadable"
-    assert father.open() == {"opened": ""}
-    for hour in (1, 2):
-        assert school.node.records.enter_journal(NOW_MS + hour * HOUR_MS) is not None
-    parent.now_ms = NOW_MS + 2 * HOUR_MS
-    assert isinstance(parent.ask("restrict", scope="showing"), dict)
 
 
 def test_a_slip_for_a_future_school_year_is_refused(school: School) -> None:

@@ -1,0 +1,93 @@
+"""Bounds the records that a slip can add to a portfolio, because each later request reads them all.
+
+Each slip has its own limits, so one parent cannot use up the other's. No limit refuses a no that does not
+stand yet, or the undo of a yes: there can be only so many of them as there are records.
+
+==========================================  ==========================================================
+A slip                                      may
+==========================================  ==========================================================
+shares records, or has them erased          while fewer than `LIVE_MAX` such requests of its own hold
+says a no again that stands, in new words   while fewer than `LIVE_MAX` such repetitions stand
+says yes; takes a no back; changes digits   each `CHANGES_A_YEAR` times in 365 days, then once a day
+==========================================  ==========================================================
+"""
+
+from __future__ import annotations
+
+import datetime
+from typing import Literal
+
+from ledger.records.family import ACTS
+from ledger.records.record import Record
+from ledger.records.record_types import is_withdrawal
+from ledger.records.requests import KEY_KIND, PortfolioRecords, envelope_of
+
+LIVE_MAX = 64
+"""A family that has each of eleven school years erased separately has room for fifty shares."""
+CHANGES_A_YEAR = 100
+"""Twice a week. Without this limit a slip could say yes and no in turn for ever."""
+_YEAR = datetime.timedelta(days=365)
+_NO = ("objection", "restriction")
+
+Limit = Literal["requests", "repeats", "today"]
+"""The name of a limit in the answer to the family."""
+
+
+def standing_no(new: Record, held: PortfolioRecords) -> Record | None:
+    """Return the live objection or restriction of the same slip that says exactly the same as ``new``."""
+    if new.kind not in _NO or is_withdrawal(new.fields):
+        return None
+    return next((no for no in _live_of_slip(new, held, new.kind) if no.fields == new.fields), None)
+
+
+def limit_reached(new: Record, held: PortfolioRecords, today: datetime.date) -> Limit | None:
+    """Return the limit that forbids the record that a slip asks for, or None."""
+    change = _change_of(new)
+    if change == "yes" and _count_yeses(new, held, today) >= LIVE_MAX:
+        return "requests"
+    if change is None:
+        return "repeats" if new.kind in _NO and _has_too_many_repeats(new, held) else None
+    acts = [*held.known.values(), *(after for _, after in held.ended.values() if is_withdrawal(after.fields))]
+    days = [envelope_of(act).day for act in acts if _is_of_slip(act, new) and _change_of(act) == change]
+    is_used_up = sum(day > today - _YEAR for day in days) >= CHANGES_A_YEAR
+    return "today" if is_used_up and max(days) >= today else None
+
+
+def _change_of(act: Record) -> str | None:
+    """Return which allowance an act uses; None for a no, and for the undo of a yes."""
+    if is_withdrawal(act.fields):
+        return "no taken back" if act.kind in _NO else None
+    return {"consent": "yes", "request": "yes", KEY_KIND: "digits"}.get(act.kind)
+
+
+def _count_yeses(new: Record, held: PortfolioRecords, today: datetime.date) -> int:
+    """Count the slip's requests to erase, and its consents that are neither withdrawn nor over."""
+    return len(_live_of_slip(new, held, "request")) + sum(
+        consent.hash not in held.withdrawn_on and consent.fields["valid_until"] >= today.isoformat()
+        for consent in _live_of_slip(new, held, "consent")
+    )
+
+
+def _has_too_many_repeats(new: Record, held: PortfolioRecords) -> bool:
+    """Return whether a no repeats another, and the slip has `LIVE_MAX` such repetitions already.
+
+    An objection to a family's own act counts as a repetition, or objections could follow each other for ever.
+    """
+    noes = _live_of_slip(new, held, new.kind)
+    acts = {name.hex() for name, record in held.known.items() if record.kind in (*ACTS, KEY_KIND)}
+    subjects = {_subject_of(no) for no in noes} - acts
+    is_repeat = _subject_of(new) in subjects or _subject_of(new) in acts
+    return is_repeat and len(noes) - len(subjects) >= LIVE_MAX
+
+
+def _subject_of(no: Record) -> str:
+    return str(no.fields["target" if no.kind == "objection" else "scope"])
+
+
+def _live_of_slip(new: Record, held: PortfolioRecords, kind: str) -> list[Record]:
+    return [act for act in held.live_of(kind) if _is_of_slip(act, new)]
+
+
+def _is_of_slip(record: Record, new: Record) -> bool:
+    """Return whether a key of the slip that asks for ``new`` has asked for ``record``."""
+    return record.request is not None and record.request.get("slip") == (new.request or {})["slip"]
