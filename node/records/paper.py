@@ -23,6 +23,7 @@ from ledger.records.rights import is_coming_of_age_slip, may_confirm, may_speak_
 from ledger.rules import violation
 from ledger.sentence import Sentence
 from node.own_log.admission import MISFILED_ALIAS, misfiled_chain
+from node.records.erasure_proofs import ErasureProofs
 from node.records.families import all_family_keys, is_about_live, key_value, record_of, without_recipient
 from node.records.links import TERMS, Links
 from node.records.read import RecordAccess
@@ -181,6 +182,7 @@ class PaperRequests:
             raise _refused(Sentence("you withdrew this, so you cannot confirm it: ask a colleague"))
         if self.access.sequencer.stolen_among([withdrawal]):
             raise _refused(Sentence("this was withdrawn with a stolen key: nothing is destroyed for it"))
+        ErasureProofs(access=self.access).keep_confirmed(withdrawal, asked)
         self.access.bodies.erase(misfiled_chain(withdrawal, self.access.bodies), is_misfiled=True)
         return {"record": withdrawal.hash}
 

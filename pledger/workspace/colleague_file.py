@@ -4,7 +4,8 @@
 
     [signed, signature]
     signed = [1, writer key, reader key, sealed content]
-    content = {made_ms: time, entries: [entry...], pupils: [line...], no_marks: [row...]}
+    content = {made_ms: time, entries: [entry...], pupils: [line...], no_marks: [row...],
+               slip_events: [event...]}
 
 Only the reader can decrypt the file, so it can be sent in any way. Anybody can encrypt a file for a public
 key. Therefore the writer signs the file, and `pledger.workspace.colleagues` accepts only files from keys that
@@ -20,6 +21,7 @@ from ledger import codec, crypto
 from ledger.codec import MapForm, Natural, bounded
 from ledger.crypto import SigningKey
 from ledger.errors import Malformed, VerificationError
+from ledger.records.erasure import SlipEvent
 from ledger.sentence import Sentence
 from pledger.workspace.no_marks import Noted
 from pledger.workspace.outbox import OutboxEntry, StoredEntry, format_stored, parse_stored
@@ -45,6 +47,8 @@ class ColleagueFile:
     entries: tuple[OutboxEntry, ...] = ()
     pupils: tuple[Pupil, ...] = ()
     no_marks: Noted = field(default_factory=dict)
+    slip_events: tuple[SlipEvent, ...] = ()
+    """Further and ended slips, so that the reader notices a proof of an erasure that leaves a parent out."""
 
 
 class _Content(MapForm, frozen=True):
@@ -54,12 +58,19 @@ class _Content(MapForm, frozen=True):
     entries: Annotated[list[StoredEntry], bounded(0, ITEMS_MAX)]
     pupils: Annotated[tuple[Pupil, ...], bounded(0, ITEMS_MAX)]
     no_marks: Annotated[Noted, bounded(0, ITEMS_MAX)]
+    slip_events: Annotated[tuple[SlipEvent, ...], bounded(0, ITEMS_MAX)] = ()
 
 
 def seal_colleague_file(file: ColleagueFile, writer: SigningKey, reader: bytes) -> bytes:
     """Sign the file and encrypt it for the key ``reader``; return the bytes."""
     entries = [format_stored(entry) for entry in file.entries]
-    content = _Content(made_ms=file.made_ms, entries=entries, pupils=file.pupils, no_marks=file.no_marks)
+    content = _Content(
+        made_ms=file.made_ms,
+        entries=entries,
+        pupils=file.pupils,
+        no_marks=file.no_marks,
+        slip_events=file.slip_events,
+    )
     sealed = crypto.seal(crypto.Sealed.COLLEAGUE_FILE, crypto.sealing_key_of(reader), codec.dump(content))
     signed = codec.encode([VERSION, writer.public_key, reader, sealed])
     return codec.encode([signed, writer.sign(_DOMAIN + signed)])
@@ -92,6 +103,7 @@ def open_colleague_file(data: bytes, reader: SigningKey) -> ColleagueFile:
         entries=entries,
         pupils=content.pupils,
         no_marks=content.no_marks,
+        slip_events=content.slip_events,
     )
 
 

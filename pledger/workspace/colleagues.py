@@ -6,7 +6,7 @@ the agency's log has the entry, so nobody can add a false mark. The copies are k
 
 The shared folder has a subfolder for each reader. The reader replaces a file by a signed acknowledgement
 after reading it. The writer writes a file again if it is gone without an acknowledgement. The writer deletes
-a file if a record in it was erased, or if nobody has read the file for a month.
+a file if a record in it was erased or hidden, or if nobody has read the file for a month.
 """
 
 from __future__ import annotations
@@ -36,8 +36,9 @@ from pledger.workspace.colleague_file import (
     seal_colleague_file,
     writer_of,
 )
+from pledger.workspace.hidden import SETTLED, all_slip_events, note_slip_events
 from pledger.workspace.no_marks import note_no_marks, read_no_marks
-from pledger.workspace.outbox import OutboxEntry
+from pledger.workspace.outbox import OutboxEntry, without_hidden
 from pledger.workspace.pupil import Fact, Movement, Pupil
 from pledger.workspace.register import merge_pupils, with_own_ids
 from pledger.workspace.sealed import SealedStore, SealedValue
@@ -72,7 +73,8 @@ class Colleague:
     since_s: int
     """When the colleague was added (seconds since 1970)."""
     given: Mapping[bytes, int] = field(default_factory=dict, repr=False)
-    """Entries that the colleague got, each with the number of records that were erased at that time."""
+    """Entries that the colleague got, each with the number of records that were erased or hidden at that
+    time."""
     unread: Mapping[str, bytes] = field(default_factory=dict, repr=False)
     """Name (without suffix) to SHA-256 of each file that the colleague has not acknowledged yet."""
     names_given: bytes = b""
@@ -225,7 +227,7 @@ def _for_colleague(stored: OutboxEntry) -> OutboxEntry:
 
 
 def _accepted_entries(session: Session, wanted: Collection[bytes] | None = None) -> list[OutboxEntry]:
-    """Return accepted entries that were signed here or by colleagues.
+    """Return accepted entries that were signed here or by colleagues, without hidden records.
 
     ``wanted`` are entry ids; None means all.
     """
@@ -233,7 +235,7 @@ def _accepted_entries(session: Session, wanted: Collection[bytes] | None = None)
     for outbox in (session.outbox, session.shared):
         ids = outbox.accepted_ids()
         entries += outbox.accepted_among(ids if wanted is None else set(ids).intersection(wanted))
-    return entries
+    return without_hidden(session.store, entries)
 
 
 def _register_file(session: Session) -> ColleagueFile:
@@ -243,6 +245,7 @@ def _register_file(session: Session) -> ColleagueFile:
         made_ms=_now_ms(session),
         pupils=(*session.register.pupils.values(), *session.register.withdrawn),
         no_marks=read_no_marks(session.store),
+        slip_events=all_slip_events(session.store),
     )
 
 
@@ -295,11 +298,15 @@ def take_file(
         for entry in file.entries
         if not (session.outbox.knows(entry.entry_id) or session.shared.knows(entry.entry_id))
     ]
-    for stored in new:
+    completed = _completing(session, file.entries)
+    for stored in (*new, *completed):
         _check_entry(session, stored)
     is_newest = colleague is not None and file.made_ms > colleague.names_ms
     pupils = _take_pupils(session, file.pupils, colleague if is_newest else None, new, is_own=is_own)
-    session.shared.update(*map(_for_colleague, new))
+    with session.store.writing():
+        session.shared.update(*map(_for_colleague, (*new, *completed)))
+        SETTLED.remove(session.store, (record.hash for stored in completed for record in stored.records))
+    note_slip_events(session.store, file.slip_events)
     note_no_marks(session.store, file.no_marks)
     if colleague:
         changed = replace(colleague, taken=colleague.taken + len(new))
@@ -308,7 +315,22 @@ def take_file(
             names_ms = min(file.made_ms, _now_ms(session))
             changed = replace(changed, lines_taken=lines_taken, names_ms=names_ms)
         write_colleagues(session.store, colleagues.with_colleague(changed))
-    return ColleagueFileSummary(entries=len(new), pupils=pupils)
+    return ColleagueFileSummary(entries=len(new) + len(completed), pupils=pupils)
+
+
+def _completing(session: Session, entries: Sequence[OutboxEntry]) -> list[OutboxEntry]:
+    """Return the entries that are here already, but came without records that the colleague had hidden.
+
+    A record that was destroyed here does not come back, and no record that is here gets lost.
+    """
+    offered, completed = {stored.entry_id: stored for stored in entries}, list[OutboxEntry]()
+    for known in session.shared.accepted_among(offered):
+        stored = offered[known.entry_id].without(
+            {name for name in known.gone if SETTLED.get(session.store, name)}
+        )
+        if {record.hash for record in stored.records} > {record.hash for record in known.records}:
+            completed.append(stored)
+    return completed
 
 
 def _check_entry(session: Session, stored: OutboxEntry) -> None:
@@ -535,7 +557,14 @@ def _write_for_colleague(session: Session, colleague: Colleague, folder: Path) -
     given, unread = dict(colleague.given), dict(colleague.unread)
     own_files = {path.name.removesuffix(mark): path for path in _files_in(folder) if path.name.endswith(mark)}
     waiting = {entry_id for entry_id in given if entry_id.hex() in own_files}
-    erased = {stored.entry_id: len(stored.gone) for stored in _accepted_entries(session, waiting)}
+    with_records = {*session.outbox.ids_with_records(), *session.shared.ids_with_records()}
+    incomplete = {entry_id for entry_id in with_records - waiting if given.get(entry_id)}
+    erased = {
+        stored.entry_id: len(stored.gone) for stored in _accepted_entries(session, waiting | incomplete)
+    }
+    for entry_id in incomplete:
+        if erased[entry_id] < given[entry_id]:  # hidden records are shown again
+            del given[entry_id]
     for entry_id in waiting:
         path = own_files[entry_id.hex()]
         if _age_s(path, now_s) > KEPT_DAYS * _DAY_S or erased.get(entry_id) != given[entry_id]:
@@ -559,7 +588,7 @@ def _write_for_colleague(session: Session, colleague: Colleague, folder: Path) -
             write(stored.entry_id.hex(), file)
         given[stored.entry_id] = len(stored.gone)
     names = _register_file(session)
-    digest = _digest([names.pupils, names.no_marks])
+    digest = _digest([names.pupils, names.no_marks, names.slip_events])
     if digest != colleague.names_given:
         remove_files(*(path for name, path in own_files.items() if name.startswith(_NAMES)))
         write(f"{_NAMES}-{digest.hex()}", names)  # with a new name: the reader may be deleting the old file

@@ -12,6 +12,7 @@ from datetime import date
 from typing import Any
 
 from ledger.errors import Malformed
+from ledger.records.erasure import SlipEvent, slip_event
 from ledger.records.paper import CONFIRM, NUMBER_DIGITS, pseudonym_of
 from ledger.records.record import parse_pair
 from ledger.records.record_types import RecordSchema
@@ -30,6 +31,7 @@ from ledger.sentence import Sentence, joined
 from pledger.errors import Usage
 from pledger.protocol.signed_request import ask_staff
 from pledger.spoken import text
+from pledger.workspace.hidden import note_slip_events
 from pledger.workspace.pupil import Pupil
 from pledger.workspace.session import Session
 from pledger.workspace.sharing import SharingTerms, grouped
@@ -69,17 +71,26 @@ class UnconfirmedRequest:
     """The day on the family's form; empty without a form."""
     scan: bytes | None = None
     """SHA-256 of the scanned form; None without a form."""
+    event: SlipEvent | None = None
+    """What this computer has to remember after the confirmation, to check erasures."""
 
 
 def enter(session: Session, pupil: Pupil, name: str, **arguments: Any) -> EnteredRequest:
     """Send a family's request from a paper form (``name``, such as "erase") to the node; raise
     `ProblemAnswer` if it is refused."""
-    return _parse_answer(_ask(session, name, pseudonym=pupil.pseudonym, **arguments))
+    arguments["pseudonym"] = pupil.pseudonym
+    entered = _parse_answer(_ask(session, name, **arguments))
+    if event := slip_event(name, arguments, session.author().now_ms):
+        note_slip_events(session.store, [event])
+    return entered
 
 
 def countersign(session: Session, waiting: UnconfirmedRequest) -> EnteredRequest:
     """Confirm a colleague's request as the second member of staff."""
-    return _parse_answer(_ask(session, CONFIRM, request=waiting.id))
+    entered = _parse_answer(_ask(session, CONFIRM, request=waiting.id))
+    if waiting.event:
+        note_slip_events(session.store, [waiting.event])
+    return entered
 
 
 def find_waiting(session: Session, number: str) -> UnconfirmedRequest:
@@ -101,7 +112,8 @@ def find_waiting(session: Session, number: str) -> UnconfirmedRequest:
                 wish = describe_request(request)
                 if arguments.get("action") == "withdraw":
                     wish = joined(" ", [wish, _describe_taken_back(request, rest.get("taken_back"))])
-                return UnconfirmedRequest(id=request.id, pseudonym=pseudonym, wish=wish, **form)
+                event = slip_event(request.name, arguments, request.created_ms)
+                return UnconfirmedRequest(id=request.id, pseudonym=pseudonym, wish=wish, event=event, **form)
         case {"misfiled": bytes(withdrawal), "pseudonym": bytes(pseudonym), "kind": str(kind), **rest} if (
             not rest and kind in session.record_schema.kinds and withdrawal.hex().startswith(number)
         ):

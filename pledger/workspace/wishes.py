@@ -1,7 +1,7 @@
-"""Stores which records signed here are disputed by families, and which records families want to have erased.
+"""Stores which records signed here are disputed by families, and whether the node's last news arrived.
 
-The workspace keeps the node's answer: the hashes of the records, and for each disputed record the right
-result and the day of the objection. The records themselves are in the outbox.
+The workspace keeps the node's answer: for each disputed record its hash, the right result and the day of the
+objection. The records themselves are in the outbox.
 """
 
 from __future__ import annotations
@@ -16,23 +16,22 @@ from pledger.workspace.sealed import SealedStore, SealedValue
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Wishes:
-    """Hashes of records that families dispute or want to have erased."""
+    """Hashes of records that families dispute."""
 
     disputed: Mapping[bytes, Objection] = field(default_factory=dict)
-    hidden: frozenset[bytes] = frozenset()
-    """Records whose erasure a parent has requested."""
 
 
 _WISHES = SealedValue("wishes", Wishes)
+_FAILED_MS = SealedValue("news_failed", int)
 
 
 def read_wishes(store: SealedStore) -> Wishes:
-    """Read which records families dispute or want to have erased, as stored from the node's last answer."""
+    """Read which records families dispute, as stored from the node's last answer."""
     return _WISHES.read(store)
 
 
 def keep_wishes(store: SealedStore, wishes: Wishes) -> int:
-    """Store which records families dispute or want to have erased; return the count of new disputes."""
+    """Store which records families dispute; return the count of new disputes."""
     try:
         before = read_wishes(store)
     except VerificationError:  # the node's answer replaces all that the damaged row had
@@ -40,3 +39,15 @@ def keep_wishes(store: SealedStore, wishes: Wishes) -> int:
     if wishes != before:
         _WISHES.write(store, wishes)
     return len(wishes.disputed.keys() - (before.disputed if before else ()))
+
+
+def news_failed_ms(store: SealedStore) -> int:
+    """Return since when (milliseconds since 1970) no news have arrived; 0 if the last news arrived."""
+    return _FAILED_MS.read(store)
+
+
+def note_news(store: SealedStore, failed_ms: int) -> None:
+    """Store that news failed at the time ``failed_ms``, unless they failed before; with 0, that they
+    arrived."""
+    if bool(failed_ms) != bool(news_failed_ms(store)):
+        _FAILED_MS.write(store, failed_ms)

@@ -19,7 +19,7 @@ from pledger.protocol.messages import Unreachable
 from pledger.workspace.paper import REASONS
 from pledger.workspace.slips import make_slips
 from tests.support.agencies import Nodes
-from tests.support.clerks import RESULTS, Clerk, stopped_node
+from tests.support.clerks import RESULTS, Clerk
 from tests.support.family_slips import in_json, slips_of
 from tests.support.pupil_changes import at_work
 from tests.support.web_pages import POLL_S
@@ -35,20 +35,6 @@ def test_a_list_passes_over_records_that_a_family_has_erased(clerk: Clerk) -> No
     told = clerk.type("import", again, "--yes").stdout
     assert "1 record is skipped, because the family had it erased: clerk-again.csv row 2" in told
     assert "1 new" in told and "0 refused" in told
-
-
-def test_what_the_node_destroyed_leaves_the_clerks_computer_too(clerk: Clerk, nodes: Nodes) -> None:
-    """The other record of the entry stays."""
-    [first, second] = next(
-        entry for entry in clerk.entries() if entry.records[0].kind == "subject_result"
-    ).records
-    with stopped_node(clerk.agency, nodes) as node:
-        node.stores.bodies.erase([first.hash])
-    nodes.serve(clerk.agency)
-    assert "1 record was destroyed in the outbox too" in clerk.type("outbox", "send").stderr
-    left = {record.hash for entry in clerk.entries() for record in entry.records}
-    assert first.hash not in left and second.hash in left
-    assert "destroyed" not in clerk.type("outbox", "send").stderr
 
 
 @pytest.mark.slow

@@ -13,7 +13,6 @@ from tests.support.staff_workspace import store_in
 
 WISHES = Wishes(
     disputed={bytes([number]) * 32: Objection("зачёт", "2026-09-01") for number in range(35)},
-    hidden=frozenset([b"\xff" * 32]),
 )
 
 

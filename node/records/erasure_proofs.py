@@ -1,0 +1,115 @@
+"""Keeps the reason for each erasure, and proves it to the school's staff (`ledger.records.erasure`).
+
+The family's keys and requests change after an erasure, so the node notes which of them counted at that time.
+The note names no destroyed record. Staff get a proof only for a finished erasure at their own school, and
+only if they may read one of the destroyed kinds. The family sees who has fetched its requests.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from ledger import codec
+from ledger.codec import ListForm
+from ledger.governance.authorization import Author
+from ledger.governance.events import parse_scope
+from ledger.records.erasure import ErasureProof, staff_requests
+from ledger.records.record import PSEUDONYM_BYTES, Record
+from ledger.records.requests import KEY_KIND, Envelope, PortfolioRecords, parse_envelope
+from ledger.records.rights import is_in_force, is_kept_by
+from ledger.records.vocabulary import Scope
+from node.records.read import RecordAccess
+from pledger.protocol.signed_request import PROOFS_ASKED_MAX, SignedRequest
+
+
+class _Reason(ListForm, frozen=True, kw_only=True):
+    """The note about an erasure."""
+
+    kinds: tuple[str, ...]
+    """Kinds of the destroyed records."""
+    records: tuple[bytes, ...] = ()
+    """Hashes of the family's keys and requests."""
+    confirmation: tuple[bytes, bytes] | None = None
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ErasureProofs:
+    """Stores and shows the proofs of a node's erasures."""
+
+    access: RecordAccess
+
+    def keep_requested(self, held: PortfolioRecords, doomed: Sequence[Record]) -> None:
+        """Note the family's keys and the requests that cover ``doomed``, before these are destroyed."""
+        hashes = {record.hash for record in doomed}
+        requests = (act for act in held.live.values() if act.kind == "request" and is_in_force(act, held))
+        acts = [act for act in requests if any(record.hash in hashes for record in held.to_erase(act))]
+        records = held.known | {after.hash: after for _, after in held.ended.values()}
+        keys = [record for record in records.values() if record.kind == KEY_KIND]
+        names = tuple(record.hash for record in (*keys, *acts))
+        kinds = tuple(sorted({record.kind for record in doomed}))
+        self._keep(doomed[0].pseudonym, _Reason(kinds=kinds, records=names))
+
+    def keep_confirmed(self, withdrawal: Record, confirmation: Envelope) -> None:
+        """Note a colleague's confirmation, before the record that ``withdrawal`` names is destroyed."""
+        signed = confirmation.raw, confirmation.signature
+        self._keep(withdrawal.pseudonym, _Reason(kinds=(withdrawal.kind,), confirmation=signed))
+
+    def answer(self, asked: SignedRequest, author: Author, hour: int) -> dict[str, Any] | None:
+        """Return the proofs about the portfolios that a request names; None for invalid arguments."""
+        match asked.arguments:
+            case {"pseudonyms": bytes(data), **rest} if (
+                not rest and len(data) <= PROOFS_ASKED_MAX * PSEUDONYM_BYTES
+            ):
+                pseudonyms = {data[at : at + PSEUDONYM_BYTES] for at in range(0, len(data), PSEUDONYM_BYTES)}
+            case _:
+                return None
+        scopes, proofs, told = self.access.admission().scopes_of(author), list[ErasureProof](), list[Record]()
+        for pseudonym in sorted(pseudonyms):
+            for reason in self._reasons_for(pseudonym, scopes):
+                records = self._records(reason.records)
+                proofs.append(self._proof(pseudonym, records, reason.confirmation))
+                told += records
+        self.access.note_confirmed(asked, author, told, hour)
+        return {"proofs": [codec.dump(proof) for proof in proofs]}
+
+    def _keep(self, pseudonym: bytes, reason: _Reason) -> None:
+        self.access.journal.add_erasure_reason(pseudonym, codec.dump(reason))
+
+    def _reasons_for(self, pseudonym: bytes, scopes: Iterable[Scope]) -> Iterator[_Reason]:
+        """Yield the notes about erased records that staff with these rights may hold."""
+        own = [scope for scope in scopes if is_kept_by(pseudonym, scope.unit)]
+        kinds = self.access.sequencer.record_schema.kinds
+        readable = {
+            name
+            for scope in own
+            for name in scope.kinds
+            if name in kinds and any(role == scope.role for role, _ in kinds[name].readers)
+        }
+        for data in self.access.journal.erasure_reasons(pseudonym) if readable else ():
+            reason = codec.load(_Reason, data, "erasure")
+            if not readable.isdisjoint(reason.kinds):
+                yield reason
+
+    def _records(self, names: Iterable[bytes]) -> list[Record]:
+        waiting = {record.hash: record for record in self.access.journal.pending()}
+        return [record for name in names if (record := waiting.get(name) or self.access.held(name))]
+
+    def _proof(
+        self, pseudonym: bytes, records: Sequence[Record], confirmation: tuple[bytes, bytes] | None
+    ) -> ErasureProof:
+        """Build a proof, with the grants at the pupil's school of all staff who signed a request."""
+        requests = [*staff_requests(records), *([parse_envelope(*confirmation)] if confirmation else [])]
+        sequencer, grants = self.access.sequencer, list[tuple[bytes, bytes]]()
+        for key in sorted({request.key for request in requests}):
+            for placed in sequencer.state.authority.grants.get(key, ()):
+                opening = self.access.bodies.scope(placed.grant.scope)
+                if opening is not None and is_kept_by(pseudonym, parse_scope(opening).unit):
+                    grants.append((sequencer.leaf_at(placed.place).raw, opening))
+        return ErasureProof(
+            pseudonym=pseudonym,
+            records=tuple((record.owner_part, record.shown_part) for record in records),
+            confirmation=confirmation,
+            grants=tuple(grants),
+        )

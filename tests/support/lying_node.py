@@ -1,0 +1,25 @@
+"""Lets the nodes in this process tell staff that records are destroyed, although they are not."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+
+import pytest
+
+from node.store.records import BodyStore
+
+
+@contextmanager
+def lying_node(*destroyed: bytes) -> Iterator[pytest.MonkeyPatch]:
+    """Let the node call these records destroyed, or all records."""
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(BodyStore, "with_lost_bodies", lambda _, entries: list(entries))
+        patch.setattr(
+            BodyStore,
+            "destroyed_of",
+            lambda self, entry: [
+                name for _, name in self.records_of(entry) if name in destroyed or not destroyed
+            ],
+        )
+        yield patch

@@ -1,0 +1,45 @@
+"""Moves the clocks of a served node, of the staff's computers and of the families together."""
+
+from __future__ import annotations
+
+import datetime
+import time
+
+import pytest
+
+from cli.commands import outbox
+from cli.terminal import options, prompts
+from tests.support import family_slips
+from tests.support.agencies import Agency, Nodes
+from tests.support.clerks import stopped_node
+
+HOUR_S = 3600
+DAY_S = 24 * HOUR_S
+
+
+class MovedClock:
+    """The real time plus an offset. The clock begins at the next noon, so that no test spans midnight."""
+
+    def __init__(self, patch: pytest.MonkeyPatch, agency: Agency, nodes: Nodes) -> None:
+        self._agency = agency
+        self._nodes = nodes
+        self._offset_s = 0
+        time_ns, time_s, now = time.time_ns, time.time, options.now
+        patch.setattr(time, "time_ns", lambda: time_ns() + self._offset_s * 10**9)
+        patch.setattr(time, "time", lambda: time_s() + self._offset_s)
+        for module in (outbox, prompts, family_slips):
+            patch.setattr(module, "now", lambda: now() + datetime.timedelta(seconds=self._offset_s))
+        self._advance(0, DAY_S + (DAY_S // 2 - int(time_s())) % DAY_S)
+
+    def later(self, days: int) -> None:
+        """Let days pass. The node writes the families' requests into its log, and destroys what is due."""
+        if days:
+            self._advance(2 * HOUR_S, days * DAY_S - 2 * HOUR_S)
+
+    def _advance(self, *steps_s: int) -> None:
+        """Let the node do its hourly work after each step, and serve it again."""
+        with stopped_node(self._agency, self._nodes) as node:
+            for seconds in steps_s:
+                self._offset_s += seconds
+                node.records.enter_journal(time.time_ns() // 10**6)
+        self._nodes.serve(self._agency)
