@@ -83,6 +83,11 @@ class ErasureJournal:
             os.fsync(file.fileno())
         sync_folders([self._path])
 
+    def position_at(self, offset: int) -> JournalPosition:
+        """Return the position at an offset in bytes, which is at most `size`."""
+        start = max(0, offset - _BEFORE_BYTES)
+        return JournalPosition(offset, self._read(start, offset - start))
+
     def since(self, mark: JournalPosition | None) -> ErasureList:
         """Return the erased records and keys that the journal lists after the position ``mark``.
 
@@ -105,14 +110,14 @@ class ErasureJournal:
             is_same=is_same,
         )
 
-    def _read(self, start: int) -> bytes:
-        """Return the bytes of the journal from offset ``start`` on."""
+    def _read(self, start: int, count: int = -1) -> bytes:
+        """Return ``count`` bytes of the journal from offset ``start`` on, or all."""
         with disk_errors(self._path):
             if not self._path.exists():
                 return b""
             with self._path.open("rb") as file:
                 file.seek(start)
-                return file.read()
+                return file.read(count)
 
 
 def applied_position(database: Database) -> JournalPosition | None:

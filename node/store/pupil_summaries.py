@@ -26,6 +26,8 @@ class Summaries:
         """Use the database with the bodies, and the data keys that belong to it."""
         self._database = database
         self._keys = key_store
+        self.forgotten = 0
+        """How often `forget` was called. Other results that follow from portfolios are stale then too."""
 
     def read(self, pseudonym_tags: Sequence[bytes]) -> dict[bytes, bytes]:
         """Decrypt and return the stored summaries of pupils, by the keyed hashes of their pseudonyms.
@@ -50,6 +52,7 @@ class Summaries:
         Call this inside a transaction.
         """
         self._database.write("UPDATE summaries SET sealed = ?", (b"",))
+        self.forgotten += 1
 
     def put(self, rows: Mapping[bytes, bytes], stale: Set[bytes], data_keys: Iterator[DataKey]) -> None:
         """Encrypt and store pupils' summaries, and delete the summaries of the pupils in ``stale``.

@@ -15,8 +15,9 @@ import pytest
 from ledger.records.record import Record
 from node.records.retention import Retention
 from node.store.sqlite import SqliteDatabase
+from pledger.protocol.signed_request import NewsCursor, PortfolioNews, ask_news
 from tests.support.agencies import found_agencies, mark
-from tests.support.memory_ledger import record
+from tests.support.memory_ledger import portfolio_of, record
 from tests.support.staff_requests import LocalAgency
 
 PUPILS = [f"pupil {number}" for number in range(35)]
@@ -46,9 +47,16 @@ class AgedSchool(LocalAgency):
         first = self.sign(self.marks())[:: len(SUBJECTS)]
         pairs = zip(PUPILS, first, strict=True)
         self.sign([mark(pupil, value="4", supersedes=old.hash) for pupil, old in pairs])
-        if terms:  # the workspace asks no more about an entry without records
-            Retention(access=self.node.records.requests.access).destroy(terms[0])
-            del self.entry_ids[2]
+        if terms:  # a whole term, and a mark of each other term
+            expired = [*terms[0], *(term[0] for term in terms[1:])]
+            Retention(access=self.node.records.requests.access).destroy(expired)
+        self.cursor = self.hear(NewsCursor()).cursor
+
+    def hear(self, cursor: NewsCursor) -> PortfolioNews:
+        clerk, pseudonyms = self.person(), list(map(portfolio_of, PUPILS))
+        heard = clerk.run(ask_news(self.entry_ids, pseudonyms, clerk.asker(), cursor))
+        assert isinstance(heard, PortfolioNews), heard
+        return heard
 
     def sign(self, records: list[Record]) -> list[Record]:
         submission = self.agency.entry(records, number=next(self._numbers))
@@ -95,6 +103,10 @@ def an_append(school: AgedSchool) -> None:
     school.sign(new)
 
 
+def news(school: AgedSchool) -> None:
+    assert school.hear(school.cursor).destroyed == set()
+
+
 def an_unchanged_file(school: AgedSchool) -> None:
     assert school.words(school.marks()) == {"recorded", "conflict"}
 
@@ -118,7 +130,7 @@ def schools(tmp_path_factory: pytest.TempPathFactory) -> Iterator[list[AgedSchoo
         school.node.close()
 
 
-@pytest.mark.parametrize("do", [an_unchanged_file, an_unchanged_class_list, an_append, september])
+@pytest.mark.parametrize("do", [an_unchanged_file, an_unchanged_class_list, an_append, news, september])
 def test_an_old_school_reads_no_more_than_a_new_school(
     schools: list[AgedSchool], do: Callable[[AgedSchool], None]
 ) -> None:

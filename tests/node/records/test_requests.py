@@ -74,7 +74,7 @@ def test_each_school_is_told_what_was_destroyed_of_its_own_entries(local: LocalA
     asked = [submission.entry.header.entry_id for submission in (own, other)] + [seed("no entry")]
     for name, known in (("clerk", {gone}), ("coach", {gone}), ("elsewhere", set[bytes]())):
         person = local.person(name)
-        assert person.run(ask_news(asked, [], person.asker())) == (known, {}, set(), set())
+        assert person.run(ask_news(asked, [], person.asker()))[:4] == (known, {}, set(), set())
 
 
 # check

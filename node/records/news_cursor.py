@@ -1,0 +1,60 @@
+"""Tells a workspace which of its entries have lost records since its last question for news.
+
+A cursor names a position in the erasure journal (`node.store.erasures`). The position is encrypted, because
+it would show how much other schools erase. A cursor holds only for the same journal, the same rights and the
+same day. After that the workspace asks about all its entries once, so whatever else has changed at the node
+is known by the next day.
+"""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from ledger import codec
+from ledger.governance.authorization import Author
+from node.records.read import RecordAccess
+from node.store.erasures import JournalPosition
+
+NEW_BYTES_MAX = 256 * 1024
+"""Most of the journal that is read for a question, some 2,700 records. A question about all entries of an old
+school costs about the same."""
+_DIGEST_BYTES = 32
+_POSITION_BYTES = 8
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class NewsCursors:
+    """Makes and reads the cursors of a member of staff on a day."""
+
+    access: RecordAccess
+    author: Author
+    day: int
+
+    def current(self) -> bytes:
+        """Return the cursor for the end of the journal."""
+        journal = self.access.bodies.erasure_journal
+        return self._format(journal.position_at(journal.size))
+
+    def erased_since(self, cursor: bytes) -> Sequence[bytes] | None:
+        """Return the hashes of all records erased after a cursor; None if it does not hold, or they are
+        many."""
+        if len(cursor) != _DIGEST_BYTES + _POSITION_BYTES:
+            return None
+        journal = self.access.bodies.erasure_journal
+        offset = int.from_bytes(self.access.data_keys.masked(cursor[:_DIGEST_BYTES], cursor[_DIGEST_BYTES:]))
+        if not 0 <= journal.size - offset <= NEW_BYTES_MAX:
+            return None
+        position = journal.position_at(offset)
+        if self._format(position) != cursor:
+            return None
+        erased = journal.since(position)
+        return erased.records + erased.misfiled
+
+    def _format(self, position: JournalPosition) -> bytes:
+        """Return a hash of everything for which the cursor holds, followed by the encrypted position."""
+        scopes = sorted(grant.scope for grant in self.author.grants)
+        valid_for = [*position, scopes, self.day, self.access.sequencer.origin.era]
+        digest = hashlib.sha256(codec.encode(valid_for)).digest()
+        return digest + self.access.data_keys.masked(digest, position.position.to_bytes(_POSITION_BYTES))
