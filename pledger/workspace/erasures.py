@@ -136,6 +136,10 @@ class Erasures:
         silent = {entry_id for (entry_id, records), count in waiting.items() if count == records}
         return [name for outbox in self.outboxes for name in outbox.ids_with_records() if name not in silent]
 
+    def entries_with_hidden_records(self) -> set[bytes]:
+        """Return the ids of the entries whose destroyed records the node has to name again in each answer."""
+        return {reported.entry_id for reported in HIDDEN.read(self.store).reported.values()}
+
     def hide(self, asked: Collection[bytes], destroyed: Set[bytes], requested: Set[bytes]) -> int:
         """Hide exactly the records that the node names; return the number of records that are shown again.
 

@@ -7,6 +7,7 @@ from contextlib import contextmanager
 
 import pytest
 
+from node.records.news_cursor import NewsCursors
 from node.store.records import BodyStore
 
 
@@ -14,6 +15,7 @@ from node.store.records import BodyStore
 def lying_node(*destroyed: bytes) -> Iterator[pytest.MonkeyPatch]:
     """Let the node call these records destroyed, or all records."""
     with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(NewsCursors, "erased_since", lambda *_: None)
         patch.setattr(BodyStore, "with_lost_bodies", lambda _, entries: list(entries))
         patch.setattr(
             BodyStore,

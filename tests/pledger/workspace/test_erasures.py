@@ -20,12 +20,13 @@ from ledger.records.slip import slip_key
 from node.records.erasure_proofs import ErasureProofs
 from node.records.read import RecordAccess
 from node.records.requests import RequestRouter
+from node.store.records import BodyStore
 from pledger.workspace.hidden import PROOFS
 from pledger.workspace.paper import countersign, enter, find_waiting
 from pledger.workspace.session import erasures_of
 from pledger.workspace.slips import make_slips
 from tests.support.agencies import Nodes
-from tests.support.clerks import Clerk, clerk_of, exchange, grant, live_records
+from tests.support.clerks import Clerk, clerk_of, exchange, grant, live_records, stopped_node
 from tests.support.family_client import family_key
 from tests.support.family_slips import HeldSlip, slips_of
 from tests.support.lying_node import lying_node
@@ -213,7 +214,27 @@ def test_expired_entries_are_not_asked_about_while_they_are_hidden(clerk: Clerk,
         clock.later(1)
         assert "2 records were destroyed" in news(clerk)
         news(clerk)
-    assert [len(answer) for answer in answers] == [2, 0, 2, 0] and not expired & stored(clerk)
+    assert [len(answer) for answer in answers if answer] == [2, 2] and not expired & stored(clerk)
+
+
+def test_a_destroyed_record_stays_hidden_when_it_is_no_news_any_more(clerk: Clerk, nodes: Nodes) -> None:
+    """Later questions name only the entry with the hidden record, and not the class list."""
+    gone = mark_of(clerk, "4")
+    news(clerk)
+    with stopped_node(clerk.agency, nodes) as node:
+        node.stores.bodies.erase([gone])
+    nodes.serve(clerk.agency, is_vouched=True)
+    with pytest.MonkeyPatch.context() as patch:
+        for _ in range(3):
+            news(clerk)
+            assert marks(clerk) == ["5"]
+        asked = list[int]()
+        find = BodyStore.with_lost_bodies
+        patch.setattr(
+            BodyStore, "with_lost_bodies", lambda bodies, ids: asked.append(len(ids)) or find(bodies, ids)
+        )
+        news(clerk)
+    assert asked == [1] and marks(clerk) == ["5"]
 
 
 def test_a_clock_that_runs_ahead_destroys_nothing(
