@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import gc
 import itertools
 import logging
 import os
@@ -22,6 +23,7 @@ from unittest import mock
 
 import aiohttp
 
+from cli.main import GC_THRESHOLDS
 from ledger import crypto
 from ledger.records.family import OPEN_DOMAIN
 from ledger.records.portfolio import add, portfolio_records
@@ -127,6 +129,8 @@ def works(scratch: Path, size: Size) -> Iterator[Measurement]:
     """Yield the longest hold of the thread, and how many turns an append and a cosignature waited for."""
     agencies, nodes, watch = filled.reopened(scratch, AGENCIES), Nodes(), _Watch()
     logging.getLogger("pledger").addHandler(logging.NullHandler())
+    gc.set_threshold(*GC_THRESHOLDS)  # as in `pledger node run`
+    gc.freeze()
     try:
         with watch.watching():
             for agency in agencies.values():
