@@ -10,8 +10,9 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
+from pathlib import Path
 
-from ledger.errors import LedgerError, Malformed, VerificationError
+from ledger.errors import LedgerError, Malformed, StoreError, VerificationError
 from ledger.sentence import Sentence
 from pledger.i18n import translated
 
@@ -26,6 +27,21 @@ class Undone(LedgerError):
 
 class TooFewSignatures(VerificationError):
     """A roster cannot be installed, because signatures are missing."""
+
+
+class DamagedWorkspace(StoreError):
+    """The database of a workspace has content that this program did not write with this staff key."""
+
+    def __init__(self, path: Path, detail: object) -> None:
+        """Name the file, the damaged part, and the ways back."""
+        super().__init__(
+            "{path} is damaged, or from another staff key or version ({detail}). Put your "
+            "newest backup back: pledger staff restore FILE. Without a backup, make a new key and take "
+            "names and records from a colleague: pledger staff lost",
+            path,
+            detail,
+        )
+        self.path = path
 
 
 class OtherWorkspace(LedgerError):

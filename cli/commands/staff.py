@@ -1,5 +1,7 @@
 """``pledger staff``: makes a staff key and workspace, and signs and lists grants and revocations.
 
+``pledger staff backup`` and ``restore``: save the workspace in a file, and put it back.
+
 ``pledger staff lost``: says what to do after a forgotten passphrase or a stolen computer.
 
 Nobody can reset a passphrase. Without the key, unsent entries in the outbox are lost and must be typed again.
@@ -24,6 +26,7 @@ import io
 import os
 from collections.abc import Sequence
 from contextlib import ExitStack
+from dataclasses import asdict
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -31,6 +34,7 @@ import click
 
 from cli.terminal import output
 from cli.terminal.options import (
+    EXISTING_FILE,
     FILE,
     FOLDER,
     HEX32,
@@ -45,7 +49,7 @@ from cli.terminal.options import (
     unit_of,
     unit_options,
 )
-from cli.terminal.prompts import take_passphrase
+from cli.terminal.prompts import take_passphrase, unlock_workspace, warn_of_cloud, with_session
 from ledger.crypto import SigningKey
 from ledger.days import day_of
 from ledger.errors import LedgerError
@@ -56,10 +60,13 @@ from pledger.answer import Table
 from pledger.base.files import create_file
 from pledger.errors import Usage
 from pledger.i18n import headings, say, say_word, translated
+from pledger.workspace.backup import make_backup
 from pledger.workspace.lost_key import SuspectEntries, find_suspect_entries
 from pledger.workspace.outbox import count_unsent
 from pledger.workspace.public_log import authority_at, checked_node
+from pledger.workspace.put_back import Restorer
 from pledger.workspace.receipts import lines_of
+from pledger.workspace.session import Session
 from pledger.workspace.settings import (
     Settings,
     Workspace,
@@ -103,6 +110,7 @@ def key_command(
     if (url is None) == (agency is None):
         raise Usage("give either --node URL or, without a network, --agency ID")
     check_no_workspace(home)
+    warn_of_cloud(home)
     unit, is_issuer = unit_of(school, issuer)
     if url is None:
         settings = Settings(ledger_id=ledger_id.hex(), agency=str(agency), unit=unit, is_issuer=is_issuer)
@@ -157,6 +165,52 @@ def list_command(agency_dir: Path | None, url: str | None, home: Path) -> None:
         if rows
         else say("{agency} has not granted any keys yet: pledger staff grant --help", target.agency),
     )
+
+
+@command("backup", "pledger staff backup /media/stick")
+@click.argument("folder", type=FOLDER)
+@with_session
+def backup_command(session: Session, folder: Path) -> None:
+    """Save key, class register and signed lists as one encrypted file in a folder.
+
+    Do this every week. The agency's node has to answer. 15 to 30 days after the node has erased a record, a
+    backup gives back only the names.
+    """
+    path = make_backup(session, folder)
+    output.show({"backup": str(path)}, say("The backup is saved: {path}", path))
+
+
+@command("restore", "pledger staff restore /media/stick")
+@click.argument("backup", metavar="FILE", type=click.Path(path_type=Path, exists=True))
+@click.option("--node", "url", metavar="URL", default="", help="Another URL of the node.")
+@click.option(
+    "--backup-passphrase-file",
+    type=EXISTING_FILE,
+    help="File with the passphrase of a backup by another key.",
+)
+@home_option
+@passphrase_option
+def restore_command(
+    backup: Path, url: str, backup_passphrase_file: Path | None, home: Path, passphrase_file: Path | None
+) -> None:
+    """Put a backup back: after damage, on a new computer, or for a new key.
+
+    FILE may be a folder: then its newest backup is taken. Lists and pupils that are in the workspace stay.
+    The agency's node has to answer, because erased records must not come back.
+    """
+    restorer = Restorer(
+        home=home,
+        screen=output,
+        now=now,
+        own_key=lambda: unlock_workspace(open_workspace(home), passphrase_file),
+        passphrase=lambda: take_passphrase(
+            backup_passphrase_file or passphrase_file, say("the backup {path}", backup)
+        ),
+        url=url,
+    )
+    result = restorer.put_back(backup)
+    warn_of_cloud(home)
+    output.show(asdict(result) | {"damaged": result.damaged and str(result.damaged)}, *result.lines())
 
 
 def _make_new_workspace(home: Path, settings: Settings, passphrase_file: Path | None) -> Workspace:
@@ -508,6 +562,8 @@ COMMANDS = [
         "Staff keys: make one, grant and revoke, list; what to do when one is lost.",
         key_command,
         connect_command,
+        backup_command,
+        restore_command,
         grant_command,
         revoke_command,
         list_command,

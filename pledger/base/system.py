@@ -61,6 +61,15 @@ _CONNECTIONS = (Path("/proc/net/tcp"), Path("/proc/net/tcp6"))
 """Tables with a connection in each line. The second table has the connections of programs that reach IPv4
 addresses by IPv6."""
 MOUNTS = Path("/etc/fstab")
+_CLOUD_VARIABLES = ("OneDrive", "OneDriveConsumer", "OneDriveCommercial")
+"""Windows names OneDrive's folders here, wherever the user has moved them."""
+_CLOUD = re.compile(
+    r"(OneDrive|Dropbox|Google ?Drive|My Drive|Мой диск|Yandex[. ]?Disk|Яндекс[. ]?Диск|iCloud ?Drive"
+    r"|Mobile Documents|CloudStorage|Nextcloud|ownCloud|Seafile|pCloud ?Drive|MEGAsync"
+    r"|(Cloud|Облако)[ @]Mail\.ru)( ?[-(].*|\.localized)?",
+    re.IGNORECASE,
+)
+"""Usual names of the folders of cloud services, such as "OneDrive - School 7"."""
 _RUSSIAN = 0x19
 """Number of the Russian language on Windows: the lower ten bits of the language id, without the country."""
 _PLAIN = re.compile(r"[\w=.:/\\+-]+")
@@ -96,6 +105,11 @@ def move(source: Path, target: Path) -> None:
 def remove(path: Path) -> None:
     """Delete a file if it exists."""
     _retry_while_locked(lambda: path.unlink(missing_ok=True))
+
+
+def remove_folder(folder: Path) -> None:
+    """Delete an empty folder."""
+    _retry_while_locked(folder.rmdir)
 
 
 def sync_folder(folder: Path) -> None:
@@ -138,6 +152,13 @@ def unmounted_above(path: Path) -> Path | None:
     places = {Path(line[1]) for line in lines if len(line) > 1 and line[1] != "/"}
     above = (path.resolve(), *path.resolve().parents)
     return next((folder for folder in above if folder in places and not os.path.ismount(folder)), None)
+
+
+def cloud_folder_of(path: Path) -> Path | None:
+    """Return the folder at or above ``path`` that a known cloud service copies; None if there is none."""
+    named = {Path(os.environ[name]).resolve() for name in _CLOUD_VARIABLES if os.environ.get(name)}
+    above = (path.resolve(), *path.resolve().parents)
+    return next((folder for folder in above if folder in named or _CLOUD.fullmatch(folder.name)), None)
 
 
 def is_mounted_read_only(folder: Path) -> bool:

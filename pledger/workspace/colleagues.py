@@ -293,28 +293,39 @@ def take_file(
     )  # after the check: anybody can encrypt a file for this key
     if sharing is not None and writer not in sharing:
         file = ColleagueFile(writer=writer, entries=file.entries)
-    new = [
-        entry
-        for entry in file.entries
-        if not (session.outbox.knows(entry.entry_id) or session.shared.knows(entry.entry_id))
-    ]
-    completed = _completing(session, file.entries)
-    for stored in (*new, *completed):
-        _check_entry(session, stored)
     is_newest = colleague is not None and file.made_ms > colleague.names_ms
-    pupils = _take_pupils(session, file.pupils, colleague if is_newest else None, new, is_own=is_own)
-    with session.store.writing():
-        session.shared.update(*map(_for_colleague, (*new, *completed)))
-        SETTLED.remove(session.store, (record.hash for stored in completed for record in stored.records))
-    note_slip_events(session.store, file.slip_events)
-    note_no_marks(session.store, file.no_marks)
+    taken = take_missing(session, file, colleague if is_newest else None, is_own=is_own)
     if colleague:
-        changed = replace(colleague, taken=colleague.taken + len(new))
+        changed = replace(colleague, taken=colleague.taken + taken.entries)
         if file.pupils and is_newest:
             lines_taken = {**colleague.lines_taken, **_pupil_digests(file.pupils)}
             names_ms = min(file.made_ms, _now_ms(session))
             changed = replace(changed, lines_taken=lines_taken, names_ms=names_ms)
         write_colleagues(session.store, colleagues.with_colleague(changed))
+    return taken
+
+
+def take_missing(
+    session: Session, file: ColleagueFile, colleague: Colleague | None = None, *, is_own: bool = False
+) -> ColleagueFileSummary:
+    """Store the entries and pupils of a file that this workspace lacks; raise as `take_file`.
+
+    Known pupils change only if ``colleague`` has changed them, or if the file ``is_own``.
+    """
+    new = [
+        entry
+        for entry in file.entries
+        if not (session.outbox.has(entry.entry_id) or session.shared.has(entry.entry_id))
+    ]
+    completed = _completing(session, file.entries)
+    for stored in (*new, *completed):
+        _check_entry(session, stored)
+    pupils = _take_pupils(session, file.pupils, colleague, new, is_own=is_own)
+    with session.store.writing():
+        session.shared.update(*map(_for_colleague, (*new, *completed)))
+        SETTLED.remove(session.store, (record.hash for stored in completed for record in stored.records))
+    note_slip_events(session.store, file.slip_events)
+    note_no_marks(session.store, file.no_marks)
     return ColleagueFileSummary(entries=len(new) + len(completed), pupils=pupils)
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Set
 from dataclasses import replace
 
-from ledger.errors import VerificationError
+from pledger.errors import DamagedWorkspace
 from pledger.protocol.signed_request import NewsCursor
 from pledger.workspace.sealed import SealedStore, SealedValue
 
@@ -16,7 +16,7 @@ def read_cursor(store: SealedStore, watched: Set[bytes] = frozenset()) -> NewsCu
     """Return the stored cursor. The entries with the ids ``watched`` are asked about in any case."""
     try:
         cursor = _CURSOR.read(store)
-    except VerificationError:  # a damaged row costs a question about all entries
+    except DamagedWorkspace:  # a damaged row costs a question about all entries
         return NewsCursor()
     return replace(cursor, quiet=cursor.quiet - watched)
 

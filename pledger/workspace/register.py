@@ -108,7 +108,7 @@ def _version_in(database: Database) -> int:
 def read_register(store: SealedStore) -> Register:
     """Return the class register, which is empty before the first write.
 
-    Raises `VerificationError` if the register was changed or belongs to another staff key.
+    Raises `DamagedWorkspace` if the register was changed or belongs to another staff key.
     """
     with store.reading() as database:
         version = _version_in(database)

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
-from ledger.errors import VerificationError
+from pledger.errors import DamagedWorkspace
 from pledger.protocol.signed_request import Objection
 from pledger.workspace.sealed import SealedStore, SealedValue
 
@@ -34,7 +34,7 @@ def keep_wishes(store: SealedStore, wishes: Wishes) -> int:
     """Store which records families dispute; return the count of new disputes."""
     try:
         before = read_wishes(store)
-    except VerificationError:  # the node's answer replaces all that the damaged row had
+    except DamagedWorkspace:  # the node's answer replaces all that the damaged row had
         before = None
     if wishes != before:
         _WISHES.write(store, wishes)

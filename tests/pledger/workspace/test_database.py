@@ -67,9 +67,9 @@ def test_a_damaged_file_is_named_and_left_as_it_is(path: Path) -> None:
     newer = whole[:60] + (99).to_bytes(4) + whole[64:]  # the place of user_version
     for data in (b"", b"no database" * 20, whole[: len(whole) // 2], whole[:100].ljust(len(whole)), newer):
         path.write_bytes(data)
-        with pytest.raises(StoreError, match=r"workspace\.db: .*is damaged.*backup"):
+        with pytest.raises(StoreError, match=r"workspace\.db is damaged.*backup.*colleague"):
             stored(path)
-        with pytest.raises(StoreError, match=r"workspace\.db: .*is damaged.*backup"):
+        with pytest.raises(StoreError, match=r"workspace\.db is damaged.*backup.*colleague"):
             store(path, "new")
         assert path.read_bytes() == data
 

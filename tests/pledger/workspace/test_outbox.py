@@ -13,7 +13,7 @@ import pytest
 from ledger.errors import Conflict, LedgerError, StoreError, VerificationError
 from ledger.records.entry import RECORDS_MAX
 from ledger.records.record import Record
-from pledger.errors import Usage
+from pledger.errors import DamagedWorkspace, Usage
 from pledger.protocol.messages import ProblemDocument, Response, Unreachable
 from pledger.protocol.submission import Submission
 from pledger.workspace.database import DATABASE_FILE, reading, writing
@@ -112,7 +112,7 @@ def test_nothing_of_a_pupil_can_be_read_from_the_disk_without_the_staff_key(send
     data = sender.path.read_bytes()
     canaries = (b"subject_result", b"school-1", stored.records[0].pseudonym, b"list.csv")
     assert not any(canary in data for canary in canaries)
-    with pytest.raises(VerificationError, match="another staff key"):
+    with pytest.raises(DamagedWorkspace, match="another staff key"):
         Outbox(SealedStore(sender.path, key("stranger"))).entries()
 
 
@@ -124,7 +124,7 @@ def test_a_changed_row_is_never_read_as_an_entry(sender: Sender) -> None:
     for spoiled in [*list(flipped(sealed))[::401], *list(truncated(sealed))[::401], "text"]:
         with writing(sender.path) as database:
             database.execute("UPDATE entries SET sealed = ?", [spoiled])
-        with pytest.raises(VerificationError, match=f"workspace.db: .*{stored.entry_id.hex()}.* damaged"):
+        with pytest.raises(DamagedWorkspace, match=f"workspace.db is damaged.*{stored.entry_id.hex()}"):
             sender.outbox.entries()
 
 
@@ -133,7 +133,7 @@ def test_a_row_with_another_id_or_stage_is_neither_sent_nor_skipped(sender: Send
     sender.sign(1)
     with writing(sender.path) as database:
         database.execute(f"UPDATE entries SET {change}")
-    with pytest.raises(VerificationError, match="damaged"):
+    with pytest.raises(DamagedWorkspace, match="damaged"):
         sender.outbox.waiting()
 
 
@@ -142,7 +142,7 @@ def test_a_refused_record_cannot_be_shown_under_an_accepted_entry(sender: Sender
     sender.outbox.update(accepted(first, b"receipt"), refused(second, "why"))
     with writing(sender.path) as database:
         database.execute("UPDATE index_rows SET entry = (SELECT key FROM entries WHERE stage = 'accepted')")
-    with pytest.raises(VerificationError, match="damaged"):
+    with pytest.raises(DamagedWorkspace, match="damaged"):
         sender.outbox.index.records([second.records[0].pseudonym])
 
 

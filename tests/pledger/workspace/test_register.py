@@ -7,7 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from ledger.errors import Conflict, Malformed, VerificationError
+from ledger.errors import Conflict, Malformed
+from pledger.errors import DamagedWorkspace
 from pledger.workspace.pupil import Change, Movement, Pupil
 from pledger.workspace.register import Register, read_register, write_register
 from pledger.workspace.sealed import SealedStore
@@ -62,7 +63,7 @@ def test_another_key_s_register_is_not_opened(tmp_path: Path) -> None:
     """A foreign register could give a child's marks to another child."""
     store = store_in(tmp_path)
     write_register(SealedStore(store.path, key("stranger")), register())
-    with pytest.raises(VerificationError):
+    with pytest.raises(DamagedWorkspace):
         read_register(store)
 
 

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from ledger.errors import VerificationError
+from pledger.errors import DamagedWorkspace
 from pledger.workspace.sealed import SealedStore, SealedTable, SealedValue
 from tests.support.damaged_bytes import extended, flipped, truncated
 from tests.support.memory_ledger import key
@@ -44,7 +44,7 @@ def test_a_value_is_empty_until_it_is_written(store: SealedStore) -> None:
 
 def test_the_file_shows_neither_keys_nor_values(store: SealedStore) -> None:
     assert not any(word.encode() in store.path.read_bytes() for word in ("Артаньян", "отлично"))
-    with pytest.raises(VerificationError, match="another staff key"):
+    with pytest.raises(DamagedWorkspace, match="another staff key"):
         MARKS.read(SealedStore(store.path, key("stranger")))
 
 
@@ -54,14 +54,14 @@ def test_the_file_shows_neither_keys_nor_values(store: SealedStore) -> None:
 def test_a_moved_row_is_noticed(store: SealedStore, change: str) -> None:
     with store.writing() as database:
         database.execute(f"UPDATE sealed_rows SET {change} WHERE rowid = 1")
-    with pytest.raises(VerificationError, match=r"workspace\.db: .*backup"):
+    with pytest.raises(DamagedWorkspace, match=r"workspace\.db is damaged.*backup"):
         MARKS.read(store) | REMARKS.read(store)
 
 
 def test_no_changed_byte_is_read(store: SealedStore) -> None:
     sealed = store.seal("marks", "отлично")
     for spoiled in (*truncated(sealed), *extended(sealed), *flipped(sealed), "text"):
-        with pytest.raises(VerificationError, match="damaged"):
+        with pytest.raises(DamagedWorkspace, match="damaged"):
             store.unseal("marks", str, spoiled)
 
 

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from ledger.errors import VerificationError
+from pledger.errors import DamagedWorkspace
 from pledger.protocol.signed_request import Objection
 from pledger.workspace.wishes import Wishes, keep_wishes, read_wishes
 from tests.support.staff_workspace import store_in
@@ -27,7 +27,7 @@ def test_a_damaged_row_is_named_until_the_next_answer_replaces_it(tmp_path: Path
     keep_wishes(store, WISHES)
     with store.writing() as database:
         database.execute("UPDATE sealed_rows SET sealed = x'00'")
-    with pytest.raises(VerificationError, match=r"wishes.*damaged"):
+    with pytest.raises(DamagedWorkspace, match=r"damaged.*wishes"):
         read_wishes(store)
     keep_wishes(store, Wishes())
     assert read_wishes(store) == Wishes()
