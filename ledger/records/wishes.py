@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import datetime
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Set
 
 from ledger.records.family import RESULTS
 from ledger.records.portfolio import Portfolio, portfolio_records
@@ -61,10 +61,14 @@ def _current_version(portfolio: Portfolio, name: bytes) -> Record | None:
     return portfolio.live[name]
 
 
-def erased_on(portfolio: Portfolio, today: datetime.date) -> dict[bytes, str]:
+def erased_on(
+    portfolio: Portfolio, today: datetime.date, suspended: Set[bytes] = frozenset()
+) -> dict[bytes, str]:
     """Return the day of destruction for each record that the family has asked to erase.
 
-    The result maps record hashes to days (ISO). A day is "" until every parent with a slip has asked.
+    The result maps record hashes to days (ISO). A day is "" until every parent with a slip has asked. The
+    requests with the hashes in ``suspended`` hide their records, but count for no parent: the node may have
+    forgotten that they were taken back.
     """
     held, asked = portfolio_records(portfolio), dict[tuple[str, str], list[Record]]()
     for act in held.live_of("request"):
@@ -74,8 +78,8 @@ def erased_on(portfolio: Portfolio, today: datetime.date) -> dict[bytes, str]:
     for group in asked:
         for name in held.erasable[group]:
             groups_of[name] = (*groups_of.get(name, ()), group)
-    days = {
-        groups: destroyed_on([act for group in groups for act in asked[group]], held, today)
-        for groups in set(groups_of.values())
-    }
+    days = dict[tuple[tuple[str, str], ...], str]()
+    for groups in set(groups_of.values()):
+        counted = [act for group in groups for act in asked[group] if act.hash not in suspended]
+        days[groups] = destroyed_on(counted, held, today) if counted else ""
     return {name: days[groups] for name, groups in groups_of.items()}

@@ -8,6 +8,9 @@ before. Staff are told why a request is refused; families are not.
 from __future__ import annotations
 
 from dataclasses import dataclass
+from functools import partial
+from hashlib import sha256
+from itertools import count
 from typing import Any
 
 from ledger.days import day_number, day_of
@@ -27,12 +30,15 @@ from node.records.erasure_proofs import ErasureProofs
 from node.records.families import all_family_keys, is_about_live, key_value, record_of, without_recipient
 from node.records.links import TERMS, Links
 from node.records.read import RecordAccess
+from node.store.datakeys import Random
+from pledger.protocol.environment import HOUR_MS
 from pledger.protocol.signed_request import SignedRequest
 
 WAITING_MAX = 256
 """Largest number of requests by a member of staff that wait for a colleague. Each answer about them decrypts
 all of them."""
 _HOURS_A_DAY = 24
+_SALT_DOMAIN = b"pledger/request-salt/v1\x00"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -58,12 +64,27 @@ class PaperRequests:
                 return self._make_certificate_link(asked, author, pseudonym, hour)
         return self._write_or_queue(asked, None, author, hour)
 
+    def write_again(self, first: Envelope, second: Envelope | None, hour: int) -> None:
+        """Write the record of a request that staff have sent again after a loss, unless the node has it.
+
+        The caller has checked the signatures. Raise `Refused` if a signer has no right any more, or if the
+        record cannot be written now.
+        """
+        clerk = self._staff(first.key, hour)
+        held = portfolio_records(self._portfolio(pseudonym_of(first), clerk, is_clerk=True))
+        is_ended = any(slip_of(key) == first.arguments.get("slip") for key, _ in held.ended_keys())
+        if (first.name == "end_slip" and is_ended) or any(old.id == first.id for _, old in held.acts()):
+            return
+        author = clerk if second is None else self._staff(second.key, hour)
+        self._write_or_queue(first, second, author, hour, is_resent=True)
+
     def _write_or_queue(
-        self, first: Envelope, second: Envelope | None, author: Author, hour: int
+        self, first: Envelope, second: Envelope | None, author: Author, hour: int, *, is_resent: bool = False
     ) -> dict[str, Any]:
         """Write the record that staff request for a family, or queue the request for a second signature.
 
-        On return the data is safe on disk. ``second`` is the colleague's request.
+        On return the data is safe on disk. ``second`` is the colleague's request. A request that
+        ``is_resent`` is never queued, and stays suspended if it asks for an erasure.
         """
         pseudonym = pseudonym_of(first)
         portfolio = self._portfolio(pseudonym, author, is_clerk=second is None)
@@ -77,7 +98,9 @@ class PaperRequests:
         if not is_about_live(act, held):
             raise _refused(Sentence("the record that this is about is no longer live"))
         random = self.access.random
-        record = record_of(act, pseudonym, portfolio, request_value(first, second), hour, random)
+        record = self._record_of(act, first, second, portfolio)
+        if self.access.bodies.state(record.hash) == "erased":
+            return {"record": record.hash}
         records = [record]
         is_told = any(record.kind == "handover" for record in portfolio.live.values())
         if is_coming_of_age_slip(record) and not is_told and "handover" in portfolio.record_schema.kinds:
@@ -92,7 +115,7 @@ class PaperRequests:
         ]
         violations += self.access.admission().reuse_violations(record)
         journal, last_day = self.access.journal, day_number(first.day) + DAYS_TO_CONFIRM
-        is_waiting = [breach.detail for breach in violations] == [TAKES_TWO]
+        is_waiting = [breach.detail for breach in violations] == [TAKES_TWO] and not is_resent
         if violations and not is_waiting:
             raise Refused(tuple(violations))
         if is_waiting and self._count_waiting(first.key, hour) >= WAITING_MAX:
@@ -106,11 +129,30 @@ class PaperRequests:
                 return {"waits": first.id, "until": day_of(last_day).isoformat()}
             for new_record in records:
                 journal.add_family_record(new_record)
+            if not is_resent:
+                self.access.losses.note_asked(record)
             journal.expire_unconfirmed(first.id)
         if record.kind == KEY_KIND:
             held = portfolio_records(self.access.portfolio(pseudonym))
             journal.forget_visits(pseudonym, [slip_of(key) for key, _ in held.ended_keys()])
         return {"record": record.hash}
+
+    def _record_of(
+        self, act: RequestedRecord, first: Envelope, second: Envelope | None, portfolio: Portfolio
+    ) -> Record:
+        """Build the record of a request. It gets the same hash each time, unless its data key was lost."""
+        last, bodies = second or first, self.access.bodies
+        build = partial(
+            record_of,
+            act,
+            pseudonym_of(first),
+            portfolio,
+            request_value(first, second),
+            last.created_ms // HOUR_MS,
+        )
+        record = build(_salts_of(last))
+        is_lost = bodies.find(record.hash) is not None and bodies.state(record.hash) != "erased"
+        return build(self.access.random) if is_lost else record
 
     def _confirm(self, asked: SignedRequest, author: Author, request: bytes, hour: int) -> dict[str, Any]:
         """Give the second signature: carry out a colleague's waiting request for a family, or destroy a
@@ -120,12 +162,16 @@ class PaperRequests:
         first = next((envelope for envelope, _ in waiting if envelope.id == request), None)
         if first is None:
             return self._destroy_misfiled(asked, author, request)
-        state = self.access.sequencer.state
-        clerk = judge_author(state.authority, first.key, day=hour // _HOURS_A_DAY, index=state.size)
-        if isinstance(clerk, Violation):  # the colleague's key was revoked since
-            raise Refused((clerk,))
-        self._portfolio(pseudonym_of(first), clerk, is_clerk=True)
+        self._portfolio(pseudonym_of(first), self._staff(first.key, hour), is_clerk=True)
         return self._write_or_queue(first, asked, author, hour)
+
+    def _staff(self, key: bytes, hour: int) -> Author:
+        """Return the member of staff who signed a request earlier; raise `Refused` if the right has ended."""
+        state = self.access.sequencer.state
+        author = judge_author(state.authority, key, day=hour // _HOURS_A_DAY, index=state.size)
+        if isinstance(author, Violation):
+            raise Refused((author,))
+        return author
 
     def _find_unconfirmed(
         self, asked: SignedRequest, author: Author, number: str, hour: int
@@ -246,6 +292,16 @@ class PaperRequests:
             return self.access.portfolio(pseudonym)
         text = Sentence("only a clerk of the pupil's school can enter a family's form")
         raise Refused((violation("record.scope", text),))
+
+
+def _salts_of(request: Envelope) -> Random:
+    """Return a source of the salts for a request's record. They are as secret as the request's nonce.
+
+    With these salts a request that is sent again after a loss gives the same record hash. So a later form
+    that takes the record back by its hash still finds the record.
+    """
+    numbers = count()
+    return lambda size: sha256(_SALT_DOMAIN + request.raw + bytes([next(numbers)])).digest()[:size]
 
 
 def is_consent_of_slip(act: Record) -> bool:

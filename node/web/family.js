@@ -34,7 +34,7 @@ function show(isFirst) {
 
 function whose() {
   const parts = [tab.child, schoolName()].filter(Boolean);
-  if (tab.seen) parts.push(t("year of study {level}", {level: tab.seen.pupil.level}));
+  if (tab.seen && !tab.seen.waits) parts.push(t("year of study {level}", {level: tab.seen.pupil.level}));
   if (tab.slipNumber) parts.push(t("slip {number}", {number: tab.slipNumber}));
   const whole = parts.map((part) => part.replace(/ /g, "\u00a0")); // a line breaks between them only
   document.getElementById("whose").textContent = whole.join(" · ") || t("School records of your child");
@@ -230,6 +230,7 @@ function slipPage() {
           t("You will see marks, awards, and who looked at them. You need a pen."),
           t("Not your child? Do not open it: give the slip back to the school.")
         ),
+        ...restores(tab.state),
         ...(digitsOfOthers()
           ? [
               ...paragraphs(t("The digits of your other slip open this one too: write them on it. If somebody else may know them, get new digits.")),
@@ -240,6 +241,8 @@ function slipPage() {
       ];
     case "opened":
       return typeDigits();
+    case "restored":
+      return [...said(t("The slip is not ready yet")), ...restores(tab.state), ...paragraphs(t("Try again in a few days."))];
     case "waits":
       return said(
         t("The slip is not ready yet"),
@@ -321,8 +324,10 @@ async function withDigits(form) {
     await lookWith(typedDigits(form));
   } catch (problem) {
     if (problem.code !== "node.unreadable") throw problem;
+    const [restore] = (tab.state.restores || []).slice(-1);
     throw new Wrong(
-      t("These digits do not belong to slip {number}. Compare both with your slip.", {number: tab.slipNumber}),
+      t("These digits do not belong to slip {number}. Compare both with your slip.", {number: tab.slipNumber}) +
+        (restore ? " " + t("If you took new digits shortly before {day}, try the old ones.", {day: dayText(restore.on)}) : ""),
       form.elements.digits
     );
   }
@@ -497,6 +502,7 @@ const AWARDS = ["contest_award", "sport_award", "gto_badge"];
 
 function home() {
   if (!tab.seen) return start();
+  if (tab.seen.waits) return waitingPage();
   const {pupil, records} = tab.seen;
   const marks = records.filter((record) => record.kind === "subject_result");
   const awards = records.filter((record) => AWARDS.includes(record.kind) && record.state === "live");
@@ -506,6 +512,7 @@ function home() {
     ...(pupil.left_on
       ? paragraphs(t("Left this school on {day}. This slip still works. The new school gives a slip of its own.", {day: dayText(pupil.left_on)}))
       : []),
+    ...restores(tab.seen),
     ...wishesToErase(),
     ...shorterRetention(),
     ...news(),
@@ -530,6 +537,51 @@ function home() {
     buttons(button(t("Finish"), finish)),
     ...paragraphs(t("“Finish” makes this page forget your digits and all that it showed."))
   ].filter(Boolean);
+}
+
+// The node may have forgotten what the family said, and cannot know what that was.
+function restores(answer) {
+  return (answer.restores || []).map(({on, since}) =>
+    el(
+      "div",
+      {class: "asks"},
+      ...paragraphs(
+        t("The school's computer was restored on {day}.", {day: dayText(on)}),
+        since
+          ? t("Please repeat what you did here since {day}: it may be lost.", {day: dayText(since)})
+          : t("Please repeat what you did here before: it may be lost.")
+      )
+    )
+  );
+}
+
+// Until the school has sent everything again, the node shows no record and takes only a no.
+function waitingPage() {
+  const {key, records} = tab.seen;
+  const wish = (act) => el("li", {}, wishText(act) + " ", suspendedNote(act), link(t("Undo"), () => visit(() => undo(act))));
+  return [
+    heading(tab.child || t("Records of your child")),
+    ...restores(tab.seen),
+    ...paragraphs(t("For a few days nothing is shown here or to outsiders, and nothing is erased. You can still say no.")),
+    ...(records.length ? [el("h2", {}, t("What the family asked for")), el("ul", {class: "plain"}, ...records.map(wish))] : []),
+    ...openLinks(),
+    key.scope === "full" ? menu([{title: t("What do you want to forbid?"), page: restrict}]) : null,
+    buttons(button(t("Finish"), finish))
+  ].filter(Boolean);
+}
+
+function suspendedNote(act) {
+  return act.is_suspended ? markNote(t("hidden; not destroyed unless you ask again") + " ") : null;
+}
+
+// The new request replaces the slip's suspended one, so that one undo is enough later.
+function askAgain(wish) {
+  const {kinds, period} = wish.fields;
+  return eraseSure(kinds, period || "", async () => {
+    await look();
+    const old = recordOf(hex(wish.record));
+    if (old.is_suspended && old.asked_by === tab.seen.key.slip) await act("withdraw", {record: wish.record});
+  });
 }
 
 function link(text, pressed) {
@@ -564,9 +616,9 @@ function newLine(record) {
 function wishesToErase() {
   const {records, key} = tab.seen;
   const open = records.filter(
-    (act) => act.state === "live" && act.asked_by !== key.slip && hides(act) && !hides(act).destroyed_on
+    (act) => act.state === "live" && act.asked_by !== key.slip && !act.is_suspended && hides(act) && !hides(act).destroyed_on
   );
-  const isMine = (kind) => records.some((act) => act.state === "live" && act.asked_by === key.slip && (act.fields.kinds || []).includes(kind));
+  const isMine = (kind) => records.some((act) => act.state === "live" && !act.is_suspended && act.asked_by === key.slip && (act.fields.kinds || []).includes(kind));
   return key.scope === "full"
     ? open
         .filter((act) => !act.fields.kinds.every(isMine))
@@ -1105,7 +1157,7 @@ function eraseYears(kinds, years) {
   );
 }
 
-function eraseSure(kinds, period) {
+function eraseSure(kinds, period, after) {
   const day = daysAfter(tab.seen.today, 7);
   const decides = (key) => key.scope === "full" && !key.is_ended && !(key.until && key.until < day); // as at the node
   const isAlone = tab.seen.keys.filter(decides).length < 2;
@@ -1129,6 +1181,7 @@ function eraseSure(kinds, period) {
     t("Erase"),
     async () => {
       await act("erase", {kinds: kinds.slice().sort(), period});
+      if (after) await after();
       done(() => [
         t("The records are hidden"),
         isAlone
@@ -1179,7 +1232,9 @@ function wishes() {
       "li",
       {},
       wishText(act) + " (" + askerText(act.asked_by) + ") ",
-      hides(act) && markNote(fate(hides(act)) + " "),
+      hides(act) && (suspendedNote(act) || markNote(fate(hides(act)) + " ")),
+      act.is_suspended && tab.seen.key.scope === "full" ? link(t("Ask again"), () => visit(() => askAgain(act))) : null,
+      act.is_suspended ? " " : null,
       mayUndo(act) && link(t("Undo"), () => visit(() => undo(act)))
     );
   return [el("h2", {}, t("What the family asked for")), el("ul", {class: "plain"}, ...acts.map(wish))];

@@ -98,6 +98,8 @@ function problemText(problem) {
       return t("No answer came from the school's computer. Check the connection to the internet, then try again.");
     case "busy":
       return t("The school's computer is busy. Try again in a few minutes.");
+    case "node.undecided":
+      return t("Try again in a few days.");
     case "undone":
       return t("No answer came, and so far nothing was done. You can try again.");
     case "node.unreadable":

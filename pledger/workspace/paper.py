@@ -9,10 +9,11 @@ import os
 from collections.abc import Mapping
 from dataclasses import dataclass
 from datetime import date
+from functools import partial
 from typing import Any
 
 from ledger.errors import Malformed
-from ledger.records.erasure import SlipEvent, slip_event
+from ledger.records.erasure import slip_event
 from ledger.records.paper import CONFIRM, NUMBER_DIGITS, pseudonym_of
 from ledger.records.record import parse_pair
 from ledger.records.record_types import RecordSchema
@@ -29,10 +30,11 @@ from ledger.records.slip import draw_digits
 from ledger.records.vocabulary import PURPOSES
 from ledger.sentence import Sentence, joined
 from pledger.errors import Usage
-from pledger.protocol.signed_request import ask_staff
+from pledger.protocol.signed_request import OfStaff, ask_staff
 from pledger.spoken import text
 from pledger.workspace.hidden import note_slip_events
 from pledger.workspace.pupil import Pupil
+from pledger.workspace.restore import ask_and_keep
 from pledger.workspace.session import Session
 from pledger.workspace.sharing import SharingTerms, grouped
 
@@ -71,15 +73,16 @@ class UnconfirmedRequest:
     """The day on the family's form; empty without a form."""
     scan: bytes | None = None
     """SHA-256 of the scanned form; None without a form."""
-    event: SlipEvent | None = None
-    """What this computer has to remember after the confirmation, to check erasures."""
+    request: Envelope | None = None
+    """The colleague's signed request; None for a misfiled record."""
 
 
 def enter(session: Session, pupil: Pupil, name: str, **arguments: Any) -> EnteredRequest:
     """Send a family's request from a paper form (``name``, such as "erase") to the node; raise
     `ProblemAnswer` if it is refused."""
     arguments["pseudonym"] = pupil.pseudonym
-    entered = _parse_answer(_ask(session, name, **arguments))
+    action = OfStaff(name=name, arguments=arguments)
+    entered = _parse_answer(session.ask(partial(ask_and_keep, session.store, action, None)))
     if event := slip_event(name, arguments, session.author().now_ms):
         note_slip_events(session.store, [event])
     return entered
@@ -87,9 +90,13 @@ def enter(session: Session, pupil: Pupil, name: str, **arguments: Any) -> Entere
 
 def countersign(session: Session, waiting: UnconfirmedRequest) -> EnteredRequest:
     """Confirm a colleague's request as the second member of staff."""
-    entered = _parse_answer(_ask(session, CONFIRM, request=waiting.id))
-    if waiting.event:
-        note_slip_events(session.store, [waiting.event])
+    first = waiting.request
+    if first is None:
+        return _parse_answer(_ask(session, CONFIRM, request=waiting.id))
+    action = OfStaff(name=CONFIRM, arguments={"request": waiting.id})
+    entered = _parse_answer(session.ask(partial(ask_and_keep, session.store, action, first)))
+    if event := slip_event(first.name, first.arguments, first.created_ms):
+        note_slip_events(session.store, [event])
     return entered
 
 
@@ -112,8 +119,9 @@ def find_waiting(session: Session, number: str) -> UnconfirmedRequest:
                 wish = describe_request(request)
                 if arguments.get("action") == "withdraw":
                     wish = joined(" ", [wish, _describe_taken_back(request, rest.get("taken_back"))])
-                event = slip_event(request.name, arguments, request.created_ms)
-                return UnconfirmedRequest(id=request.id, pseudonym=pseudonym, wish=wish, event=event, **form)
+                return UnconfirmedRequest(
+                    id=request.id, pseudonym=pseudonym, wish=wish, request=request, **form
+                )
         case {"misfiled": bytes(withdrawal), "pseudonym": bytes(pseudonym), "kind": str(kind), **rest} if (
             not rest and kind in session.record_schema.kinds and withdrawal.hex().startswith(number)
         ):

@@ -13,7 +13,7 @@ entry whose receipt is not certified yet, and requires proof for each answer:
 - If the node got the leaf back from other agencies, but not the bodies, the entry is sent again for the
   bodies. The same happens with every entry, certified or not, whose bodies the node cannot decrypt any more.
 
-Without an answer from the node, and in a ledger with a single agency, everything stays as it is. No command
+Without an answer from the node everything stays as it is. No command
 fails because of this module.
 
 All keys are derived from the ledger id: the id gives the rosters, the rosters give the root keys, the root
@@ -322,6 +322,14 @@ class Renewal:
 
     findings: tuple[ReceiptFinding, ...] = ()
     stopped: LedgerError | None = None
+    is_skipped: bool = False
+    """Whether the node was asked nothing, because it shows no cards or older cards."""
+
+    @property
+    def is_complete(self) -> bool:
+        """Whether the node was asked about all entries, and has taken all contents that it lacked."""
+        is_refused = any(finding.word == "bodies_refused" for finding in self.findings)
+        return self.stopped is None and not self.is_skipped and not is_refused
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -353,24 +361,26 @@ def renew(
     cards: Cards | None,
     *,
     settle: Settle = no_register,
+    is_restored: bool = False,
 ) -> Procedure[Renewal]:
     """Fetch newer, cosigned receipts of accepted entries, resend lost entries, and return findings.
 
-    ``cards`` is None if the node did not show its cards; then nothing is asked. Errors of the node end the
+    ``cards`` is None if the node did not show its cards; then nothing is asked. The node of a single
+    agency is asked about entries only if it ``is_restored``. Errors of the node end the
     run without an exception; errors of this computer's disk are raised.
     """
     if cards is None:
-        return Renewal()
+        return Renewal(is_skipped=True)
     if (
         era_keys := cards.eras.get(target.log.name)
     ) is None or era_keys.card.log_key != target.log.public_key:
-        return Renewal()  # the node shows older keys than the workspace has
+        return Renewal(is_skipped=True)  # the node shows older keys than the workspace has
     run = _RenewalRun(outbox=outbox, target=target, cards=cards, settle=settle)
     try:
         if cards.is_missing_bodies:
             for stored in outbox.accepted_among((yield from fetch_missing())):
                 yield from _send_bodies(run, stored)
-        if len(cards.roster.agencies) > 1:
+        if len(cards.roster.agencies) > 1 or is_restored:
             for stored in outbox.uncertified():
                 yield from _renew_entry(run, stored)
     except (ProblemAnswer, Unreachable, Malformed) as error:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -11,6 +12,7 @@ from ledger.records.slip import share_of
 from ledger.verify.inventory import parse_saved
 from pledger.client.http_client import HttpClient
 from pledger.protocol.procedures import fetch_json
+from pledger.workspace.restore import ask_losses, say_resent
 from tests.browser.chromium import Browser
 from tests.browser.family_steps import (
     DIGITS_ASKED,
@@ -23,7 +25,10 @@ from tests.browser.family_steps import (
     write_down,
 )
 from tests.browser.stub_node import FAMILY_PATH
-from tests.support.agencies import Nodes, found_agencies
+from tests.support.agencies import Nodes, found_agencies, wait_for
+from tests.support.clerks import clerk_of
+from tests.support.operator_commands import ask, back_up, founded
+from tests.support.pupil_changes import at_work
 
 pytestmark = pytest.mark.slow
 
@@ -101,6 +106,41 @@ def test_an_undone_erasure_hides_nothing_and_new_digits_end_the_old_digits(
     browser.type("digits", digits)
     browser.press("Show the records", HOME)
     assert browser.complaints(but=["403"]) == []
+
+
+def test_after_a_restore_a_family_is_told_and_asks_again(
+    browser: Browser, nodes: Nodes, tmp_path: Path
+) -> None:
+    agency, seed = founded(tmp_path)["district"], os.urandom(16)
+    node = nodes.serve(agency)
+    with_slip(agency, seed)
+    address = f"{node.url}{FAMILY_PATH}#{seed.hex()}"
+    digits = open_first(browser, address)
+    begin(browser, "Erase", "What is to be erased?")
+    choose_first(browser, "Continue", "For which school year?")
+    choose_first(browser, "Continue", "Erase this?")
+    browser.press("Erase", "The records are hidden")
+    restore = back_up(agency, tmp_path / "night")
+    node.stop()
+    ask(*restore)
+    node = nodes.serve(agency)
+    wait_for(lambda: node.status()["is_sequencing"], "the new era")
+    browser.open(address)
+    type_digits(browser, digits)
+    assert "was restored on" in browser.text and "You can still say no" in browser.text
+    assert "Undo" in browser.buttons and "Math" not in browser.text
+    browser.press("What do you want to forbid?", "What do you want to forbid?")
+    choose_first(browser, "Continue", "Forbid this?")
+    browser.press("Forbid it", "It is forbidden")
+    with at_work(clerk_of(agency, tmp_path / "clerk")) as session:
+        session.ask(partial(say_resent, session.ask(ask_losses)))
+    browser.open(address)
+    type_digits(browser, digits)
+    assert "Please repeat" in browser.text and "not destroyed unless you ask again" in browser.text
+    browser.press("Ask again", "Erase this?")
+    browser.press("Erase", "The records are hidden")
+    browser.press("Back", HOME)
+    assert "Ask again" not in browser.buttons and "destroyed on" in browser.text
 
 
 def test_a_family_shares_by_a_number_and_sees_it(browser: Browser, address: str) -> None:

@@ -1,0 +1,152 @@
+"""Stores each loss after which the node may have forgotten what families said, and what has happened since.
+
+The node does not know what it has forgotten. So only facts that it learned after the newest loss lift a
+doubt: that a school's staff have sent their requests again, or that a family has asked for an erasure again.
+Each fact is a keyed hash that includes the id of the loss. A backup that was made in between therefore lifts
+no doubt about the next loss.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass
+
+from ledger import codec
+from ledger.errors import MissingData
+from ledger.origin import Place
+from ledger.records.record import PSEUDONYM_BYTES, Record
+from ledger.records.rights import MARK_BYTES
+from node.store.database import Database, Schema
+from node.store.datakeys import KeyStore
+
+SCHEMA = Schema(
+    part="losses",
+    steps=(
+        (
+            "CREATE TABLE loss (number INTEGER PRIMARY KEY, id BLOB NOT NULL UNIQUE, day INTEGER NOT NULL, "
+            "since INTEGER NOT NULL, era INTEGER NOT NULL, size INTEGER NOT NULL, is_over INTEGER NOT NULL)",
+            "CREATE TABLE since_loss (fact BLOB PRIMARY KEY) WITHOUT ROWID",
+            "CREATE TABLE waiting_school (unit TEXT PRIMARY KEY, computers INTEGER NOT NULL) WITHOUT ROWID",
+            "CREATE TABLE resent_request (request BLOB PRIMARY KEY, data_key INTEGER NOT NULL, "
+            "sealed BLOB NOT NULL) WITHOUT ROWID",
+        ),
+    ),
+)
+_CAUGHT_UP = "caught up"
+_ASKED = "asked"
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Loss:
+    """A restore, the repair of a fork, or the return to an older key database. Days count from 1970."""
+
+    id: bytes
+    """32 bytes that follow from the cause, so that no cause counts twice."""
+    day: int
+    since: int
+    """First day of which the node may have forgotten something; 0 if that may be any day."""
+    place: Place
+    """End of the log after the loss. Staff who were granted before may hold what the node lacks."""
+    is_over: bool = False
+    """Whether no known school waits any more."""
+
+
+class Losses:
+    """The losses of a node, and the facts that it has learned since the newest loss."""
+
+    def __init__(self, database: Database, data_keys: KeyStore) -> None:
+        """Use ``database``, which must have been opened with `SCHEMA`."""
+        self._database = database
+        self._keys = data_keys
+
+    def all(self) -> list[Loss]:
+        """Return all losses, the oldest first."""
+        rows = self._database.rows("SELECT id, day, since, era, size, is_over FROM loss ORDER BY number")
+        return [
+            Loss(id=name, day=day, since=since, place=Place(era, size), is_over=bool(is_over))
+            for name, day, since, era, size, is_over in rows
+        ]
+
+    @property
+    def newest(self) -> Loss | None:
+        """The last loss; None if the node never had a loss."""
+        return next(reversed(self.all()), None)
+
+    def note(self, loss: Loss) -> None:
+        """Store a loss, unless it is known. On return it is safe on disk, and every school waits.
+
+        If the loss before is not over, the new loss reaches back as far.
+        """
+        earlier = self.all()
+        if any(known.id == loss.id for known in earlier):
+            return
+        since = min([loss.since, *(known.since for known in earlier[-1:] if not known.is_over)])
+        with self._database.transaction():
+            self._database.write("DELETE FROM since_loss")
+            self._database.write(
+                "INSERT INTO loss (number, id, day, since, era, size, is_over) VALUES (?, ?, ?, ?, ?, ?, 0)",
+                (len(earlier) + 1, loss.id, loss.day, since, loss.place.era, loss.place.index),
+            )
+
+    def add_fact(self, subject: bytes, *words: bytes | str) -> None:
+        """Store a fact about ``subject``: a pseudonym, a staff key or a school's mark.
+
+        Call this inside a transaction. Without a loss nothing is stored.
+        """
+        if (loss := self.newest) is not None:
+            command = "INSERT INTO since_loss (fact) VALUES (?) ON CONFLICT (fact) DO NOTHING"
+            self._database.write(command, (self._tag(loss, subject, words),))
+
+    def has_fact(self, subject: bytes, *words: bytes | str) -> bool:
+        """Return whether `add_fact` has stored a fact since the newest loss. Without a loss all facts
+        hold."""
+        if (loss := self.newest) is None:
+            return True
+        query = "SELECT 1 FROM since_loss WHERE fact = ?"
+        return self._database.row(query, (self._tag(loss, subject, words),)) is not None
+
+    def is_waiting(self, name: bytes) -> bool:
+        """Return whether a school has not caught up yet. ``name`` is its mark, or a pupil's pseudonym."""
+        return not self.has_fact(name[:MARK_BYTES], _CAUGHT_UP)
+
+    def check_caught_up(self, pseudonym: bytes) -> None:
+        """Raise `MissingData` while the school of a pupil waits."""
+        if self.is_waiting(pseudonym):
+            raise MissingData(
+                "the node was restored, and shows nothing outside the school until the school's staff have "
+                "sent again what families asked for: try again in a few days"
+            )
+
+    def note_schools(self, caught_up: Iterable[bytes], waiting: Mapping[str, int]) -> None:
+        """End the wait of the schools with the marks ``caught_up``, and store the rest for the doctor.
+
+        ``waiting`` has the number of computers that each school waits for, by the school's code.
+        """
+        with self._database.transaction():
+            for mark in caught_up:
+                self.add_fact(mark, _CAUGHT_UP)
+            self._database.write("DELETE FROM waiting_school")
+            command = "INSERT INTO waiting_school (unit, computers) VALUES (?, ?)"
+            self._database.write_many(command, sorted(waiting.items()))
+            command = "UPDATE loss SET is_over = ? WHERE number = (SELECT max(number) FROM loss)"
+            self._database.write(command, (int(not waiting),))
+
+    def note_asked(self, act: Record) -> None:
+        """Note that a family has just asked for ``act``, inside the caller's transaction."""
+        if act.kind == "request":
+            self.add_fact(act.pseudonym, _ASKED, act.hash)
+
+    def suspended(self, records: Iterable[Record]) -> set[bytes]:
+        """Return the hashes of the requests to erase among ``records`` that are older than the newest
+        loss."""
+        requests = (record for record in records if record.kind == "request")
+        return {act.hash for act in requests if not self.has_fact(act.pseudonym, _ASKED, act.hash)}
+
+    def _tag(self, loss: Loss, subject: bytes, words: Iterable[bytes | str]) -> bytes:
+        identity = codec.encode(["since loss", loss.id, *words])
+        return self._keys.identity_tag(subject.ljust(PSEUDONYM_BYTES, b"\0"), identity)
+
+
+def waiting_schools(database: Database) -> dict[str, int]:
+    """Return the codes of the schools that wait, each with the number of computers. Needs no key."""
+    return dict(database.rows("SELECT unit, computers FROM waiting_school ORDER BY unit"))

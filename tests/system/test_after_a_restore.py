@@ -1,0 +1,394 @@
+"""A restored node neither destroys nor shows on the strength of its backup. Nodes, commands and HTTP are
+real."""
+
+from __future__ import annotations
+
+import datetime
+import os
+import shutil
+import time
+from collections.abc import Iterator
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from ledger.days import day_number
+from ledger.records.requests import MS_PER_DAY, PAPER, slip_id
+from ledger.records.slip import link_key, slip_key
+from pledger.protocol.environment import HOUR_MS
+from pledger.protocol.messages import ProblemAnswer, Procedure
+from pledger.protocol.restore import RESENT_MAX
+from pledger.protocol.signed_request import Asker, OfStaff, ask_staff, sign_as
+from pledger.workspace import sharing
+from pledger.workspace.paper import EnteredRequest, countersign, enter, find_waiting
+from pledger.workspace.restore import LOSS_REPORT, REQUESTS
+from pledger.workspace.slips import make_certificate, make_slips
+from tests.support.agencies import Agency, Nodes, ServedNode, wait_for
+from tests.support.clerks import RESULTS, Clerk, clerk_of, colleague_of, give_names, grant, stopped_node
+from tests.support.family_slips import HeldSlip, slips_of
+from tests.support.office_client import unlocked_office
+from tests.support.operator_commands import ask, back_up, founded
+from tests.support.postgres_server import PostgresServer
+from tests.support.pupil_changes import at_work
+
+pytestmark = pytest.mark.slow
+
+ALENA, TIKHON = "7a-01", "7a-02"
+MARKS = {"kinds": ["subject_result"], "period": ""}
+THREE = ("centre", "district", "sport")
+
+
+def today() -> datetime.date:
+    return datetime.datetime.now(datetime.UTC).date()
+
+
+@dataclass
+class District:
+    """A served agency with a clerk, a class with marks, and two parents who have opened their slips."""
+
+    agency: Agency
+    nodes: Nodes
+    clerk: Clerk = field(init=False)
+    node: ServedNode = field(init=False)
+
+    def __post_init__(self) -> None:
+        self.serve()
+        grant(self.agency, "clerk")
+        self.clerk = clerk_of(self.agency, self.agency.directory.with_name("clerk"))
+        self.clerk.enrol()
+        self.clerk.ask("import", "--yes", self.clerk.file("marks.csv", RESULTS))
+        self.mother, self.father = (slip.open() for slip in slips_of(self.clerk, ALENA, TIKHON))
+        self.marks = [self.mother.record("subject_result")]
+
+    def serve(self) -> None:
+        self.node = self.nodes.serve(self.agency)
+        wait_for(lambda: self.node.status()["is_sequencing"], "the node to record", 120)
+
+    def back_up(self, name: str = "night") -> tuple[object, ...]:
+        return back_up(self.agency, self.agency.directory.with_name(name))
+
+    def restore(self, command: tuple[object, ...]) -> None:
+        self.node.stop()
+        ask(*command)
+        if not (root := self.agency.directory / "keys" / "root.key").exists():
+            shutil.copy(str(command[-2]), root)
+        self.serve()
+
+    def enter(self, local_id: str, name: str, by: Clerk | None = None, **arguments: Any) -> EnteredRequest:
+        with at_work(by or self.clerk) as session:
+            return enter(session, session.known_pupil(local_id), name, **arguments)
+
+    def form(self, local_id: str, action: str, arguments: dict[str, Any], **by: Clerk) -> EnteredRequest:
+        form = {"scan": os.urandom(32), "signed_on": today().isoformat(), "slip": ""}
+        return self.enter(local_id, PAPER, action=action, arguments=arguments, **form, **by)
+
+    def bar_father(self, by: Clerk | None = None) -> None:
+        self.enter(
+            TIKHON, "end_slip", by, slip=slip_id(slip_key(self.father.seed).public_key), reason="court"
+        )
+
+    def waiting_schools(self) -> list[str]:
+        """Return what the doctor says about schools that wait."""
+        findings = ask("node", "doctor", "--dir", self.agency.directory, code=None)["findings"]
+        return [finding["detail"] for finding in findings if finding["state"] == "schools_wait"]
+
+    def marks_in_a_week(self) -> set[str]:
+        """Stop all nodes, let this node work eight days later, and return the states of Alena's marks."""
+        with stopped_node(self.agency, self.nodes) as node:
+            later_ms = int(time.time() * 1000) + 8 * MS_PER_DAY
+            node.records.enter_journal(later_ms)
+            node.records.enter_journal(later_ms + HOUR_MS)
+            return {node.stores.bodies.state(mark) for mark in self.marks}
+
+
+@pytest.fixture
+def district(tmp_path: Path, nodes: Nodes) -> District:
+    return District(founded(tmp_path)["district"], nodes)
+
+
+def confirm(colleague: Clerk, entered: EnteredRequest) -> bytes:
+    with at_work(colleague) as session:
+        return countersign(session, find_waiting(session, entered.number)).record
+
+
+def catch_up(*clerks: Clerk) -> None:
+    for clerk in clerks:
+        clerk.type("outbox", "send")
+
+
+def kinds_seen(slip: HeldSlip) -> set[str]:
+    return {record["kind"] for record in slip.ask("see").get("records", ())}
+
+
+def assert_waits(slip: HeldSlip, name: str, arguments: dict[str, Any], **signer: Any) -> None:
+    with pytest.raises(ProblemAnswer, match="the node was restored"):
+        slip.ask(name, arguments, **signer)
+
+
+@pytest.fixture(params=["alone", "three agencies", "postgres"])
+def any_district(request: pytest.FixtureRequest, tmp_path: Path, nodes: Nodes) -> Iterator[District]:
+    made = founded(tmp_path, THREE if request.param == "three agencies" else ("district",))
+    agency = made.pop("district")
+    for other in made.values():
+        nodes.serve(other)
+    if request.param == "postgres":
+        server: PostgresServer = request.getfixturevalue("postgres")
+        server.keep(agency.directory)
+    yield District(agency, nodes)
+    nodes.end()
+
+
+def test_an_undone_erasure_and_a_barred_parent_do_not_come_back(any_district: District) -> None:
+    district, mother, father = any_district, any_district.mother, any_district.father
+    erasure = mother.ask("erase", MARKS)["record"]
+    backup = district.back_up()
+    mother.ask("withdraw", {"record": erasure})
+    district.bar_father()
+    district.restore(backup)
+
+    assert kinds_seen(father) == set()
+    assert district.waiting_schools() == ["school-1 (computers to hear from: 1)"]
+    catch_up(district.clerk)
+    assert district.waiting_schools() == []
+    assert father.ask("see") == {"ended": 1, "stolen": 0}
+    seen = mother.ask("see")
+    assert [restore["on"] for restore in seen["restores"]] == [today().isoformat()]
+    [mark] = [record for record in seen["records"] if record["kind"] == "subject_result"]
+    assert (mark["is_hidden"], mark["destroyed_on"]) == (1, "")
+    with unlocked_office(district.clerk.home) as office:
+        assert "Сказкина Алёна, 7а: an erasure is suspended" in office.get("classes")
+    assert district.marks_in_a_week() == {"held"}
+
+
+def test_a_family_that_asks_again_has_its_records_destroyed(district: District) -> None:
+    district.mother.ask("erase", MARKS)
+    district.restore(district.back_up())
+    assert_waits(district.mother, "erase", MARKS)
+    catch_up(district.clerk)
+    district.mother.ask("erase", MARKS)
+    catch_up(district.clerk)
+    assert LOSS_REPORT.read(district.clerk.store).suspended == ()
+    assert district.marks_in_a_week() == {"erased"}
+
+
+def test_while_a_school_waits_its_slips_only_say_no_and_nothing_leaves_it(district: District) -> None:
+    mother, clerk, until = district.mother, district.clerk, today() + datetime.timedelta(days=30)
+    [unopened] = slips_of(clerk, "7b-01")
+    consent, number = mother.allow("subject_result", to="district", purpose="admission", until=until)
+    no = mother.ask("restrict", {"scope": "recording"})["record"]
+    with at_work(clerk) as session:
+        address = make_certificate(session, session.known_pupil(ALENA), district.marks)
+        assert sharing.query(session, number, "district")["records"]
+    visitor = link_key(bytes.fromhex(address.partition("#")[2]))
+    district.restore(district.back_up())
+
+    link = {"key": os.urandom(32), "sealed_name": b"", "records": district.marks[0], "is_paper": 0}
+    assert_waits(mother, "link", link | {"until": day_number(until)})
+    assert_waits(mother, "award", {"record": district.marks[0], "lang": "en"})
+    assert_waits(mother, "withdraw", {"record": no})
+    assert_waits(mother, "shown", {}, signer=visitor)
+    assert unopened.ask("slip_state", signer=slip_key(unopened.seed))["state"] == "restored"
+    with pytest.raises(ProblemAnswer, match="the node was restored"):
+        unopened.open()
+    with at_work(clerk) as session:
+        with pytest.raises(ProblemAnswer, match="the node was restored"):
+            sharing.query(session, number, "district")
+        with pytest.raises(ProblemAnswer, match="the node was restored"):
+            make_certificate(session, session.known_pupil(ALENA), district.marks)
+    assert kinds_seen(mother) == {"consent"}
+    mother.ask("withdraw", {"record": consent})
+    assert kinds_seen(mother) == set()
+    district.father.ask("restrict", {"scope": "showing"})
+
+    catch_up(clerk)
+    assert mother.ask("shown", signer=visitor)["records"]
+    assert "restriction" in kinds_seen(district.father)
+    unopened.open()
+
+
+def test_each_school_waits_for_all_its_own_clerks(district: District) -> None:
+    """A teacher, and a clerk who was granted after the restore, neither hold a school up nor end its wait."""
+    agency, colleague = district.agency, colleague_of(district.clerk)
+    grant(agency, "other", unit="school-2")
+    grant(agency, "teacher", role="subject_teacher", kinds=("subject_result",))
+    backup = district.back_up()
+    district.bar_father(by=colleague)
+    district.restore(backup)
+    catch_up(district.clerk, colleague_of(district.clerk, "new"))
+    assert district.waiting_schools() == [
+        "school-1 (computers to hear from: 1), school-2 (computers to hear from: 1)"
+    ]
+    assert kinds_seen(district.father) == set()
+    catch_up(colleague)
+    assert district.waiting_schools() == ["school-2 (computers to hear from: 1)"]
+    assert "subject_result" in kinds_seen(district.mother)
+    assert district.father.ask("see")["ended"]
+    catch_up(clerk_of(agency, agency.directory.with_name("other"), "other", unit="school-2"))
+    assert ask("node", "doctor", "--dir", agency.directory)["healthy"]
+
+
+def test_forms_and_slips_come_back_from_several_computers_in_any_order(district: District) -> None:
+    """A teacher holds the only copy of a second parent's slip. An undo names a record that was forgotten."""
+    agency, clerk, colleague = district.agency, district.clerk, colleague_of(district.clerk)
+    grant(agency, "teacher", role="subject_teacher", kinds=("subject_result",))
+    teacher = clerk_of(agency, agency.directory.with_name("teacher"), "teacher")
+    give_names(clerk, teacher)
+    backup = district.back_up()
+    with at_work(clerk) as session:
+        pupils = [session.known_pupil(ALENA)]
+        _, [further] = make_slips(session, pupils, holder="guardian", scope="full", with_further=True)
+    confirm(teacher, further.entered)
+    erasure = confirm(colleague, district.form(TIKHON, "erase", MARKS))
+    confirm(clerk, district.form(TIKHON, "withdraw", {"record": erasure}, by=colleague))
+    for _ in range(RESENT_MAX + 1):
+        slips = slips_of(clerk, "7b-01")
+        district.enter("7b-01", "end_slip", slip=slip_id(slip_key(slips[0].seed).public_key), reason="court")
+    district.restore(backup)
+
+    catch_up(clerk, colleague)
+    assert district.waiting_schools() == ["school-1 (computers to hear from: 1)"]
+    catch_up(teacher)
+    assert district.waiting_schools() == []
+    assert len(district.mother.ask("see")["keys"]) == 2
+    assert not any(record["is_hidden"] for record in district.father.ask("see")["records"])
+    assert slips[0].ask("slip_state", signer=slip_key(slips[0].seed))["state"] == "ended"
+
+
+def test_two_staff_confirm_the_list_of_slips_if_a_computer_is_lost(district: District) -> None:
+    first, second = colleague_of(district.clerk, "first"), colleague_of(district.clerk, "second")
+    backup = district.back_up()
+    district.bar_father()
+    district.restore(backup)
+    catch_up(first, second)
+
+    def confirm_list(clerk: Clerk) -> str:
+        with unlocked_office(clerk.home) as office:
+            assert "Families can only say no" in office.get("classes")
+            listed = office.press("Show the slips")
+            return listed + office.press("Confirm")
+
+    for _ in range(2):
+        said = confirm_list(first)
+        assert "Небывалов Тихон" in said and "a colleague has to confirm" in said
+    district.bar_father(by=second)
+    said = confirm_list(second)
+    assert "Небывалов Тихон" not in said and "a colleague has to confirm" in said
+    assert "work again" in confirm_list(first)
+    assert "subject_result" in kinds_seen(district.mother)
+    assert district.waiting_schools() == []
+
+
+@pytest.mark.parametrize("is_waiting", [True, False])
+def test_a_second_restore_doubts_everything_again(district: District, is_waiting: bool) -> None:
+    """The second backup is made while the school waits for the colleague, or after the wait."""
+    colleague = colleague_of(district.clerk)
+    district.restore(district.back_up())
+    catch_up(district.clerk)
+    if not is_waiting:
+        catch_up(colleague)
+        district.mother.ask("erase", MARKS)
+    backup = district.back_up("next-night")
+    district.bar_father()
+    district.restore(backup)
+    catch_up(colleague)
+    assert kinds_seen(district.father) == set()
+    catch_up(district.clerk)
+    assert district.father.ask("see")["ended"]
+    assert district.waiting_schools() == []
+    assert district.marks_in_a_week() == {"held"}
+
+
+def test_a_database_that_was_copied_back_by_hand_is_doubted(district: District, tmp_path: Path) -> None:
+    data = district.agency.directory / "data"
+    erasure = district.mother.ask("erase", MARKS)["record"]
+    district.node.stop()
+    shutil.copytree(data, tmp_path / "copy")
+    district.serve()
+    district.mother.ask("withdraw", {"record": erasure})
+    grant(district.agency, "colleague")
+    district.node.stop()
+    shutil.copytree(tmp_path / "copy", data, dirs_exist_ok=True, ignore=shutil.ignore_patterns("*.signed"))
+    ask("era", "open", "--dir", district.agency.directory, "--reason", "key_stolen", "--yes")
+    district.serve()
+    assert kinds_seen(district.father) == set()
+    catch_up(district.clerk)
+    assert district.marks_in_a_week() == {"held"}
+
+
+def test_a_new_era_that_loses_nothing_lets_nobody_wait(district: District) -> None:
+    district.mother.ask("erase", MARKS)
+    district.node.stop()
+    ask("era", "open", "--dir", district.agency.directory, "--reason", "key_stolen", "--yes")
+    district.serve()
+    assert district.father.ask("see")["restores"] == []
+    assert district.marks_in_a_week() == {"erased"}
+
+
+def test_an_older_key_database_is_a_loss(district: District, tmp_path: Path) -> None:
+    """The end of the slip is still stored, but cannot be decrypted."""
+    keys = district.agency.directory / "data" / "keys.db"
+    district.node.stop()
+    shutil.copy(keys, tmp_path / "keys.db")
+    district.serve()
+    district.bar_father()
+    district.node.stop()
+    shutil.copy(tmp_path / "keys.db", keys)
+    district.serve()
+    assert kinds_seen(district.father) == set()
+    catch_up(district.clerk)
+    assert district.father.ask("see")["ended"]
+    district.node.stop()
+    district.serve()
+    assert "subject_result" in kinds_seen(district.mother)
+
+
+def test_without_its_keys_the_node_lets_no_barred_parent_open_the_slip_again(district: District) -> None:
+    """The printed slip comes back with the clerk's entries, but the node has forgotten who opened it."""
+    agency, printed = district.agency, slip_key(district.father.seed)
+    district.bar_father()
+    district.node.stop()
+    root = shutil.move(agency.directory / "keys" / "root.key", agency.directory.parent)
+    ask("restore", "--dir", agency.directory, "--root-key", root, "--yes")
+    district.serve()
+    staff = ("--role", "clerk", "--school", "school-1", "--kinds", "all", "--until", "2099-01-01")
+    ask(
+        "staff", "grant", district.clerk.key, *staff, "--from", "2024-01-01", "--agency-dir", agency.directory
+    )
+    catch_up(district.clerk)
+    assert district.father.ask("slip_state", signer=printed)["state"] == "ended"
+    state = district.mother.ask("slip_state", signer=slip_key(district.mother.seed))
+    assert (state["state"], state["restores"]) == ("ready", [{"on": today().isoformat(), "since": ""}])
+
+
+def test_staff_cannot_misuse_the_sending_again(district: District) -> None:
+    colleague = colleague_of(district.clerk)
+    grant(district.agency, "other", unit="school-2")
+    other = clerk_of(district.agency, district.agency.directory.with_name("other"), "other", unit="school-2")
+    backup = district.back_up()
+    district.bar_father()
+    district.restore(backup)
+    [kept] = REQUESTS.read(district.clerk.store).values()
+    again = {"requests": [[list(kept.first), None]]}
+
+    def refusal(clerk: Clerk, name: str, arguments: dict[str, Any]) -> str:
+        with at_work(clerk) as session, pytest.raises(ProblemAnswer) as caught:
+            session.ask(lambda asker: ask_staff(name, arguments, asker))
+        return str(caught.value)
+
+    assert "only the last signer" in refusal(colleague, "resend", again)
+    assert "only staff of the school" in refusal(other, "slips", {"school": "school-1"})
+    assert "restored again" in refusal(colleague, "resent", {"loss": bytes(32)})
+    assert "has changed" in refusal(colleague, "confirm_slips", {"school": "school-1", "digest": bytes(32)})
+    ending = OfStaff(name="end_slip", arguments=kept.envelopes()[0].arguments)
+    with at_work(colleague) as session:
+
+        def backdated(asker: Asker) -> Procedure[dict[str, Any]]:
+            old = sign_as(ending, replace(asker, now_ms=asker.now_ms - 30 * MS_PER_DAY))
+            return ask_staff("resend", {"requests": [[[old.raw, old.signature], None]]}, asker)
+
+        with pytest.raises(ProblemAnswer, match="signed anew"):
+            session.ask(backdated)
+    catch_up(district.clerk)
+    assert "already" in refusal(district.clerk, "resend", again)
