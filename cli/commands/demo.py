@@ -404,6 +404,7 @@ def _fork_and_repair(run: DemoRun, ledger_id: str) -> dict[str, Any]:
     # the other agencies adopt the new card, each by an entry in its own log
     sizes = {agency: size + 1 for agency, size in sizes.items()} | {"district": 1 + moved}
     run.pledger("outbox send --home district-clerk")  # gives the node the record that the backup lacked
+    run.pledger("outbox send --home district-clerk-2")  # the school's families wait for each of its clerks
     after = kept + _wait_until_certified(run, sizes)["district"]
     before = kept + moved + rejected
     sizes_of_log = {"evidence_bytes": evidence, "entries_before": before, "entries_after": after}
