@@ -139,6 +139,8 @@ class Losses:
     def suspended(self, records: Iterable[Record]) -> set[bytes]:
         """Return the hashes of the requests to erase among ``records`` that are older than the newest
         loss."""
+        if self.newest is None:
+            return set()
         requests = (record for record in records if record.kind == "request")
         return {act.hash for act in requests if not self.has_fact(act.pseudonym, _ASKED, act.hash)}
 
