@@ -29,6 +29,8 @@ SCHEMA = Schema(
             "CREATE TABLE waiting_school (unit TEXT PRIMARY KEY, computers INTEGER NOT NULL) WITHOUT ROWID",
             "CREATE TABLE resent_request (request BLOB PRIMARY KEY, data_key INTEGER NOT NULL, "
             "sealed BLOB NOT NULL) WITHOUT ROWID",
+            "CREATE TABLE resent_proof (name BLOB PRIMARY KEY, school BLOB NOT NULL, "
+            "data_key INTEGER NOT NULL, sealed BLOB NOT NULL) WITHOUT ROWID",
         ),
     ),
 )

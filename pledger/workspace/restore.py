@@ -2,7 +2,7 @@
 
 Entries come back by `pledger.workspace.receipts`. Forms, further slips and the ends of slips are no entries
 of this workspace: the node writes their records. So each such request is kept here, and the school's slips
-wait until the node has them all again (`node.records.restore`).
+wait until the node has them all again (`node.records.restore`). The proofs of finished erasures go back too.
 """
 
 from __future__ import annotations
@@ -11,11 +11,13 @@ from collections.abc import Iterator, Sequence
 from typing import Any
 
 from ledger import codec
+from ledger.records.erasure import ErasureProof
 from ledger.records.paper import pseudonym_of
 from ledger.records.requests import Envelope
 from pledger.protocol.messages import ProblemAnswer, Procedure, is_refusal
 from pledger.protocol.restore import RESENT_MAX, LossReport, Resend, ResendAnswer, SlipList, StaffRequest
 from pledger.protocol.signed_request import Asker, OfStaff, ask_staff, send_signed, sign_as
+from pledger.workspace.hidden import PROOFS
 from pledger.workspace.sealed import SealedStore, SealedTable, SealedValue
 
 REQUESTS = SealedTable("staff_requests", bytes, StaffRequest)
@@ -66,6 +68,16 @@ def resend(requests: Sequence[StaffRequest], asker: Asker) -> Procedure[list[byt
     answer = codec.typed(ResendAnswer, (yield from ask_staff("resend", arguments, asker)), "resend")
     unrecorded = (request for index, request in enumerate(requests) if index in answer.open)
     return [pseudonym_of(request.envelopes()[0]) for request in unrecorded]
+
+
+def kept_proofs(store: SealedStore) -> list[ErasureProof]:
+    """Return all proofs of finished erasures that the node has given to this workspace."""
+    return [proof for proofs in PROOFS.read(store).values() for proof in proofs]
+
+
+def resend_proof(proof: ErasureProof, asker: Asker) -> Procedure[None]:
+    """Send the proof of an erasure back, so that the node destroys the records again."""
+    yield from ask_staff("resend", codec.plain(Resend(proofs=(proof,))), asker)
 
 
 def say_resent(report: LossReport, asker: Asker) -> Procedure[None]:

@@ -15,6 +15,7 @@ from typing import Any
 import pytest
 
 from ledger.days import day_number
+from ledger.records import family
 from ledger.records.requests import MS_PER_DAY, PAPER, slip_id
 from ledger.records.slip import link_key, slip_key
 from pledger.protocol.environment import HOUR_MS
@@ -171,6 +172,25 @@ def test_a_family_that_asks_again_has_its_records_destroyed(district: District) 
     catch_up(district.clerk)
     assert LOSS_REPORT.read(district.clerk.store).suspended == ()
     assert district.marks_in_a_week() == {"erased"}
+
+
+@pytest.mark.parametrize("is_due", [True, False])
+def test_what_was_destroyed_after_the_backup_is_destroyed_again(
+    district: District, monkeypatch: pytest.MonkeyPatch, is_due: bool
+) -> None:
+    """The backup knows nothing of the request. A proof whose deadline is not over destroys nothing."""
+    backup = district.back_up()
+    monkeypatch.setattr(family, "DAYS_TO_ERASE", 0 if is_due else 7)
+    district.mother.ask("erase", MARKS)
+    with stopped_node(district.agency, district.nodes) as node:
+        assert node.records.requests.families.erase_due(day_number(today()) + 7) == 1
+    district.serve()
+    catch_up(district.clerk)
+    district.restore(backup)
+    catch_up(district.clerk)
+    assert ("subject_result" in kinds_seen(district.mother)) != is_due
+    assert "subject_result" in kinds_seen(district.father)
+    assert district.marks_in_a_week() == {"erased" if is_due else "held"}
 
 
 def test_while_a_school_waits_its_slips_only_say_no_and_nothing_leaves_it(district: District) -> None:
