@@ -183,6 +183,9 @@ def test_what_was_destroyed_after_the_backup_is_destroyed_again(
     monkeypatch.setattr(family, "DAYS_TO_ERASE", 0 if is_due else 7)
     district.mother.ask("erase", MARKS)
     with stopped_node(district.agency, district.nodes) as node:
+        with node.stores.database.transaction():
+            node.stores.journal.set_entry_made(0)  # the hourly entry is due
+        node.records.enter_journal(int(time.time() * 1000))
         assert node.records.requests.families.erase_due(day_number(today()) + 7) == 1
     district.serve()
     catch_up(district.clerk)
