@@ -258,7 +258,7 @@ def _is_complete(
     def is_in_time(time_ms: int) -> bool:
         return day_of(min(time_ms, _YEAR_2100_MS) // MS_PER_DAY).isoformat() <= due
 
-    records = held.known | {after.hash: after for _, after in held.ended.values()}
+    records = {**held.known, **{after.hash: after for _, after in held.ended.values()}}
     slips = {
         name
         for name, copy in copies.items()

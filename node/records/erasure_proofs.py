@@ -45,7 +45,7 @@ class ErasureProofs:
         hashes = {record.hash for record in doomed}
         requests = (act for act in held.live.values() if act.kind == "request" and is_in_force(act, held))
         acts = [act for act in requests if any(record.hash in hashes for record in held.to_erase(act))]
-        records = held.known | {after.hash: after for _, after in held.ended.values()}
+        records = {**held.known, **{after.hash: after for _, after in held.ended.values()}}
         keys = [record for record in records.values() if record.kind == KEY_KIND]
         names = tuple(record.hash for record in (*keys, *acts))
         kinds = tuple(sorted({record.kind for record in doomed}))
