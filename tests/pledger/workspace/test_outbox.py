@@ -103,7 +103,7 @@ def test_an_entry_is_kept_and_read_back_whole(sender: Sender) -> None:
     changes = (change(pupil(), after=enrolment()), change(pupil(1), before=enrolment(1)))
     full = refused(accepted(replace(stored, changes=changes, number=7), b"receipt"), "record.date: no")
     sender.outbox.put(full)
-    assert sender.outbox.entries() == [full]
+    assert Outbox(store_in(sender.folder)).entries() == [full]
     assert full.label_of(stored.records[0].hash) == "list.csv row 2"
 
 
