@@ -132,6 +132,16 @@ def test_a_clerk_works_on_in_the_new_era_and_sees_nothing_but_a_note(town: Town,
     verify_proofs(town, colleague, tmp_path / "colleague-proofs", [lone])
 
 
+def test_a_workspace_from_an_older_backup_follows_the_new_era_at_once(town: Town, tmp_path: Path) -> None:
+    backup = clerk_in(town).ask("staff", "backup", tmp_path)["backup"]
+    fork(town)
+    open_era(town)
+    wait_era(town)
+    restored = Clerk(town.district, "clerk", tmp_path / "new computer")
+    assert restored.ask("staff", "restore", backup)["entries"] == 1
+    assert restored.workspace.target().log.name == SECOND
+
+
 def verify_proofs(town: Town, clerk: Clerk, tmp_path: Path, entries: list[str]) -> None:
     """Assert that proofs of the entries hold at the level certified, by file and over the network."""
     ledger = ("--ledger", town.district.world.ledger_id.hex())
