@@ -27,6 +27,7 @@ from tests.support.memory_ledger import HOUR, asked_by, key, portfolio_of, recor
 from tests.support.school import (
     ANNA,
     BORIS,
+    CERTIFICATE,
     SHARED,
     OfficeStaff,
     Parent,
@@ -38,6 +39,7 @@ from tests.support.school import (
     odd_record,
     opened,
     slip_of,
+    two_parents,
 )
 from tests.support.staff_requests import HOUR_MS, MS_PER_DAY, NOW_MS, Person, take
 
@@ -222,6 +224,40 @@ def test_no_parent_binds_a_pupil_of_age(office: OfficeStaff, school: School, par
     for act in said:
         assert isinstance(act, dict) and isinstance(anna.ask("withdraw", record=act["record"]), dict)
     assert isinstance(anna.ask("allow", **SHARED), dict) and school.shows_marks()
+
+
+def test_no_parents_old_form_destroys_the_records_of_a_pupil_of_age(
+    office: OfficeStaff, school: School, parent: Parent
+) -> None:
+    """The mother has never agreed to the father's form. Her slip ends, and Anna's lapses unopened."""
+    assert isinstance(office.both(office.clerk.form(ERASE)), dict)
+    office.later(1)
+    come_of_age(office)
+    for days in (2, 370):
+        office.later(days)
+    assert school.node.stores.bodies.state(ANNA[2].hash) == "held"
+    anna = office.clerk.form(ERASE, "own", signed_on="2027-09-09")
+    assert isinstance(office.both(anna), dict)
+    office.later(377)
+    assert school.node.stores.bodies.state(ANNA[2].hash) == "erased"
+
+
+def test_a_request_that_was_carried_out_in_part_still_waits_for_the_rest(
+    office: OfficeStaff, school: School
+) -> None:
+    """The father asks for marks and certificates, the mother only for marks. Later her slip is ended."""
+    certificate = record("certificate", number=80, **CERTIFICATE, date="2026-09-02")
+    school.take(school.agency.entry([certificate], number=80))
+    mother, father = two_parents(school)
+    father.ask("erase", kinds=["certificate", "subject_result"], period="")
+    office.later(1)
+    mother.ask("erase", **ERASE["arguments"])
+    office.later(8)
+    states = school.node.stores.bodies.state
+    assert (states(ANNA[2].hash), states(certificate.hash)) == ("erased", "held")
+    end_slip(school, key_record(school, mother), office.clerk.now_ms)
+    office.later(38)
+    assert states(certificate.hash) == "erased"
 
 
 def test_each_parent_can_undo_an_objection_to_the_same_record(school: School, parent: Parent) -> None:
