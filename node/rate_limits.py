@@ -37,7 +37,8 @@ STRANGER_BYTES = Rate(per_second=2e6, burst=64e6)
 STRANGER_BATCHED = Rate(per_second=200.0, burst=512.0)
 """Submissions in batches from a network without a known key. Each takes up to a millisecond."""
 LOG_REQUESTS = Rate(per_second=2_000.0, burst=40_000.0)
-"""Reads of a log by all clients together: 88 nodes that fetch the log at once."""
+"""Reads of a log by all known keys together: 88 nodes that fetch the log at once. All strangers together have
+as many again, so that they cannot keep the witnesses out."""
 STRANGER_REFUSALS = Rate(per_second=1.0, burst=16.0)
 """Refused submissions of a network without a known key. Beyond them its submissions do not go first."""
 ADDRESS_TIME = Rate(per_second=0.5, burst=30.0)
@@ -153,5 +154,5 @@ class Limits:
         if not pause and body_bytes:
             pause = (self._bytes if is_known else self._strangers).spend(asker, body_bytes, now)
         if not pause and log is not None:
-            pause = self._logs.spend(log, 1, now)
+            pause = self._logs.spend((log, is_known), 1, now)
         return pause

@@ -49,6 +49,13 @@ def test_an_auditor_of_a_million_entries_is_not_hindered() -> None:
     assert flood[-1] > 0 and not bounds.pause_s("auditor", "a/1", 0, 0.0)
 
 
+def test_strangers_do_not_use_up_the_reads_of_a_log_that_witnesses_need() -> None:
+    bounds = Limits()
+    for address in range(5):
+        flood = [bounds.pause_s(address, "a/1", 0, 0.0, is_known=False) for _ in range(9_000)]
+    assert flood[-1] > 0 and not bounds.pause_s("north", "a/1", 0, 0.0)
+
+
 def test_bodies_are_charged_by_their_bytes() -> None:
     bounds = Limits()
     sent = 0
