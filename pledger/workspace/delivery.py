@@ -4,7 +4,8 @@
 responses, so tests can run it without a network. After a refusal there are two cases:
 
 - All refused records are recorded already with the same content. They are dropped and reported as "already
-  recorded"; the rest is signed again and sent. So a list can be imported twice without harm.
+  recorded"; the rest is signed again and sent. So a list can be imported twice without harm. Nothing
+  is dropped from an entry that once had a receipt, because this may be the last copy of a logged record.
 - Anything else: the entry is kept as refused, with all reasons. The node has recorded nothing.
 
 Without a connection, or if the node cannot accept entries now, the remaining entries wait. An entry counts as
@@ -253,7 +254,7 @@ def _handle_answer(
             if not is_refusal(answer.problem.status):
                 raise
             equal = equal_records(answer.problem, stored)
-            if not equal:
+            if not equal or stored.receipt is not None:
                 kept = refused(stored, reason_of(answer.problem))
                 outbox.update(kept)
                 return Outcome(signed=signed, stored=kept, known=tuple(known_records), problem=answer.problem)

@@ -9,6 +9,9 @@ record destroyed, and if one of these holds on that day:
 Without proof the record stays hidden until a person decides (`Erasures.keep`, `Erasures.destroy`). A record
 that the node no longer calls destroyed is shown again. The node is asked for a proof once, when it first
 names the record.
+
+A request that still waits comes without proof. It hides a record too, unless a law requires the record, and
+never destroys it.
 """
 
 from __future__ import annotations
@@ -23,7 +26,8 @@ from ledger.log.leaf import parse_leaf
 from ledger.log.proven_grants import proven_rights
 from ledger.records.erasure import DAYS_HIDDEN, Copy, ErasureProof, Knowledge, proven_records
 from ledger.records.record import Record
-from ledger.records.requests import MS_PER_DAY
+from ledger.records.record_types import RecordSchema, applied_kind
+from ledger.records.requests import KEY_KIND, MS_PER_DAY
 from ledger.records.retention import SeenSchema, last_day
 from ledger.tlog.proof import parse_proof
 from pledger.errors import Usage
@@ -73,6 +77,15 @@ class Case:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class Applied:
+    """Numbers of records, as the result of `Erasures.hide`."""
+
+    requested: int = 0
+    """Records that are hidden from now on, because the node says that a parent has asked to erase them."""
+    shown_again: int = 0
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class Judged:
     """Numbers of records, as the result of `Erasures.judge`."""
 
@@ -115,6 +128,7 @@ class Erasures:
 
     store: SealedStore
     outboxes: tuple[Outbox, ...]
+    record_schema: RecordSchema
     now_ms: int
 
     @property
@@ -140,8 +154,8 @@ class Erasures:
         """Return the ids of the entries whose destroyed records the node has to name again in each answer."""
         return {reported.entry_id for reported in HIDDEN.read(self.store).reported.values()}
 
-    def hide(self, asked: Collection[bytes], destroyed: Set[bytes], requested: Set[bytes]) -> int:
-        """Hide exactly the records that the node names; return the number of records that are shown again.
+    def hide(self, asked: Collection[bytes], destroyed: Set[bytes], requested: Set[bytes]) -> Applied:
+        """Hide the records that the node names, and show the others again.
 
         ``asked`` are the ids of the entries in the question. ``requested`` are records that a parent has
         asked to erase.
@@ -156,16 +170,17 @@ class Erasures:
             new = {name for name in destroyed - reported.keys() if SETTLED.get(self.store, name) is None}
         held = self._find(new)
         reported |= {name: self._report(held[name], held) for name in new & held.keys()}
-        after = HiddenRecords(requested=frozenset(requested), reported=reported)
+        required = self._required_by_law(requested - before.requested)
+        after = HiddenRecords(requested=frozenset(requested - required), reported=reported)
         if after == before and not new:
-            return 0
+            return Applied()
         undone = before.hashes().union(before.reported) - after.hashes().union(after.reported)
         undone &= self._find(undone).keys()
         with self.store.writing():
             SETTLED.put(self.store, dict.fromkeys(new - held.keys(), False))
             SHOWN_AGAIN.put(self.store, dict.fromkeys(undone, self.now_ms))
             HIDDEN.write(self.store, after)
-        return len(undone)
+        return Applied(requested=len(after.requested - before.requested), shown_again=len(undone))
 
     def judge(self, trust: Trust, fetch_proofs: Callable[[Sequence[bytes]], list[ErasureProof]]) -> Judged:
         """Look for proofs of the hidden records, and destroy the proven records whose time is over.
@@ -197,8 +212,12 @@ class Erasures:
         }
         justified = {name: report for name, report in judged.items() if report.verdict != "unproven"}
         due = {name for name, report in justified.items() if self._is_due(report)}
-        hidden = replace(hidden, reported={**hidden.reported, **judged})
-        destroyed = self._destroy(hidden, due | (chosen.keys() - held.keys()))
+        # A record is absent after an interrupted destruction, but also if the node refuses its entry now.
+        absent = chosen.keys() - held.keys()
+        interrupted = {name for name in absent if chosen[name].verdict in ("proven", "expired")}
+        unfounded = absent - interrupted
+        reported = {name: report for name, report in hidden.reported.items() if name not in unfounded}
+        destroyed = self._destroy(replace(hidden, reported=reported | judged), due | interrupted)
         return Judged(proven=len(justified) - len(due), destroyed=destroyed)
 
     def cases(self, names: Iterable[str] | None = None) -> list[Case]:
@@ -235,6 +254,18 @@ class Erasures:
             SETTLED.put(self.store, dict.fromkeys(doomed, True))
             HIDDEN.write(self.store, replace(hidden, reported=reported))
         return count
+
+    def _required_by_law(self, names: Set[bytes]) -> set[bytes]:
+        """Return those of the records that no family can have erased, not even as an earlier version."""
+        held, required, erasable = self._find(names), set[bytes](), set[bytes]()
+        for name in names & held.keys():
+            record = held[name].record
+            kind = self.record_schema.kinds.get(record.kind)
+            if kind is not None and applied_kind(kind, record.fields).basis == "law":
+                required.add(name)
+            else:
+                erasable.update(version.record.hash for version in _versions(held[name], held))
+        return required - erasable
 
     def _is_due(self, report: Reported) -> bool:
         return self.today >= report.hidden_day + DAYS_HIDDEN
@@ -289,15 +320,22 @@ class Erasures:
         return {name for name, report in reports.items() if proven.issuperset((name, *report.earlier))}
 
     def _knowledge(self, pseudonyms: Set[bytes], trust: Trust) -> dict[bytes, Knowledge]:
-        """Collect what this computer knows about some pupils without the node."""
+        """Collect what this computer knows about some pupils without the node.
+
+        A slip counts in any state, or the node could get rid of it by refusing its entry afterwards.
+        """
         if not pseudonyms:
             return {}
         copies = {pseudonym: list[Copy]() for pseudonym in pseudonyms}
         index = self.outboxes[0].index  # of the own and the colleagues' entries
-        accepted = [held for held in index.records(pseudonyms) if held.state in ("accepted", "certified")]
-        summaries = index.summaries({held.entry_id for held in accepted})
+        counted = [
+            held
+            for held in index.records(pseudonyms)
+            if held.state in ("accepted", "certified") or held.record.kind == KEY_KIND
+        ]
+        summaries = index.summaries({held.entry_id for held in counted})
         authors = {entry.entry_id: entry.summary.author for entry in summaries}
-        for held in accepted:
+        for held in counted:
             copy = Copy(record=held.record, author=authors[held.entry_id], signed_ms=held.signed_ms)
             copies[held.record.pseudonym].append(copy)
         shown_again_ms, events = SHOWN_AGAIN.read(self.store), SLIP_EVENTS.read(self.store)

@@ -8,6 +8,7 @@ from dataclasses import replace
 from typing import Any
 
 from ledger.records.record import Record
+from ledger.sentence import Sentence
 from pledger.answer import Answer, Part, Table, cell_problem
 from pledger.drafts.cells import shown_value
 from pledger.drafts.rows import LOCAL_ID, UNIT_FIELD, Draft, Row, draft_row
@@ -148,9 +149,15 @@ def remark_others(remark: Callable[[str], None], delivery: Delivery, entries: Se
         if outcome.signed.entry_id in entry_ids:
             continue
         name = outcome.signed.entry_id.hex()[:16]
-        if outcome.problem is None:
+        if outcome.known:
+            text = Sentence(
+                "entry {entry}, which had waited, has records that the node calls recorded already. They "
+                "were dropped here: {records}"
+            )
+            remark(say(text, entry=name, records=len(outcome.known)))
+        if outcome.problem is None and outcome.stored is not None:
             remark(say("entry {entry}, which had waited, is recorded now", name))
-        else:
+        elif outcome.problem is not None:
             detail = (
                 f"{outcome.problem.code}: {translated_under(outcome.problem.code, outcome.problem.detail)}"
             )

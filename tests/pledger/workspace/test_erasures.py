@@ -22,6 +22,7 @@ from node.records.read import RecordAccess
 from node.records.requests import RequestRouter
 from node.store.records import BodyStore
 from pledger.workspace.hidden import PROOFS
+from pledger.workspace.outbox import refused
 from pledger.workspace.paper import countersign, enter, find_waiting
 from pledger.workspace.session import erasures_of
 from pledger.workspace.slips import make_slips
@@ -173,6 +174,63 @@ def test_a_node_cannot_leave_out_the_slip_that_a_colleague_has_made(
 
     proof_by_node(monkeypatch, without_father)
     assert UNPROVEN in news(clerk) and UNPROVEN in news(colleague)
+
+
+def refuse_again(clerk: Clerk, name: bytes) -> None:
+    """Store what follows if the node calls the accepted entry with this record lost, and then refuses it."""
+    with at_work(clerk) as session:
+        entries = session.outbox.entries(with_hidden=True)
+        [entry] = [entry for entry in entries if any(record.hash == name for record in entry.records)]
+        session.outbox.update(refused(entry, "lost"))
+
+
+def test_a_node_cannot_leave_out_a_slip_by_refusing_it_afterwards(
+    clerk: Clerk, deputy: Clerk, clock: MovedClock, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    mother = slips_of(clerk, "7a-01")[0].open()
+    [printed] = live_records(clerk, "family_key")
+    for parent in (mother, further_slip(clerk, deputy)):
+        parent.ask("erase", MARKS)
+    clock.later(DAYS_TO_ERASE)
+    refuse_again(clerk, printed.hash)
+    hers = (slip_key(mother.seed).public_key, family_key(mother.seed, mother.digits).public_key)
+
+    def without_mother(proof: ErasureProof) -> ErasureProof:
+        records = tuple(
+            parts
+            for parts in proof.records
+            if parts[0] != printed.owner_part and not any(key in parts[0] for key in hers)
+        )
+        assert len(records) == 3
+        return structs.replace(proof, records=records)
+
+    proof_by_node(monkeypatch, without_mother)
+    assert UNPROVEN in news(clerk)
+
+
+def test_a_node_that_refuses_a_hidden_correction_afterwards_wipes_no_earlier_version(
+    clerk: Clerk, clock: MovedClock
+) -> None:
+    clerk.type("correct", mark_of(clerk, "5").hex(), "value=3", "--yes")
+    before, correction = stored(clerk), mark_of(clerk, "3")
+    with lying_node(correction):
+        assert UNPROVEN in news(clerk)
+        refuse_again(clerk, correction)
+        clock.later(1)
+        news(clerk)
+    assert stored(clerk) == before
+
+
+def test_a_node_that_invents_requests_hides_nothing_in_silence_and_no_enrolment(
+    clerk: Clerk, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """A request that waits for the other parent comes without proof, and can hide a record for years."""
+    everything, enrolments = sorted(stored(clerk)), live_records(clerk, "enrolment")
+    monkeypatch.setattr(RecordAccess, "hidden", lambda *_: everything)
+    told = "a parent has asked to erase them: 2"
+    assert told in news(clerk) and told not in news(clerk)
+    assert marks(clerk) == [] and live_records(clerk, "enrolment") == enrolments != []
+    assert told in " ".join(clerk.type("outbox", "hidden").stderr.split())
 
 
 def test_a_request_that_was_seen_undone_proves_nothing(clerk: Clerk, clock: MovedClock) -> None:

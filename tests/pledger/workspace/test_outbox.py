@@ -27,6 +27,7 @@ from pledger.workspace.outbox import (
     refused,
 )
 from pledger.workspace.sealed import SealedStore
+from pledger.workspace.submit import remark_others
 from tests.ledger.records.test_portfolio import withdrawal
 from tests.pledger.workspace.test_register import change, enrolment, pupil
 from tests.support.damaged_bytes import flipped, truncated
@@ -386,6 +387,23 @@ def test_a_list_imported_twice_adds_nothing_and_leaves_nothing_behind(sender: Se
     [outcome] = delivery.outcomes
     assert (outcome.stored, len(outcome.known)) == (None, 4)
     assert sender.outbox.entries() == []
+
+
+def test_a_node_cannot_make_us_drop_an_entry_for_which_it_gave_a_receipt(sender: Sender) -> None:
+    """The node has called the entry lost and has refused it. Now it calls the records recorded already."""
+    [stored] = sender.sign(2)
+    sender.outbox.let_wait([refused(accepted(stored, b"receipt"), "lost")])
+    sender.send(repetition(hashes(stored.records)))
+    [kept] = sender.outbox.entries()
+    assert (kept.state, kept.receipt, kept.records) == ("refused", b"receipt", stored.records)
+
+
+def test_the_clerk_is_told_that_an_earlier_entry_was_dropped(sender: Sender) -> None:
+    [stored] = sender.sign(2)
+    delivery, _ = sender.send(repetition(hashes(stored.records)))
+    said = list[str]()
+    remark_others(said.append, delivery, ())
+    assert len(said) == 1 and "dropped here: 2" in said[0]
 
 
 def test_records_that_a_colleague_records_during_the_second_signing_are_dropped_too(sender: Sender) -> None:
