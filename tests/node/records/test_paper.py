@@ -252,7 +252,8 @@ def test_a_request_that_was_carried_out_in_part_still_waits_for_the_rest(
     father.ask("erase", kinds=["certificate", "subject_result"], period="")
     office.later(1)
     mother.ask("erase", **ERASE["arguments"])
-    office.later(8)
+    for days in (2, 8):
+        office.later(days)
     states = school.node.stores.bodies.state
     assert (states(ANNA[2].hash), states(certificate.hash)) == ("erased", "held")
     end_slip(school, key_record(school, mother), office.clerk.now_ms)

@@ -251,9 +251,9 @@ def test_a_lying_node_gets_only_records_destroyed_whose_last_day_is_over(
     """Marks are kept for five years, enrolments longer."""
     before, expired = stored(clerk), {mark_of(clerk, "4"), mark_of(clerk, "5")}
     with lying_node():
-        clock.later(5 * 365)
+        clock.later(5 * 365 - 3)  # the clock began up to two days after the marks were signed
         assert "last day" not in news(clerk)
-        clock.later(3)
+        clock.later(6)
         assert stored(clerk) == before
         clock.later(DAYS_HIDDEN)
         assert "2 records were destroyed" in news(clerk) and stored(clerk) == before - expired
