@@ -131,7 +131,7 @@ def judge_saved(
     log = read_log(source, ledger_id, rosters, agencies.pop(), progress)
     broken = log.broken()
     for place, raw in log.leaves():
-        notes.take(place, raw, is_valid=place not in broken)
+        notes.add_leaf(place, raw, is_valid=place not in broken)
     system_keys = {key for placed in log.authority.cards for key in placed.card.system_keys}
     for file in files.values():
         check_saved(file, system_keys, notes)

@@ -55,7 +55,7 @@ def parse_policy(text: str) -> Policy:
         words = line.split("#", 1)[0].split()
         try:
             if words:
-                reader.take(words)
+                reader.add_line(words)
         except Malformed as error:
             raise Malformed("policy line {number}: {problem}", number, error) from None
     if reader.quorum is None:
@@ -88,7 +88,7 @@ class _PolicyParser:
         self._free: set[str] = set()
         """Names of witnesses and groups that are not yet a member of a group."""
 
-    def take(self, words: list[str]) -> None:
+    def add_line(self, words: list[str]) -> None:
         """Add the log, witness, group or quorum that a policy line defines; raise `Malformed` if invalid."""
         match words:
             case ["log", vkey] | ["log", vkey, _]:

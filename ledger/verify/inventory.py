@@ -215,7 +215,7 @@ class LogNotes:
         self.days: dict[tuple[int, bytes], int] = {}
         """The day of the last leaf below a state."""
 
-    def take(self, place: Place, raw: bytes, *, is_valid: bool) -> None:
+    def add_leaf(self, place: Place, raw: bytes, *, is_valid: bool) -> None:
         """Read the next leaf: note the position of a wanted entry, and the era and day of a wanted log state.
 
         A leaf that breaks a rule counts only for the Merkle root.

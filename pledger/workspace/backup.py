@@ -68,7 +68,7 @@ def make_backup(session: Session, folder: Path) -> Path:
     own_key, now = session.signer.public_key, session.now()
     # The secret comes before the news. So each record that was erased before the secret's time is gone here.
     number, secret = session.ask(lambda asker: ask_backup_secret(own_key, None, asker))
-    if secret is None or not session.hear_of_families():
+    if secret is None or not session.fetch_family_news():
         raise Undone("the node did not say which records are erased, so no backup was made: try again later")
     check_database(session.workspace, session.store)
     workspace = session.workspace

@@ -272,7 +272,7 @@ class ColleagueFileSummary:
     """Local ids of the new pupils."""
 
 
-def take_file(
+def add_file(
     session: Session, data: bytes, named: bytes = b"", *, sharing: Collection[bytes] | None = None
 ) -> ColleagueFileSummary:
     """Read a colleague's file and store the new entries and names; return what was new.
@@ -308,7 +308,7 @@ def take_file(
 def take_missing(
     session: Session, file: ColleagueFile, colleague: Colleague | None = None, *, is_own: bool = False
 ) -> ColleagueFileSummary:
-    """Store the entries and pupils of a file that this workspace lacks; raise as `take_file`.
+    """Store the entries and pupils of a file that this workspace lacks; raise as `add_file`.
 
     Known pupils change only if ``colleague`` has changed them, or if the file ``is_own``.
     """
@@ -451,7 +451,7 @@ def exchange(session: Session) -> int:
         return 0
     count = _take_all(session, _subfolder(folder, own_key), sharing)
     if count:
-        session.hear_of_families()
+        session.fetch_family_news()
     for colleague in read_colleagues(session.store).all:
         if colleague.key in sharing:
             updated = _write_for_colleague(session, colleague, _subfolder(folder, colleague.key))
@@ -509,7 +509,7 @@ def _take_all(session: Session, folder: Path, sharing: Collection[bytes]) -> int
         except StoreError:  # too large, not readable or deleted just now; the next file may be fine
             continue
         with suppress(Malformed, VerificationError):
-            count += take_file(session, data, sharing=sharing).entries
+            count += add_file(session, data, sharing=sharing).entries
             signature = session.signer.sign(_READ_DOMAIN + hashlib.sha256(data).digest())
             replace_file(path.with_suffix(_READ_SUFFIX), signature, mode=PUBLIC_MODE)
             remove_files(path)

@@ -64,7 +64,7 @@ def record_drafts(
     pupils_before = session.register.pupils
     session.settle(settled)
     entries = session.sign(drafts, records)
-    session.keep(entries, named)
+    session.store_entries(entries, named)
     answer = deliver(session, entries, drafts, offline=offline)
     left_count = sum(
         bool(pupil.left) and not old.left

@@ -30,7 +30,7 @@ def read_wishes(store: SealedStore) -> Wishes:
     return _WISHES.read(store)
 
 
-def keep_wishes(store: SealedStore, wishes: Wishes) -> int:
+def store_wishes(store: SealedStore, wishes: Wishes) -> int:
     """Store which records families dispute; return the count of new disputes."""
     try:
         before = read_wishes(store)

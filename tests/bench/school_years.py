@@ -114,7 +114,7 @@ def _record(
     for file, records in lists:
         labels = [f"{file} row {2 + row}" for row in range(len(records))]
         entries += sign_records(records, labels, session.author())
-    session.keep(entries, named)
+    session.store_entries(entries, named)
     delivery = session.send()
     assert not session.outbox.waiting(with_refused=True), (delivery.stopped, delivery.outcomes[:1])
     return [entry.entry_id for entry in entries]

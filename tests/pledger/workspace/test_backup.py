@@ -134,10 +134,10 @@ def test_an_erasure_that_the_damaged_file_knew_applies_to_the_backup(
     backup = back_up(clerk, stick)
     erase_fives(clerk, nodes)
     with at_work(clerk) as session:
-        session.hear_of_families()
+        session.fetch_family_news()
         [case] = cases_in(HIDDEN.read(session.store))
         erasures_of(session).destroy([case])
-        session.hear_of_families()
+        session.fetch_family_news()
     with clerk.store.writing() as database:
         database.execute("UPDATE entries SET sealed = x'00'")
     clerk.type("staff", "restore", backup)
@@ -226,7 +226,7 @@ def test_without_news_of_erasures_nothing_is_saved_or_put_back(
     clerk: Clerk, stick: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     backup = back_up(clerk, stick)
-    monkeypatch.setattr(Session, "hear_of_families", lambda _: False)
+    monkeypatch.setattr(Session, "fetch_family_news", lambda _: False)
     assert "no backup was made" in clerk.type("staff", "backup", stick, code=None).stderr
     shutil.rmtree(clerk.home)
     assert "Nothing was put back" in clerk.type("staff", "restore", backup, code=None).stderr

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from pledger.errors import ListRefused, Usage
-from pledger.workspace.colleagues import file_for, take_file
+from pledger.workspace.colleagues import add_file, file_for
 from pledger.workspace.database import writing
 from pledger.workspace.file_import import school_of
 from pledger.workspace.import_memory import ImportMemory
@@ -204,7 +204,7 @@ def test_a_lost_outbox_is_made_good_by_enrolling_again(new_clerk: Clerk, nodes: 
         database.execute("DELETE FROM entries")
     assert new_clerk.register().pseudonyms() == {}
     with at_work(new_clerk) as session:
-        take_file(session, data)
+        add_file(session, data)
     go_online(new_clerk, nodes)
     assert new_clerk.enrol()["recorded"] == 0
     assert new_clerk.enrol("--again")["recorded"] == 6
