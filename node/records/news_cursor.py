@@ -53,8 +53,10 @@ class NewsCursors:
         return erased.records + erased.misfiled
 
     def _format(self, position: JournalPosition) -> bytes:
-        """Return a hash of everything for which the cursor holds, followed by the encrypted position."""
+        """Return a keyed hash of everything for which the cursor holds, followed by the encrypted
+        position."""
         scopes = sorted(grant.scope for grant in self.author.grants)
         valid_for = [*position, scopes, self.day, self.access.sequencer.origin.era]
-        digest = hashlib.sha256(codec.encode(valid_for)).digest()
+        name = hashlib.sha256(codec.encode(valid_for)).digest()
+        digest = self.access.data_keys.masked(name, bytes(_DIGEST_BYTES))  # keyed: no guess can be tried
         return digest + self.access.data_keys.masked(digest, position.position.to_bytes(_POSITION_BYTES))

@@ -40,6 +40,7 @@ from pledger.protocol.messages import ProblemAnswer, ProblemDocument, Procedure,
 from pledger.protocol.procedures import check_receipt, submit
 from pledger.protocol.signed_request import (
     Asker,
+    NewsCursor,
     Query,
     ask_check,
     ask_keys,
@@ -434,6 +435,8 @@ def blank(value: object) -> object:
             return blank([value.kind, value.period, value.fields])
         case ProblemDocument():
             return [value.status, value.code, blank(value.detail)]
+        case NewsCursor():
+            return blank([value.since, list(value.quiet)])
         case Mapping():
             return {blank(name): blank(inner) for name, inner in value.items() if name != "position"}
         case list() | tuple():
