@@ -9,20 +9,28 @@ import shutil
 import time
 from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
+from functools import partial
 from pathlib import Path
 from typing import Any
 
 import pytest
 
 from ledger.days import day_number
+from ledger.origin import Place
 from ledger.records import family
+from ledger.records.erasure import ErasureProof
 from ledger.records.requests import MS_PER_DAY, PAPER, slip_id
+from ledger.records.rights import mark_of
 from ledger.records.slip import link_key, slip_key
+from node.records.repeated_erasures import RepeatedErasures
+from node.store.losses import Loss
 from pledger.protocol.environment import HOUR_MS
 from pledger.protocol.messages import ProblemAnswer, Procedure
 from pledger.protocol.restore import RESENT_MAX
-from pledger.protocol.signed_request import Asker, OfStaff, ask_staff, sign_as
+from pledger.protocol.signed_request import Asker, OfStaff, ask_erasure_proofs, ask_staff, sign_as
 from pledger.workspace import sharing
+from pledger.workspace.backup import make_backup
+from pledger.workspace.hidden import HIDDEN, SHOWN_AGAIN
 from pledger.workspace.paper import EnteredRequest, countersign, enter, find_waiting
 from pledger.workspace.restore import LOSS_REPORT, REQUESTS
 from pledger.workspace.slips import make_certificate, make_slips
@@ -94,6 +102,21 @@ class District:
         """Return what the doctor says about schools that wait."""
         findings = ask("node", "doctor", "--dir", self.agency.directory, code=None)["findings"]
         return [finding["detail"] for finding in findings if finding["state"] == "schools_wait"]
+
+    def destroy_now(self) -> None:
+        """Let the node carry out the erasure that was just asked for, as if a week had passed."""
+        with stopped_node(self.agency, self.nodes) as node:
+            with node.stores.database.transaction():
+                node.stores.journal.set_entry_made(0)  # the hourly entry is due
+            node.records.enter_journal(int(time.time() * 1000))
+            assert node.records.requests.families.erase_due(day_number(today()) + 7) == 1
+        self.serve()
+
+    def proof_about(self, local_id: str) -> ErasureProof:
+        """Fetch the proof of an erasure, without keeping it in the workspace."""
+        with at_work(self.clerk) as session:
+            [proof] = session.ask(partial(ask_erasure_proofs, [session.known_pupil(local_id).pseudonym]))
+        return proof
 
     def marks_in_a_week(self) -> set[str]:
         """Stop all nodes, let this node work eight days later, and return the states of Alena's marks."""
@@ -182,18 +205,96 @@ def test_what_was_destroyed_after_the_backup_is_destroyed_again(
     backup = district.back_up()
     monkeypatch.setattr(family, "DAYS_TO_ERASE", 0 if is_due else 7)
     district.mother.ask("erase", MARKS)
-    with stopped_node(district.agency, district.nodes) as node:
-        with node.stores.database.transaction():
-            node.stores.journal.set_entry_made(0)  # the hourly entry is due
-        node.records.enter_journal(int(time.time() * 1000))
-        assert node.records.requests.families.erase_due(day_number(today()) + 7) == 1
-    district.serve()
+    district.destroy_now()
     catch_up(district.clerk)
     district.restore(backup)
     catch_up(district.clerk)
     assert ("subject_result" in kinds_seen(district.mother)) != is_due
     assert "subject_result" in kinds_seen(district.father)
     assert district.marks_in_a_week() == {"erased" if is_due else "held"}
+
+
+def loss_in(days: int, *, since: int) -> Loss:
+    """Return a loss that is ``days`` days ahead, of all that happened from ``since`` days ahead."""
+    day = day_number(today())
+    return Loss(id=bytes(32), day=day + days, since=day + since, place=Place(2, 0))
+
+
+def test_a_proof_counts_only_for_an_erasure_that_the_node_can_have_forgotten(district: District) -> None:
+    backup = district.back_up()
+    district.mother.ask("erase", MARKS)
+    district.destroy_now()
+    proof, [mark] = district.proof_about(ALENA), district.marks
+    district.restore(backup)
+    with stopped_node(district.agency, district.nodes) as node:
+        erasures = RepeatedErasures(access=node.records.requests.access)
+        erasures.add_proof(proof, loss_in(30, since=29))  # the backup would know the request
+        erasures.add_proof(proof, loss_in(6, since=0))  # the family could still take the request back
+        erasures.apply_kept({mark_of("school-1")})
+        assert node.stores.bodies.state(mark) == "held"
+        erasures.add_proof(proof, loss_in(7, since=0))
+        assert node.stores.bodies.state(mark) == "erased"
+
+
+def test_who_has_seen_a_printed_slip_cannot_erase_by_a_proof(district: District) -> None:
+    """The first run of the node stands for a clerk who signs an opening and a request with the printed
+    key."""
+    clerk, result = district.clerk, RESULTS.replace("7a-01", "7b-01")
+    clerk.ask("import", "--yes", clerk.file("more.csv", result))
+    [printed] = slips_of(clerk, "7b-01")
+    backup = district.back_up()
+    printed.open().ask("erase", MARKS)
+    district.destroy_now()
+    proof = district.proof_about("7b-01")
+    district.restore(backup)
+    catch_up(clerk)
+    mark = printed.open().record("subject_result")
+    with stopped_node(district.agency, district.nodes) as node:
+        RepeatedErasures(access=node.records.requests.access).add_proof(proof, loss_in(7, since=0))
+        assert node.stores.bodies.state(mark) == "held"
+
+
+def test_a_clerks_backup_after_a_restore_brings_no_erased_record_back(
+    district: District, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
+    backup, [mark] = district.back_up(), district.marks
+    monkeypatch.setattr(family, "DAYS_TO_ERASE", 0)
+    district.mother.ask("erase", MARKS)
+    district.destroy_now()
+    catch_up(district.clerk)
+    district.restore(backup)
+    with at_work(district.clerk) as session:
+        make_backup(session, tmp_path)
+        assert mark in HIDDEN.read(session.store).hashes()
+        assert SHOWN_AGAIN.read(session.store) == {}
+
+
+def test_a_school_that_a_known_clerk_takes_over_later_does_not_wait(district: District) -> None:
+    district.restore(district.back_up())
+    catch_up(district.clerk)
+    grant(district.agency, "clerk", unit="school-2")
+    catch_up(district.clerk)
+    with stopped_node(district.agency, district.nodes) as node:
+        assert not node.stores.losses.is_waiting(mark_of("school-2"))
+
+
+def test_staff_are_told_the_way_out_if_the_same_backup_is_restored_twice(district: District) -> None:
+    """Both restores open era 2, with different keys. A workspace cannot tell which of them is the newer."""
+    backup = district.back_up()
+    district.restore(backup)
+    district.bar_father()
+    catch_up(district.clerk)
+    district.restore(backup)
+    said = district.clerk.type("outbox", "send", code=None)
+    assert "pledger era open --reason restored" in " ".join(said.stderr.split())
+    assert kinds_seen(district.father) == set()
+    district.node.stop()
+    ask("era", "open", "--dir", district.agency.directory, "--reason", "restored", "--yes")
+    district.serve()
+    catch_up(district.clerk)
+    assert district.waiting_schools() == []
+    assert district.father.ask("see")["ended"]
+    assert "subject_result" in kinds_seen(district.mother)
 
 
 def test_while_a_school_waits_its_slips_only_say_no_and_nothing_leaves_it(district: District) -> None:
