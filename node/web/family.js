@@ -1204,9 +1204,10 @@ function hides(act) {
 function fate(hidden) {
   if (hidden.destroyed_on) return t("hidden, destroyed on {day}", {day: dayText(hidden.destroyed_on)});
   const own = tab.seen.records.filter((act) => act.state === "live" && act.asked_by === tab.seen.key.slip);
-  return own.some((act) => act.kind === "request" && act.fields.kinds.includes(hidden.kind))
-    ? t("hidden; destroyed when the other parent agrees")
-    : t("hidden");
+  if (own.some((act) => act.kind === "request" && act.fields.kinds.includes(hidden.kind))) {
+    return t("hidden; destroyed when the other parent agrees");
+  }
+  return tab.seen.key.scope === "full" ? t("hidden; destroyed only if you agree") : t("hidden");
 }
 
 function wishText(act) {

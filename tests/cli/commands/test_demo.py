@@ -181,7 +181,8 @@ def test_a_family_sees_what_was_decided(demo: dict[str, Any]) -> None:
     page, private = demo["page"], demo["private"]
     if not page:
         pytest.skip("no chromium (Debian: apt install chromium chromium-driver)")
-    assert page["home"].count("hidden, destroyed on") == 3, "both awards, and the wish to erase them"
+    # Both awards, and the wish to erase them. The form no longer speaks for the slip, which was opened.
+    assert page["home"].count("hidden; destroyed only if you agree") == 3, page["home"]
     assert page["records"].count("to have something erased") == private["erasures"] == 1
     assert page["records"].count("Withdrawal of a consent") == private["withdrawals"] == 1
     assert page["looks"].splitlines().count("What for") == private["accesses"] > 0
