@@ -25,8 +25,8 @@ from ledger.verify.ledger import OTHER_LEDGER
 from ledger.verify.ledger import verify as verify_source
 from ledger.verify.proof import is_proof, verify_proof, verify_with_key
 from ledger.verify.report import Level, Report, problem_report
-from node.web.award_texts import award_texts
 from pledger.answer import Table
+from pledger.award_texts import award_texts
 from pledger.base.workers import judging_ahead, judging_on, verify_many
 from pledger.dossier.addresses import is_address, open_source
 from pledger.errors import Usage

@@ -27,7 +27,7 @@ from ledger.records.record_types import applied_kind, kept_until
 from node.records.inventories import Inventories
 from node.records.read import RecordAccess
 from node.store.database import Schema
-from node.web.award_texts import award_texts
+from pledger.award_texts import award_texts
 
 STATUS_PATH = "/award/status/"
 LIST_DAYS = 7

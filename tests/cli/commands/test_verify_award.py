@@ -13,7 +13,7 @@ import pytest
 from ledger.records import credential
 from ledger.records.credential import Award
 from ledger.tlog.note import format_vkey, verifier_of
-from node.web.award_texts import award_texts
+from pledger.award_texts import award_texts
 from pledger.base.files import replace_file
 from tests.ledger.verify.test_proof import RECORDS, shown
 from tests.support.memory_ledger import World, record
