@@ -66,7 +66,7 @@ def make_backup(session: Session, folder: Path) -> Path:
     """
     _check_folder(folder, session.workspace.home)
     own_key, now = session.signer.public_key, session.now()
-    session.hear_of_losses()
+    session.fetch_losses()
     session.resend_if_restored()  # or the node's news would bring erased records back, and into the backup
     # The secret comes before the news. So each record that was erased before the secret's time is gone here.
     number, secret = session.ask(lambda asker: ask_backup_secret(own_key, None, asker))

@@ -21,7 +21,7 @@ def read_cursor(store: SealedStore, watched: Set[bytes] = frozenset()) -> NewsCu
     return replace(cursor, quiet=cursor.quiet - watched)
 
 
-def keep_cursor(store: SealedStore, cursor: NewsCursor) -> None:
+def store_cursor(store: SealedStore, cursor: NewsCursor) -> None:
     """Store a cursor. Call this only after the news that came with it are stored."""
     if cursor != read_cursor(store):
         _CURSOR.write(store, cursor)
