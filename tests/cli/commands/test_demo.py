@@ -185,7 +185,8 @@ def test_a_family_sees_what_was_decided(demo: dict[str, Any]) -> None:
     assert page["home"].count("hidden; destroyed only if you agree") == 3, page["home"]
     assert page["records"].count("to have something erased") == private["erasures"] == 1
     assert page["records"].count("Withdrawal of a consent") == private["withdrawals"] == 1
-    assert page["looks"].splitlines().count("What for") == private["accesses"] > 0
+    assert page["looks"].splitlines().count("Answer") == private["accesses"] > 0, page["looks"]
+    assert "centre" not in page["looks"], "another parent may have signed the form that shared the awards"
     seed = demo["family"].partition("#")[2].partition("+")[0]
     secrets = {"digits": page["digits"].replace(" ", ""), "slip": seed}
     files = [path for path in Path(demo["dir"]).rglob("*") if path.is_file()]
