@@ -18,6 +18,7 @@ from ledger.records.record import Record, make_record
 from node.service.node import ERASURES_FILE, WRAPPING_KEYS_FILE
 from node.store import records
 from node.store.datakeys import KEYS_PER_ROW, SLOT_BITS
+from node.store.losses import Losses
 from node.store.wrapping_keys import GONE_AFTER_DAYS, RENEWED_AFTER_DAYS, WrappingKeys
 from pledger.base.keyfile import read_key_file
 from tests.support.agencies import PASSPHRASE
@@ -147,10 +148,16 @@ def test_a_copy_that_is_put_back_destroys_again_before_it_serves(
     assert numbers_in(with_old_log, folders(erased)[1]) == {KEPT}
 
 
+@pytest.mark.parametrize("is_loss_noted", [True, False])
 def test_an_older_copy_of_the_keys_destroys_nothing_that_a_family_kept(
-    school: School, parent: Parent, tmp_path: Path
+    school: School, parent: Parent, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, is_loss_noted: bool
 ) -> None:
-    """The old keys open the family's request to erase, but not the withdrawal of that request."""
+    """The old keys open the family's request to erase, but not the withdrawal of that request.
+
+    The noted loss suspends the request. Without that, the row that does not open still protects the records.
+    """
+    if not is_loss_noted:
+        monkeypatch.setattr(Losses, "note", lambda *_: None)
     asked = parent.ask("erase", kinds=["subject_result"], period="")
     assert isinstance(asked, dict) and school.node.records.enter_journal(NOW_MS + HOUR_MS).kept_back == 0
     backup(school, tmp_path / "copy")
