@@ -69,7 +69,7 @@ from pledger.workspace.receipts import lines_of
 from pledger.workspace.session import Session
 from pledger.workspace.settings import (
     Settings,
-    Workspace,
+    WorkspaceFolder,
     check_no_workspace,
     connect_workspace,
     make_workspace,
@@ -213,12 +213,12 @@ def restore_command(
     output.show(asdict(result) | {"damaged": result.damaged and str(result.damaged)}, *result.lines())
 
 
-def _make_new_workspace(home: Path, settings: Settings, passphrase_file: Path | None) -> Workspace:
+def _make_new_workspace(home: Path, settings: Settings, passphrase_file: Path | None) -> WorkspaceFolder:
     passphrase = take_passphrase(passphrase_file, say("the new staff key in {home}", home), is_new=True)
     return make_workspace(home, settings, passphrase, os.urandom)
 
 
-def _show_workspace(workspace: Workspace) -> None:
+def _show_workspace(workspace: WorkspaceFolder) -> None:
     """Print a workspace's public key, agency, school, node address and folder, and the user's next step."""
     settings, key = workspace.settings, workspace.public_key().hex()
     value: dict[str, Any] = {
@@ -444,7 +444,7 @@ def lost_command(key: bytes | None, since: datetime.date | None, set_aside: bool
     )
 
 
-def _find_entries_of(workspace: Workspace, lost: bytes, since: datetime.date) -> SuspectEntries | None:
+def _find_entries_of(workspace: WorkspaceFolder, lost: bytes, since: datetime.date) -> SuspectEntries | None:
     """Read the node's public log to find the entries of the lost key.
 
     Return None if the log cannot be read. The registrar can find the place later.

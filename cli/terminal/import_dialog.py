@@ -25,7 +25,7 @@ from pledger.imports.reader import read_bytes
 from pledger.imports.subjects import NOTHING
 from pledger.imports.words import plain
 from pledger.spoken import spoken, value_text
-from pledger.workspace.enrolment import Notice
+from pledger.workspace.enrolment import ShownNotice
 from pledger.workspace.file_import import ImportedFile, Preview, look_at, school_of, sign
 from pledger.workspace.import_memory import headers_of, read_import_memory
 from pledger.workspace.import_questions import answer_in_advance, answer_to, asked_of, listed, title_of
@@ -286,7 +286,7 @@ def _parse_answers(session: Session, assignments: Sequence[str]) -> Answers:
     return answers
 
 
-def _notice(options: ImportOptions) -> Notice | None:
+def _notice(options: ImportOptions) -> ShownNotice | None:
     """Return the privacy notice that families were shown (hash, day, language) from the options, or None."""
     if options.notice_file is None and options.notice_hash is None:
         return None
@@ -294,7 +294,7 @@ def _notice(options: ImportOptions) -> Notice | None:
         raise Usage("give --shown-on DATE, and either --notice-file FILE or --notice-hash HEX")
     text_hash = hash_file(options.notice_file) if options.notice_file else options.notice_hash
     assert text_hash is not None
-    return Notice(text_hash=text_hash, shown_on=options.shown_on, language=options.notice_lang)
+    return ShownNotice(text_hash=text_hash, shown_on=options.shown_on, language=options.notice_lang)
 
 
 def _read_saved(path: Path) -> SavedReading:

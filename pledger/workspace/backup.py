@@ -30,7 +30,7 @@ from pledger.workspace.hidden import HIDDEN
 from pledger.workspace.outbox import BOXES, Outbox
 from pledger.workspace.sealed import SealedStore, SealedValue
 from pledger.workspace.session import Session
-from pledger.workspace.settings import Workspace, format_settings, scratch_in
+from pledger.workspace.settings import WorkspaceFolder, format_settings, scratch_in
 
 LASTING = (
     "register",
@@ -97,7 +97,7 @@ def make_backup(session: Session, folder: Path) -> Path:
     return target
 
 
-def check_database(workspace: Workspace, store: SealedStore) -> None:
+def check_database(workspace: WorkspaceFolder, store: SealedStore) -> None:
     """Read every page and decrypt every row of a workspace's database; raise `DamagedWorkspace` for a
     fault."""
     check_pages(store.path)

@@ -39,7 +39,7 @@ from pledger.workspace.colleague_file import (
 from pledger.workspace.hidden import SETTLED, all_slip_events, note_slip_events
 from pledger.workspace.no_marks import note_no_marks, read_no_marks
 from pledger.workspace.outbox import OutboxEntry, without_hidden
-from pledger.workspace.pupil import Fact, Movement, Pupil
+from pledger.workspace.pupil import Movement, MovementFact, Pupil
 from pledger.workspace.register import merge_pupils, with_own_ids
 from pledger.workspace.sealed import SealedStore, SealedValue
 from pledger.workspace.session import Session
@@ -214,7 +214,7 @@ def names_for(session: Session, reader: bytes, classes: Collection[tuple[str, st
 
 def _with_class_only(enrolment: Movement) -> Movement:
     """Return a copy of a pupil's enrolment that keeps only school, class, stage, level and first day."""
-    wanted: tuple[Fact, ...] = ("school", "class", "stage", "level", "since")
+    wanted: tuple[MovementFact, ...] = ("school", "class", "stage", "level", "since")
     return replace(
         enrolment, facts={name: enrolment.facts[name] for name in wanted if name in enrolment.facts}
     )

@@ -79,7 +79,7 @@ def author_at(time: datetime.datetime, signer: SigningKey, ledger_id: bytes, age
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class RecordedFact:
+class KnownRecord:
     """A record that was dropped from an entry because the same fact is recorded already."""
 
     label: str
@@ -97,7 +97,7 @@ class Outcome:
     stored: OutboxEntry | None
     """The entry as it is in the outbox now; None if all of its records were recorded already."""
     index: int | None = None
-    known: tuple[RecordedFact, ...] = ()
+    known: tuple[KnownRecord, ...] = ()
     problem: ProblemDocument | None = None
 
 
@@ -246,7 +246,7 @@ def _handle_answer(
 
     If the node has some records already, sign and send the entry again without them.
     """
-    signed, known_records = stored, list[RecordedFact]()
+    signed, known_records = stored, list[KnownRecord]()
     while True:
         try:
             check_answer(response)
@@ -259,7 +259,7 @@ def _handle_answer(
                 outbox.update(kept)
                 return Outcome(signed=signed, stored=kept, known=tuple(known_records), problem=answer.problem)
             known_records += [
-                RecordedFact(
+                KnownRecord(
                     label=stored.label_of(record.hash), record=record, existing=equal[record.hash].existing
                 )
                 for record in stored.records

@@ -46,7 +46,7 @@ def family_languages(record_schema: RecordSchema) -> tuple[Language, ...]:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Notice:
+class ShownNotice:
     """The text that the families were shown before the first record, and the day."""
 
     text_hash: bytes
@@ -151,7 +151,12 @@ class Enrolment:
 
 
 def read_enrolment(
-    session: Session, rows: Iterable[Row], notice: Notice, said: Mapping[str, bool], *, again: bool = False
+    session: Session,
+    rows: Iterable[Row],
+    notice: ShownNotice,
+    said: Mapping[str, bool],
+    *,
+    again: bool = False,
 ) -> Enrolment:
     """Compare a class list with the class register; return each child's state, and drafts for new children.
 
@@ -180,7 +185,7 @@ def forget_refused(session: Session, enrolment: Enrolment) -> None:
 
 
 def _drafts(
-    session: Session, children: Iterable[ListedChild], notice: Notice
+    session: Session, children: Iterable[ListedChild], notice: ShownNotice
 ) -> tuple[list[Draft], list[CellProblem]]:
     """Draft two records for each child to enrol (notice shown, enrolment); return them and all problems."""
     drafts, problems, kinds = list[Draft](), list[CellProblem](), session.record_schema.kinds
@@ -216,7 +221,7 @@ class _ChildFinder:
         self,
         session: Session,
         before: Iterable[Pupil],
-        notice: Notice,
+        notice: ShownNotice,
         said: Mapping[str, bool],
         *,
         again: bool,

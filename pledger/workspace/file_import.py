@@ -18,7 +18,7 @@ from pledger.imports.questions import CLASS_LIST, YES, Answers, SchoolData
 from pledger.imports.reader import parse_sheets
 from pledger.imports.reading import Reading, read_file
 from pledger.imports.subjects import Subjects
-from pledger.workspace.enrolment import Enrolment, Notice, forget_refused, read_enrolment
+from pledger.workspace.enrolment import Enrolment, ShownNotice, forget_refused, read_enrolment
 from pledger.workspace.import_memory import ImportMemory, read_import_memory, write_import_memory
 from pledger.workspace.precheck import ListPlan, make_plan, record_plan
 from pledger.workspace.pupil import Pupil
@@ -35,7 +35,7 @@ class ImportedFile:
     encoding: str = ""
     sheet: str = ""
     answers: Answers = field(default_factory=dict)
-    notice: Notice | None = None
+    notice: ShownNotice | None = None
     """The notice for the families, if the file is a class list."""
     is_anew: bool = False
     """Whether remembered answers about the columns are ignored."""

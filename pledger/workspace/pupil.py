@@ -117,7 +117,7 @@ TEXT_MAX = 120
 LEVEL = re.compile(r"\d+")
 """The level at the beginning of a class name, such as ``7`` in ``7а``."""
 _FORMER = re.compile(r" \(\d{4}-\d\d-\d\d\)")
-Fact: TypeAlias = Literal[
+MovementFact: TypeAlias = Literal[
     "school", "class", "stage", "level", "since", "left", "alias_of", "slip", "slip_year"
 ]
 """What a record can say about a pupil in the class register."""
@@ -130,7 +130,7 @@ class Movement:
 
     record: bytes
     """Hash of the enrolment, transfer or alias."""
-    facts: Mapping[Fact, str]
+    facts: Mapping[MovementFact, str]
 
     def __post_init__(self) -> None:
         """Raise `Malformed` unless each fact is a single line of limited length."""
@@ -255,7 +255,7 @@ class Pupil:
         """Return whether an enrolment has the pupil's present level."""
         return movement.facts["level"] == self.level
 
-    def _fact(self, name: Fact) -> str:
+    def _fact(self, name: MovementFact) -> str:
         """Return the newest value of a fact such as "class" or "school" in the pupil's records, or ""."""
         for movement in reversed(self.movements):
             if name in movement.facts:

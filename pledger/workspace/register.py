@@ -22,7 +22,7 @@ from ledger.records.record import Record
 from ledger.records.record_types import is_misfiled, is_withdrawal
 from ledger.records.requests import KEY_KIND, number_of
 from pledger.workspace.database import Database, read_note, reading, write_note
-from pledger.workspace.pupil import Change, Fact, Movement, Pupil
+from pledger.workspace.pupil import Change, Movement, MovementFact, Pupil
 from pledger.workspace.sealed import SealedStore, SealedValue
 
 PUPILS_MAX = 100_000
@@ -277,7 +277,7 @@ def _movement_of(
     if line is None or is_withdrawal(fields):
         return None, None
     if record.kind == "alias":
-        facts: dict[Fact, str] = {"alias_of": line.local_id}
+        facts: dict[MovementFact, str] = {"alias_of": line.local_id}
         return lines.get(bytes.fromhex(fields["other_pseudonym"])), Movement(record=record.hash, facts=facts)
     if record.kind == KEY_KIND:
         number = number_of(bytes.fromhex(fields["key"]))
