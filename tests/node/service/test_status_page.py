@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from node.web.page import source_hash
+from pledger.look.style import source_hash
 from pledger.protocol.messages import Request
 from tests.support.forking_nodes import FIRST, OWNER, fork_by_restoring
 from tests.support.virtual_network import Net, Peer, net_of

@@ -1,0 +1,1 @@
+"""The look of all pages and papers: one style sheet, and the icons."""

@@ -1,0 +1,75 @@
+"""Gives every page the same style sheet and icons: the family's page, the office, and a node's own pages.
+
+They are here, and not in `node`, because a school's computer and an auditor load nothing of that package.
+The sheet needs no script, font, picture or ``style`` attribute, so a policy can allow it by its hash alone.
+"""
+
+from __future__ import annotations
+
+import base64
+import hashlib
+import json
+import re
+from collections.abc import Mapping
+from functools import cache
+from pathlib import Path
+from urllib.parse import quote
+
+from jinja2 import ChoiceLoader, DictLoader, Environment, FileSystemLoader, StrictUndefined
+
+_HERE = Path(__file__).parent
+_PART = re.compile(r"(?m)^/\* == (\w+)\b.*\n")
+"""The comment that begins a part of the style sheet, such as ``/* == office: ... */``."""
+
+
+@cache
+def style_sheet(*parts: str) -> str:
+    """Return the rules that all pages share and those of ``parts``, without comments and spaces.
+
+    The parts of ``pledger.css`` are ``family``, ``office`` and ``status``. Raises `KeyError` for another.
+    """
+    shared, *rest = _PART.split(_text_of("pledger.css"))
+    by_name = dict(zip(rest[::2], rest[1::2], strict=True))
+    plain = re.sub(r"(?s)/\*.*?\*/", "", "".join([shared, *(by_name[part] for part in parts)]))
+    return re.sub(r"\s*([{};,])\s*|(:) +", r"\1\2", plain).strip()
+
+
+@cache
+def icons() -> Mapping[str, str]:
+    """Return the SVG path of each icon, by the kind of record or another name. The grid is 24 by 24."""
+    paths: dict[str, str] = json.loads(_text_of("icons.json"))
+    return paths
+
+
+def tab_icon() -> str:
+    """Return the icon of a browser's tab, as a ``data:`` address."""
+    picture = _text_of("tab.svg").strip().replace("@wordmark@", icons()["wordmark"])
+    return "data:image/svg+xml," + quote(picture, safe="/=:")
+
+
+def source_hash(text: str) -> str:
+    """Return the hash of a script or style as a source in a Content-Security-Policy."""
+    return "sha256-" + base64.b64encode(hashlib.sha256(text.encode()).digest()).decode()
+
+
+def templates(folder: Path, *parts: str) -> Environment:
+    """Return a Jinja environment for the templates in ``folder``, which escapes every value.
+
+    A template can import the macros of ``look.html``, and include ``pledger.css``, which is `style_sheet`
+    with ``parts``.
+    """
+    sheet = "{% raw %}" + style_sheet(*parts) + "{% endraw %}"
+    shared = DictLoader({"pledger.css": sheet, "look.html": _text_of("look.html")})
+    jinja = Environment(
+        loader=ChoiceLoader([shared, FileSystemLoader(folder)]),
+        autoescape=True,
+        undefined=StrictUndefined,
+        trim_blocks=True,
+        lstrip_blocks=True,
+    )
+    jinja.globals |= {"icons": icons(), "tab_icon": tab_icon()}
+    return jinja
+
+
+def _text_of(name: str) -> str:
+    return (_HERE / name).read_text(encoding="utf-8")

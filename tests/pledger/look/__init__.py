@@ -1,0 +1,1 @@
+"""Tests of the style sheet and the icons."""
