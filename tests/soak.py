@@ -179,7 +179,7 @@ def import_marks(world: SoakRun, name: str) -> None:
     year, term, subject = FACTS[len(world.lists[name])]
     marks = [world.random.randint(2, 5) for _ in range(PUPILS)]
     rows = [f"{name}-{n:02};{year};{term};{subject};ru5;{mark};term" for n, mark in enumerate(marks)]
-    text = "\n".join(["local_id;school_year;term;subject_code;scale;value;result_type", *rows, ""])
+    text = "\n".join(["local_id;school_year;term;subject_title;scale;value;result_type", *rows, ""])
     world.lists[name].append(text)
     clerk = world.clerks[name]
     _typed(clerk, "import", clerk.file("marks.csv", text), "--yes")

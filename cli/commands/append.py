@@ -26,7 +26,7 @@ from pledger.workspace.submit import record_drafts, typed_draft
 
 @command(
     "append",
-    "pledger append subject_result --pupil 7a-01 school_year=2026/2027 term=q1 subject_code=ALG scale=ru5 "
+    "pledger append subject_result --pupil 7a-01 school_year=2026/2027 term=q1 subject_title=ALG scale=ru5 "
     "value=5 result_type=term",
 )
 @click.argument("kind_name", metavar="KIND")

@@ -58,7 +58,7 @@ def word(value: object, field: str) -> str:
 
 def subject_name(code: str) -> str:
     """Return the name of a school subject. Records write ``_`` for each space."""
-    return value_text("subject_code", code, {})
+    return value_text("subject_title", code, {})
 
 
 def mark_text(fields: Mapping[str, Any]) -> str:

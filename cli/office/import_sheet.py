@@ -178,7 +178,7 @@ def _sort_of(table: TableReading, column: Column) -> tuple[str, str]:
     if not column.field or not table.is_taken:
         return "not", translated(column.why)
     if column.field == VALUE:
-        return ("ask" if column.asks and not column.says.get("subject_code") else "take"), ""
+        return ("ask" if column.asks and not column.says.get("subject_title") else "take"), ""
     return "says", ""
 
 
@@ -186,7 +186,7 @@ def _title(column: Column) -> str:
     """Return a column's heading in the import's preview: the subject for marks, else the label of its
     field."""
     if column.field == VALUE:
-        return column.says.get("subject_code") or column.word or say("Mark")
+        return column.says.get("subject_title") or column.word or say("Mark")
     return say("Pupil") if column.field in NAME_FIELDS else field_name(column.field)
 
 

@@ -717,7 +717,7 @@ function subjectHead(subject, some) {
 
 function ofSubject(subject) {
   const some = tab.seen.records.filter(
-    ({kind, fields}) => kind === "subject_result" && valueText("subject_code", fields.subject_code) === subject
+    ({kind, fields}) => kind === "subject_result" && valueText("subject_title", fields.subject_title) === subject
   );
   return [heading(capital(subject)), ...byYear(some, (ofYear) => recordList(ofYear, ofYear.length === 1)), back()];
 }

@@ -135,7 +135,7 @@ def _is_decimal(pattern: str) -> bool:
     return re.fullmatch(pattern, "0.5") is not None and re.fullmatch(pattern, "A.5") is None
 
 
-NAMED_FIELDS = ("subject_code", "event_code", "sport_code", "programme_code", "title_code", "provider")
+NAMED_FIELDS = ("subject_title", "event_code", "sport_code", "programme_code", "title_code", "provider")
 """Fields that hold a name. People write names with spaces, and records have ``_`` instead."""
 _NO_CODE = re.compile(r"[^A-Za-zÀ-ÖØ-öø-ÿЀ-ҁҊ-ӿ0-9._/-]+")
 """Characters that names of subjects, contests or sports cannot have in a record."""

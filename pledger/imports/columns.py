@@ -39,7 +39,7 @@ marks."""
 _COUNTERS = frozenset(["№", "№ п/п", "п/п", "№п/п", "n", "nr", "#", "no", "no."])
 _BY_CELLS = (
     {*NAME_FIELDS, "class", "class_level", "letter"}
-    | {"subject_code", "term", "school_year", "date"}
+    | {"subject_title", "term", "school_year", "date"}
     | {"status", "badge", "type"}
 )
 """Fields that are recognized by the cells of a column. All other fields are recognized by the header alone.
@@ -103,7 +103,7 @@ class _Candidate(NamedTuple):
     @property
     def subject(self) -> str:
         """The subject that the header names, or ""."""
-        return self.column.says.get("subject_code", "")
+        return self.column.says.get("subject_title", "")
 
     @property
     def term(self) -> str:
@@ -145,7 +145,7 @@ class ColumnReader:
         if self.lines.ids is not None:
             columns[self.lines.ids].field = "local_id"
         if self.lines.subject_column is not None:
-            columns[self.lines.subject_column].field = "subject_code"
+            columns[self.lines.subject_column].field = "subject_title"
         for column in columns:
             answer = self._chosen_field(column)
             if answer == NOTHING:
@@ -250,8 +250,8 @@ class ColumnReader:
         if most(
             lambda text: self.subjects.find(text)[0] and not words.unknown_in(self.subjects.find(text)[1])
         ):
-            return "subject_code"
-        if called == "subject_code" and most(lambda text: not text[0].isdecimal()):
+            return "subject_title"
+        if called == "subject_title" and most(lambda text: not text[0].isdecimal()):
             return called
         says_marks = words.terms_in(header) or words.MARK.search(header) or words.FINAL.search(header)
         if called in ("term", "school_year") and not says_marks and len(texts) <= WORDS_MAX:
@@ -267,8 +267,8 @@ class ColumnReader:
         if any("task" in self.lines.above[number] for number in self.block.rows):
             _leave_out(candidates, SINGLE_TASK)
             return
-        has_subject = any(column.field == "subject_code" for column in self.columns) or all(
-            "subject_code" in self.lines.above[number] for number in self.block.rows
+        has_subject = any(column.field == "subject_title" for column in self.columns) or all(
+            "subject_title" in self.lines.above[number] for number in self.block.rows
         )
         confirmed = [candidate for candidate in candidates if self._chosen_field(candidate.column) == VALUE]
         open_candidates = [candidate for candidate in candidates if candidate not in confirmed]
@@ -307,14 +307,14 @@ class ColumnReader:
         terms = frozenset().union(*map(words.terms_in, (" ".join(column.header), *column.header)))
         years = words.years_in(header)
         header_facts = {
-            "subject_code": subject,
+            "subject_title": subject,
             "term": _single_value(terms),
             "school_year": _single_value(years),
         }
         column.says = {
             name: value for name, value in (header_facts | {**answers}).items() if value and name != "column"
         }
-        if named_by_hand := answers.get("subject_code"):
+        if named_by_hand := answers.get("subject_title"):
             subject, rest = named_by_hand, ""
         if is_said:
             return _Candidate(column, "", True)
@@ -359,7 +359,7 @@ class ColumnReader:
 
     def _import_as_marks(self, found: Sequence[_Candidate]) -> None:
         """Import the columns as marks. Ask if two share subject and term, or a header is not understood."""
-        subjects = [column.place for column in self.columns if column.field == "subject_code"]
+        subjects = [column.place for column in self.columns if column.field == "subject_title"]
         facts = [
             (*candidate.fact, _place_if_after_subject(candidate.column.place, subjects))
             for candidate in found

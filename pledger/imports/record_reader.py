@@ -25,7 +25,7 @@ from pledger.imports.words import plain
 WRONG_DAYS = Sentence("the days do not add up")
 _DAYS = ("date", "completed_on")
 _OF_MARKS = (*FACT, "scale", "result_type")
-_ASKED: Mapping[str, tuple[str, ...]] = {"contest_award": ("subject_code",)}
+_ASKED: Mapping[str, tuple[str, ...]] = {"contest_award": ("subject_title",)}
 """Optional fields that a person is asked for if the file does not state them."""
 
 
@@ -209,9 +209,9 @@ class RecordReader:
         about = self._table.about(column)
         if column.asks == "final":
             self._context.ask("column", about, column.title, (VALUE, NOTHING))
-        elif column.asks == "subject" and not column.says.get("subject_code"):
+        elif column.asks == "subject" and not column.says.get("subject_title"):
             word = column.word
-            self._context.ask("subject_code", plain(word) if word else about, word)
+            self._context.ask("subject_title", plain(word) if word else about, word)
         else:
             return True
         return False
@@ -232,7 +232,7 @@ class RecordReader:
                 return self._context.meaning(name, text, own_column.header[-1] if own_column.header else "")
         if column is not None and (header_value := column.says.get(name)):
             return header_value
-        if name == "term" and (subject := self._column_of_field("subject_code", column, reader)):
+        if name == "term" and (subject := self._column_of_field("subject_title", column, reader)):
             terms = words.terms_in(self._table.grid.filled[number][subject.place])  # such as li-alg-q1
             if len(terms) == 1:
                 return next(iter(terms))
@@ -258,7 +258,7 @@ class RecordReader:
 
     def _varies_by_column(self, name: str, column: Column, reader: ColumnReader) -> bool:
         """Return whether each column of marks may have a subject or term of its own."""
-        if name == "subject_code":
+        if name == "subject_title":
             return any(existing.field == name for existing in reader.columns)
         other_columns = [
             neighbour.says
@@ -266,7 +266,7 @@ class RecordReader:
             if neighbour is not column and neighbour.field == VALUE
         ]
         return name == "term" and any(
-            says.get("subject_code") == column.says.get("subject_code") for says in other_columns
+            says.get("subject_title") == column.says.get("subject_title") for says in other_columns
         )
 
     def _column_of_field(self, name: str, column: Column | None, reader: ColumnReader) -> Column | None:
@@ -278,7 +278,7 @@ class RecordReader:
         candidates = [candidate for candidate in reader.columns if candidate.field == name]
         if not candidates and name in _DAYS:  # the last day in the row is the end of the course
             candidates = [candidate for candidate in reader.columns if candidate.field in _DAYS]
-        if len(candidates) > 1 and column is not None and name == "subject_code":
+        if len(candidates) > 1 and column is not None and name == "subject_title":
             return next((candidate for candidate in candidates if candidate.place == column.place - 1), None)
         return candidates[0] if candidates else None
 

@@ -173,7 +173,7 @@ COLUMNS: Mapping[str, WordList] = {
         "name": """фио, ф и о, ученик*, учащ*, обучающ*, воспитанник, участник, фамилия имя*, фамилия и*,
             список класса, ребен*, student*, pupil*, name, learner, lastfirst, eleve, nom, schuler*,
             alumno*, jmeno, nazwisko i imie, leerling*""",
-        "subject_code": """предмет*, дисциплин*, код предмета, subject*, subject code, course name, course,
+        "subject_title": """предмет*, дисциплин*, код предмета, subject*, subject title, course name, course,
             fach, matiere, line item sourced id""",
         "class": """класс, класс обучения, группа класс, class, homeroom, tutor group, reg, registration form,
             form, klasse*, klas, classe, trida, unidad""",

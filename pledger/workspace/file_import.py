@@ -129,7 +129,8 @@ def school_of(session: Session, remembered: ImportMemory) -> SchoolData:
     return SchoolData(
         pupils=finder,
         subjects=Subjects(
-            remembered.words.get("subject_code", {}), _subject_names(remembered.used.get("subject_code", ()))
+            remembered.words.get("subject_title", {}),
+            _subject_names(remembered.used.get("subject_title", ())),
         ),
         kinds=session.record_schema.kinds,
         scales=frozenset(remembered.used.get("scale", ())),

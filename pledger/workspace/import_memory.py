@@ -20,9 +20,9 @@ from pledger.workspace.sealed import SealedStore, SealedValue
 
 USED_MAX = 1000
 """Most values to remember for a field. A sports federation records thousands of contests."""
-_OF_WORDS = ("subject_code", "event_code", "sport_code", "programme_code", "provider", "school")
+_OF_WORDS = ("subject_title", "event_code", "sport_code", "programme_code", "provider", "school")
 """Fields whose words mean the same in all files, and whose values are proposed again."""
-_OF_COLUMNS = ("column", "subject_code")
+_OF_COLUMNS = ("column", "subject_title")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

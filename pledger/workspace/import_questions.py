@@ -39,7 +39,7 @@ OWN_WORD = "="
 _YES_OR_NO = ("column", "rows", "final", "table")
 """Questions with the answers yes and no."""
 _OF_FILE: Mapping[str, Sentence] = {
-    "subject_code": Sentence("Which subject is it?"),
+    "subject_title": Sentence("Which subject is it?"),
     "event_code": Sentence("Which contest is it?"),
     "sport_code": Sentence("Which sport is it?"),
     "provider": Sentence("Who held the course?"),
@@ -154,7 +154,7 @@ def _word_question(
     if name in _YES_OR_NO:
         return AskedQuestion(question=question, text=_yes_no_text(question), choices=_yes_no_choices(name))
     choices = _choices(question, school, kind, today)
-    if name == VALUE or (choices and (question.about or name == "subject_code")):
+    if name == VALUE or (choices and (question.about or name == "subject_title")):
         choices = {**choices, NOTHING: say("do not import it")}
     part = kind.schema["properties"].get(name, {})
     typed: Sort = "number" if part.get("type") == "integer" else "text"
@@ -196,7 +196,7 @@ def _value_question_text(question: Question, reading: Reading) -> str:
     if mark:
         sheet = reading.tables[int(table) - 1].grid.sheet or table
         return say("Sheet «{sheet}»: {question}", sheet, translated(_OF_FILE[name]))
-    if word and name == "subject_code":
+    if word and name == "subject_title":
         return say("Which subject is «{word}»?", word)
     if question.about:
         return say("What does «{word}» mean?", word)
@@ -208,7 +208,7 @@ def _choices(question: Question, school: SchoolData, kind: Kind, today: date) ->
     """Return the answers offered for a question about an import, as value to label; none if the answer must
     be typed."""
     name = question.field
-    if name == "subject_code":
+    if name == "subject_title":
         return subject_choices(question.word, school)
     if name == "kind":
         return {kind: title_of(kind) for kind in RESULTS if kind in school.kinds}

@@ -127,7 +127,7 @@ class BusySchool:
         """Return a pupil's mark, signed by the pupil's clerk."""
         clerk, turn = number % CLIENTS, number // CLIENTS
         pupil = _pupil(clerk, turn % PUPILS_OF_CLERK)
-        fields = {"subject_code": f"s{turn // PUPILS_OF_CLERK}", "number": number}
+        fields = {"subject_title": f"s{turn // PUPILS_OF_CLERK}", "number": number}
         return self.agency.entry([mark(pupil, **fields)], by=f"clerk {clerk}", number=number)  # type: ignore[arg-type]
 
     def _grants(self, clerks: Sequence[str]) -> Submission:

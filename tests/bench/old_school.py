@@ -149,7 +149,7 @@ class RunningSchool:
 
     def _append(self) -> None:
         pupil, subject = next(self._free_marks)
-        fields = [f"school_year={YEAR}/{YEAR + 1}", f"term={TERMS[1]}", f"subject_code={subject}"]
+        fields = [f"school_year={YEAR}/{YEAR + 1}", f"term={TERMS[1]}", f"subject_title={subject}"]
         fields += ["scale=ru5", "value=5", "result_type=term"]
         self._run("append", "subject_result", "--pupil", local_id(pupil), *fields)
 
@@ -160,7 +160,7 @@ class RunningSchool:
             f"{local_id(pupil)};{YEAR}/{YEAR + 1};{term};{subject};ru5;5;term\n"
             for pupil, subject, term in marks
         )
-        head = "local_id;school_year;term;subject_code;scale;value;result_type\n"
+        head = "local_id;school_year;term;subject_title;scale;value;result_type\n"
         self._run("import", "--yes", self._clerk.file("marks.csv", head + "".join(rows)))
 
     def _run(self, *words: str | Path) -> None:

@@ -98,7 +98,7 @@ def _class_lists(count: int, year: int, term: str) -> Iterator[tuple[str, list[R
     fields |= {"scale": "ru5", "result_type": "term"}
     for first in range(0, count, CLASS_SIZE):
         marks = [
-            (number, fields | {"subject_code": subject, "value": "345"[(number + column) % 3]})
+            (number, fields | {"subject_title": subject, "value": "345"[(number + column) % 3]})
             for column, subject in enumerate(SUBJECTS if named == year else _OTHER_SUBJECTS)
             for number in range(first, first + CLASS_SIZE)
         ]

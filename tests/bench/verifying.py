@@ -105,7 +105,7 @@ def _batches(count: int, is_distinct: bool) -> list[bytes]:
             record(
                 pseudonym=f"p{row % 1000}",
                 number=row,
-                subject_code=f"s{row}" if is_distinct else f"s{row % 25}",
+                subject_title=f"s{row}" if is_distinct else f"s{row % 25}",
                 value=str(2 + row % 4),
             )
             for row in rows

@@ -270,7 +270,7 @@ def test_a_bad_list_comes_back_in_russian(home: Path) -> None:
     enrol(home)
     path = home / "results.csv"
     path.write_text(
-        "local_id;school_year;term;subject_code;scale;value;result_type\n"
+        "local_id;school_year;term;subject_title;scale;value;result_type\n"
         "7a-01;2026/2027;q1;Алгебра;ru5;=1+1;term\n7a-09;2026/2027;q1;Алгебра;ru5;4;term\n"
         "7a-01;2026/2027;q2;Алгебра;ru5;4;term\n7a-01;2026/2027;q3;Алгебра;ru5;4;term\n"
     )

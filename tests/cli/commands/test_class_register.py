@@ -175,7 +175,7 @@ def test_a_pupil_whose_enrolment_waits_is_renamed_too(clerk: Clerk) -> None:
 # Marks.
 
 MARK = "7a-02;2024/2025;q1;Алгебра;ru5;4;term"
-MARKS = "local_id;school_year;term;subject_code;scale;value;result_type"
+MARKS = "local_id;school_year;term;subject_title;scale;value;result_type"
 
 
 def test_marks_for_somebody_who_left_are_recorded_only_if_that_pupil_is_meant(clerk: Clerk) -> None:

@@ -62,7 +62,7 @@ def record_by_command(home: Path) -> int:
         "local_id;name;stage;class_level;entry_type;date\nx-1;Новичков Фома;basic;7;new;2026-09-01\n"
     )
     results.write_text(
-        "local_id;school_year;term;subject_code;scale;value;result_type\nx-1;2026/2027;q1;Алгебра;ru5;5;term\n"
+        "local_id;school_year;term;subject_title;scale;value;result_type\nx-1;2026/2027;q1;Алгебра;ru5;5;term\n"
     )
     notice = ("--notice-hash", "ab" * 32, "--shown-on", "2026-09-01")
     made = ask("import", str(roster), *notice, *words), ask("import", str(results), *words)

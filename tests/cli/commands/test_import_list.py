@@ -13,12 +13,12 @@ from tests.support.list_files import book
 from tests.support.pupil_changes import move_up
 
 LISTS = Path(__file__).parents[2] / "vectors" / "lists"
-HEAD = "local_id;school_year;term;subject_code;scale;value;result_type\n"
+HEAD = "local_id;school_year;term;subject_title;scale;value;result_type\n"
 GOOD = "7a-01;2026/2027;q1;Алгебра;ru5;5;term\n"
 BAD = "7a-02;2026/2027;q1;Алгебра;ru5;=2+3;term\n7a-02;2026/2027;q2;Алгебра;ru5;9;term\n"
 MORE = "7a-01;2026/2027;q2;Алгебра;ru5;5;term\n7a-03;2026/2027;q1;Алгебра;ru5;4;term\n"
 JOURNAL = "Ученик;Отметка за 1 четверть\nСказкина Алёна;5\nНебывалов Тихон;4\nВыдумкина Варвара;4\n"
-FACTS = ("--set=subject_code=Алгебра", "--set=school_year=2026/2027", "--set=scale=ru5")
+FACTS = ("--set=subject_title=Алгебра", "--set=school_year=2026/2027", "--set=scale=ru5")
 
 
 def imported(computer: Computer, text: str, *words: str | Path, code: int = 0) -> dict[str, Any]:
@@ -72,8 +72,8 @@ def test_a_file_without_anything_for_the_ledger_says_so(computer: Computer) -> N
 def test_missing_facts_are_asked_for_with_their_options(computer: Computer) -> None:
     problems = imported(computer, JOURNAL, code=4)["left_out"]
     asked = {problem["column"]: problem["text"] for problem in problems}
-    assert asked.keys() == {"subject_code", "school_year", "scale"}
-    assert '--set "subject_code=..."' in asked["subject_code"]
+    assert asked.keys() == {"subject_title", "school_year", "scale"}
+    assert '--set "subject_title=..."' in asked["subject_title"]
     assert imported(computer, JOURNAL, *FACTS)["waiting"] == 3
     assert {mark[1:3] for mark in computer.marks("school_year", "term", "value")} == {("2026/2027", "q1")}
 

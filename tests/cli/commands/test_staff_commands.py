@@ -53,7 +53,7 @@ ROSTER = (
     "7a-02;Небывалов Тихон;basic;7;new;2026-09-01;7а\n"
 )
 RESULTS = (
-    "local_id;school_year;term;subject_code;scale;value;result_type\n"
+    "local_id;school_year;term;subject_title;scale;value;result_type\n"
     "7a-01;2026/2027;q1;Алгебра;ru5;5;term\n"
     "7a-02;2026/2027;q1;Алгебра;ru5;4;term\n"
 )
@@ -327,7 +327,7 @@ def test_one_record_is_typed_and_shown_with_its_checked_receipt(enrolled: Comput
 
 
 def test_a_record_typed_wrongly_is_refused_before_it_is_signed(enrolled: Computer) -> None:
-    typed = ["school_year=2026/2027", "term=q1", "subject_code=Алгебра", "scale=ru5", "result_type=term"]
+    typed = ["school_year=2026/2027", "term=q1", "subject_title=Алгебра", "scale=ru5", "result_type=term"]
     for words, says in (
         (["subject_result", "--pupil", "7a-01", "value=6"], "one of 2, 3, 4, 5"),
         (["subject_result", "--pupil", "7a-99", "value=5"], "not in the class register"),

@@ -14,7 +14,7 @@ from tests.support.office_pages import open_class, open_pupil, press_record
 from tests.support.pupil_changes import join, leave
 
 VARVARA = "Выдумкина Варвара"
-COLUMNS = "local_id;school_year;term;subject_code;scale;value;result_type"
+COLUMNS = "local_id;school_year;term;subject_title;scale;value;result_type"
 
 
 @pytest.fixture(autouse=True)

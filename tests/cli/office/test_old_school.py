@@ -28,7 +28,7 @@ def marks_file(clerk: Clerk, year: int) -> Path:
         f"{local_id(pupil)};{year}/{year + 1};q1;{subject};ru5;5;term\n"
         for pupil, subject in product(range(PUPILS), TAUGHT)
     )
-    head = "local_id;school_year;term;subject_code;scale;value;result_type\n"
+    head = "local_id;school_year;term;subject_title;scale;value;result_type\n"
     return clerk.file(f"{year}.csv", head + "".join(rows))
 
 
@@ -50,7 +50,7 @@ def costs(clerk: Clerk, counts: Counter[str]) -> dict[str, tuple[int, int]]:
     fields = [
         f"school_year={YEAR}/{YEAR + 1}",
         "term=q2",
-        f"subject_code={TAUGHT[0]}",
+        f"subject_title={TAUGHT[0]}",
         "scale=ru5",
         "value=4",
     ]

@@ -12,7 +12,7 @@ from tests.support.office_pages import chosen, open_pupil, press_record
 
 ALENA, TIHON = "Сказкина Алёна", "Небывалов Тихон"
 AWARDS = (
-    "local_id;event_code;subject_code;level;status;date\n"
+    "local_id;event_code;subject_title;level;status;date\n"
     "7a-01;VSOSH;История;school;winner;2026-10-12\n"
     "7a-02;VSOSH;История;school;participant;2026-10-12\n"
 )

@@ -74,7 +74,7 @@ def test_a_correction_of_what_the_kept_branch_corrected_is_displaced() -> None:
 
 def test_a_record_that_the_move_does_not_touch_stands() -> None:
     kept, closed = two_branches()
-    one = record(number=4, subject_code="physics")
+    one = record(number=4, subject_title="physics")
     assert moved(kept, one, first(closed)) == [] and one.hash in kept.portfolio.live
 
 

@@ -513,8 +513,8 @@ def another_value_of_the_same_fact(anna: GrowingPortfolio) -> Record:
 @attack("record.identity")
 def another_value_under_a_code_with_a_russian_letter(anna: GrowingPortfolio) -> Record:
     """``phys`` and a ``рhys`` that begins with a Russian р look the same to a reader."""
-    anna.take(record(subject_code="phys"))
-    return record(number=2, subject_code="рhys", value="2")
+    anna.take(record(subject_title="phys"))
+    return record(number=2, subject_title="рhys", value="2")
 
 
 @attack("record.identity")
@@ -545,8 +545,8 @@ def test_a_conflict_names_the_existing_record_and_whether_it_is_equal() -> None:
 
 def test_the_same_mark_under_a_code_that_looks_the_same_is_recorded_already() -> None:
     anna = pupil()
-    anna.take(record(subject_code="PE"))
-    [found] = anna.judge(record(number=2, subject_code="ре"))
+    anna.take(record(subject_title="PE"))
+    [found] = anna.judge(record(number=2, subject_title="ре"))
     assert found.is_equal
 
 

@@ -34,14 +34,14 @@ TABLE = {
     "enrolment": ("org_id stage class_level entry_type date", "org_id date"),
     "transfer": ("from_org exit_type date", "from_org date"),
     "subject_result": (
-        "org_id school_year term subject_code scale value result_type",
-        "org_id school_year term subject_code result_type",
+        "org_id school_year term subject_title scale value result_type",
+        "org_id school_year term subject_title result_type",
     ),
     "attendance_summary": (
         "org_id school_year term days_possible present excused unexcused",
         "org_id school_year term",
     ),
-    "contest_award": ("event_code level status subject_code? date document_no?", "event_code level date"),
+    "contest_award": ("event_code level status subject_title? date document_no?", "event_code level date"),
     "gto_badge": ("stage badge date order_no", "stage badge"),
     "sport_award": ("sport_code level place? date", "sport_code level date"),
     "supplementary_course": (
@@ -78,7 +78,8 @@ GOOD: dict[str, dict[str, Any]] = {
     },
     "transfer": {"from_org": "school-7", "exit_type": "other", "date": "2026-10-30"},
     "subject_result": {
-        "org_id": "school-7", "school_year": "2026/2027", "term": "q1", "subject_code": "ALG", "scale": "ru5",
+        "org_id": "school-7", "school_year": "2026/2027", "term": "q1", "subject_title": "ALG",
+        "scale": "ru5",
         "value": "4", "result_type": "term",
     },
     "attendance_summary": {
@@ -86,7 +87,7 @@ GOOD: dict[str, dict[str, Any]] = {
         "excused": 2, "unexcused": 1,
     },
     "contest_award": {
-        "event_code": "VSOSH-2026", "level": "school", "status": "winner", "subject_code": "ALG",
+        "event_code": "VSOSH-2026", "level": "school", "status": "winner", "subject_title": "ALG",
         "date": "2026-10-14", "document_no": "ДИП-2026/7",
     },
     "gto_badge": {"stage": 4, "badge": "gold", "date": "2026-11-06", "order_no": "ПР-2026/41"},

@@ -136,7 +136,7 @@ def test_what_ends_a_record_ends_it_in_every_link(school: School, parent: Parent
     school.enter(corrected, number=5)
     found = link.open()
     assert isinstance(found, dict) and found["missing"] == 1
-    assert [seen["fields"]["subject_code"] for seen in found["records"]] == ["physics"]
+    assert [seen["fields"]["subject_title"] for seen in found["records"]] == ["physics"]
     no = parent.ask("restrict", scope="showing")
     assert isinstance(no, dict) and link.open() == {"ended": 1, "stolen": 0}
     parent.ask("withdraw", record=no["record"])
@@ -255,7 +255,7 @@ def test_what_a_thief_of_a_staff_key_signed_is_shown_to_nobody(
     school.take(school.agency.revoke("clerk", Place(1, before)))
     assert by_thief.open() == {"ended": 1, "stolen": 0}
     assert link.marks() == ["5"]
-    assert [seen["fields"]["subject_code"] for seen in forged.open()["records"]] == ["math"]  # type: ignore[index]
+    assert [seen["fields"]["subject_title"] for seen in forged.open()["records"]] == ["math"]  # type: ignore[index]
     assert LinkReader(school.agency, school.node, secret=secret).open() == {"ended": 1, "stolen": 0}
 
 

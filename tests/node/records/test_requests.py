@@ -162,7 +162,7 @@ def test_a_check_of_the_full_4096_records_and_more_is_answered(local: LocalAgenc
     assert [verdict.word for verdict in verdicts] == ["new"] * 4100
 
 
-@pytest.mark.parametrize("changes", [{}, {"value": "2"}, {"subject_code": "physics"}])
+@pytest.mark.parametrize("changes", [{}, {"value": "2"}, {"subject_title": "physics"}])
 def test_a_clerk_elsewhere_hears_the_same_of_a_known_child_and_of_an_unknown(
     local: LocalAgency, changes: dict[str, str]
 ) -> None:

@@ -99,7 +99,7 @@ def test_an_ordinary_new_id_is_taken(local_id: str) -> None:
 
 @pytest.mark.parametrize("cell", [datetime.date(2026, 1, 7), 10**17, "=A1", 7])
 def test_a_row_with_a_changed_id_gives_a_question_and_no_record(cell: Any) -> None:
-    rows = [["local_id", "school_year", "term", "subject_code", "scale", "value", "result_type"]]
+    rows = [["local_id", "school_year", "term", "subject_title", "scale", "value", "result_type"]]
     rows += [[local_id, "2026/2027", "q1", "Алгебра", "ru5", "5", "term"] for local_id in ("7a-01", cell)]
     found = judge(
         parse_sheets(book(rows), "list.xlsx")[0],

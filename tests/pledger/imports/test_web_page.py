@@ -49,7 +49,7 @@ def test_a_long_picture_hides_no_row() -> None:
 def test_an_attribute_moves_no_mark_into_another_column(attribute: str) -> None:
     page = f"<p>Итоговые отметки за 1 четверть 2026/2027</p>{TABLE}".replace("<td>4", f"<td {attribute}>4")
     judged = judge(parse_sheets(f"<html>{page}".encode(), "list.xls"), {("scale", ""): "ru5"})
-    marks = [(draft.fields["subject_code"], draft.fields["value"]) for draft in judged.records]
+    marks = [(draft.fields["subject_title"], draft.fields["value"]) for draft in judged.records]
     assert marks == [("Алгебра", "4"), ("Физика", "5")]
 
 

@@ -44,7 +44,7 @@ def marks(names: str, subjects: str, term: str, year: str = YEAR) -> list[Record
     kind = "year" if term == "year" else "term"
     fields = {"term": term, "school_year": year, "result_type": kind}
     return [
-        record(pseudonym=name, subject_code=subject, period=year, **fields)
+        record(pseudonym=name, subject_title=subject, period=year, **fields)
         for name in names.split()
         for subject in subjects.split()
     ]
@@ -170,7 +170,7 @@ def test_marks_of_the_year_are_no_marks_of_the_last_quarter() -> None:
 
 
 def test_results_of_exams_and_other_years_fill_no_gap() -> None:
-    exam = record(pseudonym="boris", subject_code="algebra", term="q1", result_type="exam_oge")
+    exam = record(pseudonym="boris", subject_title="algebra", term="q1", result_type="exam_oge")
     known = [*marks("anna", "algebra", "q1"), exam, *marks("boris", "algebra", "q1", "2025/2026")]
     assert class_marks([pupil("anna"), pupil("boris")], known, "q1").missing == {"algebra": 1}
 
