@@ -1,12 +1,12 @@
 """Backs up a node, restores a node, and moves a node's databases.
 
-``pledger backup`` copies a running node, and copies the node's keys to a separate place.
+``pledger node backup`` copies a running node, and copies the node's keys to a separate place.
 
-``pledger restore`` restores a node from a backup, or with the root key alone. With the root key the command
-also copies the node's log back from the other agencies, and signs the opening of a new era in which the log
-continues. After that the user only has to start the node.
+``pledger node restore`` restores a node from a backup, or with the root key alone. With the root key the
+command also copies the node's log back from the other agencies, and signs the opening of a new era in which
+the log continues. After that the user only has to start the node.
 
-``pledger store copy`` moves a node's databases to a PostgreSQL server, or back into files.
+``pledger node store copy`` moves a node's databases to a PostgreSQL server, or back into files.
 """
 
 from __future__ import annotations
@@ -58,7 +58,7 @@ def _keys_option(*, is_required: bool = True) -> Callable[[Decorated], Decorated
     return click.option("--keys", required=is_required, type=FOLDER, help=help_text)
 
 
-@command("backup", "pledger backup --dir district-7 --to /backup --keys /media/apart/district-7")
+@command("backup", "pledger node backup --dir district-7 --to /backup --keys /media/apart/district-7")
 @directory_option
 @click.option("--to", "folder", required=True, type=FOLDER, help="The folder for backups, one file each.")
 @_keys_option()
@@ -80,16 +80,16 @@ def backup_node(directory: Path, folder: Path, keys: Path, passphrase_file: Path
         {"backup": str(target), "bytes": size, "keys": str(keys), "warnings": remarks},
         f"wrote {target}: {size / 1e6:.1f} MB",
         *(f"  warning: {remark}" for remark in remarks),
-        f"  check that it can be restored: pledger restore {target} --keys {keys} --check",
+        f"  check that it can be restored: pledger node restore {target} --keys {keys} --check",
     )
 
 
 @command(
     "restore",
-    "pledger restore district-7-2026-12-20-030000.backup --keys /media/apart/district-7 --check",
-    "pledger restore district-7-2026-12-20-030000.backup --keys /media/apart/district-7 --dir district-7 "
-    "--root-key /media/stick/root.key",
-    "pledger restore --dir district-7 --root-key /media/stick/root.key",
+    "pledger node restore district-7-2026-12-20-030000.backup --keys /media/apart/district-7 --check",
+    "pledger node restore district-7-2026-12-20-030000.backup --keys /media/apart/district-7 --dir "
+    "district-7 --root-key /media/stick/root.key",
+    "pledger node restore --dir district-7 --root-key /media/stick/root.key",
 )
 @click.argument("file", type=EXISTING_FILE, required=False, metavar="[FILE]")
 @_keys_option(is_required=False)
@@ -233,9 +233,9 @@ def _time_text(seconds: int) -> str:
 
 @command(
     "copy",
-    "pledger store copy --log-store postgresql://node@db/log --key-store postgresql://node@vault/keys "
+    "pledger node store copy --log-store postgresql://node@db/log --key-store postgresql://node@vault/keys "
     "--dir district-7",
-    "pledger store copy --dir district-7",
+    "pledger node store copy --dir district-7",
 )
 @directory_option
 @click.option("--log-store", type=ADDRESS, default="", help="An empty database for logs and records.")

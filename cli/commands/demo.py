@@ -391,12 +391,12 @@ def _fork_and_repair(run: DemoRun, ledger_id: str) -> dict[str, Any]:
         return any(fork["is_proven"] and fork["branches"] for fork in forks)
 
     run.wait("evidence at each node", lambda: all(map(has_evidence, AGENCIES)))
-    evidence = run.pledger(f"forks export district --url {run.urls['sport']} -o district.fork")["bytes"]
+    evidence = run.pledger(f"repair export district --url {run.urls['sport']} -o district.fork")["bytes"]
     run.tell(
         f"sport found the fork: district signed two different logs ({evidence} bytes of evidence). "
         "The log demo/district/1 is closed"
     )
-    opened = run.pledger("era open --yes --dir district")
+    opened = run.pledger("repair open --yes --dir district")
     run.stop("district")
     run.start_nodes("district")
     kept, moved, rejected = opened["kept"]["size"], opened["moved"], opened["rejected"]
@@ -441,7 +441,9 @@ def _let_family_decide(run: DemoRun) -> str:
         arguments = consent_arguments(clerk, terms)
         number = arguments.pop("number")
         share = enter_form("allow", **arguments)
-        shared_records = run.pledger(f"query {number} --at district --home centre-clerk")["records"]
+        shared_records = run.pledger(f"portfolio --shared {number} --at district --home centre-clerk")[
+            "records"
+        ]
         enter_form("withdraw", record=share)
         enter_form("erase", kinds=[AWARD], period="")
     run.tell(

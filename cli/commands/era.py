@@ -2,9 +2,9 @@
 
 The steps are the same for a fork, a lost or stolen log key, a restored or rebuilt node, a wrong hour, and an
 invalid end of the log:
-- ``era plan`` shows which entries would be kept, moved and rejected, and makes the new keys.
-- ``era sign`` signs the opening on the machine with the root key, which needs no network.
-- ``era open`` stores the signed opening where the node reads it at the next start.
+- ``repair plan`` shows which entries would be kept, moved and rejected, and makes the new keys.
+- ``repair sign`` signs the opening on the machine with the root key, which needs no network.
+- ``repair open`` stores the signed opening where the node reads it at the next start.
 
 The files that pass between the machines contain no secrets. Planning changes only the key files.
 """
@@ -32,7 +32,6 @@ from cli.terminal.options import (
     HEX32,
     command,
     directory_option,
-    group,
     now,
     passphrase_option,
     root_passphrase_option,
@@ -97,12 +96,12 @@ def decision_options(function: Any) -> Any:
 
 @command(
     "plan",
-    "pledger era plan --dir district-7 -o era.draft",
-    "pledger era plan --dir district-7 --reason key_stolen --rotate node --rotate witness -o era.draft",
+    "pledger repair plan --dir district-7 -o era.draft",
+    "pledger repair plan --dir district-7 --reason key_stolen --rotate node --rotate witness -o era.draft",
 )
 @decision_options
 @click.option(
-    "-o", "target", type=FILE, help="The draft, for `pledger era sign`; without it the plan is only shown."
+    "-o", "target", type=FILE, help="The draft, for `pledger repair sign`; without it the plan is only shown."
 )
 @directory_option
 @passphrase_option
@@ -135,7 +134,7 @@ def plan(
     )
 
 
-@command("sign", "pledger era sign era.draft --root-key /media/stick/root.key -o era.entry")
+@command("sign", "pledger repair sign era.draft --root-key /media/stick/root.key -o era.entry")
 @click.argument("draft", type=EXISTING_FILE)
 @click.option(
     "--root-key", "key_file", type=EXISTING_FILE, help="The root key's file; otherwise that of --dir."
@@ -161,14 +160,14 @@ def sign(
         {"entry": str(target), **_opening_value(entry)},
         *_describe_opening(entry),
         f"signed in ledger {entry.header.ledger_id.hex()}: {target}",
-        f"  next, on the node's machine: pledger era open {target} --dir (the agency's directory)",
+        f"  next, on the node's machine: pledger repair open {target} --dir (the agency's directory)",
     )
 
 
 @command(
     "open",
-    "pledger era open era.entry --dir district-7",
-    "pledger era open --dir district-7 --root-key /media/stick/root.key",
+    "pledger repair open era.entry --dir district-7",
+    "pledger repair open --dir district-7 --root-key /media/stick/root.key",
 )
 @click.argument("entry_file", type=EXISTING_FILE, required=False, metavar="[FILE]")
 @decision_options
@@ -208,8 +207,8 @@ def open_command(
         key_file = key_file or directory / ROOT_KEY_FILE
         if not key_file.is_file():
             raise Usage(
-                "{key_file} is not here: plan with `pledger era plan -o era.draft`, sign that where the root "
-                "key is kept, and give the signed file; or name the key with --root-key",
+                "{key_file} is not here: plan with `pledger repair plan -o era.draft`, sign that where the "
+                "root key is kept, and give the signed file; or name the key with --root-key",
                 key_file,
             )
         root = unlock_root_key(key_file, root_passphrase_file)
@@ -224,7 +223,7 @@ def open_command(
     )
 
 
-COMMANDS = [group("era", "Repair the log with a new era: plan, sign, open.", plan, sign, open_command)]
+COMMANDS = [plan, sign, open_command]
 
 
 def _describe_plan(foreseen: repair.PlannedEra) -> list[Part]:
@@ -322,15 +321,15 @@ def _count_text(number: int) -> str:
 
 
 def _next_steps(directory: Path, target: Path | None, foreseen: repair.PlannedEra) -> list[str]:
-    """Return the lines that say which command to type after ``era plan``."""
+    """Return the lines that say which command to type after ``repair plan``."""
     if target is None:
         return [
             "Nothing was changed. Next, one of:",
-            f"  pledger era plan --dir {directory} -o era.draft     (the root key is on another machine)",
-            f"  pledger era open --dir {directory}                  (the root key is here)",
+            f"  pledger repair plan --dir {directory} -o era.draft     (the root key is on another machine)",
+            f"  pledger repair open --dir {directory}                  (the root key is here)",
         ]
     return [
         f"drafted: {target}; the new keys are in {directory / NODE_KEY_FILE}",
-        f"  next, where the root key is kept: pledger era sign {target} --root-key root.key -o era.entry "
+        f"  next, where the root key is kept: pledger repair sign {target} --root-key root.key -o era.entry "
         f"{registrar_options(planned_card(foreseen))}",
     ]

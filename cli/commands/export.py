@@ -1,7 +1,6 @@
-"""``pledger export`` copies every log into a single file. ``pledger publish`` copies them into a folder and
-updates it.
+"""``pledger export`` copies every log into a single file, or into a folder that each run brings up to date.
 
-Both commands copy without checking. Readers of the copy verify it.
+The command copies without checking. Readers of the copy verify it.
 """
 
 from __future__ import annotations
@@ -15,7 +14,7 @@ from pathlib import Path
 import click
 
 from cli.terminal import output
-from cli.terminal.options import ADDRESS, FILE, HEX32, command
+from cli.terminal.options import ADDRESS, HEX32, command
 from ledger.errors import MissingData, VerificationError
 from ledger.governance.roster import Roster, parse_roster
 from ledger.log.layout import (
@@ -34,20 +33,10 @@ from ledger.tlog.checkpoint import Checkpoint, parse_checkpoint
 from ledger.verify.rosters import read_rosters
 from pledger.base.system import as_typed
 from pledger.dossier import archive
-from pledger.dossier.addresses import open_source
+from pledger.dossier.addresses import is_address, open_source
 from pledger.dossier.archive import eras_of
 from pledger.dossier.publishing import publish
 from pledger.dossier.sources import branches_in
-
-FROM = click.option(
-    "--from",
-    "urls",
-    type=ADDRESS,
-    multiple=True,
-    required=True,
-    help="A node (or directory, dossier, URL) to copy.",
-)
-LEDGER = click.option("--ledger", "ledger_id", type=HEX32, help="The ledger id, to refuse any other ledger.")
 
 
 class _CombinedSource:
@@ -85,57 +74,62 @@ class _GatheredLogs:
     """Agencies whose log is in no source."""
 
 
-@command("export", "pledger export --from http://127.0.0.1:8700 -o dossier.zip")
-@FROM
-@click.option("-o", "target", required=True, type=FILE)
-@LEDGER
-def export(urls: Sequence[str], target: Path, ledger_id: bytes | None) -> None:
-    """Copy every log of a ledger into one file (a dossier) that anyone can verify offline."""
-    with _open_sources(urls, ledger_id) as gathered, output.progress() as step:
-        members = archive.members_of(gathered.source, gathered.ledger_id, gathered.source.branches)
-        count = archive.write(target, _with_progress(members, step))
-    output.show(
-        {
-            "dossier": str(target),
-            "ledger_id": gathered.ledger_id.hex(),
-            "files": count,
-            "missing": gathered.missing,
-        },
-        f"wrote {target}: {count} files of ledger {gathered.ledger}",
-        *(f"  without the log of {name}: no source has it" for name in gathered.missing),
-        f"  verify it anywhere: pledger verify {as_typed([str(target)])} --ledger {gathered.ledger_id.hex()}",
-    )
-    if gathered.missing:
-        output.finish(output.INCOMPLETE)
-
-
 @command(
-    "publish",
-    "pledger publish /srv/www/ledger --from http://127.0.0.1:8700",
-    "pledger publish s3://ledger/tree --from http://127.0.0.1:8700 --ledger 3f9c...",
+    "export",
+    "pledger export --from http://127.0.0.1:8700 -o dossier.zip",
+    "pledger export --from http://127.0.0.1:8700 -o public",
 )
-@click.argument("target", type=ADDRESS, metavar="FOLDER|ADDRESS")
-@FROM
-@LEDGER
-def publish_command(target: str, urls: Sequence[str], ledger_id: bytes | None) -> None:
-    """Publish every log of a ledger for auditors. Only new files are copied.
+@click.option(
+    "--from",
+    "urls",
+    type=ADDRESS,
+    multiple=True,
+    required=True,
+    help="A node (or directory, dossier, URL) to copy.",
+)
+@click.option(
+    "-o",
+    "target",
+    required=True,
+    type=ADDRESS,
+    metavar="FILE.zip|FOLDER",
+    help="A dossier, a folder, or an object store such as s3://ledger/tree.",
+)
+@click.option("--ledger", "ledger_id", type=HEX32, help="The ledger id, to refuse any other ledger.")
+def export(urls: Sequence[str], target: str, ledger_id: bytes | None) -> None:
+    """Copy every log of a ledger into one file (a dossier) that anyone can verify offline, or into a folder.
 
-    Any web server or object store can serve the copy; pledger verify takes its address. Run it on a schedule.
+    A name that ends in .zip is a dossier. Into a folder only new files are copied, so the command can run on
+    a schedule. Any web server or object store can serve that folder; pledger verify takes its address.
     """
+    is_dossier = target.lower().endswith(".zip") and not is_address(target)
+    write = _write_dossier if is_dossier else _write_folder
     with _open_sources(urls, ledger_id) as gathered, output.progress() as step:
-        count = publish(gathered.source, gathered.ledger_id, gathered.source.branches, target, step)
+        value, written = write(gathered, target, step)
     output.show(
-        {
-            "published": target,
-            "ledger_id": gathered.ledger_id.hex(),
-            "new_files": count,
-            "missing": gathered.missing,
-        },
-        f"{target}: {count} new files of ledger {gathered.ledger}",
+        {**value, "ledger_id": gathered.ledger_id.hex(), "missing": gathered.missing},
+        written,
         *(f"  without the log of {name}: no source has it" for name in gathered.missing),
+        f"  verify it anywhere: pledger verify {as_typed([target])} --ledger {gathered.ledger_id.hex()}",
     )
     if gathered.missing:
         output.finish(output.INCOMPLETE)
+
+
+def _write_dossier(gathered: _GatheredLogs, target: str, step: Progress) -> tuple[dict[str, object], str]:
+    """Write the logs into one file; return what was written, for ``--json`` and in words."""
+    members = archive.members_of(gathered.source, gathered.ledger_id, gathered.source.branches)
+    count = archive.write(Path(target), _with_progress(members, step))
+    return {"dossier": target, "files": count}, f"wrote {target}: {count} files of ledger {gathered.ledger}"
+
+
+def _write_folder(gathered: _GatheredLogs, target: str, step: Progress) -> tuple[dict[str, object], str]:
+    """Copy the files that a folder lacks; return what was written, for ``--json`` and in words."""
+    count = publish(gathered.source, gathered.ledger_id, gathered.source.branches, target, step)
+    return {
+        "published": target,
+        "new_files": count,
+    }, f"{target}: {count} new files of ledger {gathered.ledger}"
 
 
 @contextlib.contextmanager
@@ -220,4 +214,4 @@ def _read_checkpoint(source: Source, origin: Origin) -> Checkpoint | None:
     return None if raw is None else parse_checkpoint(note.parse_note(raw).text)
 
 
-COMMANDS = [export, publish_command]
+COMMANDS = [export]

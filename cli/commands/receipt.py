@@ -1,4 +1,4 @@
-"""``pledger receipt wait``: waits until a quorum of agencies has cosigned a checkpoint that covers an entry.
+"""``pledger outbox wait``: waits until a quorum of agencies has cosigned a checkpoint that covers an entry.
 
 All keys are proven from the ledger id: it proves the rosters, the rosters have the root keys, the root keys
 sign the cards, and the cards have the keys of the log and the witnesses. So the command needs no workspace
@@ -15,7 +15,7 @@ from typing import Any
 import click
 
 from cli.terminal import output
-from cli.terminal.options import FILE, HEX32, command, group, home_option
+from cli.terminal.options import FILE, HEX32, command, home_option
 from ledger.governance.roster import Roster
 from ledger.log.leaf import parse_leaf
 from ledger.tlog.proof import parse_proof
@@ -39,8 +39,8 @@ PROOF_BYTES_MAX = 1024 * 1024
 
 @command(
     "wait",
-    "pledger receipt wait ENTRY -o marks.tlog-proof",
-    "pledger receipt wait old.tlog-proof -o new.tlog-proof --node http://127.0.0.1:8700 --ledger 3f9c...",
+    "pledger outbox wait ENTRY -o marks.tlog-proof",
+    "pledger outbox wait old.tlog-proof -o new.tlog-proof --node http://127.0.0.1:8700 --ledger 3f9c...",
 )
 @click.argument("entry", metavar="ENTRY|FILE")
 @click.option("-o", "target", required=True, type=FILE)
@@ -75,7 +75,7 @@ def wait(
         output.finish(output.INCOMPLETE)
 
 
-COMMANDS = [group("receipt", "Follow a receipt until it is certified.", wait)]
+COMMANDS = [wait]
 
 
 def _fetch_place_now(entry_id: bytes, rosters: Sequence[Roster], ledger_id: bytes) -> Procedure[ProvenPlace]:
@@ -146,7 +146,5 @@ def _receipt_lines(place: ProvenPlace, roster: Roster, target: Path) -> list[str
             names,
             missing,
         ),
-        say(
-            "the receipt so far is in {path}; to keep waiting: pledger receipt wait {path} -o {path}", target
-        ),
+        say("the receipt so far is in {path}; to keep waiting: pledger outbox wait {path} -o {path}", target),
     ]

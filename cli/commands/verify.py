@@ -14,19 +14,24 @@ from typing import Any
 import click
 
 from cli.terminal import output
-from cli.terminal.options import ADDRESS, HEX32, command
+from cli.terminal.fork_verdict import verify_evidence
+from cli.terminal.options import ADDRESS, EXISTING_FILE, HEX32, command
+from cli.terminal.saved_verdict import verify_saved
 from ledger.errors import LedgerError, Malformed
+from ledger.forks.evidence import is_evidence
 from ledger.log.layout import Progress
 from ledger.records.credential import is_award
 from ledger.sentence import Sentence, joined
 from ledger.verify.award import open_award
 from ledger.verify.fast_path import JudgeAhead
+from ledger.verify.inventory import FILE_BYTES_MAX, is_saved
 from ledger.verify.ledger import OTHER_LEDGER
 from ledger.verify.ledger import verify as verify_source
 from ledger.verify.proof import is_proof, verify_proof, verify_with_key
 from ledger.verify.report import Level, Report, problem_report
 from pledger.answer import Table
 from pledger.award_texts import award_texts
+from pledger.base.files import read_file
 from pledger.base.workers import judging_ahead, judging_on, verify_many
 from pledger.dossier.addresses import is_address, open_source
 from pledger.errors import Usage
@@ -44,9 +49,11 @@ POLICY_BYTES_MAX = 1024 * 1024
     "pledger verify http://127.0.0.1:8700 --ledger 3f9c... --level certified",
     "pledger verify s3://ledger/tree --ledger 3f9c... --dask tcp://scheduler:8786",
     "pledger verify award.json --keys dossier.zip --ledger 3f9c...",
+    "pledger verify held.json other.json --keys dossier.zip --ledger 3f9c...",
     "pledger verify - --keys dossier.zip --ledger 3f9c... < award.json",
 )
-@click.argument("target", type=ADDRESS, metavar="PATH|URL|PROOF")
+@click.argument("target", type=ADDRESS, metavar="PATH|URL|FILE")
+@click.argument("other", type=EXISTING_FILE, metavar="[FILE]", required=False)
 @click.option("--ledger", "ledger_id", type=HEX32, required=True, help="The ledger id (64 hex digits).")
 @click.option(
     "--keys",
@@ -60,28 +67,42 @@ POLICY_BYTES_MAX = 1024 * 1024
     help="Let the cluster of this Dask scheduler check signatures. It must be your own: its answers are "
     "trusted, and it can run code here.",
 )
-def verify(target: str, ledger_id: bytes, keys: str | None, level: Level, dask: str | None) -> None:
+def verify(
+    target: str, other: Path | None, ledger_id: bytes, keys: str | None, level: Level, dask: str | None
+) -> None:
     """Verify a dossier, a directory, a node or a single proof against a ledger id.
+
+    FILE can also be the evidence of a fork, or what a family got with "Save everything as a file". A second
+    file of the same child, or the proof of a record (pledger prove --for-family), shows whether the node
+    hides records.
 
     Give - instead of a path to read a proof from standard input.
     """
-    is_one = target == "-" or (not is_address(target) and _is_proof(_first_bytes(Path(target))))
-    if is_one and dask is not None:
+    data = _read_single(target)
+    if data is None:
+        if keys is not None or other is not None:
+            raise Usage("--keys is only for a proof, and {target} is not a proof", target)
+        _show_verdict(target, _verify_logs(target, ledger_id, level, dask))
+        return
+    if dask is not None:
         raise Usage("a proof is one signature: no cluster is needed")
-    if keys is not None and not is_one:
-        raise Usage("--keys is only for a proof, and {target} is not a proof", target)
-    if is_one:
-        report = _verify_proof(_read_proof(target), ledger_id, keys, level)
+    if keys is None:
+        raise Usage(
+            "a proof does not contain the log's key: add --keys with a dossier, a URL or a tlog-policy"
+        )
+    if other is not None or is_saved(data):
+        second = {} if other is None else {str(other): read_file(other, bytes_max=FILE_BYTES_MAX)}
+        verify_saved({target: data, **second}, keys, ledger_id)
+    elif is_evidence(data):
+        verify_evidence(data, keys, ledger_id)
     else:
-        report = _verify_logs(target, ledger_id, level, dask)
+        _show_verdict(target, _verify_proof(data, ledger_id, keys, level))
+
+
+def _show_verdict(target: str, report: Report) -> None:
+    """Print a report, and end the program with the exit code for its verdict."""
     _show_report(target, report.value())
-    _finish(report.verdict)
-
-
-def _finish(verdict: str) -> None:
-    """End the program with the exit code for the verifier's ``verdict``: verified, failed, or else
-    incomplete."""
-    output.finish({"verified": output.DONE, "failed": output.FAILED}.get(verdict, output.INCOMPLETE))
+    output.finish({"verified": output.DONE, "failed": output.FAILED}.get(report.verdict, output.INCOMPLETE))
 
 
 def _verify_logs(target: str, ledger_id: bytes, level: Level, dask: str | None) -> Report:
@@ -113,32 +134,27 @@ def _judge_source(
         return problem_report(ledger_id, "zip.layout", str(error))
 
 
-def _read_proof(target: str) -> bytes:
-    """Return the proof in a file, or from standard input if ``target`` is "-".
+def _read_single(target: str) -> bytes | None:
+    """Return the content of a proof, an award, evidence or a family's file; None for a whole ledger.
 
-    With standard input the pupil's data in the proof need not be stored on a disk.
+    With "-" the file comes from standard input, so the pupil's data in it need not be stored on a disk.
     """
     if target == "-":
-        proof = sys.stdin.buffer.read(PROOF_BYTES_MAX + 1)
+        data = sys.stdin.buffer.read(FILE_BYTES_MAX + 1)
     else:
+        beginning = b"" if is_address(target) else _first_bytes(Path(target))
+        if not any(is_sort(beginning) for is_sort in (is_proof, is_award, is_saved, is_evidence)):
+            return None
         with Path(target).open("rb") as stream:
-            proof = stream.read(PROOF_BYTES_MAX + 1)
-    if len(proof) > PROOF_BYTES_MAX:
-        raise Malformed("{path}: a proof has at most {most} bytes", target, PROOF_BYTES_MAX)
-    return proof
+            data = stream.read(FILE_BYTES_MAX + 1)
+    bytes_max = FILE_BYTES_MAX if is_saved(data) else PROOF_BYTES_MAX
+    if len(data) > bytes_max:
+        raise Malformed("{path}: a proof has at most {most} bytes", target, bytes_max)
+    return data
 
 
-def _is_proof(beginning: bytes) -> bool:
-    """Return whether a file's first bytes are those of a record proof or of a signed award."""
-    return is_proof(beginning) or is_award(beginning)
-
-
-def _verify_proof(data: bytes, ledger_id: bytes, keys: str | None, level: Level) -> Report:
+def _verify_proof(data: bytes, ledger_id: bytes, keys: str, level: Level) -> Report:
     """Verify a proof or an award with the log's key from ``keys``, and return the report."""
-    if keys is None:
-        raise Usage(
-            "a proof does not contain the log's key: add --keys with a dossier, a URL or a tlog-policy"
-        )
     try:
         proof, award = open_award(data, award_texts)
     except LedgerError as error:

@@ -147,6 +147,13 @@ def prove_openings(one: Leaf, two: Leaf) -> bytes | None:
     return _encode_evidence([VERSION, "opening", *sorted(map(_opening_side, (one, two)))])
 
 
+def is_evidence(data: bytes) -> bool:
+    """Return whether a file's first bytes are those of a piece of evidence: its version and its form."""
+    return data[1:].startswith(
+        tuple(codec.encode([VERSION, form])[1:] for form in ("size", "leaf", "opening"))
+    )
+
+
 def parse_evidence(raw: bytes) -> Fork:
     """Return the fork that a piece of evidence *claims*; raise `Malformed` if the form is wrong.
 

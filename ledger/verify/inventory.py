@@ -32,6 +32,7 @@ from ledger.errors import LedgerError, Malformed, VerificationError
 from ledger.json_reader import Json, parse_json
 from ledger.log.leaf import Leaf, parse_leaf
 from ledger.origin import Place, check_name
+from ledger.records.credential import is_award
 from ledger.records.entry import check_signature_length, records_root
 from ledger.records.record import Record, parse_record
 from ledger.records.record_types import RecordSchema, applied_kind, is_misfiled, kept_until
@@ -141,6 +142,11 @@ def parse_inventory(raw: bytes, signature: bytes) -> Inventory:
         count=count,
         records_root=root,
     )
+
+
+def is_saved(data: bytes) -> bool:
+    """Return whether a file's first bytes look like the JSON that a family saves from its page."""
+    return data.lstrip().startswith(b"{") and not is_award(data)
 
 
 def parse_saved(data: bytes) -> SavedRecords:

@@ -1,6 +1,6 @@
 """Fetches logs from folders. In ``node.toml``, `[peers]` may name a folder instead of an address.
 
-`pledger publish` writes such a folder, on a USB stick or on a disk that agencies share. The files are fetched
+`pledger export` writes such a folder, on a USB stick or on a disk that agencies share. The files are fetched
 and checked by the same code as the answers of a node. Then this node cosigns the other agencies' logs, and
 stores the cosignatures for its own log. So logs are certified even if their nodes have no connection.
 """

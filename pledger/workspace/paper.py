@@ -45,8 +45,8 @@ ENDED = {"lost": "decision_changed", "court": "court"}
 OUTSIDE = tuple(purpose for purpose in PURPOSES if purpose not in ("teaching", "portfolio", "inspection"))
 """The purposes for which another agency may read records."""
 GIVE = Sentence(
-    "Give this number to the staff of {agency}, and to nobody else: {number}. They type: pledger query "
-    "{number} --at {home}"
+    "Give this number to the staff of {agency}, and to nobody else: {number}. They type: pledger portfolio "
+    "--shared {number} --at {home}"
 )
 
 

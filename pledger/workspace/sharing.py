@@ -174,7 +174,7 @@ def destroy_reminder(asked: AnsweredQuery) -> str:
     """Return a message that asks staff to destroy their notes, because a family stopped sharing records."""
     return say(
         "The family behind number …{ending} of {agency} ended the share on {day}: destroy all your notes, "
-        "then type pledger query {ending} --destroyed",
+        "then type pledger portfolio --shared {ending} --destroyed",
         asked.ending,
         asked.agency,
         asked.ended,

@@ -19,7 +19,8 @@ FILES = [ROOT / "README.md", ROOT / "Makefile"] + [
 """All but the changelog, which says what was removed."""
 GROUPS = "|".join(name for name, made in pledger.commands.items() if isinstance(made, click.Group))
 NAMED = re.compile(
-    rf"(?:\bpledger\s+|`(?=(?:{GROUPS}) [a-z]))([a-z][a-z-]*\b(?:\s+[a-z][a-z-]*\b)*)((?: --[a-z-]+)*)"
+    rf"(?:\bpledger\s+(?!backup \d)|`(?=(?:{GROUPS}) [a-z]))"
+    r"([a-z][a-z-]*\b(?:\s+[a-z][a-z-]*\b)*)((?: --[a-z-]+)*)"
 )
 """Words behind the program's name or at the start of a code span, and the options right behind them."""
 PROSE = re.compile(

@@ -35,9 +35,9 @@ SAID = {
     "roster draft roster": "agencies",
     "roster sign": "signed version",
     "roster finish roster.json": "is ready",
-    "restore .* --check": "can be restored",
+    "node restore .* --check": "can be restored",
     "verify": "dossier.zip",
-    "restore .* --dir": "it goes on as region/district/",
+    "node restore .* --dir": "it goes on as region/district/",
     "agency card": "drafted card",
     "agency sign": "signed card",
     "agency post": "sequenced at index",
@@ -121,7 +121,7 @@ class ManualReader:
         return line
 
     def run(self, line: str, words: list[str]) -> None:
-        asked = ["--yes"] if words[0] == "restore" and "--root-key" in words else []
+        asked = ["--yes"] if words[:2] == ["node", "restore"] and "--root-key" in words else []
         if words[:2] == ["node", "doctor"]:
             self.wait_for_rest()
         printed = say(*words, *asked, language=self.language)
@@ -144,7 +144,7 @@ class ManualReader:
                 self.nodes.serve(self.agencies[name])
             elif not name.endswith(".timer"):
                 copies = f"--to /var/backups/pledger/{name} --keys /media/apart/{name}"
-                self.type(f"pledger backup --dir /var/lib/pledger/{name} {copies}")
+                self.type(f"pledger node backup --dir /var/lib/pledger/{name} {copies}")
 
     def stop(self, name: str) -> None:
         [node] = [one for one in self.nodes.served if one.agency.name == name]

@@ -286,10 +286,10 @@ def test_staff_are_told_the_way_out_if_the_same_backup_is_restored_twice(distric
     catch_up(district.clerk)
     district.restore(backup)
     said = district.clerk.type("outbox", "send", code=None)
-    assert "pledger era open --reason restored" in " ".join(said.stderr.split())
+    assert "pledger repair open --reason restored" in " ".join(said.stderr.split())
     assert kinds_seen(district.father) == set()
     district.node.stop()
-    ask("era", "open", "--dir", district.agency.directory, "--reason", "restored", "--yes")
+    ask("repair", "open", "--dir", district.agency.directory, "--reason", "restored", "--yes")
     district.serve()
     catch_up(district.clerk)
     assert district.waiting_schools() == []
@@ -434,7 +434,7 @@ def test_a_database_that_was_copied_back_by_hand_is_doubted(district: District, 
     grant(district.agency, "colleague")
     district.node.stop()
     shutil.copytree(tmp_path / "copy", data, dirs_exist_ok=True, ignore=shutil.ignore_patterns("*.signed"))
-    ask("era", "open", "--dir", district.agency.directory, "--reason", "key_stolen", "--yes")
+    ask("repair", "open", "--dir", district.agency.directory, "--reason", "key_stolen", "--yes")
     district.serve()
     assert kinds_seen(district.father) == set()
     catch_up(district.clerk)
@@ -444,7 +444,7 @@ def test_a_database_that_was_copied_back_by_hand_is_doubted(district: District, 
 def test_a_new_era_that_loses_nothing_lets_nobody_wait(district: District) -> None:
     district.mother.ask("erase", MARKS)
     district.node.stop()
-    ask("era", "open", "--dir", district.agency.directory, "--reason", "key_stolen", "--yes")
+    ask("repair", "open", "--dir", district.agency.directory, "--reason", "key_stolen", "--yes")
     district.serve()
     assert district.father.ask("see")["restores"] == []
     assert district.marks_in_a_week() == {"erased"}
@@ -474,7 +474,7 @@ def test_without_its_keys_the_node_lets_no_barred_parent_open_the_slip_again(dis
     district.bar_father()
     district.node.stop()
     root = shutil.move(agency.directory / "keys" / "root.key", agency.directory.parent)
-    ask("restore", "--dir", agency.directory, "--root-key", root, "--yes")
+    ask("node", "restore", "--dir", agency.directory, "--root-key", root, "--yes")
     district.serve()
     staff = ("--role", "clerk", "--school", "school-1", "--kinds", "all", "--until", "2099-01-01")
     ask(

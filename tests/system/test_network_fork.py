@@ -179,15 +179,15 @@ def mend(ledger: RunningNetwork, tmp_path: Path) -> None:
     own = ledger.agencies[OWNER]
     here = ledger.network.within(OWNER)
     seen = pledger("node", "doctor", "--dir", own.directory, within=here, code=3)
-    assert f"pledger era plan --dir {own.directory} -o era.draft" in seen.replace("\n", " "), seen
+    assert f"pledger repair plan --dir {own.directory} -o era.draft" in seen.replace("\n", " "), seen
     offline = tmp_path / "offline"
     offline.mkdir()
     write_secret(offline / "root.key", f"{OWNER} root", "root")
     draft, entry = tmp_path / "era.draft", tmp_path / "era.entry"
-    pledger("era", "plan", "--dir", own.directory, "-o", draft, within=here)
-    signing = ("era", "sign", draft, "--root-key", offline / "root.key", "-o", entry, *registrar(OWNER))
+    pledger("repair", "plan", "--dir", own.directory, "-o", draft, within=here)
+    signing = ("repair", "sign", draft, "--root-key", offline / "root.key", "-o", entry, *registrar(OWNER))
     pledger(*signing, within=("unshare", "--net"))
-    pledger("era", "open", entry, "--dir", own.directory, within=here)
+    pledger("repair", "open", entry, "--dir", own.directory, within=here)
     ledger.running[OWNER].stop()
     ledger.start(OWNER)
     assert ledger.running[OWNER].status()["era"] == 2

@@ -91,7 +91,7 @@ def fork(town: Town) -> tuple[str, str]:
 
 def open_era(town: Town, *words: str) -> dict[str, Any]:
     """Open a new era with the root key at hand, and start the node again."""
-    value = ask("era", "open", "--dir", town.district.directory, "--yes", *words)
+    value = ask("repair", "open", "--dir", town.district.directory, "--yes", *words)
     if "district" in town.running:
         town.stop("district")
     town.start("district")
@@ -159,7 +159,7 @@ def verify_proofs(town: Town, clerk: Clerk, tmp_path: Path, entries: list[str]) 
         assert clerk.ask("prove", record["record"], "-o", proof)["certified"]
         checked = clerk.ask("verify", proof, *ledger, "--keys", dossier, "--level", "certified")
         assert checked["verdict"] == "verified", checked
-        waited = clerk.ask("receipt", "wait", entry, "-o", tmp_path / "waited", "--timeout", "1")
+        waited = clerk.ask("outbox", "wait", entry, "-o", tmp_path / "waited", "--timeout", "1")
         assert waited["certified"]
 
 

@@ -164,16 +164,16 @@ def test_a_restored_node_forks_is_caught_and_mends_its_log(demo: dict[str, Any],
     assert [one["origin"] for one in demo["agencies"]].count("demo/district/2") == 1
     evidence = Path(demo["dir"]) / "district.fork"
     assert evidence.stat().st_size == fork["evidence_bytes"]
-    words = ("forks", "check", str(evidence), "--keys", demo["dossier"], "--ledger", demo["ledger_id"])
+    words = ("verify", str(evidence), "--keys", demo["dossier"], "--ledger", demo["ledger_id"])
     checked = ask(*words)
     assert (checked["verdict"], checked["origin"], checked["accused"]) == (
         *("proven", "demo/district/1", "log key"),
     )
     other = Path(demo["dir"]) / "sport"
-    ask(*words[:3], "--keys", str(other), "--ledger", demo["ledger_id"])
-    ask(*words[:3], "--keys", str(other), "--ledger", "00" * 32, code=1)
+    ask(*words[:2], "--keys", str(other), "--ledger", demo["ledger_id"])
+    ask(*words[:2], "--keys", str(other), "--ledger", "00" * 32, code=1)
     (tmp_path / "x.fork").write_bytes(evidence.read_bytes()[:-1])
-    ask("forks", "check", str(tmp_path / "x.fork"), *words[3:], code=2)
+    ask("verify", str(tmp_path / "x.fork"), *words[2:], code=2)
 
 
 def test_a_family_sees_what_was_decided(demo: dict[str, Any]) -> None:

@@ -53,7 +53,7 @@ def test_no_command_gives_root_key_and_node_the_same_passphrase(district: Agency
         ("agency", "passphrase", *here, "--new-passphrase-file", of_root),
         ("agency", "passphrase", keys / "root.key", *here, "--new-passphrase-file", of_node),
         ("agency", "passphrase", keys / "root.key", keys / "node.key", "--new-passphrase-file", of_node),
-        ("restore", *here, "--root-key", keys / "root.key", "--passphrase-file", of_root, "--yes"),
+        ("node", "restore", *here, "--root-key", keys / "root.key", "--passphrase-file", of_root, "--yes"),
     ):
         assert "different passphrases" in say(*words, code=2), words
     assert files_in(tmp_path) == before
@@ -63,7 +63,13 @@ def test_a_wrong_root_key_or_passphrase_changes_nothing(district: Agency, tmp_pa
     wrong, keys = tmp_path / "wrong", district.directory / "keys"
     wrong.write_text(PASSPHRASE)
     before = files_in(tmp_path)
-    for command in (("restore",), ("era", "open", "--reason", "restored")):
+    for command in (
+        (
+            "node",
+            "restore",
+        ),
+        ("repair", "open", "--reason", "restored"),
+    ):
         words = (*command, "--dir", district.directory, "--yes", "--root-key")
         assert "does not open" in say(*words, keys / "root.key", "--root-passphrase-file", wrong, code=None)
         assert "no root key" in say(*words, keys / "node.key", code=2)
@@ -80,7 +86,7 @@ def test_backups_leave_it_out_and_warn_as_the_doctor_does(
     root = (district.directory / "keys" / "root.key").rename(district.directory / "keys" / name)
     (tmp_path / "disk").mkdir()
     here = ("--dir", district.directory)
-    backup = ask("backup", *here, "--to", tmp_path / "disk", "--keys", tmp_path / "apart")
+    backup = ask("node", "backup", *here, "--to", tmp_path / "disk", "--keys", tmp_path / "apart")
     assert {path.name for path in (tmp_path / "apart").iterdir()} == {"data.key", "node.key", "registrar.key"}
     assert str(root) in backup["warnings"][0]
     assert f"warning: the root key is on this server: move {root}" in say("node", "doctor", *here, code=None)
@@ -93,10 +99,12 @@ def test_a_restore_asks_for_each_passphrase_once(
 ) -> None:
     (tmp_path / "disk").mkdir()
     keys = ("--keys", tmp_path / "apart")
-    backup = ask("backup", "--dir", district.directory, "--to", tmp_path / "disk", *keys)["backup"]
+    backup = ask("node", "backup", "--dir", district.directory, "--to", tmp_path / "disk", *keys)["backup"]
     answers = [ROOT_PASSPHRASE, PASSPHRASE]
     monkeypatch.setattr("cli.terminal.prompts.read_passphrase", lambda *_: None)
     monkeypatch.setattr(output, "is_attended", lambda: True)
     monkeypatch.setattr(output, "ask_passphrase", lambda *_, **__: answers.pop(0))
     root = ("--root-key", district.directory / "keys" / "root.key")
-    assert ask("restore", backup, *keys, "--dir", tmp_path / "new", *root)["origin"] == "test/district/2"
+    assert (
+        ask("node", "restore", backup, *keys, "--dir", tmp_path / "new", *root)["origin"] == "test/district/2"
+    )

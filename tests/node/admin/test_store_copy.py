@@ -1,4 +1,4 @@
-"""`pledger store copy` moves a node's databases to a server and back, with all their data."""
+"""`pledger node store copy` moves a node's databases to a server and back, with all their data."""
 
 from __future__ import annotations
 
@@ -64,7 +64,7 @@ def held(agency: Agency) -> list[tuple[str, int]]:
 
 def test_a_node_moves_to_a_server_and_back_with_all_it_had(agency: Agency, postgres: PostgresServer) -> None:
     stores = postgres.new_database(), postgres.new_database()
-    words = ("store", "copy", "--dir", agency.directory)
+    words = ("node", "store", "copy", "--dir", agency.directory)
     said = say(*words, "--log-store", stores[0], "--key-store", stores[1])
     assert "compared them" in said and "log.db" in said
     assert load_config(agency.directory).log_database == stores[0]

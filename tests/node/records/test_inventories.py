@@ -14,7 +14,7 @@ import pytest
 from hypothesis import HealthCheck, Phase, given, settings
 from hypothesis import strategies as st
 
-from cli.commands.family_check import judge_saved
+from cli.terminal.saved_verdict import judge_saved
 from ledger.errors import LedgerError, Malformed, VerificationError
 from ledger.records.record import Record, parse_record
 from ledger.tlog.proof import parse_proof

@@ -1,4 +1,4 @@
-"""``pledger query``: records that a family shows to another agency, and takes back."""
+"""``pledger portfolio --shared``: records that a family shows to another agency, and takes back."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ class SharingParties:
 
     def knows_the_grant(self) -> bool:
         """Return whether the school's node has copied the other agency's grant."""
-        told = self.sport.type("query", "0" * 16, "--at", "district", code=None).stderr
+        told = self.sport.type("portfolio", "--shared", "0" * 16, "--at", "district", code=None).stderr
         return "Ask the family" in told
 
 
@@ -51,32 +51,35 @@ def test_a_family_shares_for_one_purpose_and_ends_it(region: SharingParties) -> 
     sport, slip = region.sport, region.slip
     share, number = slip.allow("subject_result", to="sport", purpose="admission", until=UNTIL)
     spaced = [number[at : at + 4] for at in range(0, 16, 4)]
-    seen = sport.ask("query", *spaced)  # of two agencies it can only be the other one
+    seen = sport.ask("portfolio", "--shared", *spaced)  # of two agencies it can only be the other one
     assert [record["kind"] for record in seen["records"]] == ["subject_result"]
     assert seen["until"] == str(UNTIL)
     looks = slip.ask("see")["looks"]
     assert [(look["agency"], look["outcome"]) for look in looks] == [("sport", "shown")]
-    assert "No family has ended a share that was viewed here" in sport.type("query").stdout
+    assert "No family has ended a share that was viewed here" in sport.type("portfolio", "--shared").stdout
     ending = number[-4:]
-    assert "still shares these records" in sport.type("query", ending, "--destroyed", code=2).stderr
+    assert (
+        "still shares these records"
+        in sport.type("portfolio", "--shared", ending, "--destroyed", code=2).stderr
+    )
 
     slip.ask("withdraw", {"record": share})
     for told in (
-        sport.type("query", number, "--at", "district").stdout,
-        sport.type("query").stdout,
+        sport.type("portfolio", "--shared", number, "--at", "district").stdout,
+        sport.type("portfolio", "--shared").stdout,
         sport.type("outbox", "send").stderr,
     ):
-        assert "destroy all your notes" in told and f"pledger query {ending} --destroyed" in told
+        assert "destroy all your notes" in told and f"pledger portfolio --shared {ending} --destroyed" in told
     assert [share["keeping"] for share in slip.ask("see")["shares"]] == [[["clerk", "school-1"]]]
     [own] = QUERIES.read(sport.store)
     other = replace(own, share="00" * 32)
     QUERIES.write(sport.store, [other, own])
-    sport.type("query", number, "--destroyed")
+    sport.type("portfolio", "--shared", number, "--destroyed")
     assert QUERIES.read(sport.store) == [other], "another family's number ends in the same digits"
     QUERIES.write(sport.store, [])
     assert [share["keeping"] for share in slip.ask("see")["shares"]] == [[]]
-    assert sport.ask("query") == {"ended": []}
-    again = sport.type("query", number).stdout
+    assert sport.ask("portfolio", "--shared") == {"ended": []}
+    again = sport.type("portfolio", "--shared", number).stdout
     assert "no notes to destroy" in again and "--destroyed" not in again
 
 
@@ -84,14 +87,18 @@ def test_a_family_shares_for_one_purpose_and_ends_it(region: SharingParties) -> 
 def test_wrong_numbers_and_unknown_agencies_are_explained(region: SharingParties) -> None:
     """A former agency or a damaged list of queries does not stop sending."""
     sport = region.sport
-    assert "16 digits" in sport.type("query", "1234", "--at", "district", code=None).stderr
-    assert "known are" in sport.type("query", "0" * 16, "--at", "nowhere", code=2).stderr
-    assert "Ask the family" in sport.type("query", "0" * 16, "--at", "district", code=2).stderr
-    assert "nothing was shown here" in sport.type("query", "3452", "--destroyed", code=2).stderr
+    assert "16 digits" in sport.type("portfolio", "--shared", "1234", "--at", "district", code=None).stderr
+    assert "known are" in sport.type("portfolio", "--shared", "0" * 16, "--at", "nowhere", code=2).stderr
+    assert (
+        "Ask the family" in sport.type("portfolio", "--shared", "0" * 16, "--at", "district", code=2).stderr
+    )
+    assert (
+        "nothing was shown here" in sport.type("portfolio", "--shared", "3452", "--destroyed", code=2).stderr
+    )
     QUERIES.write(sport.store, [AnsweredQuery(agency="gone", share="00", ending="3452", day="2026-09-01")])
     sport.type("outbox", "send")
-    assert "no address of agency gone" in sport.type("query", code=2).stderr
+    assert "no address of agency gone" in sport.type("portfolio", "--shared", code=2).stderr
     with sport.store.writing() as database:
         database.execute("UPDATE sealed_rows SET sealed = x'00' WHERE kind = 'queries'")
     sport.type("outbox", "send")
-    assert "is damaged" in sport.type("query", code=None).stderr
+    assert "is damaged" in sport.type("portfolio", "--shared", code=None).stderr

@@ -1,4 +1,4 @@
-"""``pledger era`` and ``pledger forks`` as an operator types them, with real nodes where one is needed."""
+"""``pledger repair`` as an operator types it, with real nodes where one is needed."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ def test_one_machine_mends_a_lost_log_key(tmp_path: Path, nodes: Nodes) -> None:
     path = district.directory / "keys" / "node.key"
     secrets = read_key_file(path, PASSPHRASE)
     path.unlink()
-    words = ("era", "open", "--dir", district.directory, "--reason", "key_lost", "--yes")
+    words = ("repair", "open", "--dir", district.directory, "--reason", "key_lost", "--yes")
     ask(*words, code=2)
     older = {name: bytes(32) if name == "log" else seed for name, seed in secrets.items()}
     write_key_file(path, "district", older, PASSPHRASE, os.urandom, cost=COST_MIN)
@@ -37,33 +37,33 @@ def test_stolen_keys_are_all_replaced_by_one_opening(tmp_path: Path, nodes: Node
     district = founded(tmp_path)["district"]
     running = nodes.serve(district)
     draft, entry = tmp_path / "era.draft", tmp_path / "era.entry"
-    plan = ("era", "plan", "--dir", district.directory, "--reason", "key_stolen")
+    plan = ("repair", "plan", "--dir", district.directory, "--reason", "key_stolen")
     shown = ask(*plan, "-o", draft, "--rotate", "node", "--rotate", "witness")
     held = set(read_public_keys(district.directory / "keys" / "node.key").keys)
     assert {"log.2", "node.2", "witness.2"} <= held
     root = district.directory / "keys" / "root.key"
-    ask("era", "sign", draft, "--root-key", root, "-o", entry, code=2)
-    signed = ask("era", "sign", draft, "--root-key", root, "-o", entry, *registrar())
+    ask("repair", "sign", draft, "--root-key", root, "-o", entry, code=2)
+    signed = ask("repair", "sign", draft, "--root-key", root, "-o", entry, *registrar())
     assert signed["kept"] == shown["kept"] and signed["reason_code"] == "key_stolen"
-    ask("era", "open", entry, "--dir", district.directory)
+    ask("repair", "open", entry, "--dir", district.directory)
     running.stop()
     running = nodes.serve(district)
     wait_for(lambda: running.status()["era"] == 2 and running.status()["is_sequencing"], "the new era")
-    ask("era", "open", entry, "--dir", district.directory, code=2)
+    ask("repair", "open", entry, "--dir", district.directory, code=2)
 
 
 def test_a_plan_alone_changes_nothing_and_asks_why(tmp_path: Path, nodes: Nodes) -> None:
     """Without a known fork the operator has to give a reason."""
     district = founded(tmp_path)["district"]
-    ask("era", "plan", "--dir", district.directory, "--reason", "restored", code=5)
+    ask("repair", "plan", "--dir", district.directory, "--reason", "restored", code=5)
     nodes.serve(district).stop()
     before = (district.directory / "keys" / "node.key").read_bytes()
-    ask("era", "plan", "--dir", district.directory, code=2)
-    assert "Nothing was changed" in say("era", "plan", "--dir", district.directory, "--reason", "restored")
+    ask("repair", "plan", "--dir", district.directory, code=2)
+    assert "Nothing was changed" in say("repair", "plan", "--dir", district.directory, "--reason", "restored")
     assert (district.directory / "keys" / "node.key").read_bytes() == before
     assert not (district.directory / "era.entry").exists()
-    assert ask("forks", "list", "--dir", district.directory) == {"forks": []}
-    ask("forks", "show", "district", "--dir", district.directory, code=2)
+    assert ask("repair", "list", "--dir", district.directory) == {"forks": []}
+    ask("repair", "show", "district", "--dir", district.directory, code=2)
 
 
 @pytest.mark.slow
@@ -75,9 +75,9 @@ def test_an_opening_for_another_agency_is_not_put(tmp_path: Path, nodes: Nodes) 
     wait_for(lambda: all(log["size"] and log["certified_size"] == log["size"] for log in logs()), "rest")
     draft, entry = tmp_path / "era.draft", tmp_path / "era.entry"
     district, sport = made["district"].directory, made["sport"].directory
-    ask("era", "plan", "--dir", district, "--reason", "key_stolen", "-o", draft)
-    ask("era", "sign", draft, "--dir", district, "-o", entry, *registrar())
-    ask("era", "open", entry, "--dir", sport, code=2)
+    ask("repair", "plan", "--dir", district, "--reason", "key_stolen", "-o", draft)
+    ask("repair", "sign", draft, "--dir", district, "-o", entry, *registrar())
+    ask("repair", "open", entry, "--dir", sport, code=2)
     assert not (sport / "era.entry").exists()
-    ask("era", "sign", entry, "--dir", district, "-o", tmp_path / "twice", code=2)
+    ask("repair", "sign", entry, "--dir", district, "-o", tmp_path / "twice", code=2)
     assert not (tmp_path / "twice").exists()

@@ -1,5 +1,5 @@
-"""``pledger query``: shows records that a family of another agency shares, and reminds users to destroy
-notes."""
+"""``pledger portfolio --shared``: shows records that a family of another agency shares, and reminds users to
+destroy notes."""
 
 from __future__ import annotations
 
@@ -25,18 +25,27 @@ from pledger.workspace.sharing import (
 
 
 @command(
-    "query",
-    "pledger query 1234567890123452 --at district",
-    "pledger query",
-    "pledger query 3452 --destroyed",
+    "portfolio",
+    "pledger portfolio --shared 1234567890123452 --at district",
+    "pledger portfolio --shared",
+    "pledger portfolio --shared 3452 --destroyed",
 )
 @click.argument("digits", metavar="[NUMBER]", nargs=-1)
+@click.option(
+    "--shared",
+    is_flag=True,
+    required=True,
+    expose_value=False,
+    help="Show what a family of another agency shares with yours.",
+)
 @click.option("--at", "agency", metavar="AGENCY", help="The agency where the child's records are.")
 @click.option(
     "--destroyed", "is_destroyed", is_flag=True, help="Confirm that all notes of these records are destroyed."
 )
 @with_session
-def query_command(session: Session, digits: tuple[str, ...], agency: str | None, is_destroyed: bool) -> None:
+def portfolio_command(
+    session: Session, digits: tuple[str, ...], agency: str | None, is_destroyed: bool
+) -> None:
     """Show what a family of another agency shares with yours, by the number that it gave you.
 
     NUMBER has 16 digits, with or without spaces. The family sees that you looked. Nothing is stored here: if
@@ -47,7 +56,7 @@ def query_command(session: Session, digits: tuple[str, ...], agency: str | None,
     number = "".join(digits)
     if not number:
         if agency or is_destroyed:
-            raise Usage("say which number: pledger query NUMBER --at AGENCY")
+            raise Usage("say which number: pledger portfolio --shared NUMBER --at AGENCY")
         ended, faults = look_for_ended(session)
         if faults and not ended:
             raise faults[0]
@@ -99,4 +108,4 @@ def _show_shared(session: Session, number: str, agency: str) -> None:
     output.show(answer, table if rows else nothing, purpose)
 
 
-COMMANDS = [query_command]
+COMMANDS = [portfolio_command]

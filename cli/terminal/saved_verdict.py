@@ -1,19 +1,14 @@
-"""``pledger family check``: checks whether the files that a family saved prove that a node cheated."""
+"""The part of ``pledger verify`` that checks whether the files that a family saved prove that a node
+cheated."""
 
 from __future__ import annotations
 
-import sys
 from collections.abc import Mapping
-from pathlib import Path
-
-import click
 
 from cli.terminal import output
-from cli.terminal.options import ADDRESS, EXISTING_FILE, FILE_OR_STDIN, HEX32, command, group
 from ledger.log.layout import Progress, Source
 from ledger.records.credential import is_award, parse_award
 from ledger.verify.inventory import (
-    FILE_BYTES_MAX,
     Conviction,
     LogNotes,
     SavedRecords,
@@ -22,37 +17,15 @@ from ledger.verify.inventory import (
     parse_saved,
 )
 from ledger.verify.rosters import read_checked_rosters
-from pledger.base.files import read_file
 from pledger.dossier.addresses import open_source
 from pledger.errors import Usage
 from pledger.i18n import say
 from pledger.workspace.public_log import read_log
 
 
-@command(
-    "check",
-    "pledger family check held.json --keys https://school.example --ledger 3f9c...",
-    "pledger family check held.json other.json --keys dossier.zip --ledger 3f9c...",
-)
-@click.argument("path", metavar="FILE", type=FILE_OR_STDIN)
-@click.argument("other", metavar="[FILE|PROOF]", type=EXISTING_FILE, required=False)
-@click.option(
-    "--keys",
-    type=ADDRESS,
-    required=True,
-    help="Where the log is: a node's URL, a dossier or a directory.",
-)
-@click.option("--ledger", "ledger_id", type=HEX32, required=True, help="The ledger id (64 hex digits).")
-def check_command(path: Path, other: Path | None, keys: str, ledger_id: bytes) -> None:
-    """Check a file that a family saved; with a second file, check whether the node hides records.
-
-    The family gets the file with "Save everything as a file".
-
-    The second file is another file of the same child, or the proof of a record (pledger prove --for-family).
-    Give - as the first file to read standard input.
-    """
-    names = [path, *([other] if other else [])]
-    files = {str(name): parse_saved(_read_saved_file(name)) for name in names}
+def verify_saved(contents: Mapping[str, bytes], keys: str, ledger_id: bytes) -> None:
+    """Check one or two files of a family (by name) against the log at ``keys``, and print the verdict."""
+    files = {name: parse_saved(_without_wrapping(name, data)) for name, data in contents.items()}
     with open_source(keys) as source, output.progress() as progress:
         convicted = judge_saved(files, source, ledger_id, progress)
     value = [
@@ -68,15 +41,11 @@ def check_command(path: Path, other: Path | None, keys: str, ledger_id: bytes) -
     output.finish(output.FAILED if convicted else output.DONE)
 
 
-def _read_saved_file(path: Path) -> bytes:
-    """Return the content of a file, or of standard input for ``-``. Standard input is cut after the size
-    limit."""
-    if str(path) == "-":
-        return sys.stdin.buffer.read(FILE_BYTES_MAX)
-    data = read_file(path, bytes_max=FILE_BYTES_MAX)
+def _without_wrapping(name: str, data: bytes) -> bytes:
+    """Return a saved file as it is, and a proof without the JSON around it."""
     proof, award = parse_award(data) if is_award(data) else (data, None)
     if award is not None:
-        raise Usage("{path} is an award: check it with pledger verify", path)
+        raise Usage("{path} is an award: check it with pledger verify", name)
     return proof
 
 
@@ -109,9 +78,6 @@ def _accusation(conviction: Conviction) -> str:
         conviction.file,
         names,
     )
-
-
-COMMANDS = [group("family", "Check the files that a family saved of a node's answers.", check_command)]
 
 
 def judge_saved(

@@ -1,0 +1,72 @@
+"""The part of ``pledger verify`` that checks the evidence of a fork, and the words for what it proves."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Any
+
+from cli.terminal import output
+from ledger.forks.evidence import Fork, SuspectKeys, accused_key, check_evidence, parse_evidence
+from ledger.origin import Origin
+from ledger.verify.ledger import open_agencies
+from ledger.verify.rosters import read_checked_rosters
+from pledger.base.workers import verify_many
+from pledger.dossier.addresses import open_source
+
+_PROVES = {
+    "size": "two checkpoints of {index} entries with different roots, both signed by the log key of {origin}",
+    "leaf": "two checkpoints signed by the log key of {origin}, with different entries at index {index}",
+    "opening": "two openings of {origin} with different log keys, both signed by the agency's root key",
+}
+"""Kind of evidence to a sentence that explains it."""
+
+
+def verify_evidence(raw: bytes, keys: str, ledger_id: bytes) -> None:
+    """Check the evidence of a fork with the agencies' keys at ``keys``, and print what it proves."""
+    fork = check_evidence(raw, suspects_of(keys, ledger_id, parse_evidence(raw).origin))
+    output.show(
+        {"verdict": "proven", "bytes": len(raw), **fork_value(fork)},
+        f"PROVEN: {explanation(fork)}",
+        "It accuses a key, not a person: a cloned or restored machine and a thief look the same.",
+    )
+
+
+def suspects_of(keys: str, ledger_id: bytes, origin: Origin) -> SuspectKeys:
+    """Return the log keys and root keys that evidence of a fork of ``origin`` can accuse.
+
+    ``keys`` is a node's directory or any source of logs. Raises `VerificationError` for another ledger.
+    """
+    if (Path(keys) / "node.toml").is_file():
+        from node.admin.forks import stored_suspects
+
+        return stored_suspects(Path(keys), ledger_id, origin)
+    with open_source(keys) as source:
+        rosters = read_checked_rosters(source, ledger_id)
+        agencies = open_agencies(source, ledger_id, rosters, verify_many)
+        histories = [
+            agency
+            for agency in agencies
+            if agency.agency == origin.agency and rosters[0].ledger == origin.ledger
+        ]
+        for history in histories:
+            history.run()
+        logs = [log for history in histories for log in history.logs if log.origin == origin]
+        return SuspectKeys(
+            ledger_id=ledger_id,
+            log_keys={key for log in logs for key in log.log_keys()},
+            root_keys={
+                roster.agencies[origin.agency] for roster in rosters if origin.agency in roster.agencies
+            },
+        )
+
+
+def explanation(fork: Fork) -> str:
+    """Return a sentence that says what the evidence of a fork proves."""
+    return _PROVES[fork.kind].format(index=fork.index, origin=fork.origin)
+
+
+def fork_value(fork: Fork) -> dict[str, Any]:
+    """Return a proven fork for ``--json``: the log's name, the sort of fork, its index, and the accused
+    key."""
+    accused = accused_key([fork.evidence])
+    return {"origin": str(fork.origin), "kind": fork.kind, "index": fork.index, "accused": accused}
