@@ -115,6 +115,8 @@ class PortfolioRecords:
     """Hash of an ended record to (that record or None, the correction or withdrawal that ended it)."""
     stolen: frozenset[bytes] = frozenset()
     """Hashes of slips and paper forms that were entered with a stolen staff key."""
+    original: PortfolioRecords | None = None
+    """In `including_ended`: the records of which this is a copy."""
 
     @cached_property
     def known(self) -> Mapping[bytes, Record]:
@@ -197,7 +199,7 @@ class PortfolioRecords:
         The node writes families' requests once an hour. A request stays valid if the key that signed it ends
         meanwhile.
         """
-        return replace(self, live=self.known, ended={})
+        return replace(self, live=self.known, ended={}, original=self)
 
     def keys(self) -> dict[bytes, Record]:
         """Map each public key with which the family can now access this portfolio to the record that
@@ -241,6 +243,11 @@ class PortfolioRecords:
     @cached_property
     def _slips(self) -> Set[str]:
         return {slip_of(key) for key in self.keys().values()}
+
+    def has_slip_ended(self, slip: str) -> bool:
+        """Return whether the slip with this id is ended or stolen. The answer is the same in
+        `including_ended`."""
+        return slip not in (self.original or self).slips()
 
     def printed(self, slip: str) -> Record | None:
         """Return the record by which staff registered the slip with this id; None if there is none."""

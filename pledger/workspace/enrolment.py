@@ -18,13 +18,12 @@ from typing import Literal, TypeAlias
 
 from ledger.errors import Malformed
 from ledger.records.record import PSEUDONYM_BYTES
-from ledger.records.record_types import RecordSchema
 from ledger.records.rights import is_kept_by, new_portfolio
 from pledger.answer import Part, Table
 from pledger.drafts.names import is_named, loose
 from pledger.drafts.rows import LOCAL_ID, Draft, Row, SimilarIds, draft_row
 from pledger.errors import CellProblem, Usage
-from pledger.i18n import LANGUAGES, Language, headings, say
+from pledger.i18n import family_languages, headings, say
 from pledger.workspace.outbox import OutboxEntry
 from pledger.workspace.pupil import LEVEL, Namesakes, Pupil, stage_of
 from pledger.workspace.register import PupilNames
@@ -37,12 +36,6 @@ _CLASS = re.compile(
     r'(?:класс )?0?(1[0-2]|[0-9])[ "«_-]*((?:[а-яёa-z]{1,3}[0-9]?)?)["»]?(?: класс)?', re.IGNORECASE
 )
 """Forms of a class name: ``7а``, ``07-Б``, ``7 ФМ``, ``7А1``."""
-
-
-def family_languages(record_schema: RecordSchema) -> tuple[Language, ...]:
-    """Return the languages of papers for families: Russian and English if a law has a Russian title."""
-    is_russian = any(re.search("[а-я]", act.title) for act in record_schema.acts.values())
-    return LANGUAGES if is_russian else ("en",)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -40,7 +40,7 @@ from pledger.workspace.sharing import SharingTerms, grouped
 
 REASONS = ("wrong_fact", "wrong_child", "outdated", "unlawful")
 """The reasons for an objection, copied here so that ``--help`` need not read the record schema."""
-ENDED = {"lost": "decision_changed", "court": "court"}
+ENDED = {"lost": "decision_changed", "renamed": "decision_changed", "court": "court"}
 """Why a slip ends: the typed word, and the word in the record."""
 OUTSIDE = tuple(purpose for purpose in PURPOSES if purpose not in ("teaching", "portfolio", "inspection"))
 """The purposes for which another agency may read records."""

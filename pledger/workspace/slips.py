@@ -42,6 +42,7 @@ from pledger.workspace.submit import record_drafts, typed_draft
 
 PAGE, CERTIFICATE_PAGE = "/family", "/check"
 CERTIFICATE_DAYS = 365
+"""A certificate works until the last end of a month within so many days, as the links of families do."""
 UNPRINTED = SealedValue("unprinted_slips", frozenset[str])
 OPENED = SealedValue("opened_slips", frozenset[str])
 _LOOPBACK = ("localhost", "127.0.0.1", "::1")
@@ -146,13 +147,14 @@ def make_certificate(session: Session, pupil: Pupil, records: Sequence[bytes]) -
     address = address_for_families(session)
     secret, name_secret = os.urandom(SECRET_BYTES), os.urandom(SECRET_BYTES)
     link = link_key(secret).public_key
+    beyond = session.now().date() + timedelta(days=CERTIFICATE_DAYS + 1)
     terms = {
         "pseudonym": pupil.pseudonym,
         "key": link,
         "who": name_hash(pupil.name, name_secret),
         "sealed_name": seal_name(link, pupil.name, name_secret),
         "records": b"".join(records),
-        "until": day_number(session.now().date() + timedelta(days=CERTIFICATE_DAYS)),
+        "until": day_number(beyond.replace(day=1)) - 1,
     }
     session.ask(lambda asker: ask_staff("certificate", terms, asker))
     return f"{address}{CERTIFICATE_PAGE}#{secret.hex()}"

@@ -38,7 +38,7 @@ from pledger.protocol.signed_request import REQUESTS_PATH, Action, Check, OfFami
 from pledger.protocol.submission import BATCH_MAX, BATCH_PATH, ENTRIES_PATH, format_batch
 from tests.bench import filled
 from tests.bench.measuring import Measurement, Size
-from tests.node.records.test_links import LinkReader, terms
+from tests.node.records.test_links import OF_FAMILY, LinkReader, terms
 from tests.support.agencies import Agency, Nodes, found_agencies, mark, records_of
 from tests.support.memory_ledger import HOUR, seed
 from tests.support.school import ANNA, SHARED, Parent, School, opened
@@ -74,7 +74,7 @@ def prepare(scratch: Path, size: Size) -> None:
     parent = opened(school.print_slip("anna"))
     for number in range(LINKS_MAX):
         asked = terms(os.urandom(16) if number else LINK, *marks[:RECORDS_MAX], days=366)
-        assert parent.ask("link", is_paper=0, **asked) == {}
+        assert parent.ask("link", **OF_FAMILY, **asked) == {}
     _FastSlip(school, parent).use_up_limits(marks)
     for hour in range(4):  # a record enters the log an hour after the record that it ends
         school.node.records.enter_journal(NOW_MS + hour * HOUR_MS)

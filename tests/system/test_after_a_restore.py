@@ -308,7 +308,8 @@ def test_while_a_school_waits_its_slips_only_say_no_and_nothing_leaves_it(distri
     visitor = link_key(bytes.fromhex(address.partition("#")[2]))
     district.restore(district.back_up())
 
-    link = {"key": os.urandom(32), "sealed_name": b"", "records": district.marks[0], "is_paper": 0}
+    link = {"key": os.urandom(32), "sealed_name": bytes(1024), "records": district.marks[0]}
+    link |= {"is_part": 0, "note": bytes(1024)}
     assert_waits(mother, "link", link | {"until": day_number(until)})
     assert_waits(mother, "award", {"record": district.marks[0], "lang": "en"})
     assert_waits(mother, "withdraw", {"record": no})

@@ -96,6 +96,16 @@ def test_a_lost_slip_ends_before_the_new_one_is_made(clerk: Clerk, monkeypatch: 
         assert office.html.count("<img") == 1
 
 
+def test_after_a_change_of_name_the_office_offers_a_new_slip(clerk: Clerk) -> None:
+    [old] = slips_of(clerk, "7a-01")
+    with unlocked_office(clerk.home) as office:
+        open_alena(office, "Another class or name")
+        assert "slip has the old name" in office.press("Change", name="Былинина Алёна")
+        assert "Былинина Алёна" in office.press("End the old slip and make a new one")
+        assert office.html.count("<img") == 1
+    assert old.ask("see", signer=slip_key(old.seed))["ended"]
+
+
 def test_of_two_slips_only_the_lost_one_ends(clerk: Clerk) -> None:
     [lost], [other] = slips_of(clerk, "7a-01"), slips_of(clerk, "7a-01")
     with unlocked_office(clerk.home) as office:

@@ -96,6 +96,13 @@ def test_a_request_that_is_whole_is_answered(port: int) -> None:
     assert answer.startswith(b"HTTP/1.1 200") and answer.endswith(b"/v1/heads?wait=3")
 
 
+def test_a_browser_gets_a_page_instead_of_a_problem_document(port: int) -> None:
+    head = "POST /secret HTTP/1.1\nHost: x\nContent-Encoding: br\nAccept: text/html,*/*\n\n"
+    answer = ask(port, head)
+    assert answer.startswith(b"HTTP/1.1 415") and b"Content-Type: text/html" in answer
+    assert b"Try again in a few minutes" in answer and b"node.encoding" not in answer
+
+
 @pytest.mark.parametrize("coding", ["gzip", "deflate", "br", "identity", "x"])
 def test_a_packed_body_is_refused_unread(port: int, coding: str) -> None:
     head = f"POST / HTTP/1.1\nHost: x\nContent-Encoding: {coding}\nContent-Length: 5\n\n"

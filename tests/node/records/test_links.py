@@ -13,12 +13,13 @@ from ledger import codec, crypto
 from ledger.days import day_of
 from ledger.origin import Place
 from ledger.records.record import Record
-from ledger.records.slip import link_key, name_hash, name_secret, seal_name
+from ledger.records.record_types import school_year
+from ledger.records.slip import SEALED_BYTES, link_key, name_hash, name_secret, seal_name
 from node.records.links import DAYS_MAX, LINKS_MAX
 from pledger.protocol.messages import ProblemDocument
 from tests.support.agencies import mark
 from tests.support.family_client import ask_family
-from tests.support.memory_ledger import DAY, seed
+from tests.support.memory_ledger import DAY, record, seed
 from tests.support.school import (
     ANNA,
     BORIS,
@@ -35,6 +36,8 @@ from tests.support.school import (
 from tests.support.staff_requests import HOUR_MS, MS_PER_DAY, NOW_MS, Person
 
 NAME = "Skazkina Alyona"
+OF_FAMILY: dict[str, Any] = {"is_part": 0, "note": bytes(SEALED_BYTES)}
+"""The arguments that a family adds to `terms`."""
 
 
 @dataclass
@@ -53,6 +56,12 @@ class LinkReader(Person):
         found = self.run(ask_family("shown", {}, asker))
         return found.code if isinstance(found, ProblemDocument) else found
 
+    def field(self, name: str) -> Any:
+        """Open the link, and return a member of the answer."""
+        found = self.open()
+        assert isinstance(found, dict), found
+        return found[name]
+
     def marks(self) -> list[str]:
         """Return the marks that the link shows."""
         found = self.open()
@@ -67,11 +76,11 @@ def terms(secret: bytes, *records: Record, days: int = 30, slip: bytes = bytes(1
     return {"key": link, "sealed_name": name, "records": hashes, "until": DAY + days}
 
 
-def show(school: School, parent: Parent, *records: Record, paper: int = 0, **more: Any) -> LinkReader:
+def show(school: School, parent: Parent, *records: Record, is_part: int = 0, **more: Any) -> LinkReader:
     """Return a link that a parent made."""
     secret = os.urandom(16)
     asked = terms(secret, *records, slip=parent.seed, **more)
-    assert parent.ask("link", is_paper=paper, **asked) == {}
+    assert parent.ask("link", **OF_FAMILY | {"is_part": is_part}, **asked) == {}
     return LinkReader(school.agency, school.node, secret=secret)
 
 
@@ -90,9 +99,8 @@ def test_who_has_a_link_sees_the_records_and_the_name_that_the_school_meant(
     found = link.open()
     assert isinstance(found, dict) and (found["agency"], found["school"]) == ("district", "school-1")
     assert [seen["kind"] for seen in found["records"]] == ["subject_result"] and found["missing"] == 0
-    secret, name = codec.decode(
-        crypto.open_sealed(crypto.Sealed.NAME, crypto.sealing_seed_of(link.signer), found["sealed_name"])
-    )
+    padded = crypto.open_sealed(crypto.Sealed.NAME, crypto.sealing_seed_of(link.signer), found["sealed_name"])
+    secret, name, _ = codec.decode(padded[2 : 2 + int.from_bytes(padded[:2])])
     assert name == NAME and name_hash(name, secret).hex() == found["who"]
     school.restart()
     link.node = school.node
@@ -102,7 +110,8 @@ def test_who_has_a_link_sees_the_records_and_the_name_that_the_school_meant(
         "key": link.signer.public_key,
         "until": day_of(DAY + 30).isoformat(),
         "openings": 2,
-        "is_paper": 0,
+        "by_school": 0,
+        **OF_FAMILY,
         "records": [ANNA[2].hash],
     }
 
@@ -146,11 +155,11 @@ def test_what_ends_a_record_ends_it_in_every_link(school: School, parent: Parent
 
 def test_a_barred_parents_links_and_certificates_end_with_the_slip(school: School, parent: Parent) -> None:
     """New digits end nothing, and the other parent's certificate stays."""
-    link, paper = show(school, parent), show(school, parent, paper=1)
-    fathers = show(school, opened(school.print_slip("anna", "father", by_two=True)), paper=1)
-    assert parent.open() == {"opened": ""} and link.marks() == paper.marks() == ["5"]
+    link, part = show(school, parent), show(school, parent, is_part=1)
+    fathers = show(school, opened(school.print_slip("anna", "father", by_two=True)), is_part=1)
+    assert parent.open() == {"opened": ""} and link.marks() == part.marks() == ["5"]
     end_slip(school, key_record(school, parent))
-    assert link.open() == paper.open() == {"ended": 1, "stolen": 0}
+    assert link.open() == part.open() == {"ended": 1, "stolen": 0}
     assert fathers.marks() == ["5"]
 
 
@@ -158,7 +167,10 @@ def test_a_pupil_of_age_sees_every_certificate_that_still_works(
     school: School, parent: Parent, office: OfficeStaff
 ) -> None:
     """The parents' certificates and shares end, and the school's certificate stays."""
-    paper, of_school = show(school, parent, paper=1), LinkReader(school.agency, school.node, secret=bytes(16))
+    paper, of_school = (
+        show(school, parent, is_part=1),
+        LinkReader(school.agency, school.node, secret=bytes(16)),
+    )
     assert (
         office.clerk.ask("certificate", **terms(bytes(16)), pseudonym=ANNA[0].pseudonym, who=bytes(32)) == {}
     )
@@ -179,16 +191,97 @@ def test_the_office_gives_a_certificate_that_the_family_sees_and_can_end(
     seen = parent.see()
     assert [look["outcome"] for look in seen["looks"]] == ["confirmed"]
     [told] = seen["links"]
-    assert told["is_paper"] == 1 and parent.ask("end_link", key=told["key"]) == {}
+    assert told["by_school"] == 1 and parent.ask("end_link", key=told["key"]) == {}
     assert link.open() == {"ended": 1, "stolen": 0}
+
+
+def test_a_part_counts_no_openings_and_a_first_link_needs_no_records(school: School, parent: Parent) -> None:
+    part, first = show(school, parent, is_part=1), LinkReader(school.agency, school.node, secret=bytes(16))
+    assert parent.ask("link", **terms(bytes(16)) | OF_FAMILY | {"records": b""}) == {}
+    assert (part.field("is_part"), first.field("is_part"), first.marks()) == (1, 0, [])
+    assert {link["is_part"]: link["openings"] for link in parent.see()["links"]} == {1: 0, 0: 2}
+
+
+def test_only_the_slip_that_made_a_link_replaces_its_note(school: School) -> None:
+    mother, father = two_parents(school)
+    link, note = show(school, mother), os.urandom(SEALED_BYTES)
+    assert father.ask("link", key=link.signer.public_key, note=note) == "node.unreadable"
+    assert mother.ask("link", key=link.signer.public_key, note=note) == {}
+    assert [told["note"] for told in mother.see()["links"]] == [note] and link.marks() == ["5"]
+
+
+def test_the_marks_of_a_year_are_counted_at_each_opening(school: School, parent: Parent) -> None:
+    """A mark that is left out, added later or disputed counts, also if the link shows no mark any more."""
+    link = show(school, parent)
+    year = {"period": ANNA[2].period, "level": 7, "has_gaps": 0}
+    assert link.field("years") == [year | {"held": 1}]
+    school.enter(mark("anna", "physics", number=4), number=4)
+    assert link.marks() == ["5"] and link.field("years") == [year | {"held": 2}]
+    parent.ask("dispute", record=ANNA[2].hash, reason="wrong_fact")
+    assert link.marks() == [] and link.field("years") == [year | {"held": 2}]
+
+
+@pytest.mark.parametrize(
+    ("action", "arguments", "when_undone"),
+    [("restrict", {"scope": "recording"}, 1), ("erase", {"kinds": ["subject_result"], "period": ""}, 0)],
+)
+def test_a_year_in_which_the_family_forbade_marks_has_gaps(
+    school: School, parent: Parent, action: str, arguments: dict[str, Any], when_undone: int
+) -> None:
+    """Undoing the ban brings no mark back. An erasure that is undone in time has destroyed nothing."""
+    year = school_year(day_of(DAY))
+    recent = record("subject_result", pseudonym="anna", number=4, period=year, school_year=year)
+    school.enter(recent, number=4)
+    link = show(school, parent, recent)
+    wish = parent.ask(action, **arguments)
+    assert isinstance(wish, dict) and link.field("years")[0]["has_gaps"] == 1
+    assert year in parent.see()["years_with_gaps"]
+    parent.ask("withdraw", record=wish["record"])
+    assert link.field("years")[0]["has_gaps"] == when_undone
+
+
+def test_an_objection_of_a_lost_slip_is_undone_with_another_slip(school: School) -> None:
+    """The log takes the withdrawal too. A ban on showing outlasts the slip."""
+    mother, father = two_parents(school)
+    objection = mother.ask("dispute", record=ANNA[2].hash, reason="wrong_fact")
+    ban = mother.ask("restrict", scope="showing")
+    assert isinstance(objection, dict) and isinstance(ban, dict)
+    assert father.ask("withdraw", record=objection["record"]) == "node.unreadable"
+    end_slip(school, key_record(school, mother))
+    may_undo = {record["record"]: record["may_undo"] for record in father.see()["records"]}
+    assert (may_undo[objection["record"]], may_undo[ban["record"]]) == (1, 0)
+    assert isinstance(father.ask("withdraw", record=objection["record"]), dict)
+    assert not any(record["disputed"] for record in father.see()["records"])
+    assert school.node.records.enter_journal(NOW_MS + HOUR_MS).kept_back == 0
+    assert school.node.records.enter_journal(NOW_MS + 2 * HOUR_MS).kept_back == 0
 
 
 # Attacks.
 
 
+def test_what_an_issuer_adds_after_the_child_has_left_is_shown_only_to_the_issuer(
+    school: School, parent: Parent
+) -> None:
+    """The result would tell a violent parent, or the former school, where the child lives now."""
+    exam = {"result_type": "exam_oge", "scale": "pt100", "value": "80", "term": "year", "issuer": "exams"}
+    early, late = mark("anna", "russian", number=82, **exam), mark("anna", "physics", number=83, **exam)
+    school.take(school.agency.grant("board", unit="exams", role="examiner", is_issuer=True))
+    school.enter(early, by="board", number=82)
+    left = {"date": day_of(DAY).isoformat(), "from_org": "school-1", "exit_type": "transferred"}
+    school.enter(record("transfer", **left), number=90)
+    school.enter(late, by="board", number=83)
+    assert school.reads("board", late) and school.reads("clerk", early) and not school.reads("clerk", late)
+    saved = parent.ask("see", proofs=1)
+    assert isinstance(saved, dict) and repr(early.shown_part) in repr(saved)
+    assert "physics" not in repr(saved) and repr(late.shown_part) not in repr(saved)
+    assert "exams" not in [look["school"] for look in saved["looks"]]
+    assert parent.ask("link", **terms(os.urandom(16), late), **OF_FAMILY) == "node.unreadable"
+    assert show(school, parent, early).field("years")[0]["held"] == 2
+
+
 def test_nobody_shows_what_is_not_the_familys_to_show(school: School, parent: Parent) -> None:
     """Foreign records, closed kinds, wrong days and invented names are all refused."""
-    good = terms(os.urandom(16)) | {"is_paper": 0}
+    good = terms(os.urandom(16)) | OF_FAMILY
     for wrong in (
         terms(os.urandom(16), BORIS[2]),
         terms(os.urandom(16), ANNA[1]),
@@ -196,7 +289,9 @@ def test_nobody_shows_what_is_not_the_familys_to_show(school: School, parent: Pa
         terms(os.urandom(16), days=-1),
         terms(os.urandom(16), days=DAYS_MAX + 1),
         {"who": bytes(32)},
-        {"records": b""},
+        {"records": b"", "is_part": 1},
+        {"sealed_name": bytes(SEALED_BYTES - 1)},
+        {"note": b""},
         {"records": b"x"},
     ):
         assert parent.ask("link", **good | wrong) == "node.unreadable"
@@ -222,9 +317,9 @@ def test_a_secret_that_was_changed_opens_nothing(school: School, parent: Parent)
 def test_no_family_fills_the_node_with_links(school: School, parent: Parent) -> None:
     """An ended link makes room only with the next hourly entry."""
     links = [show(school, parent) for _ in range(LINKS_MAX)]
-    assert parent.ask("link", is_paper=0, **terms(os.urandom(16))) == "node.unreadable"
+    assert parent.ask("link", **OF_FAMILY, **terms(os.urandom(16))) == "node.unreadable"
     assert parent.ask("end_link", key=links[0].signer.public_key) == {}
-    assert parent.ask("link", is_paper=0, **terms(os.urandom(16))) == "node.unreadable"
+    assert parent.ask("link", **OF_FAMILY, **terms(os.urandom(16))) == "node.unreadable"
     school.node.records.enter_journal(NOW_MS + HOUR_MS)
     show(school, parent)
 
@@ -251,7 +346,7 @@ def test_what_a_thief_of_a_staff_key_signed_is_shown_to_nobody(
     assert office.clerk.ask("certificate", **asked) == {}
     slip = school.print_slip("anna", "thief", by_two=True)
     assert school.node.records.enter_journal(NOW_MS + HOUR_MS).kept_back == 0
-    by_thief = show(school, opened(slip), paper=1)
+    by_thief = show(school, opened(slip), is_part=1)
     school.take(school.agency.revoke("clerk", Place(1, before)))
     assert by_thief.open() == {"ended": 1, "stolen": 0}
     assert link.marks() == ["5"]
@@ -262,7 +357,7 @@ def test_what_a_thief_of_a_staff_key_signed_is_shown_to_nobody(
 def test_no_key_is_accepted_for_a_second_link(school: School) -> None:
     """The father has got the mother's link. Neither he nor she is told that a dead copy of it works."""
     mother, father = two_parents(school)
-    asked = terms(b"a link's secret.") | {"is_paper": 0}
+    asked = terms(b"a link's secret.") | OF_FAMILY
     assert mother.ask("link", **asked) == mother.ask("link", **asked) == {}
     assert father.ask("link", **asked) == "node.unreadable"
     assert mother.ask("end_link", key=asked["key"]) == {}

@@ -9,7 +9,7 @@ import pytest
 
 from ledger.origin import Place
 from ledger.records.record import Record
-from tests.node.records.test_links import LinkReader, terms
+from tests.node.records.test_links import OF_FAMILY, LinkReader, terms
 from tests.node.records.test_shares import SharingLedger, region
 from tests.support.agencies import mark
 from tests.support.memory_ledger import record
@@ -41,11 +41,11 @@ def _reader(region: SharingLedger, make: Callable[..., object], **more: object) 
 
 
 def link(region: SharingLedger) -> Look:
-    return _reader(region, lambda **asked: region.parent.ask("link", **asked), is_paper=0)
+    return _reader(region, lambda **asked: region.parent.ask("link", **asked), **OF_FAMILY)
 
 
-def certificate(region: SharingLedger) -> Look:
-    return _reader(region, lambda **asked: region.parent.ask("link", **asked), is_paper=1)
+def part(region: SharingLedger) -> Look:
+    return _reader(region, lambda **asked: region.parent.ask("link", **asked), **OF_FAMILY | {"is_part": 1})
 
 
 def clerks_certificate(region: SharingLedger, by: str = "office") -> Look:
@@ -92,7 +92,7 @@ def withdrawn(region: SharingLedger) -> None:
     region.school.enter(withdrawal, by="teacher", number=5)
 
 
-WAYS = (link, certificate, clerks_certificate, award, share, record_proof, staff_reading)
+WAYS = (link, part, clerks_certificate, award, share, record_proof, staff_reading)
 STILL_SHOWN_BY = {
     stolen: {staff_reading},
     disputed: {staff_reading},
@@ -120,7 +120,7 @@ def test_what_ends_a_record_ends_it_on_every_way_out(
     assert all(look() for look in looks.values())
     event(marked)
     assert {way for way, look in looks.items() if look()} == STILL_SHOWN_BY[event]
-    assert not any(way(marked)() for way in (link, certificate, clerks_certificate)), "nor by a new link"
+    assert not any(way(marked)() for way in (link, part, clerks_certificate)), "nor by a new link"
 
 
 @pytest.mark.parametrize("way", [clerks_certificate, record_proof, staff_reading])

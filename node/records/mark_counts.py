@@ -1,0 +1,54 @@
+"""Counts a pupil's marks of a school year, so that the reader of a link learns if some are left out."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from typing import Any
+
+from ledger.records.portfolio import Portfolio, portfolio_records
+from ledger.records.record import Record
+from ledger.records.requests import envelope_of
+
+MARK_KIND = "subject_result"
+
+
+def years_of_marks(records: Iterable[Record]) -> list[str]:
+    """Return the school years of the marks among ``records``, the newest first."""
+    return sorted({record.period for record in records if record.kind == MARK_KIND}, reverse=True)
+
+
+def year_value(portfolio: Portfolio, year: str, marks: Sequence[Record]) -> dict[str, Any]:
+    """Describe a school year for the reader of a link. ``marks`` are all marks that the school holds.
+
+    ``held`` is their number in this year, and ``level`` the year of study or 0. ``has_gaps`` is 1 if the
+    family forbade or erased marks of this year, so that the school may have given more than it holds.
+    """
+    levels = [move.fields["class_level"] for move in portfolio.enrolments if move.period == year]
+    return {
+        "period": year,
+        "level": levels[-1] if levels else 0,
+        "held": sum(mark.period == year for mark in marks),
+        "has_gaps": int(has_gaps(portfolio, year)),
+    }
+
+
+def has_gaps(portfolio: Portfolio, year: str) -> bool:
+    """Return whether the family forbade recording at some time of a school year, or erased its marks."""
+    wishes = (wish for wish in portfolio_records(portfolio).known.values() if wish.request is not None)
+    return any(_leaves_gaps(wish, _undone_on(portfolio, wish), year) for wish in wishes)
+
+
+def _leaves_gaps(wish: Record, undone_on: str, year: str) -> bool:
+    """Return whether a family's wish, which lasted until the day ``undone_on``, cost marks of a year."""
+    fields = wish.fields
+    if wish.kind == "restriction" and fields.get("scope") == "recording":
+        return bool(fields["from"] <= f"{year[-4:]}-08-31" and undone_on >= f"{year[:4]}-09-01")
+    if wish.kind == "request" and MARK_KIND in fields.get("kinds", ()):
+        return bool(fields.get("period", year) == year and undone_on >= fields["deadline"])
+    return False
+
+
+def _undone_on(portfolio: Portfolio, wish: Record) -> str:
+    """Return the day (ISO) on which a wish was taken back; a day in the far future if it stands."""
+    _, after = portfolio.ended.get(wish.hash, (None, None))
+    return "9999-12-31" if after is None or after.request is None else envelope_of(after).day.isoformat()
