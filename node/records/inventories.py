@@ -23,7 +23,7 @@ from typing import Any
 
 from ledger.crypto import Signer
 from ledger.records.entry import PrivateBodies
-from ledger.records.record import Record, parse_record
+from ledger.records.record import Record
 from ledger.tlog.proof import parse_proof
 from ledger.verify.inventory import sign_inventory
 from ledger.verify.record_proof import make_record_proof
@@ -51,8 +51,9 @@ class Inventories:
         The inventory is an empty list if the node must not sign now. ``is_shown`` says whether the asker may
         see a record. Hidden records are returned as a hash only, because the inventory covers them too.
         """
+        in_log = yield from self._entries_in_log(pseudonym)
         self._access.sequencer.report_commit()
-        logged = self._logged(pseudonym)
+        logged = [(record, entry) for record, entry in self._stored(pseudonym) if entry in in_log]
         is_today = self._access.sequencer.state.hour // 24 == day
         signed = (
             self._sign_inventory(asked, pseudonym, [record.hash for record, _ in logged]) if is_today else []
@@ -91,15 +92,29 @@ class Inventories:
             return None
         return make_record_proof(parse_proof(receipt), record, self._hashes(place.entry_id))
 
-    def _logged(self, pseudonym: bytes) -> list[tuple[Record, bytes]]:
-        """Return the child's records in the log with the ids of their entries, in the order of the log."""
-        bodies = self._access.bodies.bodies_of(self._access.data_keys.pseudonym_tag(pseudonym))
-        parsed = (parse_record(body.owner, body.shown) for body in bodies)
-        records = [record for record in parsed if record.pseudonym == pseudonym]  # a tag may be shared
+    def _entries_in_log(self, pseudonym: bytes) -> Steps[set[bytes]]:
+        """Return the ids of the log's entries about a child, as they are in the last step.
+
+        An entry may be on a branch that the log does not have. A log loses no entry within an era, so each
+        entry is looked up in a step of its own, and only the entries that were not found are looked up again.
+        """
+        sequencer = self._access.sequencer
+        origin, found = sequencer.origin, set[bytes]()
+        for entry in {entry for _, entry in self._stored(pseudonym)}:
+            yield
+            if sequencer.find(entry) is not None:
+                found.add(entry)
+        if sequencer.origin != origin:
+            found.clear()
+        others = {entry for _, entry in self._stored(pseudonym)} - found
+        return found | {entry for entry in others if sequencer.find(entry) is not None}
+
+    def _stored(self, pseudonym: bytes) -> list[tuple[Record, bytes]]:
+        """Return the child's stored records with the ids of their entries, in the order of the log."""
+        stored = self._access.bodies.records_under(self._access.data_keys.pseudonym_tag(pseudonym))
+        records = [record for record in stored if record.pseudonym == pseudonym]  # a tag may be shared
         entry_of = self._access.bodies.entries_of({record.hash for record in records})
-        # An entry may be on a branch that the log does not have.
-        in_log = {entry for entry in set(entry_of.values()) if self._access.sequencer.find(entry) is not None}
-        return [(record, entry_of[record.hash]) for record in records if entry_of.get(record.hash) in in_log]
+        return [(record, entry_of[record.hash]) for record in records if record.hash in entry_of]
 
     def _rows(
         self, logged: list[tuple[Record, bytes]], is_shown: Callable[[Record], bool]

@@ -39,7 +39,7 @@ from pledger.protocol.submission import BATCH_MAX, BATCH_PATH, ENTRIES_PATH, for
 from tests.bench import filled
 from tests.bench.measuring import Measurement, Size
 from tests.node.records.test_links import OF_FAMILY, LinkReader, terms
-from tests.support.agencies import Agency, Nodes, found_agencies, mark, records_of
+from tests.support.agencies import Agency, Nodes, found_agencies, mark, records_of, wait_for
 from tests.support.memory_ledger import HOUR, seed
 from tests.support.school import ANNA, SHARED, Parent, School, opened
 from tests.support.staff_requests import HOUR_MS, NOW_MS, Person
@@ -133,8 +133,8 @@ def works(scratch: Path, size: Size) -> Iterator[Measurement]:
     gc.freeze()
     try:
         with watch.watching():
-            for agency in agencies.values():
-                nodes.serve(agency, is_vouched=True)
+            district, _ = (nodes.serve(agencies[name], is_vouched=True) for name in AGENCIES)
+            wait_for(lambda: _is_certified(district.status()), "the other node's copy", deadline_s=300)
             asyncio.run(_flood(agencies["district"], agencies["sport"], FLOOD_S[size]))
     finally:
         nodes.end()
@@ -153,6 +153,10 @@ def works(scratch: Path, size: Size) -> Iterator[Measurement]:
             at_least=False,
             rounds=1,
         )
+
+
+def _is_certified(status: dict[str, Any]) -> bool:
+    return all(log["certified_size"] == log["size"] for log in status["logs"])
 
 
 @dataclass
@@ -195,7 +199,6 @@ class _Watch:
 
 async def _flood(district: Agency, sport: Agency, seconds: float) -> None:
     """Let the slip, the stranger and the clerks of both agencies send for so long."""
-    await asyncio.sleep(3)  # the nodes copy each other's logs first
     end_s, numbers = time.monotonic() + seconds, itertools.count(10_000)
 
     def append() -> Sent:

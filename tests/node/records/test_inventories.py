@@ -71,13 +71,13 @@ def shown(school: School, fact: Record) -> SavedRecords:
 
 def hide(monkeypatch: pytest.MonkeyPatch, hidden: Record) -> Callable[[], None]:
     """Make the node hide a record, and return a function that ends the hiding."""
-    held = BodyStore.bodies_of
+    held = BodyStore.records_under
 
     def without(self: BodyStore, tag: bytes) -> list[Any]:
-        return [record for record in held(self, tag) if record.shown != hidden.shown_part]
+        return [record for record in held(self, tag) if record.hash != hidden.hash]
 
-    monkeypatch.setattr(BodyStore, "bodies_of", without)
-    return lambda: monkeypatch.setattr(BodyStore, "bodies_of", held)
+    monkeypatch.setattr(BodyStore, "records_under", without)
+    return lambda: monkeypatch.setattr(BodyStore, "records_under", held)
 
 
 def test_a_family_saves_everything_with_proofs_and_a_signed_inventory(school: School, parent: Parent) -> None:

@@ -17,7 +17,7 @@ import pytest
 
 from ledger.errors import Conflict, StoreError
 from ledger.log.leaf import Leaf, parse_leaf
-from ledger.records.record import Record, make_record, parse_record
+from ledger.records.record import Record, make_record
 from ledger.verify.ledger import verify
 from node.service.node import Node
 from node.store import lease
@@ -46,8 +46,7 @@ class WatchedAgency(LocalAgency):
     def family_sees(self, pupil: str = "anna") -> list[Record]:
         """Return the access records among all that the node holds about a pupil."""
         bodies, keys = self.node.stores.bodies, self.node.records.requests.access.data_keys
-        held = bodies.bodies_of(keys.pseudonym_tag(portfolio_of(pupil)))
-        found = (parse_record(body.owner, body.shown) for body in held)
+        found = bodies.records_under(keys.pseudonym_tag(portfolio_of(pupil)))
         return [record for record in found if record.kind == "access"]
 
     def leaves(self) -> list[Leaf]:
