@@ -1,0 +1,179 @@
+"""Says what each route of the node takes and answers. The route tables are keyed by these descriptions."""
+
+from __future__ import annotations
+
+import re
+
+from node.api.openapi import Content, Operation, Parameter, Schema
+from node.records.awards import STATUS_PATH
+from node.web.page import PAGE_TYPE
+from node.witness.witness import ADD_CHECKPOINT_PATH
+from pledger.protocol.heads import HEADS_PATH, WAIT_MAX_S
+from pledger.protocol.messages import JSON, MSGPACK, OCTETS, PROBLEM, TEXT
+from pledger.protocol.procedures import BRANCHES_PATH
+from pledger.protocol.signed_request import REQUESTS_PATH
+from pledger.protocol.submission import BATCH_PATH, ENTRIES_PATH
+
+SIZE_TYPE = "text/x.tlog.size"
+
+_HASH = "[0-9a-f]{64}"
+_NUMBER = "[1-9][0-9]{0,3}"
+_AGENCY = Parameter("agency", "[^/]{1,60}", "The id of an agency.", "district")
+_ERA = Parameter("era", _NUMBER, "The era of its log: 1, until the log is repaired.", "1")
+_RANGE = Parameter("Range", "bytes=[0-9]{1,9}-", "Asks for the end of the file.", "bytes=32-", "header")
+
+_TEXT: Schema = {"type": "string"}
+_COUNT: Schema = {"type": "integer", "minimum": 0}
+_HEX: Schema = {"type": "string", "pattern": f"^{_HASH}$"}
+_LOG_STATUS: dict[str, Schema] = {
+    "origin": {**_TEXT, "description": "The name of a log: ledger/agency/era."},
+    "size": {**_COUNT, "description": "How many entries are published."},
+    "root": {**_HEX, "type": ["string", "null"], "description": "The root hash of these entries."},
+}
+_STATUS: Schema = {
+    "type": "object",
+    "description": "Members that are not named here may change.",
+    "required": ["ledger_id", "agency", "origin", "size", "is_sequencing", "cause", "waiting", "logs"],
+    "properties": {
+        "ledger_id": _HEX,
+        "agency": _TEXT,
+        **_LOG_STATUS,
+        "process": {**_TEXT, "description": "Random for each start."},
+        "version": _TEXT,
+        "hour": {**_COUNT, "description": "The node's clock, in hours since 1970."},
+        "is_sequencing": {"type": "boolean", "description": "Whether the node takes entries now."},
+        "cause": {"type": ["string", "null"], "description": "Why it takes none, as a code."},
+        "waiting": {"type": ["string", "null"], "description": "Why it takes none, in words."},
+        "logs": {
+            "type": "array",
+            "items": {"type": "object", "properties": {**_LOG_STATUS, "certified_size": _COUNT}},
+        },
+    },
+}
+
+
+def _json(description: str, *required: str) -> dict[int, Content]:
+    return {200: Content(description, (JSON,), {"type": "object", "required": list(required)})}
+
+
+def _page(path: str, summary: str) -> Operation:
+    return Operation(path, summary, {200: Content("A web page.", (PAGE_TYPE,))})
+
+
+def _file(path: str, summary: str, *parameters: Parameter) -> Operation:
+    answers = {200: Content("The file.", (TEXT, OCTETS)), 206: Content("Its end.", (TEXT, OCTETS))}
+    return Operation(path, summary, answers, parameters=(*parameters, _RANGE), problems=(416,))
+
+
+OPENAPI = Operation("/v1/openapi.json", "Describe all routes", _json("This document.", "openapi", "paths"))
+HEALTH = Operation("/healthz", "Show that the process answers", {200: Content("`ok`", (TEXT,))})
+STATUS = Operation(
+    "/v1/status", "Show the state of the node and its logs", {200: Content("The status.", (JSON,), _STATUS)}
+)
+STATUS_PAGE = _page("/", "Show the status to people")
+PAGES = (
+    _page("/family", "Serve the page that a family's slip opens"),
+    _page("/check", "Serve the page that a link or a certificate opens"),
+)
+MANGLED_PAGES = tuple(
+    Operation(
+        f"{page.path}{{added}}",
+        "Send a browser from a mangled address to the page",
+        {303: Content("The page is at `Location`.")},
+        parameters=(Parameter("added", r"[^\w-].*", "What a messenger or a person has added.", "."),),
+        flags=re.IGNORECASE | re.DOTALL,
+    )
+    for page in PAGES
+)
+AGENCIES = Operation(
+    "/v1/agencies",
+    "List the agencies, with the addresses of their nodes",
+    _json("Each agency's `id`, `title`, `urls` and `sealing_key`.", "ledger_id", "agency", "agencies"),
+)
+
+ROSTER_FILE = _file(
+    "/roster/{file}",
+    "Read a version of the roster, or its signatures",
+    Parameter("file", ".+", "`<version>.json` or `<version>.note`.", "1.json"),
+)
+LOG_FILE = _file(
+    "/log/{agency}/{era}/{file}",
+    "Read a published file of a log (C2SP tlog-tiles)",
+    _AGENCY,
+    _ERA,
+    Parameter("file", ".+", "Such as `checkpoint`, `vkey` or `tile/0/000`; FORMAT.md has all.", "checkpoint"),
+)
+BRANCHES = Operation(
+    f"{BRANCHES_PATH}/{{agency}}/{{era}}",
+    "List the side branches of a forked log",
+    {200: Content("`[1, [name...]]`", (MSGPACK,))},
+    parameters=(_AGENCY, _ERA),
+)
+HEADS = Operation(
+    HEADS_PATH,
+    "List the size and root of every log, or wait for news",
+    {200: Content("The head list.", (MSGPACK,)), 304: Content("The list still has the digest `since`.")},
+    parameters=(
+        Parameter("since", _HASH, "The digest of the list that the client has.", "0" * 64, "query"),
+        Parameter("wait", "[0-9]{1,2}", f"Seconds, at most {WAIT_MAX_S}. Only nodes wait.", "0", "query"),
+    ),
+)
+
+SUBMIT = Operation(
+    ENTRIES_PATH,
+    "Append a signed entry; sending it again is harmless",
+    {200: Content("The receipt (C2SP tlog-proof).", (TEXT,))},
+    body=Content("A submission. A large one needs the header `Pledger-Author`.", (OCTETS,)),
+)
+SUBMIT_BATCH = Operation(
+    BATCH_PATH,
+    "Append several signed entries, in their order",
+    {200: Content("`[1, [[status, body]...]]`, each as if it had come alone.", (MSGPACK,))},
+    body=Content("`[1, [submission...]]`", (MSGPACK,)),
+)
+RECEIPT = Operation(
+    f"{ENTRIES_PATH}/{{entry_id}}",
+    "Fetch the newest receipt of an entry",
+    {200: Content("The receipt (C2SP tlog-proof).", (TEXT,))},
+    parameters=(Parameter("entry_id", _HASH, "The id of the entry.", "0" * 64),),
+)
+CARDS = Operation(
+    "/v1/cards", "Fetch the agencies' keys, to check receipts", {200: Content("Card entries.", (MSGPACK,))}
+)
+MISSING = Operation(
+    "/v1/missing",
+    "List the entries that their authors should send again",
+    {200: Content("`[1, [entry id...]]`", (MSGPACK,))},
+)
+REQUEST = Operation(
+    REQUESTS_PATH,
+    "Answer a signed request of staff or of a family",
+    {200: Content("The sealed answer.", (OCTETS,))},
+    body=Content("The sealed request.", (OCTETS,)),
+)
+
+COSIGN = Operation(
+    ADD_CHECKPOINT_PATH,
+    "Cosign another log's checkpoint (C2SP tlog-witness)",
+    {
+        200: Content("The cosignature.", (TEXT,)),
+        409: Content("The size that was cosigned last, which is not the old size.", (SIZE_TYPE, PROBLEM)),
+    },
+    body=Content("The old size, a consistency proof and the checkpoint.", (TEXT,)),
+)
+COSIGNED = Operation(
+    "/witness/{origin_hash}/checkpoint",
+    "Fetch the checkpoint of a log that this node cosigned last",
+    {200: Content("A signed note.", (TEXT,))},
+    parameters=(Parameter("origin_hash", _HASH, "SHA-256 of the log's name.", "0" * 64),),
+)
+
+AWARD_STATUS = Operation(
+    f"{STATUS_PATH}{{number}}",
+    "Fetch a list that says which awards are revoked",
+    _json("A signed W3C Bitstring Status List.", "@context", "credentialSubject", "proof"),
+    parameters=(Parameter("number", _NUMBER, "The number of the list.", "1"),),
+)
+AWARD_KEYS = Operation(
+    "/.well-known/did.json", "Fetch the keys that sign awards", _json("A DID document.", "@context", "id")
+)
