@@ -3,18 +3,16 @@
 Each error is a `LedgerError`, so a table in ``cli.terminal.output`` gives its exit code, and a single
 function prints it.
 
-If a node refuses a record, it names the broken rule. `advice_on` says what a member of staff can do about it.
+A problem of a record has a code. Its text says what is wrong; ``cli.terminal.advice`` adds what to type.
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
 from ledger.errors import LedgerError, Malformed, StoreError, VerificationError
-from ledger.sentence import Sentence
-from pledger.i18n import translated
 
 
 class Usage(Malformed):
@@ -23,6 +21,16 @@ class Usage(Malformed):
 
 class Undone(LedgerError):
     """An earlier step is missing: there is no workspace, no connection to a node, or no enrolled pupil."""
+
+
+class Busy(LedgerError):
+    """Another program holds the lock of the workspace. Nothing was signed, so the call can be repeated.
+
+    Example::
+
+        except Busy:
+            time.sleep(60)  # a clerk is signing a long list in the office
+    """
 
 
 class TooFewSignatures(VerificationError):
@@ -48,6 +56,23 @@ class OtherWorkspace(LedgerError):
     """The key has signed in another workspace. Pupils who were enrolled there are unknown here."""
 
 
+INVALID = "field.invalid"
+"""Code of a value that its field does not accept."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ExistingRecord:
+    """The record that states a fact already."""
+
+    hash: bytes
+    signer: bytes | None = None
+    """The key that signed the record; None if the node has not named the key."""
+    is_own: bool = False
+    """Whether ``signer`` is the key of this workspace."""
+    hour: int | None = None
+    """Hour in which the node received the record, since 1970."""
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CellProblem:
     """A problem in a list: its place, the value, and what would be right.
@@ -63,6 +88,11 @@ class CellProblem:
     text: str
     cell: str = ""
     """The cell with the value to record, such as "M4"; "" for typed values."""
+    code: str = INVALID
+    """A rule of the ledger (`ledger.rules`), or the code of a check on this computer."""
+    existing: ExistingRecord | None = None
+    correction: tuple[tuple[str, str], ...] | None = None
+    """For a conflict: the fields, as texts, by which a correction of ``existing`` would record the row."""
 
     @property
     def where(self) -> tuple[str, str]:
@@ -99,7 +129,7 @@ class ListRefused(LedgerError):
 
 
 class RowsLeftOut(LedgerError):
-    """Some rows were left out while the others were signed (``--skip-bad``)."""
+    """Some rows were left out while the others were signed."""
 
     def __init__(self, problems: Sequence[CellProblem]) -> None:
         """Create the error from the problems of all rows that were left out."""
@@ -114,54 +144,3 @@ PROBLEMATIC = (ListMalformed, ListRefused, RowsLeftOut)
 
 WITHDRAWN = "outbox.withdrawn"
 """Reason why this computer did not send a waiting entry. It is not a rule of the ledger."""
-
-ADVICE: Mapping[str, Sentence] = {
-    WITHDRAWN: Sentence(
-        "if it is right after all, type pledger outbox send --again; else pledger outbox discard ENTRY, "
-        "then import the list again: it names the rows that were withdrawn"
-    ),
-    "author.unknown": Sentence(
-        "have the registrar grant your key, then pledger outbox send --again; or type pledger outbox "
-        "discard ENTRY, then a colleague imports the list"
-    ),
-    "author.early": Sentence(
-        "when your rights begin, type pledger outbox send --again; or type pledger outbox discard ENTRY, "
-        "then a colleague imports the list"
-    ),
-    "author.late": Sentence(
-        "your grant has ended: have the registrar grant it again, then pledger outbox send --again; "
-        "or type pledger outbox discard ENTRY, then a colleague imports the list"
-    ),
-    "author.revoked": Sentence(
-        "your key was revoked for good: type pledger outbox discard ENTRY, then a colleague imports "
-        "the list; next: pledger staff lost"
-    ),
-    "record.scope": Sentence(
-        "type pledger outbox discard ENTRY, then a colleague whose rights cover it imports the list"
-    ),
-    "record.declined": Sentence(
-        "the family wants nothing recorded that no law requires: take the row out (--skip-bad leaves it "
-        "out); the family can change that on its page, or by signing a form"
-    ),
-    "record.erased": Sentence(
-        "take the row out (--skip-bad leaves it out); only the family can allow the record again, on its page"
-    ),
-    "record.enrolment": Sentence(
-        "if that was recorded before, the node may have lost it (an older copy was restored): type "
-        "pledger outbox send, then this command again"
-    ),
-    "record.notice": Sentence(
-        "if that was recorded before, the node may have lost it (an older copy was restored): type "
-        "pledger outbox send, then this command again"
-    ),
-    "record.supersedes": Sentence(
-        "if that was recorded before, the node may have lost it (an older copy was restored): type "
-        "pledger outbox send, then this command again"
-    ),
-}
-"""Rule to advice. Other rules need no advice, because their message is enough."""
-
-
-def advice_on(reason: str) -> str:
-    """Return the advice for a reason such as ``author.late: granted until …``; "" if there is none."""
-    return translated(ADVICE.get(reason.partition(":")[0], ""))

@@ -24,6 +24,7 @@ from cli.terminal.agency_prompts import (
     registrar_options,
     unlock_root_key,
 )
+from cli.terminal.answer import Table
 from cli.terminal.options import (
     EXISTING_FILE,
     FILE,
@@ -43,7 +44,6 @@ from node.admin.agency import PUBLIC_FILE, apply_agency, plan_agency, public_val
 from node.admin.cards import CardChanges, apply_card, plan_card, post_entry_file, read_card_draft, sign_card
 from node.admin.keys import REGISTRAR, ROTATED, apply_passphrase_change, plan_passphrase_change
 from node.directory.config import load_config
-from pledger.answer import Table
 from pledger.base.files import PUBLIC_MODE, replace_file
 from pledger.base.keyfile import (
     read_passphrase,

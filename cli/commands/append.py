@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from pathlib import Path
 
 import click
@@ -16,12 +17,15 @@ from cli.terminal.options import (
     passphrase_option,
     take_assignments,
 )
+from cli.terminal.plans import known_parts, waiting_text
 from cli.terminal.prompts import open_session
+from cli.terminal.results import answer_of
 from pledger.drafts.cells import clean
-from pledger.errors import ListRefused, Usage
+from pledger.errors import Usage
 from pledger.i18n import say
-from pledger.workspace.precheck import second_numbers, who_left, withdrawn_before
-from pledger.workspace.submit import record_drafts, typed_draft
+from pledger.workspace.checks import PUPIL_LEFT
+from pledger.workspace.precheck import make_plan, record_plan, refuse_plan
+from pledger.workspace.submit import typed_draft
 
 
 @command(
@@ -64,14 +68,12 @@ def append_command(
                 ", ".join(session.record_schema.kinds),
             )
         draft = typed_draft(session, kind.name, clean(pupil), cells, say("command line"))
-        if wrong := [
-            *second_numbers([draft], session),
-            *who_left([draft], session, left),
-            *([] if again else withdrawn_before(session, draft, offline=offline)),
-        ]:
-            raise ListRefused(wrong)
-        answer = record_drafts(session, [draft], offline=offline)
-    output.show_answer(answer, kind=kind.name)
+        confirmed = [PUPIL_LEFT] if draft.local_id in left else []
+        plan = make_plan(session, [draft], offline=offline, again=again, confirmed=confirmed)
+        recording = refuse_plan(plan) if plan.problems else record_plan(session, plan, offline=offline)
+    answer = answer_of(recording)
+    parts = (*known_parts(plan), *([waiting_text(plan)] if plan.waiting else []), *answer.parts)
+    output.show_answer(replace(answer, parts=parts), kind=kind.name)
 
 
 COMMANDS = [append_command]

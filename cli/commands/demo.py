@@ -32,11 +32,11 @@ import click
 
 from cli.office.access import FILE, address_in
 from cli.terminal import output
+from cli.terminal.answer import Table
 from cli.terminal.options import FOLDER, command
 from cli.terminal.prompts import open_session
 from ledger.errors import StoreError
 from ledger.records.requests import PAPER
-from pledger.answer import Table
 from pledger.base import keyfile, system
 from pledger.base.files import create_file, open_to_append
 from pledger.base.system import PASSPHRASE_FILE_VARIABLE, ROOT_PASSPHRASE_VARIABLE

@@ -26,6 +26,7 @@ from cli.terminal.agency_prompts import (
     registrar_options,
     unlock_root_key,
 )
+from cli.terminal.answer import Part, Table
 from cli.terminal.options import (
     EXISTING_FILE,
     FILE,
@@ -57,7 +58,6 @@ from node.directory.config import Config, load_config
 from node.directory.opening_file import card_of
 from node.reconcile import repair
 from node.service.node import NODE_KEY_FILE
-from pledger.answer import Part, Table
 from pledger.base.files import PUBLIC_MODE, read_file, replace_file
 from pledger.errors import Usage
 from pledger.protocol.submission import format_entry_file

@@ -6,9 +6,9 @@ from __future__ import annotations
 import click
 
 from cli.terminal import output
+from cli.terminal.answer import Table
 from cli.terminal.options import command
 from cli.terminal.prompts import with_session
-from pledger.answer import Table
 from pledger.errors import Usage
 from pledger.i18n import headings, say, translated
 from pledger.protocol.messages import ProblemAnswer

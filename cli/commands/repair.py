@@ -13,13 +13,13 @@ from pathlib import Path
 import click
 
 from cli.terminal import output
+from cli.terminal.answer import Part, Table
 from cli.terminal.fork_verdict import explanation, fork_value
 from cli.terminal.options import FILE, command, directory_option, group
 from ledger.errors import MissingData
 from ledger.forks.evidence import accused_key, parse_evidence
 from ledger.origin import check_name, is_era
 from node.admin.forks import ForkReport, known_forks
-from pledger.answer import Part, Table
 from pledger.base.files import PUBLIC_MODE, replace_file
 from pledger.errors import Usage
 

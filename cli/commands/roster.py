@@ -19,6 +19,7 @@ import click
 
 from cli.terminal import output
 from cli.terminal.agency_prompts import unlock_root_key
+from cli.terminal.answer import Part, Table
 from cli.terminal.options import (
     ADDRESS,
     EXISTING_FILE,
@@ -63,7 +64,6 @@ from node.admin.roster_votes import (
 )
 from node.directory.config import load_config
 from node.directory.rosters import load_rosters
-from pledger.answer import Part, Table
 from pledger.base.files import PUBLIC_MODE, replace_file
 from pledger.base.keyfile import read_passphrase
 from pledger.errors import Usage

@@ -33,6 +33,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from cli.terminal import output
+from cli.terminal.answer import Table
 from cli.terminal.options import (
     EXISTING_FILE,
     FILE,
@@ -56,7 +57,6 @@ from ledger.errors import LedgerError
 from ledger.governance.authorization import Authority
 from ledger.origin import Place
 from ledger.sentence import Sentence
-from pledger.answer import Table
 from pledger.base.files import create_file
 from pledger.errors import Usage
 from pledger.i18n import headings, say, say_word, translated
@@ -65,7 +65,6 @@ from pledger.workspace.lost_key import SuspectEntries, find_suspect_entries
 from pledger.workspace.outbox import count_unsent
 from pledger.workspace.public_log import authority_at, checked_node
 from pledger.workspace.put_back import Restorer
-from pledger.workspace.receipts import lines_of
 from pledger.workspace.session import Session
 from pledger.workspace.settings import (
     Settings,
@@ -76,7 +75,6 @@ from pledger.workspace.settings import (
     open_workspace,
     put_aside,
 )
-from pledger.workspace.submit import remark_others
 
 if TYPE_CHECKING:
     from node.admin.grants import AgencyDirectory, SentEntry
@@ -369,8 +367,7 @@ def _unlock_registrar(agency: AgencyDirectory, passphrase_file: Path | None) -> 
 
 def _show_sent(sent: SentEntry, value: dict[str, Any], line: str) -> None:
     """Show where the log has a grant or revocation; else raise the error that stopped it."""
-    output.remark(*lines_of(sent.renewal))
-    remark_others(output.remark, sent.delivery, [sent.stored])
+    output.tell(*sent.renewal.news(), *sent.delivery.news(besides=[sent.stored]))
     index = sent.index()
     output.show(
         {**value, "entry_id": sent.stored.entry_id.hex(), "index": index},

@@ -14,6 +14,7 @@ from typing import Any
 import click
 
 from cli.terminal import output
+from cli.terminal.answer import Table
 from cli.terminal.fork_verdict import verify_evidence
 from cli.terminal.options import ADDRESS, EXISTING_FILE, HEX32, command
 from cli.terminal.saved_verdict import verify_saved
@@ -29,7 +30,6 @@ from ledger.verify.ledger import OTHER_LEDGER
 from ledger.verify.ledger import verify as verify_source
 from ledger.verify.proof import is_proof, verify_proof, verify_with_key
 from ledger.verify.report import Level, Report, problem_report
-from pledger.answer import Table
 from pledger.award_texts import award_texts
 from pledger.base.files import read_file
 from pledger.base.workers import judging_ahead, judging_on, verify_many

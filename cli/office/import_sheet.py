@@ -7,6 +7,7 @@ from dataclasses import dataclass, field, replace
 from itertools import groupby
 
 from cli.office.drawing import field_name, word
+from cli.terminal.advice import problem_text
 from pledger.drafts.rows import Draft
 from pledger.i18n import say, translated
 from pledger.imports.columns import VALUE, Column
@@ -101,7 +102,7 @@ def cells_of(preview: Preview) -> CellVerdicts:
     if plan is None:
         return CellVerdicts(is_open=True)
     for problem in plan.problems:
-        wrong.setdefault(problem.where, []).append(translated(problem.text))
+        wrong.setdefault(problem.where, []).append(problem_text(problem))
     pairs = list(plan.foreseen.pairs()) if plan.foreseen else []
     wrong |= {
         draft.where: [say("recorded differently")] for draft, verdict in pairs if verdict.word == "conflict"

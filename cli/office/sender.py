@@ -11,8 +11,8 @@ import time
 from cli.office.office import Office
 from cli.office.work import Work
 from ledger.crypto import SigningKey
-from ledger.errors import Conflict
 from pledger.client.http_client import HttpClient
+from pledger.errors import Busy
 from pledger.protocol.messages import ProblemAnswer, Unreachable
 from pledger.protocol.procedures import fetch_json
 from pledger.workspace.colleagues import exchange
@@ -72,7 +72,7 @@ class OutboxSender:
         except (Unreachable, ProblemAnswer):
             if not shown.line.is_cancelled:
                 office.note_contact(is_there=False)
-        except Conflict:  # a command has locked the workspace, and will send the entries
+        except Busy:  # a command has locked the workspace, and will send the entries
             pass
         except Exception as error:  # any error: the pages show why nothing is sent
             office.note_fault(error)

@@ -13,8 +13,9 @@ from concurrent.futures import Future, ThreadPoolExecutor, wait
 from dataclasses import dataclass, field
 
 from cli.office.answers import Answer
+from cli.terminal.news import news_text
 from ledger.log.layout import Progress
-from pledger.i18n import translated
+from pledger.news import News
 from pledger.protocol.environment import CancelSwitch
 
 KEPT = 20
@@ -49,9 +50,9 @@ class Work:
         """Wait up to ``time_s`` seconds for the end of the work; return whether the work has ended."""
         return bool(wait([self.result], time_s).done)
 
-    def remark(self, *texts: str) -> None:
-        """Add messages that the job's result page will show."""
-        self.remarks += map(translated, texts)
+    def tell(self, *news: News) -> None:
+        """Add news that the job's result page will show."""
+        self.remarks += map(news_text, news)
 
     @contextlib.contextmanager
     def progress(self) -> Iterator[Progress]:

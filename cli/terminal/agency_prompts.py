@@ -8,11 +8,11 @@ from pathlib import Path
 import click
 
 from cli.terminal import output
+from cli.terminal.answer import Table
 from cli.terminal.options import HEX32
 from cli.terminal.prompts import check_wanted, take_passphrase
 from ledger.governance.events import Card
 from node.admin.keys import RootKey, Rotation, check_root_key_file, read_root_key
-from pledger.answer import Table
 from pledger.errors import Usage
 
 NODE_KEYS = "the node's keys"

@@ -11,11 +11,13 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from cli.terminal import output
+from cli.terminal.advice import cell_problem
+from cli.terminal.answer import Answer, Part, Table
 from cli.terminal.options import (
     take_assignments,
 )
-from cli.terminal.prompts import is_shown
-from pledger.answer import Answer, Part, Table, cell_problem
+from cli.terminal.plans import enrolment_parts, is_shown, plan_parts, refusal_parts, verdicts_value
+from cli.terminal.results import answer_of
 from pledger.base.files import create_file, hash_file, read_file
 from pledger.errors import CellProblem, ListRefused, RowsLeftOut, Usage
 from pledger.i18n import headings, say, translated
@@ -155,13 +157,13 @@ def _sign_and_report(session: Session, options: ImportOptions, file: ImportedFil
     """Sign the records, or say why nothing is signed, and end the command."""
     plan, open_problems = preview.plan, list(_open_problems(preview, session.now().date()))
     problems = [*open_problems, *(plan.problems if plan else ())]
-    parts = [*_describe_reading(preview), *(plan.parts if plan else ())]
+    parts = [*_describe_reading(preview), *(plan_parts(plan) if plan else ())]
     value = {
         "file": str(options.file),
         "kind": preview.reading.kind or None,
         "records": len(preview.enrolment.drafts if preview.enrolment else preview.reading.rows),
         "left_out": [cell_problem(problem) for problem in problems],
-        "node": plan.foreseen.value() if plan and plan.foreseen else None,
+        "node": verdicts_value(plan.foreseen) if plan and plan.foreseen else None,
     }
     if plan is None and not problems:
         why = say("The program found nothing to record in this file.")
@@ -172,7 +174,7 @@ def _sign_and_report(session: Session, options: ImportOptions, file: ImportedFil
         output.show({**value, "exit_code": output.INCOMPLETE}, *parts, why, advice)
         output.finish(output.INCOMPLETE)
     if options.dry_run:
-        wrong = plan.foreseen.wrong_parts() if plan and plan.foreseen else []
+        wrong = refusal_parts(plan) if plan else ()
         code = output.DONE if not problems else output.INCOMPLETE if options.skip_bad else output.REFUSED
         dry_run_value = {"dry_run": True, "entries": plan.entries if plan else 0, "exit_code": code}
         output.show({**value, **dry_run_value}, *parts, *wrong, say("Nothing was signed."))
@@ -180,17 +182,20 @@ def _sign_and_report(session: Session, options: ImportOptions, file: ImportedFil
         output.finish(code)
     is_partly = options.skip_bad and plan is not None and bool(plan.drafts or plan.known)
     if problems and not is_partly:
-        answer = refuse_plan(plan) if plan and plan.problems else Answer(value={}, parts=(), errors=())
+        answer = (
+            answer_of(refuse_plan(plan)) if plan and plan.problems else Answer(value={}, parts=(), errors=())
+        )
         output.show_answer(replace(answer, parts=tuple(parts), errors=(ListRefused(problems),)), **value)
     assert plan is not None
     was_shown = is_shown(plan, parts, yes=options.yes)
-    answer = sign(session, file, preview, offline=options.offline)
+    recording = sign(session, file, preview, offline=options.offline)
+    answer = answer_of(recording)
     if problems:
         answer = replace(answer, errors=(*answer.errors, RowsLeftOut(problems)))
     nothing = [] if plan.drafts else [say("There is nothing to add: nothing was signed.")]
     answer = replace(answer, parts=(*([] if was_shown else parts), *nothing, *answer.parts))
     if preview.enrolment:
-        count = 0 if answer.is_refused else len(preview.enrolment.chosen)
+        count = 0 if recording.is_refused else len(preview.enrolment.chosen)
         value |= {"enrolled": count, "left_alone": preview.enrolment.here}
     output.show_answer(answer, **value)
 
@@ -214,7 +219,7 @@ def _describe_reading(preview: Preview) -> Iterator[Part]:
             ]
             yield Table(columns=headings(["column", "header", "meaning"]), rows=rows, title=table.grid.sheet)
     if preview.enrolment:
-        yield from preview.enrolment.parts()
+        yield from enrolment_parts(preview.enrolment)
     elif reading.rows:
         names = [name for name in reading.rows[0].cells if name not in ("scale", "result_type")]
         first_records = [

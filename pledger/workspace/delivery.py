@@ -30,6 +30,7 @@ from ledger.records.record import Record
 from ledger.records.record_types import is_misfiled
 from ledger.sentence import Sentence
 from pledger.i18n import say
+from pledger.news import News
 from pledger.protocol.messages import (
     ProblemAnswer,
     ProblemDocument,
@@ -115,6 +116,20 @@ class Delivery:
         """Return the outcomes of the entries that were first signed with the given ids."""
         wanted = set(entry_ids)
         return [outcome for outcome in self.outcomes if outcome.signed.entry_id in wanted]
+
+    def news(self, besides: Iterable[OutboxEntry] = ()) -> Iterator[News]:
+        """Yield what happened to the entries that had waited: all entries ``besides`` those just signed."""
+        new_ids = {stored.entry_id for stored in besides}
+        for outcome in self.outcomes:
+            if outcome.signed.entry_id in new_ids:
+                continue
+            entry, problem = outcome.signed.entry_id.hex(), outcome.problem
+            if outcome.known:
+                yield News(code="entry.dropped", entry=entry, count=len(outcome.known))
+            if problem is not None:
+                yield News(code="entry.refused", entry=entry, rule=problem.code, detail=problem.detail)
+            elif outcome.stored is not None:
+                yield News(code="entry.recorded", entry=entry)
 
 
 def _no_progress(label: str, done: int, total: int) -> None:

@@ -19,16 +19,16 @@ from typing import Literal, TypeAlias
 from ledger.errors import Malformed
 from ledger.records.record import PSEUDONYM_BYTES
 from ledger.records.rights import is_kept_by, new_portfolio
-from pledger.answer import Part, Table
 from pledger.drafts.names import is_named, loose
 from pledger.drafts.rows import LOCAL_ID, Draft, Row, SimilarIds, draft_row
 from pledger.errors import CellProblem, Usage
-from pledger.i18n import family_languages, headings, say
+from pledger.i18n import family_languages, say
 from pledger.workspace.outbox import OutboxEntry
+from pledger.workspace.precheck import ListPlan, record_plan
 from pledger.workspace.pupil import LEVEL, Namesakes, Pupil, stage_of
 from pledger.workspace.register import PupilNames
 from pledger.workspace.session import Session
-from pledger.workspace.submit import typed_draft
+from pledger.workspace.submit import Recording, typed_draft
 
 ChildState: TypeAlias = Literal["new", "here", "back", "namesake", "wrong"]
 ISO_DATE_CHARS = 10
@@ -109,34 +109,6 @@ class Enrolment:
             classes={child.pupil.pseudonym: child.row.cells["class"] for child in self.chosen},
         )
 
-    def parts(self) -> list[Part]:
-        """Return lines that count the pupils to enrol by class, and a table of the children who need
-        attention."""
-        classes = ", ".join(f"{name} ({size})" for name, size in self.classes.items())
-        plan = say(
-            "{count} pupil to enrol, by class: {classes}",
-            len(self.chosen),
-            classes,
-            plural="{count} pupils to enrol, by class: {classes}",
-        )
-        parts = [
-            plan,
-            *(
-                [say("{count} were in the class register already and were not changed", self.here)]
-                if self.here
-                else []
-            ),
-        ]
-        rows = [
-            [child.row.cell, child.row.cells.get("name", ""), child.row.cells["class"], child.text]
-            for child in self.children
-            if child.text
-        ]
-        return [
-            *parts,
-            *([Table(columns=["", *headings(["name", "class", "what"])], rows=rows)] if rows else []),
-        ]
-
     @property
     def here(self) -> int:
         """Number of listed children who are in the class register already and stay unchanged."""
@@ -168,13 +140,17 @@ def read_enrolment(
     return Enrolment(children=children, drafts=drafts, problems=problems, refused=refused)
 
 
-def forget_refused(session: Session, enrolment: Enrolment) -> None:
-    """Remove from the outbox each refused entry of enrolments whose pupils are all in the new
-    ``enrolment``."""
-    enrolled = {child.pupil.pseudonym for child in enrolment.chosen}
+def record_enrolment(session: Session, enrolment: Enrolment, plan: ListPlan, *, offline: bool) -> Recording:
+    """Sign and send the ``plan`` of an enrolment, and write the children into the class register.
+
+    Earlier enrolments that the node refused leave the outbox, if all their pupils are enrolled now.
+    """
+    recording = record_plan(session, plan, named=enrolment.named, offline=offline)
+    enrolled = set() if recording.is_refused else {child.pupil.pseudonym for child in enrolment.chosen}
     for stored in enrolment.refused:
         if enrolled.issuperset(change.pupil.pseudonym for change in stored.changes):
             session.outbox.drop(stored)
+    return recording
 
 
 def _drafts(
@@ -191,7 +167,7 @@ def _drafts(
     )
     for child in children:
         if child.state == "wrong":
-            problems.append(child.row.problem("name", child.text))
+            problems.append(child.row.problem("name", child.text, "pupil.invalid"))
     for child in chosen:
         notice_row = child.row._replace(cells={LOCAL_ID: child.pupil.local_id, **notice.fields})
         names = (LOCAL_ID, *kinds["enrolment"].fields)

@@ -11,19 +11,19 @@ from dataclasses import dataclass, field, replace
 from datetime import date
 
 from ledger.records.record_types import school_year
-from pledger.answer import Answer
 from pledger.drafts.names import KnownPupil, PupilFinder
 from pledger.drafts.rows import draft_rows
 from pledger.imports.questions import CLASS_LIST, YES, Answers, SchoolData
 from pledger.imports.reader import parse_sheets
 from pledger.imports.reading import Reading, read_file
 from pledger.imports.subjects import Subjects
-from pledger.workspace.enrolment import Enrolment, ShownNotice, forget_refused, read_enrolment
+from pledger.workspace.checks import PUPIL_LEFT
+from pledger.workspace.enrolment import Enrolment, ShownNotice, read_enrolment, record_enrolment
 from pledger.workspace.import_memory import ImportMemory, read_import_memory, write_import_memory
 from pledger.workspace.precheck import ListPlan, make_plan, record_plan
 from pledger.workspace.pupil import Pupil
-from pledger.workspace.register import NOBODY
 from pledger.workspace.session import Session
+from pledger.workspace.submit import Recording
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -97,25 +97,33 @@ def look_at(
         return preview
     kind, digest = session.record_schema.kinds[reading.kind], hashlib.sha256(file.data).digest()
     drafts, problems = draft_rows(reading.rows, kind, session.writer(), digest)
-    return replace(
-        preview, plan=make_plan(session, drafts, problems, offline=offline, dry_run=dry_run, again=again)
+    plan = make_plan(
+        session,
+        drafts,
+        problems,
+        offline=offline,
+        dry_run=dry_run,
+        again=again,
+        confirmed=[PUPIL_LEFT],  # the reading has asked about each pupil who has left
+        skips_erased=True,
     )
+    return replace(preview, plan=plan)
 
 
-def sign(session: Session, file: ImportedFile, preview: Preview, *, offline: bool = False) -> Answer:
+def sign(session: Session, file: ImportedFile, preview: Preview, *, offline: bool = False) -> Recording:
     """Sign and send the records of a preview, and remember the answers for later files."""
     assert preview.plan is not None
-    named = preview.enrolment.named if preview.enrolment else NOBODY
-    answer = record_plan(session, preview.plan, named=named, offline=offline)
-    if not answer.is_refused:
-        if preview.enrolment:
-            forget_refused(session, preview.enrolment)
+    if preview.enrolment:
+        recording = record_enrolment(session, preview.enrolment, preview.plan, offline=offline)
+    else:
+        recording = record_plan(session, preview.plan, offline=offline)
+    if not recording.is_refused:
         remembered = read_import_memory(session.store)
         after = (remembered.without(preview.reading) if file.is_anew else remembered).after(
             preview.reading, file.answers
         )
         write_import_memory(session.store, after)
-    return answer
+    return recording
 
 
 def school_of(session: Session, remembered: ImportMemory) -> SchoolData:

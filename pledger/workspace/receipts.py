@@ -24,6 +24,7 @@ certified if a later era keeps the entry, and the opening of that later era is c
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
@@ -40,13 +41,12 @@ from ledger.governance.quorum import (
 )
 from ledger.governance.roster import Roster
 from ledger.origin import Origin, parse_origin
-from ledger.sentence import Sentence
 from ledger.tlog.checkpoint import Checkpoint, parse_checkpoint
 from ledger.tlog.cosignature import is_cosigned
 from ledger.tlog.merkle import check_consistency
 from ledger.tlog.note import Note, NoteVerifier, parse_note, verifier_of
 from ledger.tlog.proof import parse_proof
-from pledger.i18n import say, translated
+from pledger.news import News, NewsCode
 from pledger.protocol.messages import ProblemAnswer, Procedure, Unreachable, is_refusal
 from pledger.protocol.procedures import (
     check_receipt,
@@ -62,43 +62,6 @@ from pledger.protocol.submission import format_submission
 from pledger.workspace.delivery import Settle, no_register, reason_of
 from pledger.workspace.outbox import Outbox, OutboxEntry, accepted, is_same_place, refused
 from pledger.workspace.settings import Target
-
-RENEWING = {
-    "moved": Sentence(
-        "the agency's log continues in a new era: {count} entry got a new place and receipt there; you need "
-        "not do anything",
-        plural="the agency's log continues in a new era: {count} entries got a new place and receipt there; "
-        "you need not do anything",
-    ),
-    "bodies_sent": Sentence(
-        "the node had lost the content of {count} entry, and it was sent again; you need not do anything",
-        plural="the node had lost the content of {count} entries, and it was sent again; you need not do "
-        "anything",
-    ),
-    "bodies_refused": Sentence(
-        "the node lost the content of entry {entry} and cannot accept it now ({detail}); it is kept here: "
-        "type pledger outbox send again later"
-    ),
-    "of_another": Sentence("it is of the log {origin}"),
-    "sent_again": Sentence(
-        "the node had lost entry {entry} (was an older backup restored?): it was sent again and is recorded"
-    ),
-    "lost": Sentence(
-        "the node has lost entry {entry}, and accepts nothing now ({detail}); it is kept here: type pledger "
-        "outbox send again later"
-    ),
-    "refused": Sentence(
-        "the node had lost entry {entry}, and refuses it now: {detail}. See pledger outbox list"
-    ),
-    "contradicts": Sentence(
-        "the node shows entry {entry} in another history than it did before: both receipts "
-        "are kept as evidence (pledger show {entry}); tell the agency's operator"
-    ),
-    "false": Sentence(
-        "the node's new receipt of entry {entry} proves nothing ({detail}); the old receipt is kept. Tell "
-        "the agency's operator"
-    ),
-}
 
 LOOK_TIMEOUT_S = 10
 """Seconds to wait for an answer that is not urgent. A slower node is asked again in a later command."""
@@ -120,6 +83,16 @@ Word: TypeAlias = Literal[
 ]
 COUNTED: tuple[Word, ...] = ("moved", "bodies_sent")
 """Results that are reported as a number, because a new era can concern hundreds of entries at once."""
+_NEWS_CODES: Mapping[Word, NewsCode] = {
+    "moved": "receipt.moved",
+    "bodies_sent": "receipt.bodies_sent",
+    "bodies_refused": "receipt.bodies_refused",
+    "sent_again": "receipt.sent_again",
+    "lost": "receipt.lost",
+    "refused": "receipt.refused",
+    "contradicts": "receipt.contradicts",
+    "false": "receipt.false",
+}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -331,6 +304,15 @@ class Renewal:
         is_refused = any(finding.word == "bodies_refused" for finding in self.findings)
         return self.stopped is None and not self.is_skipped and not is_refused
 
+    def news(self) -> list[News]:
+        """Return the findings as news. A normal certification is no news."""
+        counts = Counter(finding.word for finding in self.findings)
+        return [News(code=_NEWS_CODES[word], count=counts[word]) for word in COUNTED if counts[word]] + [
+            News(code=_NEWS_CODES[finding.word], entry=finding.stored.entry_id.hex(), detail=finding.detail)
+            for finding in self.findings
+            if finding.word != "certified" and finding.word not in COUNTED
+        ]
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _RenewalRun:
@@ -466,18 +448,3 @@ def _send_bodies(run: _RenewalRun, stored: OutboxEntry) -> Procedure[bool]:
         return False
     run.add_finding(stored, "bodies_sent")
     return True
-
-
-def lines_of(renewal: Renewal) -> list[str]:
-    """Return the messages about renewed receipts for the user. A normal certification is not mentioned."""
-    counts = [(word, sum(finding.word == word for finding in renewal.findings)) for word in COUNTED]
-    lines = [say(RENEWING[word], count=count) for word, count in counts if count]
-    return lines + [
-        say(
-            RENEWING[finding.word],
-            entry=finding.stored.entry_id.hex()[:16],
-            detail=translated(finding.detail),
-        )
-        for finding in renewal.findings
-        if finding.word != "certified" and finding.word not in COUNTED
-    ]

@@ -30,7 +30,6 @@ from ledger.records.slip import (
     seal_name,
     slip_key,
 )
-from pledger.answer import Answer
 from pledger.drafts.rows import Draft, make_records
 from pledger.errors import Usage
 from pledger.protocol.signed_request import ask_staff
@@ -38,7 +37,7 @@ from pledger.workspace.paper import EnteredRequest, enter
 from pledger.workspace.pupil import Pupil
 from pledger.workspace.sealed import SealedStore, SealedValue
 from pledger.workspace.session import Session
-from pledger.workspace.submit import record_drafts, typed_draft
+from pledger.workspace.submit import Recording, record_drafts, typed_draft
 
 PAGE, CERTIFICATE_PAGE = "/family", "/check"
 CERTIFICATE_DAYS = 365
@@ -84,7 +83,7 @@ def make_slips(
     scope: str,
     with_further: bool,
     school: str = "",
-) -> tuple[Answer, list[Slip]]:
+) -> tuple[Recording, list[Slip]]:
     """Make access slips for families and record their keys; return the node's result, and the slips to print.
 
     No slips are returned unless the node has recorded all keys. ``school`` is the school's name for the
@@ -115,16 +114,16 @@ def make_slips(
         confirm_printed(session, opened)
         OPENED.write(session.store, OPENED.read(session.store).union(opened))
     first = [position for position, is_further in enumerate(takes_two) if not is_further]
-    answer = Answer(value={}, parts=(), errors=())
+    recording = Recording()
     if first:
         numbers = [number_of(slip_key(seeds[position]).public_key) for position in first]
         UNPRINTED.write(session.store, UNPRINTED.read(session.store).union(numbers))
-        answer = _record_keys(
+        recording = _record_keys(
             session, [drafts[position] for position in first], [records[position] for position in first]
         )
-        if answer.errors:
+        if recording.errors:
             confirm_printed(session, numbers)
-            return answer, []
+            return recording, []
     slips = []
     for pupil, seed, signature, is_further in zip(pupils, seeds, signatures, takes_two, strict=True):
         if is_further and not with_further:
@@ -135,7 +134,7 @@ def make_slips(
             entered = enter(session, pupil, "slip", key=key, slip_signature=signature, **details)
         link = f"{url}{PAGE}#{seed.hex()}+{_encode_names(pupil.name, school)}"
         slips.append(Slip(pupil=pupil, seed=seed, link=link, entered=entered))
-    return answer, slips
+    return recording, slips
 
 
 def make_certificate(session: Session, pupil: Pupil, records: Sequence[bytes]) -> str:
@@ -210,15 +209,15 @@ def address_for_families(session: Session) -> str:
     )
 
 
-def _record_keys(session: Session, drafts: Sequence[Draft], records: Sequence[Record]) -> Answer:
+def _record_keys(session: Session, drafts: Sequence[Draft], records: Sequence[Record]) -> Recording:
     """Sign and send the records with the public keys of new access slips for families; return the node's
     result.
 
     Keys that the node has not accepted are deleted from the outbox, because nobody prints their slips.
     """
     before = {stored.entry_id for stored in session.outbox.waiting(with_refused=True)}
-    answer = record_drafts(session, drafts, records, offline=False)
+    recording = record_drafts(session, drafts, records, offline=False)
     for stored in session.outbox.waiting(with_refused=True):
         if stored.entry_id not in before:
             session.outbox.drop(stored)
-    return answer
+    return recording

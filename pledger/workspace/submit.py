@@ -1,19 +1,15 @@
-"""Signs, stores and sends records, and describes the result for a terminal or a page."""
+"""Signs, stores and sends records, and returns what happened to them."""
 
 from __future__ import annotations
 
-from collections import Counter
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from dataclasses import replace
-from typing import Any
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
 
+from ledger.errors import LedgerError
 from ledger.records.record import Record
-from ledger.sentence import Sentence
-from pledger.answer import Answer, Part, Table, cell_problem
-from pledger.drafts.cells import shown_value
-from pledger.drafts.rows import LOCAL_ID, UNIT_FIELD, Draft, Row, draft_row
-from pledger.errors import CellProblem, ListRefused, advice_on
-from pledger.i18n import headings, say, say_label, translated_under
+from pledger.drafts.rows import LOCAL_ID, Draft, Row, draft_row
+from pledger.errors import CellProblem, ExistingRecord, ListRefused
+from pledger.i18n import say
 from pledger.protocol.messages import ReportedViolation
 from pledger.workspace.delivery import Delivery, Outcome, is_repetition
 from pledger.workspace.outbox import OutboxEntry
@@ -21,11 +17,52 @@ from pledger.workspace.pupil import Change
 from pledger.workspace.register import NOBODY, PupilNames
 from pledger.workspace.session import Session
 
-IDS_SHOWN = 4
-"""Most waiting entries to name in a line. ``outbox list`` shows all."""
 
-KNOWN_SHOWN = 10
-"""Most known records to show. A list that is imported twice would otherwise fill the screen."""
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Recording:
+    """What happened to some records that were to be signed and sent."""
+
+    outcomes: Sequence[Outcome] = ()
+    """The entries that the node has answered."""
+    unsent: Sequence[OutboxEntry] = ()
+    """The entries that wait in the outbox."""
+    refusals: Sequence[CellProblem] = ()
+    stopped: LedgerError | None = None
+    """The error that keeps entries waiting; None if nothing was to be sent."""
+    not_signed: int = 0
+    """Number of records that were not signed, because the ledger has them already."""
+    pupils_left: int = 0
+    """Number of pupils who have left the school by these records."""
+
+    @property
+    def entries(self) -> list[OutboxEntry]:
+        """The entries as they are in the outbox now: accepted, refused or waiting."""
+        return [*(outcome.stored for outcome in self.outcomes if outcome.stored), *self.unsent]
+
+    @property
+    def recorded(self) -> int:
+        """Number of records that the node has accepted."""
+        return sum(len(stored.records) for stored in self.entries if stored.state == "accepted")
+
+    @property
+    def known(self) -> int:
+        """Number of records that were in the ledger already."""
+        return self.not_signed + sum(map(_count_known, self.outcomes))
+
+    @property
+    def waiting(self) -> int:
+        """Number of records that wait in the outbox."""
+        return sum(len(stored.records) for stored in self.unsent)
+
+    @property
+    def is_refused(self) -> bool:
+        """Whether a record was refused, so that a person must correct something."""
+        return bool(self.refusals)
+
+    @property
+    def errors(self) -> tuple[LedgerError, ...]:
+        """The refusal and the error that stopped the sending, as far as there are any."""
+        return tuple(filter(None, [ListRefused(self.refusals) if self.refusals else None, self.stopped]))
 
 
 def typed_draft(
@@ -52,7 +89,7 @@ def record_drafts(
     named: PupilNames = NOBODY,
     settled: Sequence[Change] = (),
     offline: bool,
-) -> Answer:
+) -> Recording:
     """Sign and store records, send them unless ``offline``, and return the result.
 
     ``records`` are the records of ``drafts``, if the caller has made them already. ``named`` has names and
@@ -65,44 +102,30 @@ def record_drafts(
     session.settle(settled)
     entries = session.sign(drafts, records)
     session.store_entries(entries, named)
-    answer = deliver(session, entries, drafts, offline=offline)
+    recording = deliver(session, entries, drafts, offline=offline)
     left_count = sum(
         bool(pupil.left) and not old.left
         for local_id, pupil in session.register.pupils.items()
         if (old := pupils_before.get(local_id, pupil)) is not pupil
     )
-    return (
-        replace(
-            answer,
-            parts=(
-                *answer.parts,
-                say(
-                    "{count} pupil is marked in the class register as having left",
-                    left_count,
-                    plural="{count} pupils are marked in the class register as having left",
-                ),
-            ),
-        )
-        if left_count
-        else answer
-    )
+    return replace(recording, pupils_left=left_count)
 
 
 def deliver(
     session: Session, entries: Sequence[OutboxEntry], drafts: Sequence[Draft] = (), *, offline: bool
-) -> Answer:
+) -> Recording:
     """Send ``entries`` and all other waiting entries unless ``offline``; return the result for
     ``entries``."""
     delivery = None if offline or not entries else session.send()
     if delivery is not None:
-        remark_others(session.screen.remark, delivery, entries)
-    return delivery_answer(entries, delivery, drafts)
+        session.screen.tell(*delivery.news(besides=entries))
+    return recording_of(entries, delivery, drafts)
 
 
-def delivery_answer(
+def recording_of(
     entries: Sequence[OutboxEntry], delivery: Delivery | None, drafts: Sequence[Draft] = ()
-) -> Answer:
-    """Build the answer that says which ``entries`` were recorded, were refused, or wait.
+) -> Recording:
+    """Return which ``entries`` were recorded, were refused, or wait.
 
     ``delivery`` is None if nothing was sent. ``drafts`` give the columns for refused records.
     """
@@ -115,106 +138,7 @@ def delivery_answer(
         (refusal for outcome in outcomes for refusal in _refusals(outcome, by_label)),
         key=lambda refusal: refusal.row or 0,
     )
-    errors = [ListRefused(refusals)] if refusals else []
-    stopped = [delivery.stopped] if delivery.stopped else []
-    return Answer(
-        value={
-            "recorded": sum(
-                len(outcome.stored.records) for outcome in outcomes if outcome.stored and not outcome.problem
-            ),
-            "already_recorded": sum(map(_count_known, outcomes)),
-            "waiting": sum(len(stored.records) for stored in unsent),
-            "refused": [cell_problem(refusal) for refusal in refusals],
-            "entries": [_entry_value(outcome) for outcome in outcomes]
-            + [_waiting_value(stored) for stored in unsent],
-        },
-        parts=tuple(_result_lines(outcomes, unsent, is_stopped=bool(stopped))),
-        errors=(*errors, *stopped),
-    )
-
-
-def count_by_kind(kinds: Iterable[str]) -> str:
-    """Return the number of records of each kind, in words."""
-    parts = [
-        say("{count} record of {kind}", count, kind, plural="{count} records of {kind}")
-        for kind, count in Counter(kinds).items()
-    ]
-    return ", ".join(parts) or say("no records")
-
-
-def remark_others(remark: Callable[[str], None], delivery: Delivery, entries: Sequence[OutboxEntry]) -> None:
-    """Tell the user about entries from earlier commands that were sent now."""
-    entry_ids = {entry.entry_id for entry in entries}
-    for outcome in delivery.outcomes:
-        if outcome.signed.entry_id in entry_ids:
-            continue
-        name = outcome.signed.entry_id.hex()[:16]
-        if outcome.known:
-            text = Sentence(
-                "entry {entry}, which had waited, has records that the node calls recorded already. They "
-                "were dropped here: {records}"
-            )
-            remark(say(text, entry=name, records=len(outcome.known)))
-        if outcome.problem is None and outcome.stored is not None:
-            remark(say("entry {entry}, which had waited, is recorded now", name))
-        elif outcome.problem is not None:
-            detail = (
-                f"{outcome.problem.code}: {translated_under(outcome.problem.code, outcome.problem.detail)}"
-            )
-            remark(say("entry {entry}, which had waited, was refused: {detail}", name, detail))
-
-
-def _result_lines(
-    outcomes: Sequence[Outcome], left: Sequence[OutboxEntry], *, is_stopped: bool
-) -> Iterator[Part]:
-    """Yield the result in words: recorded entries, known records, and entries that still wait."""
-    for outcome in outcomes:
-        if outcome.stored is not None and outcome.problem is None:
-            yield _accepted_line(outcome.stored, outcome.index)
-    known_records = [record for outcome in outcomes for record in outcome.known]
-    if known_records:
-        yield say("{count} already recorded, left alone:", len(known_records))
-        rows = [
-            [
-                say_label(record.label),
-                record.record.kind,
-                record.existing.hex()[:16] if record.existing else "",
-            ]
-            for record in known_records[:KNOWN_SHOWN]
-        ]
-        yield Table(columns=headings(["from", "kind", "recorded as"]), rows=rows)
-        if len(known_records) > KNOWN_SHOWN:
-            yield say("… and {count} more", len(known_records) - KNOWN_SHOWN)
-    repeated = sum(map(_count_known, outcomes)) - len(known_records)
-    if repeated:
-        yield say("{count} of the refused list are recorded already", repeated)
-    if left:
-        yield _waiting_line(left, is_stopped=is_stopped)
-
-
-def _accepted_line(stored: OutboxEntry, index: int | None) -> str:
-    """Return the message for an entry that the node has accepted."""
-    count, entry = len(stored.records), stored.entry_id.hex()[:16]
-    if count == 1:
-        record = stored.records[0].hash.hex()[:16]
-        return say(
-            "{count} recorded: entry {entry} at index {index}, record {record}", count, entry, index, record
-        )
-    return say("{count} recorded: entry {entry} at index {index}", count, entry, index)
-
-
-def _waiting_line(left: Sequence[OutboxEntry], *, is_stopped: bool) -> str:
-    """Return the message for entries that are still in the outbox."""
-    count = sum(len(stored.records) for stored in left)
-    why = say("the node has not accepted them") if is_stopped else say("nothing was sent")
-    names = ", ".join(stored.entry_id.hex()[:16] for stored in left[:IDS_SHOWN])
-    names += ", …" if len(left) > IDS_SHOWN else ""
-    return say(
-        "{count} signed and kept in the outbox ({names}); {why}. To send, type: pledger outbox send",
-        count,
-        names,
-        why,
-    )
+    return Recording(outcomes=outcomes, unsent=unsent, refusals=refusals, stopped=delivery.stopped)
 
 
 def _refusals(outcome: Outcome, drafts: Mapping[str, Draft]) -> list[CellProblem]:
@@ -240,51 +164,16 @@ def _violation_problem(
     violation: ReportedViolation, stored: OutboxEntry, drafts: Mapping[str, Draft]
 ) -> CellProblem:
     """Return a reason against an entry as a problem, with row and column if the draft is known."""
-    text = f"{violation.code}: {translated_under(violation.code, violation.detail)}"
-    if violation.existing is not None:
-        text = say("{text} (recorded as {record})", text, violation.existing.hex()[:16])
-    if advice := advice_on(violation.code):
-        text += f"; {advice}"
     label = stored.label_of(violation.record) if violation.record else ""
-    draft = drafts.get(label)
-    if draft is None:
-        return CellProblem(file=label or say("entry {entry}", stored.entry_id.hex()[:16]), text=text)
-    return row_problem(draft, violation.detail, text)
+    if label in drafts:
+        problem = rule_problem(drafts[label], violation.code, violation.detail)
+    else:
+        file = label or say("entry {entry}", stored.entry_id.hex()[:16])
+        problem = CellProblem(file=file, text=violation.detail, code=violation.code)
+    return replace(problem, existing=ExistingRecord(hash=violation.existing) if violation.existing else None)
 
 
-def row_problem(draft: Draft, detail: str, text: str) -> CellProblem:
-    """Return the error ``text`` about a draft record as a `CellProblem`, with its file, row, columns and
-    values.
-
-    The column is named too if ``detail`` begins with the name of a field.
-    """
-    named = [name for name in draft.fields if detail.startswith((f"{name}:", f"{name} "))]
-    columns = named or [name for name in draft.fields if name != UNIT_FIELD]
-    return CellProblem(
-        file=draft.file,
-        row=draft.row,
-        column=", ".join(columns),
-        value=shown_value(", ".join(str(draft.fields[name]) for name in columns)),
-        text=text,
-        cell=draft.cell,
-    )
-
-
-def _entry_value(outcome: Outcome) -> dict[str, Any]:
-    """Return the outcome of a sent entry for ``--json``: entry id, state, index in the log, and record
-    hashes."""
-    if outcome.stored is None:
-        return _value(outcome.signed, "already_recorded", None, is_kept=False)
-    return _value(outcome.stored, outcome.stored.state, outcome.index)
-
-
-def _waiting_value(stored: OutboxEntry) -> dict[str, Any]:
-    """Return an entry that still waits in the outbox for ``--json``: entry id, state and record hashes."""
-    return _value(stored, "waiting", None)
-
-
-def _value(stored: OutboxEntry, state: str, index: int | None, *, is_kept: bool = True) -> dict[str, Any]:
-    """Return an entry's id, ``state``, log ``index`` and record hashes as JSON. Without ``is_kept``, list no
-    records."""
-    records = [record.hash.hex() for record in stored.records] if is_kept else []
-    return {"entry_id": stored.entry_id.hex(), "state": state, "index": index, "records": records}
+def rule_problem(draft: Draft, rule: str, detail: str) -> CellProblem:
+    """Return the node's reason against a draft. A ``detail`` about a field begins with the field's name."""
+    named = (name for name in draft.fields if detail.startswith((f"{name}:", f"{name} ")))
+    return draft.problem(rule, detail, next(named, ""))

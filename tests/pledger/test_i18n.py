@@ -307,7 +307,10 @@ def test_an_error_says_what_to_do_about_each_rule(capsys: pytest.CaptureFixture[
     problem = ProblemDocument(status=403, code="record.declined", detail="x", violations=(reported,))
     output.fail(ProblemAnswer(problem), as_json=False)
     notice = violation("record.notice", "no notice to the family was recorded before this record")
-    output.fail(ListRefused([CellProblem(file="a.csv", row=2, text=str(notice))]), as_json=False)
+    output.fail(
+        ListRefused([CellProblem(file="a.csv", row=2, text=notice.detail, code=notice.rule.name)]),
+        as_json=False,
+    )
     shown = capsys.readouterr().err
     assert "record.date: date 2027-01-01 — в будущем" in shown
     assert "семья отказалась" in shown and "нет уведомления семьи" in shown

@@ -166,7 +166,7 @@ def test_mistakes_are_mended_as_by_command(computer: Computer, office: OfficeCli
 def test_a_correction_keeps_the_fields_that_its_form_does_not_offer(
     computer: Computer, office: OfficeClient
 ) -> None:
-    mark = ["school_year=2021/2022", *MARK_FIELDS[1:-1], "value=4"]
+    mark = ["school_year=2025/2026", *MARK_FIELDS[1:-1], "value=4"]
     computer.type("append", "subject_result", "--pupil", "7a-02", *mark)
     project = ["title_code=P1", "role_code=author", "date=2026-10-12", f"evidence_hash={'ab' * 32}"]
     computer.type("append", "project", "--pupil", "7a-02", *project)
@@ -254,7 +254,7 @@ def test_nothing_is_recorded_under_a_second_number(computer: Computer, office: O
     """A fact could be recorded under both local ids."""
     join(computer, "7a-01", "7a-02", offline=True)
     new_record(office, TIHON, "contest_award")
-    assert "enrolled twice: see 7a-01" in fill_in(office, AWARD)
+    assert "Enrolled twice: see 7a-01" in fill_in(office, AWARD)
 
 
 def test_without_a_network_a_change_waits_and_is_not_called_done(

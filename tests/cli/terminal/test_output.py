@@ -18,12 +18,12 @@ from hypothesis import strategies as st
 
 from cli.main import pledger
 from cli.terminal import output
+from cli.terminal.answer import Table
 from cli.terminal.options import ISO_DATE, Group, command, group
 from cli.terminal.output import judge_error, plain
 from cli.terminal.prompts import take_passphrase
 from ledger import errors
 from ledger.rules import violation
-from pledger.answer import Table
 from pledger.errors import CellProblem, ListMalformed, ListRefused, Undone, Usage
 from pledger.protocol.messages import ProblemAnswer, ProblemDocument, ReportedViolation, Unreachable
 from tests.support.advised_options import all_commands
@@ -114,7 +114,8 @@ def test_problems_of_a_list_are_shown_with_row_column_and_value() -> None:
         assert part in result.stderr
     value = json.loads(run(group_raising(ListRefused([PROBLEM])), "fail", "--json").stdout)
     place = {"file": "list.csv", "row": 3, "column": "value", "cell": ""}
-    assert value["problems"] == [place | {"value": "6", "text": "it must be one of 2, 3, 4, 5"}]
+    said = {"text": "it must be one of 2, 3, 4, 5", "code": "field.invalid", "existing": None}
+    assert value["problems"] == [place | {"value": "6"} | said]
 
 
 def test_a_node_s_answer_cannot_drive_the_terminal() -> None:

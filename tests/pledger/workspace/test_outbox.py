@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 
+from cli.terminal.news import news_text
 from ledger.errors import Conflict, LedgerError, StoreError, VerificationError
 from ledger.records.entry import RECORDS_MAX
 from ledger.records.record import Record
@@ -27,7 +28,6 @@ from pledger.workspace.outbox import (
     refused,
 )
 from pledger.workspace.sealed import SealedStore
-from pledger.workspace.submit import remark_others
 from tests.ledger.records.test_portfolio import withdrawal
 from tests.pledger.workspace.test_register import change, enrolment, pupil
 from tests.support.damaged_bytes import flipped, truncated
@@ -401,9 +401,8 @@ def test_a_node_cannot_make_us_drop_an_entry_for_which_it_gave_a_receipt(sender:
 def test_the_clerk_is_told_that_an_earlier_entry_was_dropped(sender: Sender) -> None:
     [stored] = sender.sign(2)
     delivery, _ = sender.send(repetition(hashes(stored.records)))
-    said = list[str]()
-    remark_others(said.append, delivery, ())
-    assert len(said) == 1 and "dropped here: 2" in said[0]
+    [news] = delivery.news()
+    assert (news.code, news.count) == ("entry.dropped", 2) and "dropped here: 2" in news_text(news)
 
 
 def test_records_that_a_colleague_records_during_the_second_signing_are_dropped_too(sender: Sender) -> None:

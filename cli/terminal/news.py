@@ -1,0 +1,122 @@
+"""Puts the news of a workspace (`pledger.news`) into words, for commands and pages."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from ledger.records.erasure import DAYS_HIDDEN
+from ledger.sentence import Sentence, placeholders
+from pledger.i18n import say, translated, translated_under
+from pledger.news import News, NewsCode
+
+SENTENCES: Mapping[NewsCode, Sentence] = {
+    "clock.wrong": Sentence("this computer's clock says {here}, the node's {there} (UTC)"),
+    "colleagues.failed": Sentence("nothing was exchanged with colleagues: {problem}"),
+    "entry.dropped": Sentence(
+        "entry {entry}, which had waited, has records that the node calls recorded already. They "
+        "were dropped here: {records}"
+    ),
+    "entry.recorded": Sentence("entry {entry}, which had waited, is recorded now"),
+    "entry.refused": Sentence("entry {entry}, which had waited, was refused: {detail}"),
+    "entry.withdrawn": Sentence("entry {entry}: {detail}"),
+    "erasure.destroyed": Sentence(
+        "{count} record was destroyed in the outbox too: its family had it erased, or the retention period "
+        "has ended",
+        plural="{count} records were destroyed in the outbox too: their families had them erased, or the "
+        "retention period has ended",
+    ),
+    "erasure.hidden": Sentence(
+        "records hidden here, because the family had them erased or their last day is over: {records}. They "
+        "are destroyed after {days} days"
+    ),
+    "erasure.requested": Sentence(
+        "records hidden here, because the node says that a parent has asked to erase them: {records}"
+    ),
+    "erasure.taken_back": Sentence(
+        "hidden records that are shown again, because the node shows them again: {records}"
+    ),
+    "erasure.unproven": Sentence(
+        "pupils whose records the node calls destroyed without proof: {pupils}. The records are hidden here "
+        "until you decide: pledger outbox hidden"
+    ),
+    "family.declined": Sentence("these families want nothing recorded but what a law requires: {names}"),
+    "family.disputed": Sentence(
+        "{count} record signed here is disputed by its family. The pupil's page in pledger office shows "
+        "which",
+        plural="{count} records signed here are disputed by their families. The pupils' pages in pledger "
+        "office show which",
+    ),
+    "family.not_fetched": Sentence(
+        "erasures and objections of families could not be fetched, and may be missing here: {problem}"
+    ),
+    "log.new_era": Sentence(
+        "the agency's log continues in {origin}, signed by its root key; this workspace "
+        "follows it. You need not do anything"
+    ),
+    "node.behind": Sentence(
+        "the node shows {shown}, but the log was in {known} already: it may be an old copy, "
+        "or not the agency's node. Its answer is ignored; tell the agency's operator. After "
+        "a restore from an older backup the operator opens a new era: pledger repair open "
+        "--reason restored"
+    ),
+    "node.not_asked": Sentence("the node could not be asked: {reason}"),
+    "node.restored": Sentence(
+        "the node was restored on {day}: what you have signed for families was sent again"
+    ),
+    "node.unrecorded": Sentence(
+        "the node could not record a form or slip of these pupils again: {names}. Check what their families "
+        "asked for in pledger office"
+    ),
+    "receipt.bodies_refused": Sentence(
+        "the node lost the content of entry {entry} and cannot accept it now ({detail}); it is kept "
+        "here: type pledger outbox send again later"
+    ),
+    "receipt.bodies_sent": Sentence(
+        "the node had lost the content of {count} entry, and it was sent again; you need not do anything",
+        plural="the node had lost the content of {count} entries, and it was sent again; you need not do "
+        "anything",
+    ),
+    "receipt.contradicts": Sentence(
+        "the node shows entry {entry} in another history than it did before: both receipts are kept "
+        "as evidence (pledger show {entry}); tell the agency's operator"
+    ),
+    "receipt.false": Sentence(
+        "the node's new receipt of entry {entry} proves nothing ({detail}); the old receipt is kept. "
+        "Tell the agency's operator"
+    ),
+    "receipt.lost": Sentence(
+        "the node has lost entry {entry}, and accepts nothing now ({detail}); it is kept here: type "
+        "pledger outbox send again later"
+    ),
+    "receipt.moved": Sentence(
+        "the agency's log continues in a new era: {count} entry got a new place and receipt there; "
+        "you need not do anything",
+        plural="the agency's log continues in a new era: {count} entries got a new place and receipt there; "
+        "you need not do anything",
+    ),
+    "receipt.refused": Sentence(
+        "the node had lost entry {entry}, and refuses it now: {detail}. See pledger outbox list"
+    ),
+    "receipt.sent_again": Sentence(
+        "the node had lost entry {entry} (was an older backup restored?): it was sent again and is recorded"
+    ),
+}
+
+
+def news_text(news: News) -> str:
+    """Return the sentence about a piece of news, in the current language."""
+    detail = translated(news.detail)
+    if news.rule:
+        detail = f"{news.rule}: {translated_under(news.rule, news.detail)}"
+    values: dict[str, Any] = {
+        **dict.fromkeys(("count", "records", "pupils"), news.count),
+        **dict.fromkeys(("detail", "problem", "reason"), detail),
+        **dict.fromkeys(("origin", "shown", "day", "there"), news.found),
+        **dict.fromkeys(("known", "here"), news.expected),
+        "entry": news.entry[:16],
+        "names": ", ".join(news.names),
+        "days": DAYS_HIDDEN,
+    }
+    sentence = SENTENCES[news.code]
+    return say(sentence, **{name: values[name] for name in placeholders(sentence)})

@@ -1,0 +1,121 @@
+"""Puts into words and JSON what happened to signed records."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable, Iterator, Sequence
+from typing import Any
+
+from cli.terminal.advice import cell_problem
+from cli.terminal.answer import Answer, Part, Table
+from pledger.i18n import headings, say, say_label
+from pledger.workspace.delivery import Outcome
+from pledger.workspace.outbox import OutboxEntry
+from pledger.workspace.submit import Recording
+
+IDS_SHOWN = 4
+"""Most waiting entries to name in a line. ``outbox list`` shows all."""
+KNOWN_SHOWN = 10
+"""Most known records to show. A list that is imported twice would otherwise fill the screen."""
+
+
+def answer_of(recording: Recording) -> Answer:
+    """Return the answer that says which records were recorded, were known, were refused, or wait."""
+    return Answer(
+        value={
+            "recorded": recording.recorded,
+            "already_recorded": recording.known,
+            "waiting": recording.waiting,
+            "refused": [cell_problem(refusal) for refusal in recording.refusals],
+            "entries": [*map(_entry_value, recording.outcomes), *map(_waiting_value, recording.unsent)],
+        },
+        parts=tuple(_result_lines(recording)),
+        errors=recording.errors,
+    )
+
+
+def count_by_kind(kinds: Iterable[str]) -> str:
+    """Return the number of records of each kind, in words."""
+    parts = [
+        say("{count} record of {kind}", count, kind, plural="{count} records of {kind}")
+        for kind, count in Counter(kinds).items()
+    ]
+    return ", ".join(parts) or say("no records")
+
+
+def _result_lines(recording: Recording) -> Iterator[Part]:
+    """Yield the result in words: recorded entries, known records, and entries that still wait."""
+    outcomes = recording.outcomes
+    for outcome in outcomes:
+        if outcome.stored is not None and outcome.problem is None:
+            yield _accepted_line(outcome.stored, outcome.index)
+    known_records = [record for outcome in outcomes for record in outcome.known]
+    if known_records:
+        yield say("{count} already recorded, left alone:", len(known_records))
+        rows = [
+            [
+                say_label(record.label),
+                record.record.kind,
+                record.existing.hex()[:16] if record.existing else "",
+            ]
+            for record in known_records[:KNOWN_SHOWN]
+        ]
+        yield Table(columns=headings(["from", "kind", "recorded as"]), rows=rows)
+        if len(known_records) > KNOWN_SHOWN:
+            yield say("… and {count} more", len(known_records) - KNOWN_SHOWN)
+    repeated = recording.known - recording.not_signed - len(known_records)
+    if repeated:
+        yield say("{count} of the refused list are recorded already", repeated)
+    if recording.unsent:
+        yield _waiting_line(recording.unsent, is_stopped=recording.stopped is not None)
+    if recording.pupils_left:
+        yield say(
+            "{count} pupil is marked in the class register as having left",
+            recording.pupils_left,
+            plural="{count} pupils are marked in the class register as having left",
+        )
+
+
+def _accepted_line(stored: OutboxEntry, index: int | None) -> str:
+    """Return the message for an entry that the node has accepted."""
+    count, entry = len(stored.records), stored.entry_id.hex()[:16]
+    if count == 1:
+        record = stored.records[0].hash.hex()[:16]
+        return say(
+            "{count} recorded: entry {entry} at index {index}, record {record}", count, entry, index, record
+        )
+    return say("{count} recorded: entry {entry} at index {index}", count, entry, index)
+
+
+def _waiting_line(left: Sequence[OutboxEntry], *, is_stopped: bool) -> str:
+    """Return the message for entries that are still in the outbox."""
+    count = sum(len(stored.records) for stored in left)
+    why = say("the node has not accepted them") if is_stopped else say("nothing was sent")
+    names = ", ".join(stored.entry_id.hex()[:16] for stored in left[:IDS_SHOWN])
+    names += ", …" if len(left) > IDS_SHOWN else ""
+    return say(
+        "{count} signed and kept in the outbox ({names}); {why}. To send, type: pledger outbox send",
+        count,
+        names,
+        why,
+    )
+
+
+def _entry_value(outcome: Outcome) -> dict[str, Any]:
+    """Return the outcome of a sent entry for ``--json``: entry id, state, index in the log, and record
+    hashes."""
+    if outcome.stored is None:
+        return _value(outcome.signed, "already_recorded", None, is_kept=False)
+    return _value(outcome.stored, outcome.stored.state, outcome.index)
+
+
+def _waiting_value(stored: OutboxEntry) -> dict[str, Any]:
+    """Return an entry that still waits in the outbox for ``--json``: entry id, state and record hashes."""
+    return _value(stored, "waiting", None)
+
+
+def _value(stored: OutboxEntry, state: str, index: int | None, *, is_kept: bool = True) -> dict[str, Any]:
+    """Return an entry's id, ``state``, log ``index`` and record hashes as JSON. Without ``is_kept``, list no
+    records."""
+    records = [record.hash.hex() for record in stored.records] if is_kept else []
+    return {"entry_id": stored.entry_id.hex(), "state": state, "index": index, "records": records}

@@ -1,0 +1,71 @@
+"""Defines the news that a workspace learns while it does something else: erasures, disputes, a repaired log.
+
+News are values. Commands and the office put them into words (``cli.terminal.news``), and programs get them
+as they are.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from typing import Literal, TypeAlias
+
+NewsCode: TypeAlias = Literal[
+    "clock.wrong",
+    "colleagues.failed",
+    "entry.dropped",
+    "entry.recorded",
+    "entry.refused",
+    "entry.withdrawn",
+    "erasure.destroyed",
+    "erasure.hidden",
+    "erasure.requested",
+    "erasure.taken_back",
+    "erasure.unproven",
+    "family.declined",
+    "family.disputed",
+    "family.not_fetched",
+    "log.new_era",
+    "node.behind",
+    "node.not_asked",
+    "node.restored",
+    "node.unrecorded",
+    "receipt.bodies_refused",
+    "receipt.bodies_sent",
+    "receipt.contradicts",
+    "receipt.false",
+    "receipt.lost",
+    "receipt.moved",
+    "receipt.refused",
+    "receipt.sent_again",
+]
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class News:
+    """Something that has happened beside the work that was asked for. Fields that do not apply are empty.
+
+    Example::
+
+        def on_news(news: News) -> None:
+            if news.code == "family.declined":
+                stop_sending_marks_of(news.pupils)
+    """
+
+    code: NewsCode
+    """What has happened. The part before the dot is the topic."""
+    count: int = 0
+    """Number of records, entries or pupils that the news is about."""
+    entry: str = ""
+    """Id of the entry that the news is about, in hex."""
+    pupils: tuple[str, ...] = ()
+    """Local ids of the pupils that the news is about."""
+    names: tuple[str, ...] = field(default=(), repr=False)
+    """The names of ``pupils``. They are left out of ``repr``, so that they reach no log file."""
+    found: str = ""
+    """What the node shows: the origin of a log, a day, or a time in UTC."""
+    expected: str = ""
+    """What this computer has instead of ``found``."""
+    rule: str = ""
+    """Code of the rule by which the node has refused something."""
+    detail: str = ""
+    """The reason for a failure, in English."""

@@ -1,0 +1,48 @@
+"""Finds what this computer can say against a record without the node.
+
+Some findings are *doubts*: the record may be right, but only a person can know. A doubt is a problem until
+its code is confirmed. The office shows doubts before the signature, a command takes an option, and a program
+names the codes.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Iterator
+
+from ledger.sentence import Sentence
+from pledger.drafts.rows import LOCAL_ID, Draft
+from pledger.errors import CellProblem
+from pledger.workspace.session import Session
+
+PUPIL_LEFT = "pupil.left"
+FACT_WITHDRAWN = "fact.withdrawn"
+DOUBTS = frozenset({PUPIL_LEFT, FACT_WITHDRAWN})
+"""The codes that can be confirmed."""
+
+_ALSO_FOR_DUPLICATES = ("alias", "enrolment", "notice", "reply", "transfer")
+"""Kinds that concern a single portfolio, and not the child. So a second local id may have them too."""
+
+
+def is_confirmed(code: str, draft: Draft, confirmed: Collection[str]) -> bool:
+    """Return whether ``code`` is a doubt that was answered: for a draft, or for all drafts
+    (``confirmed``)."""
+    return code in DOUBTS and (code in confirmed or code in draft.confirmed)
+
+
+def review_drafts(session: Session, drafts: Iterable[Draft]) -> Iterator[tuple[Draft, CellProblem]]:
+    """Yield each problem and doubt that the class register raises against a draft."""
+    pupils, kinds = session.register.pupils, session.record_schema.kinds
+    unusual = {pupil.pseudonym: pupil for pupil in pupils.values() if pupil.alias_of or pupil.left}
+    for draft in drafts:
+        pupil = unusual.get(draft.pseudonym)
+        if pupil and pupil.alias_of and draft.kind not in _ALSO_FOR_DUPLICATES:
+            text = Sentence("enrolled twice: see {local_id}", pupil.alias_of)
+            yield draft, draft.problem("pupil.duplicate", text, LOCAL_ID)
+        if pupil and pupil.left and kinds[draft.kind].basis == "notice":
+            text = Sentence("{local_id} has left ({left})", pupil.local_id, pupil.left)
+            yield draft, draft.problem(PUPIL_LEFT, text, LOCAL_ID)
+
+
+def withdrawn_problem(draft: Draft, reason: str) -> CellProblem:
+    """Return the doubt about a fact that was withdrawn from the pupil before."""
+    return draft.problem(FACT_WITHDRAWN, Sentence("withdrawn from this pupil earlier ({reason})", reason))
