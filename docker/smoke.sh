@@ -103,7 +103,7 @@ enrol_class() {
 }
 
 append() {
-    pledger append contest_award "event_code=$1" level=school status=winner date=2026-11-12 --pupil 7a-01 --home clerk >/dev/null
+    pledger append contest_award "title=$1" level=school result=Gold date=2026-11-12 --pupil 7a-01 --home clerk >/dev/null
 }
 
 # holds AGENCY SIZE: the node shows so many entries of the district's log, or more

@@ -207,7 +207,7 @@ def mend_a_record(world: SoakRun, name: str) -> None:
 def append_award(world: SoakRun, name: str) -> None:
     """Append a single record by hand."""
     pupil, event = f"{name}-{world.random.randrange(PUPILS):02}", f"olymp-{world.random.randrange(10**9)}"
-    fields = (f"event_code={event}", "level=school", "status=winner", "date=2024-11-12")
+    fields = (f"title={event}", "level=school", "result=Gold", "date=2024-11-12")
     _typed(world.clerks[name], "append", "contest_award", *fields, "--pupil", pupil)
 
 

@@ -98,7 +98,7 @@ RUSSIA = Country(
         ),
     },
     pupil="7a-01",
-    contest="olymp-math-demo",
+    contest="Кенгуру",
     spare_sample="sport.csv",
 )
 ENGLAND = Country(
@@ -112,7 +112,7 @@ ENGLAND = Country(
         "centre": DemoSchool("music service", "music-centre", ["roster-centre", "courses"]),
     },
     pupil="10a-01",
-    contest="Science_Fair",
+    contest="Bebras",
     spare_sample="french.csv",
 )
 COUNTRIES = {country.name: country for country in (RUSSIA, ENGLAND)}
@@ -373,7 +373,7 @@ def _fork_and_repair(run: DemoRun, ledger_id: str) -> dict[str, Any]:
     run.stop("district")
     shutil.copytree(data, backup)
     run.start_nodes("district")
-    fields = f"event_code={run.country.contest} level=school status=winner date=2026-11-12"
+    fields = f"title={run.country.contest} level=school result=Gold date=2026-11-12"
     appended = run.pledger(f"append {AWARD} {fields} --pupil {run.country.pupil} --home district-clerk")
     run.tell(f"district: appended one {AWARD} by hand")
     sizes = _wait_until_certified(run, {"district": appended["entries"][0]["index"] + 1})
@@ -479,7 +479,7 @@ def _privacy_expectations(country: Country) -> dict[str, Any]:
     be in no file, and how often the family shared, withdrew and erased."""
     texts = [path.read_text("utf-8") for path in country.folder.glob("*.csv")]
     rows = [row for text in texts for row in csv.DictReader(text.replace(";", ",").splitlines())]
-    secret = ("name", "document_no", "order_no")
+    secret = ("name", "document_no")
     return {
         "canaries": sorted({row[column] for row in rows for column in secret if row.get(column)}),
         "erased_canaries": [

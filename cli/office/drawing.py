@@ -56,11 +56,6 @@ def word(value: object, field: str) -> str:
     return translated(texts()["word"].get(field, {}).get(str(value), str(value)))
 
 
-def subject_name(code: str) -> str:
-    """Return the name of a school subject. Records write ``_`` for each space."""
-    return value_text("subject_title", code, {})
-
-
 def mark_text(fields: Mapping[str, Any]) -> str:
     """Return the mark in a record's ``fields`` as text for a table. "Pass" and "fail" are translated."""
     value = str(fields["value"])
@@ -124,6 +119,6 @@ def _templates() -> Environment:
     }
     jinja.filters |= {"day": day, "moment": moment, "translated": translated}
     jinja.filters |= {"in_language": in_language, "qr_code": qr_code, "address": in_address}
-    jinja.filters |= {"subject": subject_name, "mark": mark_text, "term": term_name}
+    jinja.filters |= {"mark": mark_text, "term": term_name}
     jinja.filters |= {"plainly": without_commands, "field": field_name, "word": word, "grouped": grouped}
     return jinja

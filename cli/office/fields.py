@@ -20,7 +20,6 @@ from ledger.records.record_types import (
     school_year,
 )
 from pledger.drafts.rows import UNIT_FIELD
-from pledger.drafts.values import NAMED_FIELDS
 from pledger.errors import ListRefused
 from pledger.spoken import UNTOLD, spoken, texts, value_text
 
@@ -44,7 +43,8 @@ class Field:
     sort: Sort
     choices: Sequence[str] = ()
     proposed: Sequence[str] = ()
-    """Values that were typed here before. They are suggested, because codes are hard to remember."""
+    """Values that were typed here before. They are suggested, so that the same title is spelled the same
+    way."""
     is_required: bool
     value: str = ""
     fault: str = ""
@@ -135,7 +135,6 @@ def _with_value(field: Field, value: str, fault: str) -> Field:
 
     An older school year is added to the choices. A file that was chosen before is not required again.
     """
-    value = value.replace("_", " ") if field.name in NAMED_FIELDS else value
     is_new = bool(field.choices and value and value not in field.choices)
     choices = (*field.choices, value) if is_new else field.choices
     is_required = field.is_required and not (field.sort == "file" and value)

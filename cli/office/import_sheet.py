@@ -118,8 +118,8 @@ def cells_of(preview: Preview) -> CellVerdicts:
 
 def _result_of(draft: Draft) -> str:
     """Return the pupil's result in a record, or "took part" for a record without a result."""
-    names = [name for name in RESULTS.get(draft.kind, ()) if name in draft.fields]
-    return value_text(names[0], draft.fields[names[0]], {}) if names else say("took part")
+    name = next(iter(RESULTS.get(draft.kind, ())), "")
+    return value_text(name, draft.fields[name], {}) if name in draft.fields else say("took part")
 
 
 def _shows_meaning(text: str, meaning: str) -> bool:

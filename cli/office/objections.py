@@ -6,8 +6,7 @@ from dataclasses import dataclass
 
 from cli.office.answers import in_address
 from cli.office.drawing import day, mark_text
-from cli.office.fields import line_about, value_said
-from ledger.records.family import RESULTS
+from cli.office.fields import line_about
 from ledger.records.record import Record
 from pledger.i18n import say
 from pledger.workspace.pupil import Pupil
@@ -22,9 +21,9 @@ class DisputedRecord:
     """The page on which the user corrects the record or answers the family."""
     line: str
     value: str
-    """The result in the record: a mark, a place or a badge. Empty for a record without a result."""
+    """The mark in the record; empty for a record without a mark."""
     right: str
-    """The correct result, according to the family; empty if the family named none."""
+    """The correct mark, according to the family; empty if the family named none."""
     answered_on: str
     """The day (ISO) on which the school confirmed the record; empty without an answer."""
 
@@ -47,8 +46,8 @@ def disputed_record(seen: WorkspaceView, record: Record) -> DisputedRecord | Non
     return DisputedRecord(
         page=f"pupils/{in_address(record.pseudonym)}/record/{in_address(record.hash)}",
         line=line_about(record, seen.record_schema),
-        value=_result_text(record),
-        right=_result_text(record, objection.right) if objection.right else "",
+        value=_mark_in(record),
+        right=_mark_in(record, objection.right) if objection.right else "",
         answered_on=seen.answered.get(record.hash, ""),
     )
 
@@ -64,10 +63,8 @@ def unanswered(seen: WorkspaceView) -> list[tuple[Pupil, DisputedRecord]]:
     ]
 
 
-def _result_text(record: Record, other: str | None = None) -> str:
-    """Return the result of a record in words. ``other`` replaces the recorded result."""
-    field = RESULTS.get(record.kind)
-    if field is None:
+def _mark_in(record: Record, other: str | None = None) -> str:
+    """Return the mark of a record in words; "" if it has none. ``other`` replaces the recorded mark."""
+    if "value" not in record.fields:
         return ""
-    fields = record.fields if other is None else {**record.fields, field: other}
-    return mark_text(fields) if field == "value" else value_said(field, fields)
+    return mark_text(record.fields if other is None else {**record.fields, "value": other})

@@ -76,4 +76,4 @@ def card_of(office: Office, pupil: Pupil, year: str) -> ReportCard:
 
 def _day_of(record: Record) -> str:
     """Return the day (ISO) of the event in a record; "" if the record has no day."""
-    return str(record.fields.get("date") or record.fields.get("completed_on") or "")
+    return str(record.fields.get("date") or "")

@@ -4,7 +4,8 @@
 action        arguments                         record
 ============  ================================  =====================================================
 ``open``      ``{key, key_signature}``          ``family_key``: the new key replaces the key that asks
-``dispute``   ``{record, reason, right}``       ``objection``; ``right`` may be left out
+``dispute``   ``{record, reason, right,         ``objection``. ``right`` (a mark) and ``wrong_field``
+              wrong_field}``                    (of an achievement) may be left out
 ``restrict``  ``{scope}``                       ``restriction`` of showing records outside, or of recording
 ``allow``     ``{kinds, purpose, recipient,     ``consent``
               text, lang, until, share}``
@@ -20,13 +21,12 @@ chooses, and the school never sees these digits. Families without a slip sign a 
 from __future__ import annotations
 
 import datetime
-from collections.abc import Mapping
 from typing import Any, NamedTuple
 
 from ledger.crypto import KEY_BYTES, check_signature
 from ledger.errors import LedgerError
 from ledger.records.record import Record
-from ledger.records.record_types import Kind, check_fields
+from ledger.records.record_types import RecordSchema, check_fields, is_achievement, usual_mark
 from ledger.records.requests import (
     KEY_KIND,
     PAPER,
@@ -37,6 +37,7 @@ from ledger.records.requests import (
     slip_of,
 )
 from ledger.records.rights import last_day_of, may_ask, may_take_back
+from ledger.records.schema import is_good
 from ledger.sentence import Sentence
 
 OPEN_DOMAIN = b"pledger/open/v1\x00"
@@ -51,26 +52,16 @@ LAST_YEAR = 2098
 """Last year in which a request may be made, because no date in a record is later than 2099."""
 
 
-RESULTS: Mapping[str, str] = {
-    "subject_result": "value",
-    "contest_award": "status",
-    "sport_award": "place",
-    "gto_badge": "badge",
-}
-"""Kind to the field with the result. A family that disputes a record may say which result is right."""
+def is_valid_mark(schema: RecordSchema, record: Record, right: str) -> bool:
+    """Return whether ``right``, the mark that a family claims in an objection, is valid for the record.
 
-
-def is_valid_result(kind: Kind, record: Record, right: str) -> bool:
-    """Return whether ``right``, the result that a family claims in an objection, is valid for the record.
-
-    A family can only name valid results, so that no free text enters a record.
+    A family can only name a mark of a fixed scale, so that no free text enters a record.
     """
-    field = RESULTS.get(kind.name)
-    if field is None:
+    if "value" not in record.fields:
         return False
-    is_number = kind.schema["properties"][field].get("type") == "integer"
-    value = int(right) if is_number and right.isascii() and right.isdecimal() else right
-    return not check_fields(kind, {**record.fields, field: value})
+    allowed = schema.kinds["objection"].schema["properties"]["right"]
+    claimed = {**record.fields, "value": right}
+    return is_good(allowed, right) and not check_fields(schema.kinds[record.kind], claimed)
 
 
 class RequestedRecord(NamedTuple):
@@ -157,15 +148,21 @@ def _dispute(asked: Envelope, held: PortfolioRecords, _: Record | None) -> Reque
     content may have been destroyed since.
     """
     match asked.arguments:
-        case {"record": bytes(target), "reason": str(reason), **rest} if set(rest) <= {"right"}:
-            right, record = rest.get("right", ""), held.known.get(target)
-            if type(right) is not str:
-                return None
-            if right and record and not is_valid_result(held.record_schema.kinds[record.kind], record, right):
-                return None
-            fields = {"target": target.hex(), "reason_code": reason, "date": asked.day.isoformat()}
-            return RequestedRecord("objection", fields | ({"right": right} if right else {}))
-    return None
+        case {"record": bytes(target), "reason": str(reason), **rest} if rest.keys() <= {
+            "right",
+            "wrong_field",
+        } and all(type(text) is str for text in rest.values()):
+            record = held.known.get(target)
+        case _:
+            return None
+    right, wrong_field = usual_mark(rest.get("right", "")), rest.get("wrong_field", "")
+    if record and right and not is_valid_mark(held.record_schema, record, right):
+        return None
+    if record and wrong_field and not is_achievement(record.fields):
+        return None
+    fields = {"target": target.hex(), "reason_code": reason, "date": asked.day.isoformat()}
+    details = {"right": right, "wrong_field": wrong_field}
+    return RequestedRecord("objection", fields | {name: text for name, text in details.items() if text})
 
 
 def _restrict(asked: Envelope, _: PortfolioRecords, __: Record | None) -> RequestedRecord | None:

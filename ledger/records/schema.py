@@ -1,18 +1,18 @@
 """Checks the fields of records against a small, closed subset of JSON Schema.
 
-A field is a word of a closed vocabulary, a text with a pattern and a maximum length, an integer with bounds,
-a list of these, or a list of flat objects. A condition says: if this field has one of these words, another
-field must have this form. Nothing else of draft 2020-12 is supported: no ``$ref`` (a reference may cause
-network requests), no ``anyOf`` (nobody could explain its errors to a clerk), no open objects and no unbounded
-texts. Texts are too short for sentences.
+A field is a word of a closed vocabulary, a text with a pattern and a maximum length, a line
+(``ledger/records/line``), an integer with bounds, a list of these, or a list of flat objects. A condition
+says: if this field has one of these words, another field must have this form. Nothing else of draft 2020-12
+is supported: no ``$ref`` (a reference may cause network requests), no ``anyOf`` (nobody could explain its
+errors to a clerk), no open objects and no unbounded texts.
 
 Patterns use only syntax that all regular-expression engines read alike. They have no wildcards, no spaces and
 no unlimited repetition, so that matching takes little time and two verifiers never disagree.
 
 All verifiers must reach the same verdict on the same bytes. Therefore this module fixes three details that
 JSON Schema leaves open: ``$`` matches only at the end of the text and not before a last newline, an integer
-is never a boolean or 1.0, and ``format: date`` is checked. Otherwise the verdicts are those of the Python
-package jsonschema: tests compare both.
+is never a boolean or 1.0, and the formats ``date`` and ``line`` are checked. Otherwise the verdicts are those
+of the Python package jsonschema: tests compare both.
 
 **Field rules** check what a JSON Schema cannot express, such as the order of two dates. A rule applies to
 every kind that has all fields of the rule in the form that the rule expects. So the rules also apply to kinds
@@ -43,6 +43,7 @@ from ledger.json_reader import (
     take_text,
     take_word,
 )
+from ledger.records.line import LINE_MAX, line_problem
 from ledger.records.vocabulary import check_words
 from ledger.sentence import Sentence
 
@@ -51,7 +52,7 @@ Conditions: TypeAlias = Mapping[str, Mapping[str, list[tuple[str, Schema]]]]
 """Field to word to the (other field, schema) pairs that apply if the field has this word."""
 
 TEXT_MAX = 64
-"""Longest text in a field, in characters: a SHA-256 in hex. Sentences do not fit."""
+"""Longest text with a pattern, in characters: a SHA-256 in hex."""
 INTEGER_MAX = 2**53 - 1
 """The largest integer that every JSON reader keeps exactly."""
 PATTERN_MAX = 200
@@ -73,6 +74,7 @@ _DATE = re.compile("[0-9]{4}-[0-9]{2}-[0-9]{2}")
 _FORMS: Mapping[str, tuple[tuple[str, ...], tuple[str, ...]]] = {
     "enum": (("enum",), ("description",)),
     "string": (("type", "pattern", "maxLength", "description"), ("format",)),
+    "line": (("type", "format", "maxLength", "description"), ()),
     "integer": (("type", "minimum", "maximum"), ("description",)),
     "array": (("type", "items", "minItems", "maxItems", "uniqueItems"), ("description",)),
     "object": (("type", "additionalProperties", "properties", "required"), ()),
@@ -101,6 +103,11 @@ def check_name(name: str, path: str) -> None:
 def date_fields(schema: Schema) -> tuple[str, ...]:
     """Return the names of the fields that are dates."""
     return tuple(name for name, part in schema["properties"].items() if part.get("format") == "date")
+
+
+def line_fields(schema: Schema) -> tuple[str, ...]:
+    """Return the names of the fields that are lines."""
+    return tuple(name for name, part in schema["properties"].items() if part.get("format") == "line")
 
 
 def integer_fields(schema: Schema) -> tuple[str, ...]:
@@ -153,6 +160,8 @@ def is_good(part: Schema, value: Any) -> bool:
         case "string":
             if type(value) is not str or len(value) > part["maxLength"]:
                 return False
+            if part.get("format") == "line":
+                return not line_problem(value)
             is_match = _compile_pattern(part["pattern"]).fullmatch(value) is not None
             return is_match and ("format" not in part or _is_date(value))
         case "integer":
@@ -219,8 +228,11 @@ def _check_object(schema: Schema, path: str, *, depth: int) -> None:
 
 def _check_part(part: Json, path: str, *, depth: int) -> None:
     """Check the schema of a field (depth 1), of an item in a list (2) or of a field in an item (3)."""
-    form = take_map(part, path).get("type", "enum")
-    required, optional = _FORMS[take_word(form, f"{path}.type", tuple(_FORMS))]
+    types = tuple(form for form in _FORMS if form != "line")
+    form = take_word(take_map(part, path).get("type", "enum"), f"{path}.type", types)
+    if form == "string" and part.get("format") == "line":
+        form = "line"
+    required, optional = _FORMS[form]
     take_members(part, path, required, optional)
     if "description" in part:
         take_text(part["description"], f"{path}.description", LINE)
@@ -229,6 +241,8 @@ def _check_part(part: Json, path: str, *, depth: int) -> None:
             _check_words(part["enum"], f"{path}.enum")
         case "string":
             _check_string(part, path)
+        case "line":
+            take_integer(part["maxLength"], f"{path}.maxLength", 1, LINE_MAX)
         case "integer":
             _check_bounds(part, path, "minimum", "maximum", INTEGER_MAX)
         case "array" if depth == 1:
@@ -255,7 +269,7 @@ def _check_string(part: Schema, path: str) -> None:
     take_integer(part["maxLength"], f"{path}.maxLength", 1, TEXT_MAX)
     if part.get("format", "date") != "date":
         raise Malformed(
-            "{path}.format: {format} is not date, the only format asserted", path, shown(part["format"])
+            "{path}.format: {format} is not date or line, the only formats", path, shown(part["format"])
         )
     pattern = part["pattern"]
     if type(pattern) is not str or not is_closed_pattern(pattern):

@@ -5,7 +5,6 @@ from __future__ import annotations
 import datetime
 from collections.abc import Iterable, Iterator, Mapping, Set
 
-from ledger.records.family import RESULTS
 from ledger.records.portfolio import Portfolio, portfolio_records
 from ledger.records.record import Record
 from ledger.records.record_types import is_withdrawal
@@ -20,7 +19,7 @@ def open_objections(portfolio: Portfolio) -> dict[bytes, Record]:
 def disputes(portfolio: Portfolio) -> Iterator[tuple[Record, Record]]:
     """Yield each record that the family disputes, with the open objection. Both parents may dispute a record.
 
-    An objection closes when the school corrects the record to the result that the family named. After a
+    An objection closes when the school corrects the record to the mark that the family named. After a
     different correction the objection applies to the corrected record. The same holds if the school withdrew
     the record and recorded the fact again.
     """
@@ -28,9 +27,7 @@ def disputes(portfolio: Portfolio) -> Iterator[tuple[Record, Record]]:
         if objection.kind == "objection":
             record = _current_version(portfolio, bytes.fromhex(objection.fields["target"]))
             right = objection.fields.get("right")
-            if record is not None and (
-                right is None or str(record.fields.get(RESULTS.get(record.kind, ""))) != right
-            ):
+            if record is not None and (right is None or record.fields.get("value") != right):
                 yield record, objection
 
 

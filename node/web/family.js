@@ -724,9 +724,7 @@ function ofSubject(subject) {
 
 function awardLine(award) {
   const said = (names) => names.filter((name) => award.fields[name]).map((name) => valueText(name, award.fields[name]));
-  const place = award.fields.place ? [t("Place {place}", award.fields)] : [];
-  const names = said(["event_code", "sport_code"]);
-  const title = capital(place.concat(said(["status", "badge"]), names.length ? names : titleOf("kind", award.kind)).join(" · "));
+  const title = said(["result", "title"]).join(" · ");
   return el(
     "li",
     {},
@@ -885,7 +883,7 @@ function readerText([role, pairs]) {
 }
 
 const REASONS = ["wrong_fact", "wrong_child", "outdated", "unlawful"];
-const RESULTS = {subject_result: "value", contest_award: "status", sport_award: "place", gto_badge: "badge"};
+const RESULTS = {subject_result: "value"};
 
 // The other results that a record could have, where there are only a few.
 function otherResults(record) {

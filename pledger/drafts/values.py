@@ -1,7 +1,7 @@
 """Turns the text of a cell into the value of a field, by the field's schema. The only changes are:
 
 - ``01.09.2026`` becomes ``2026-09-01`` if the field is a date;
-- ``14,5`` becomes ``14.5`` if the field is a decimal number;
+- a mark of a fixed scale gets its usual spelling: ``14,5`` becomes ``14.5``, and ``b+`` becomes ``B+``;
 - digits become an integer if the field is an integer;
 - text with commas becomes a list if the field is a list.
 
@@ -15,9 +15,9 @@ from __future__ import annotations
 import datetime
 import re
 from collections.abc import Mapping
-from functools import lru_cache
 from typing import Any
 
+from ledger.records.record_types import OWN_SCALE, usual_mark
 from ledger.records.vocabulary import AS_LATIN, AS_RUSSIAN
 from ledger.sentence import Sentence
 
@@ -41,7 +41,6 @@ _AMBIGUOUS = (
     (r"\d{1,2}[.-]\d{1,2}", Sentence("without a year: {how}", _WRITE)),
 )
 _WHOLE = re.compile("-?[0-9]{1,15}")
-_DECIMAL = re.compile("([0-9]+),([0-9]+)")
 _MONTH = (
     "(?:янв|фев|мар|апр|ма[йя]|июн|июл|авг|сен|окт|ноя|дек|jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)"
 )
@@ -50,6 +49,9 @@ MADE_A_DATE = re.compile(
     rf"\d\d?[.\- ]{_MONTH}[а-яa-z]{{0,5}}(?:{_YEAR})?|{_MONTH}[а-яa-z]{{0,5}}{_YEAR}", re.IGNORECASE
 )
 """Matches what spreadsheets show after they changed 7-01 or 1/26 into a date."""
+_SHORT_DATE = re.compile(rf"\d\d?[.-]{_MONTH}(?:{_YEAR})?|{_MONTH}[.-]\d\d", re.IGNORECASE)
+"""Matches the forms of `MADE_A_DATE` that no person types as a title or a result."""
+_LATIN = re.compile("[A-Za-z]")
 _LETTERS = re.compile("[A-Za-zА-Яа-яЁё]+")
 _RUSSIAN = re.compile("[А-Яа-яЁё]")
 _AS_TEXT = Sentence("format the column as text, and type the cell again")
@@ -59,9 +61,11 @@ Value = tuple[Any, str]
 """The value of a field, and an error that the schema cannot find ("" if there is none)."""
 
 
-def value_of(text: str, part: Part, name: str = "") -> Value:
-    """Convert a cell's text to the type (date, integer, list, text) that the schema ``part`` gives the field
-    ``name``. Return the value, and an error message or ""."""
+def value_of(text: str, part: Part) -> Value:
+    """Convert a cell's text to the type (date, integer, list, text) that the schema ``part`` gives a field.
+
+    Return the value, and an error message or "".
+    """
     if part.get("format") == "date":
         return _parse_date(text)
     if part.get("type") == "integer":
@@ -69,9 +73,31 @@ def value_of(text: str, part: Part, name: str = "") -> Value:
     if part.get("type") == "array":
         is_flat = part["items"].get("type") != "object"
         return (sorted({item.strip() for item in text.split(",")}) if is_flat else text), ""
-    if (number := _DECIMAL.fullmatch(text)) and _is_decimal(part.get("pattern", "")):
-        return f"{number[1]}.{number[2]}", ""
-    return (code_of(text) if name in NAMED_FIELDS else text), _text_fault(text)
+    return text, _line_fault(text) if part.get("format") == "line" else _text_fault(text)
+
+
+def with_usual_mark(fields: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the fields of a record, with the mark spelled as its scale has it, if the scale is fixed."""
+    mark = fields.get("value")
+    is_fixed = isinstance(mark, str) and fields.get("scale") != OWN_SCALE
+    return {**fields, "value": usual_mark(str(mark))} if is_fixed else dict(fields)
+
+
+def _line_fault(text: str) -> str:
+    """Return an error for a line that a spreadsheet turned into a date, or that has a stray look-alike
+    letter.
+
+    Less is refused than in a code, because titles such as "Marathon 2026" and "PROдвижение" exist.
+    """
+    if _SHORT_DATE.fullmatch(text):
+        return _text_fault(text)
+    for word in () if text.isascii() else _LETTERS.findall(text):
+        russian = len(_RUSSIAN.findall(word))
+        is_stray_russian = russian == 1 and word.translate(AS_LATIN).isascii()
+        is_stray_latin = russian == len(word) - 1 and not _LATIN.search(word.translate(AS_RUSSIAN))
+        if len(word) > 2 and (is_stray_russian or is_stray_latin):
+            return _text_fault(word)
+    return ""
 
 
 def _text_fault(text: str) -> str:
@@ -126,21 +152,3 @@ def _why_no_date(text: str) -> str:
         (why for pattern, why in _AMBIGUOUS if re.fullmatch(pattern, text, re.ASCII)),
         Sentence("not a date: {how}", _WRITE),
     )
-
-
-@lru_cache(maxsize=256)
-def _is_decimal(pattern: str) -> bool:
-    """Return whether a pattern accepts decimal numbers but no codes. In a code, a comma could have any
-    meaning."""
-    return re.fullmatch(pattern, "0.5") is not None and re.fullmatch(pattern, "A.5") is None
-
-
-NAMED_FIELDS = ("subject_title", "event_code", "sport_code", "programme_code", "title_code", "provider")
-"""Fields that hold a name. People write names with spaces, and records have ``_`` instead."""
-_NO_CODE = re.compile(r"[^A-Za-zÀ-ÖØ-öø-ÿЀ-ҁҊ-ӿ0-9._/-]+")
-"""Characters that names of subjects, contests or sports cannot have in a record."""
-
-
-def code_of(name: str) -> str:
-    """Return the name of a subject, contest, sport or programme in the form of records: ``Русский_язык``."""
-    return _NO_CODE.sub("_", name).strip("._/-")

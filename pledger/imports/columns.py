@@ -40,7 +40,7 @@ _COUNTERS = frozenset(["№", "№ п/п", "п/п", "№п/п", "n", "nr", "#", 
 _BY_CELLS = (
     {*NAME_FIELDS, "class", "class_level", "letter"}
     | {"subject_title", "term", "school_year", "date"}
-    | {"status", "badge", "type"}
+    | {"result"}
 )
 """Fields that are recognized by the cells of a column. All other fields are recognized by the header alone.
 """
@@ -85,6 +85,10 @@ class Column:
     def take_marks(self, asks: Literal["", "final", "subject"] = "", word: str = "") -> None:
         """Import this column's cells as marks. ``asks`` and ``word`` state a question to answer first."""
         self.field, self.asks, self.word = VALUE, asks, word
+
+    def take_as(self, field: str) -> None:
+        """Import this column's cells as the values of a field."""
+        self.field, self.why = field, ""
 
     def leave_out(self, why: str) -> None:
         """Exclude the column from the import, for the reason ``why``."""
@@ -147,7 +151,7 @@ class ColumnReader:
         if self.lines.subject_column is not None:
             columns[self.lines.subject_column].field = "subject_title"
         for column in columns:
-            answer = self._chosen_field(column)
+            answer = self.chosen_field(column)
             if answer == NOTHING:
                 column.field, column.why = "", LEFT_OUT
             elif answer == VALUE:
@@ -158,7 +162,7 @@ class ColumnReader:
                 self._classify(column)
         return columns
 
-    def _chosen_field(self, column: Column) -> str:
+    def chosen_field(self, column: Column) -> str:
         """Return the field that a person has chosen for a column, or ""."""
         return self.said.get(column.place, {}).get("column", "")
 
@@ -225,17 +229,13 @@ class ColumnReader:
 
         if called == "result_type" and most(lambda text: words.meaning_of(called, text)):
             return called
-        for name in ("status", "badge", "type"):
-            meant = sum(count for text, count in texts.items() if words.meaning_of(name, text))
-            if meant >= _MOST * size or (called == name and meant):
-                return name
         if most(lambda text: len(words.terms_in(text)) == 1 and not words.unknown_in(plain(text))):
             return "term"
         if most(words.years_in):
             return "school_year"
         if most(words.days_in) and not words.NO_FINAL.search(header):
-            return "completed_on" if called == "completed_on" else "date"
-        if called in ("date", "completed_on") and most(_DIGIT.search) and not words.NO_FINAL.search(header):
+            return "date"
+        if called == "date" and most(_DIGIT.search) and not words.NO_FINAL.search(header):
             return called  # a person says which days are meant
         if called == "class" and words.OTHER_CLASS.search(header):
             return ""
@@ -270,7 +270,7 @@ class ColumnReader:
         has_subject = any(column.field == "subject_title" for column in self.columns) or all(
             "subject_title" in self.lines.above[number] for number in self.block.rows
         )
-        confirmed = [candidate for candidate in candidates if self._chosen_field(candidate.column) == VALUE]
+        confirmed = [candidate for candidate in candidates if self.chosen_field(candidate.column) == VALUE]
         open_candidates = [candidate for candidate in candidates if candidate not in confirmed]
         if not any(candidate.subject for candidate in candidates) and (
             has_subject or any(mark.is_final or (mark.term and not mark.rest) for mark in candidates)

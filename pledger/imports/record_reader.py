@@ -10,10 +10,11 @@ from collections import Counter
 from collections.abc import Iterator, Mapping
 from datetime import date
 
-from ledger.records.record_types import Kind, school_year
+from ledger.records.record_types import ACHIEVEMENTS, Kind, school_year
 from ledger.sentence import Sentence
 from pledger.drafts.rows import NO_FAULTS, Row
 from pledger.imports import columns, words
+from pledger.imports.awards import KIND, is_absence, kind_named
 from pledger.imports.columns import VALUE, Column, ColumnReader
 from pledger.imports.marks import LETTERS, look_of_mark, mark_of
 from pledger.imports.pupil_chooser import PupilChooser
@@ -21,12 +22,10 @@ from pledger.imports.questions import ATTENDANCE, CLASS_LIST, FACT, MARKS, RESUL
 from pledger.imports.subjects import NOTHING
 from pledger.imports.table import TableReading
 from pledger.imports.words import plain
+from pledger.spoken import spoken
 
 WRONG_DAYS = Sentence("the days do not add up")
-_DAYS = ("date", "completed_on")
 _OF_MARKS = (*FACT, "scale", "result_type")
-_ASKED: Mapping[str, tuple[str, ...]] = {"contest_award": ("subject_title",)}
-"""Optional fields that a person is asked for if the file does not state them."""
 
 
 class RecordReader:
@@ -98,21 +97,30 @@ class RecordReader:
         elif faults:
             place = next(column.place for column in reader.columns if column.field in faults)
             yield self._table.row(number, place, {}, faults)
-        else:
+        elif kind not in ACHIEVEMENTS or self._is_achievement_of(kind, number, reader):
             names = [name for name in fields.fields if name not in ("org_id", "result_type", *ATTENDANCE)]
-            results = [name for name in names if name in RESULTS[kind]]
-            if {None, NOTHING}.intersection(
-                self._field_value(name, number, None, reader, fields) for name in results
-            ):
-                return
             cells = {name: self._field_value(name, number, None, reader, fields) for name in names}
             if kind == "attendance_summary" and None not in cells.values():
                 cells |= self._attendance_of(number, reader, int(cells["days_possible"] or 0))
             if None not in cells.values() and NOTHING not in cells.values():
-                places = (column.place for column in reader.columns if column.field in RESULTS[kind])
-                place = next(places, self._table.name_place)  # a participant of a contest may have no place
+                own_columns = (self._column_of_field(name, None, reader) for name in RESULTS[kind])
+                place = next((column.place for column in own_columns if column), self._table.name_place)
                 pupil = self._table.pupils[number].local_id
                 yield self._table.row(number, place, {"local_id": pupil, **_without_empty(cells)})
+
+    def _is_achievement_of(self, kind: str, number: int, reader: ColumnReader) -> bool:
+        """Return whether a row has an achievement of this kind. If not, note the reason beside the row."""
+        cells = {column.field: self._table.grid.filled[number][column.place] for column in reader.columns}
+        if (named := kind_named(cells.get(KIND, ""))) not in ("", kind):
+            note = Sentence(
+                "another kind ({kind}): import the file once for each kind", spoken("title", named)
+            )
+        elif is_absence(cells.get("result", "")):
+            note = Sentence("{text}: not taken", cells["result"])
+        else:
+            return True
+        self._table.notes[number, None] = note
+        return False
 
     def _marks_of(
         self, reader: ColumnReader, number: int, scale: str, faults: Mapping[str, str]
@@ -226,9 +234,9 @@ class RecordReader:
         own_column = self._column_of_field(name, column, reader)
         if own_column is not None:
             text = self._table.grid.filled[number][own_column.place]
-            if not text and name not in kind.required:
+            if not text and (name not in kind.required or kind.name in ACHIEVEMENTS):
                 return ""
-            if text or name == "status":
+            if text:
                 return self._context.meaning(name, text, own_column.header[-1] if own_column.header else "")
         if column is not None and (header_value := column.says.get(name)):
             return header_value
@@ -238,7 +246,12 @@ class RecordReader:
                 return next(iter(terms))
         if answer := self._context.answer_for_table(name, self._table.number):
             return "" if answer == NOTHING and name not in kind.required else answer
-        said_above = self._table.lines.above.get(number, {}).get(name) or self._table.tab.get(name)
+        if name == "counted_in" and any(
+            words.SESSIONS.search(plain(other.title)) for other in reader.columns
+        ):
+            return "half_days"
+        called = "subject_title" if name == "category" else name
+        said_above = self._table.lines.above.get(number, {}).get(called) or self._table.tab.get(called)
         if said_above and (column is not None or not said_above.value.startswith("?")):
             if said_above.value.startswith("?"):
                 return self._context.meaning(name, said_above.value[1:])
@@ -247,7 +260,7 @@ class RecordReader:
             return said_above.value
         if name == "school_year" and (year := self._year_of_days(reader)):
             return year
-        if name not in kind.required and name not in _ASKED.get(kind.name, ()):
+        if name not in kind.required:
             return ""
         if column is not None and self._varies_by_column(name, column, reader):
             self._context.ask(name, self._table.about(column), column.title)
@@ -276,8 +289,6 @@ class RecordReader:
         If there are several columns of subjects, return the column directly to the left of the marks.
         """
         candidates = [candidate for candidate in reader.columns if candidate.field == name]
-        if not candidates and name in _DAYS:  # the last day in the row is the end of the course
-            candidates = [candidate for candidate in reader.columns if candidate.field in _DAYS]
         if len(candidates) > 1 and column is not None and name == "subject_title":
             return next((candidate for candidate in candidates if candidate.place == column.place - 1), None)
         return candidates[0] if candidates else None

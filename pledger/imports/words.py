@@ -187,31 +187,26 @@ COLUMNS: Mapping[str, WordList] = {
         "school_year": "учебный год, уч год, год обучения, school year, academic year, schuljahr",
         "result_type": "вид оценки, вид отметки, result type",
         "scale": "шкала, scale",
-        "completed_on": """окончен, дата окончания, завершен, дата завершения, completed on, end date,
-            completion date""",
-        "date": "дата*, date, datum, score date",
-        "status": "статус*, награда, диплом, степень*, тип диплома, результат участия, award, status",
-        "event_code": """мероприятие, конкурс, олимпиада, код мероприятия, event, event code, contest,
-            competition""",
+        "date": """дата*, date, datum, score date, окончен, дата окончания, завершен, дата завершения,
+            completed on, end date, completion date""",
+        "title": """мероприятие, конкурс, олимпиада, вид спорта, спорт, программа, программа обучения, курс,
+            наименование программы*, вид документа, event, contest, competition, sport, discipline, programme,
+            program, title""",
+        "result": """статус*, награда, диплом, степень*, тип диплома, результат участия, место, знак, значок,
+            award, status, place, rank, platz, badge""",
         "level": "уровень, этап, level",
-        "sport_code": "вид спорта, спорт, код вида спорта, sport, sport code, discipline",
-        "place": "место, занятое место, place, rank, platz",
-        "stage": "ступень, ступень гто, уровень образования, stage",
-        "badge": "знак, знак отличия, значок, badge",
-        "order_no": "приказ, номер приказа, № приказа, order no",
+        "stage": "ступень, уровень образования, stage",
         "hours": "часов, часы, кол во часов, количество часов, срок обучения часов, hours",
-        "programme_code": """программа, программа обучения, курс, наименование программы*, код программы,
-            programme, program, programme code""",
-        "provider": "исполнитель, организатор, центр, provider",
-        "document_no": "номер документа, № документа, номер диплома, certificate number, document no",
-        "type": "вид документа, тип документа об образовании, certificate type, type",
-        "registry_ref": "реестр, запись реестра, registry ref",
-        "days_possible": "учебных дней, дней в периоде, всего учебных дней, days possible, school days",
+        "awarded_by": "исполнитель, организатор, центр, provider, awarded by",
+        "document_no": """номер документа, № документа, номер диплома, приказ, номер приказа, № приказа,
+            certificate number, document no""",
+        "days_possible": """учебных дней, дней в периоде, всего учебных дней, days possible, school days,
+            possible sessions, sessions possible""",
         "missed": """пропущено дней, дней пропущено, всего пропущено дней, пропущено всего, пропуски всего,
             всего пропусков, дней, days absent, days missed, absences, total absences""",
         "present": "присутствовал*, посещено, посещено дней, дней посещено, present, days present, attended",
         "excused": """по уважительной, уваж, уважительные, по уважительной причине, пропуски уваж, excused,
-            authorised, authorized""",
+            authorised*, authorized*""",
         "unexcused": """без уважительной, без причины, неуваж, неуважительные, без уважительной причины,
             пропуски неуваж, unexcused, unauthorised, unauthorized""",
         "entry_type": "вид зачисления, способ зачисления, entry type",
@@ -242,7 +237,8 @@ NO_FINAL = WordList(
     срез*, диагност*, впр, average, avg, mean, attendance, effort, eff, att, attitude, current,
     interim, progress, target, predicted, comment*, remark*, absen*, assignment*, quiz*, exam*,
     unposted, points, weight, read only, previous, prior, days, denominator, obtainable, maximum, max
-    points, rank, mock, expected, gpa, ects, credit*, class average, min, max, median, gemiddelde, sr,
+    points, rank, place, platz, mock, expected, gpa, ects, credit*, class average, min, max,
+            median, gemiddelde, sr,
     appreciation*, note de vie, com, bemerkung*"""
 )
 """Words in headers of columns whose numbers can look like marks but are not final marks."""
@@ -328,6 +324,8 @@ EVENT = re.compile(
 """Words in a title that also says the level of the event."""
 LESSONS = re.compile(r"урок|lesson|period absen|час")
 """Words that say that absences are counted in lessons. Records count days."""
+SESSIONS = re.compile(r"session|half[- ]day")
+"""Words that say that attendance is counted in half days, as in England."""
 SPORT = re.compile(
     r"первенств|соревнован|кросс|забег|эстафет|спартакиад|турнир|чемпионат|протокол|race|championship|cup"
     r"|meet"
@@ -346,23 +344,13 @@ def _compile_meanings(**patterns: str) -> tuple[tuple[re.Pattern[str], str], ...
 
 
 MEANINGS: Mapping[str, tuple[tuple[re.Pattern[str], str], ...]] = {
-    "status": _compile_meanings(
-        winner=r"победител|абсолютн|гран[- ]при|(?:1|i)(?:-?[ео]е)? (?:степен|место)|winner|gold medal",
-        prizewinner=r"приз[её]р|лауреат|дипломант|похвальн"
-        r"|(?:[23]|ii+)(?:-?[ео]е)? (?:степен|место)|prize|runner",
-        participant=r"участ|participa",
-    ),
-    "badge": _compile_meanings(gold="золот|gold", silver="серебр|silver", bronze="бронз|bronze"),
     "level": _compile_meanings(
-        school=r"школьн|первенств\w* школы|школы|school",
-        municipal=r"муниципальн|районн|городск|окружн|municipal|district",
-        regional=r"региональн|област|краев|республиканск|regional",
-        final=r"заключительн|всероссийск\w* этап|финал|final|national",
-    ),
-    "type": _compile_meanings(
-        school_certificate="аттестат|school certificate",
-        diploma="диплом о|diploma",
-        certificate="свидетельств|удостоверени|certificate",
+        international=r"международн|international",
+        interregional=r"межрегиональн|межзональн|inter-? ?regional",
+        school=r"школьн(?!ик)|первенств\w* школы|школы|school(?!s)",
+        municipal=r"муниципальн|районн|городск|окружн|municipal|district|town|local",
+        regional=r"региональн|област|краев|республиканск|regional|county",
+        national=r"заключительн|всероссийск\w*(?: этап|$)|федеральн|national",
     ),
     "entry_type": _compile_meanings(
         new=r"нов|впервые|new",

@@ -138,7 +138,7 @@ def school_of(session: Session, remembered: ImportMemory) -> SchoolData:
         pupils=finder,
         subjects=Subjects(
             remembered.words.get("subject_title", {}),
-            _subject_names(remembered.used.get("subject_title", ())),
+            remembered.used.get("subject_title", ()),
         ),
         kinds=session.record_schema.kinds,
         scales=frozenset(remembered.used.get("scale", ())),
@@ -146,11 +146,6 @@ def school_of(session: Session, remembered: ImportMemory) -> SchoolData:
         is_issuer=settings.is_issuer,
         used=remembered.used,
     )
-
-
-def _subject_names(codes: Sequence[str]) -> list[str]:
-    """Return school subjects as people write them, with spaces for the underscores in ``codes``."""
-    return [code.replace("_", " ") for code in codes]
 
 
 def _as_known_pupil(pupil: Pupil) -> KnownPupil:

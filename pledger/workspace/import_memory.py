@@ -1,6 +1,6 @@
 """Remembers the answers to questions about imported files, so that nobody has to answer twice.
 
-The meaning of a word is valid for all files: a subject, a contest, a sport. The meaning of a column is valid
+The meaning of a word is valid for all files, such as a subject. The meaning of a column is valid
 only for files with exactly the same headers. Questions about terms, school years, days and pupils are asked
 for each file. The memory is encrypted with the staff key, like the outbox, because a header may contain the
 name of a pupil.
@@ -20,7 +20,7 @@ from pledger.workspace.sealed import SealedStore, SealedValue
 
 USED_MAX = 1000
 """Most values to remember for a field. A sports federation records thousands of contests."""
-_OF_WORDS = ("subject_title", "event_code", "sport_code", "programme_code", "provider", "school")
+_OF_WORDS = ("subject_title", "title", "category", "awarded_by", "school")
 """Fields whose words mean the same in all files, and whose values are proposed again."""
 _OF_COLUMNS = ("column", "subject_title")
 

@@ -10,9 +10,10 @@ from dataclasses import dataclass, field
 from datetime import date
 from typing import Literal, TypeAlias
 
+from ledger.records.line import line_problem
 from ledger.records.record_types import Kind, check_fields, school_year
 from ledger.sentence import Sentence
-from pledger.drafts.values import code_of, value_of
+from pledger.drafts.values import value_of
 from pledger.errors import Usage
 from pledger.i18n import current, say, translated
 from pledger.imports.columns import VALUE
@@ -40,13 +41,10 @@ _YES_OR_NO = ("column", "rows", "final", "table")
 """Questions with the answers yes and no."""
 _OF_FILE: Mapping[str, Sentence] = {
     "subject_title": Sentence("Which subject is it?"),
-    "event_code": Sentence("Which contest is it?"),
-    "sport_code": Sentence("Which sport is it?"),
-    "provider": Sentence("Who held the course?"),
-    "programme_code": Sentence("Which programme is it?"),
+    "title": Sentence("What is its title, as the diploma or certificate has it?"),
+    "counted_in": Sentence("In what is attendance counted in this file?"),
     "school_year": Sentence("Which school year is it?"),
     "date": Sentence("On which day was it?"),
-    "completed_on": Sentence("On which day did the course end?"),
     "term": Sentence("Which term is it?"),
     "level": Sentence("At which level was it held?"),
     "scale": Sentence("Which marks does the school give here?"),
@@ -90,7 +88,7 @@ def answer_to(asked: AskedQuestion, typed: str, kind: Kind) -> tuple[str, str]:
     if asked.sort == "select":
         fault = "" if typed in asked.choices else say("choose one of the answers")
         return (question.word if typed == OWN_WORD else typed), fault
-    value, fault = value_of(typed, kind.schema["properties"].get(name, {}), name)
+    value, fault = value_of(typed, kind.schema["properties"].get(name, {}))
     faults = [text for field, text in check_fields(kind, {name: value}) if field.startswith(name)]
     problem = fault or next(iter(faults), "")
     return str(value), translated(problem) if name in kind.fields else ""
@@ -165,7 +163,7 @@ def _word_question(
         text=_value_question_text(question, reading),
         sort="select" if choices else typed,
         choices=choices,
-        proposed=[code.replace("_", " ") for code in school.used.get(name, ())],
+        proposed=school.used.get(name, ()),
     )
 
 
@@ -211,7 +209,7 @@ def _choices(question: Question, school: SchoolData, kind: Kind, today: date) ->
     if name == "subject_title":
         return subject_choices(question.word, school)
     if name == "kind":
-        return {kind: title_of(kind) for kind in RESULTS if kind in school.kinds}
+        return {kind: title_of(kind) for kind in question.choices or RESULTS if kind in school.kinds}
     if name == "school_year":
         first = int(school_year(today)[:4])
         return {year: year for ago in range(YEARS) if (year := f"{first - ago}/{first - ago + 1}")}
@@ -243,7 +241,7 @@ def subject_choices(word: str, school: SchoolData) -> dict[str, str]:
     own_first = sorted(curricula(), key=lambda language: language != current())
     languages = spoken_here if word or used else own_first
     further = (names[0] for language in languages for names in curricula()[language])
-    own_subject = {OWN_WORD: say("a separate subject: {word}", word)} if word and code_of(word) else {}
+    own_subject = {OWN_WORD: say("a separate subject: {word}", word)} if not line_problem(word) else {}
     return {**own_subject, **{name: name for name in used}, **{name: name for name in further}}
 
 

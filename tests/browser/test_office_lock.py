@@ -121,7 +121,7 @@ def test_every_tab_is_locked_and_what_was_typed_comes_back(window: OfficeWindow)
     window.click("Сказкина Алёна")
     browser.one("[name=kind] [value=contest_award]").click()
     window.click("Next")
-    browser.type("field-event_code", "VSOSH")
+    browser.type("field-title", "VSOSH")
     first = driver.current_window_handle
     inside = window.inside
     driver.switch_to.new_window("tab")
@@ -133,7 +133,7 @@ def test_every_tab_is_locked_and_what_was_typed_comes_back(window: OfficeWindow)
     assert NAME not in browser.text
     window.unlock()
     assert "nothing was done" in browser.text
-    assert browser.one("[name=field-event_code]").get_attribute("value") == "VSOSH"
+    assert browser.one("[name=field-title]").get_attribute("value") == "VSOSH"
     driver.switch_to.window(second)
     browser.open(f"{inside}/settings")
     window.click("Quit pledger")

@@ -212,9 +212,9 @@ def test_a_first_morning_is_in_russian(home: Path) -> None:
     assert "ждёт" in typed(home, "outbox", "list").stdout
     again = enrol(home)
     assert "уже были в списке учеников и не изменены: 1" in again.stdout
-    wrong = typed(home, "append", "subject_result", "--pupil", "7a-02", "value=good", "mark=5")
+    wrong = typed(home, "append", "subject_result", "--pupil", "7a-02", "value=<5>", "mark=5")
     assert "нет в списке учеников" in wrong.stderr
-    assert "дано 'good'; нужно: отметка" in wrong.stderr
+    assert "дано '<5>'; знак < записать нельзя" in wrong.stderr
     assert "нет такого поля у subject_result" in wrong.stderr
     assert "ошибка:" in wrong.stderr and "что делать:" in wrong.stderr
     for line in (*enrolled.stdout.splitlines(), *wrong.stderr.splitlines()):

@@ -274,7 +274,7 @@ def test_the_former_school_neither_reads_nor_changes_what_the_new_school_has(tow
                                     period=new[2].period,
                                     supersedes=new[2].hash, reason_code="entered_in_error")],
         "a transfer": [leaving("school-8")],
-        "an award": [record("certificate", pseudonym="kim", school="school-8", type="diploma",
+        "an award": [record("certificate", pseudonym="kim", school="school-8", title="Diploma",
                             date="2026-09-02", document_no="A-1")],
     }  # fmt: skip
     assert {name: refusal(clerk.post(records)) for name, records in lists.items()} == {

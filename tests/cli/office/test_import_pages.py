@@ -180,11 +180,12 @@ def test_of_a_contest_s_protocol_only_the_own_pupils_are_taken(
         ["Сказкина", "Алёна", "Баюновна", "7а", "Школа 7", "призёр"],
     ]
     choose(office, "olymp.xlsx", book(rows))
+    answer(office, {"What is in this file?": "contest_award"})
     answer(office, {"Which of these is your school?": "Школа 7"})
-    answer(office, {"Which contest is it?": "ВсОШ"})
+    answer(office, {"What is its title, as the diploma or certificate has it?": "ВсОШ"})
     office.press("Sign 1 record")
     awards = [record for record in computer.records() if record.kind == "contest_award"]
-    assert [record.fields["status"] for record in awards] == ["prizewinner"]
+    assert [record.fields["result"] for record in awards] == ["призёр"]
 
 
 def test_a_text_can_be_read_in_another_encoding(office: OfficeClient) -> None:

@@ -31,7 +31,7 @@ from tests.support.staff_workspace import PASSPHRASE, ScriptedNode, down, drive
 
 TIHON = "Небывалов Тихон Тридевятович"
 ALENA = "Сказкина Алёна Баюновна"
-AWARD = {"event_code": "VSOSH", "level": "school", "status": "winner", "date": "2026-10-12"}
+AWARD = {"title": "VSOSH", "level": "school", "result": "Gold", "date": "2026-10-12"}
 TYPED = [f"{name}={text}" for name, text in AWARD.items()]
 """The same for a command."""
 
@@ -68,7 +68,7 @@ def test_a_pupil_is_found_by_a_part_of_the_name_which_no_address_has(office: Off
 def test_a_record_by_hand_is_that_of_the_command(computer: Computer, office: OfficeClient) -> None:
     """The record is shown first, and signed once although the page is sent again."""
     new_record(office, TIHON, "contest_award")
-    assert "missing" in fill_in(office, AWARD | {"level": ""})
+    assert "missing" in fill_in(office, AWARD | {"title": ""})
     assert by_hand(computer) == []
     assert "Result won" in fill_in(office, AWARD)
     shown = office.url
@@ -82,7 +82,7 @@ def test_a_record_by_hand_is_that_of_the_command(computer: Computer, office: Off
 
 def test_the_number_of_a_document_may_look_like_a_day(office: OfficeClient) -> None:
     award(office, document_no="2026-17-03")
-    award(office, event_code="HIST", document_no="2026-05-12")
+    award(office, title="HIST", document_no="2026-05-12")
     said = open_pupil(office, TIHON)
     assert "2026-17-03" in said and "2026-05-12" in said and "12 Oct 2026" in said
 
@@ -94,16 +94,16 @@ def test_a_proposal_is_shown_again_after_the_lock(office: OfficeClient) -> None:
     office.lock()
     office.press("Sign")
     assert "nothing was done" in office.press("Open", passphrase=PASSPHRASE)
-    assert "Contest VSOSH" in office.text
+    assert "Title VSOSH" in office.text
     assert "Recorded." in office.press("Sign")
 
 
 def test_a_form_that_is_changed_and_sent_again_shows_the_change(office: OfficeClient) -> None:
     new_record(office, TIHON, "contest_award")
     page = office.html, office.url
-    assert "Result won\n" in fill_in(office, AWARD)
+    assert "Result Gold\n" in fill_in(office, AWARD)
     office.html, office.url = page
-    assert "Result took part\n" in fill_in(office, AWARD | {"status": "participant"})
+    assert "Result Bronze\n" in fill_in(office, AWARD | {"result": "Bronze"})
 
 
 def test_a_refused_record_is_not_called_signed(office: OfficeClient, node: ScriptedNode) -> None:
@@ -134,8 +134,8 @@ def test_today_is_the_day_at_this_computer(office: OfficeClient, monkeypatch: py
 def test_a_conflicting_record_becomes_a_correction(computer: Computer, office: OfficeClient) -> None:
     award(office)
     new_record(office, TIHON, "contest_award")
-    text = fill_in(office, AWARD | {"status": "prizewinner"})
-    assert "Something else is recorded" in text and "Result won won a prize" in text
+    text = fill_in(office, AWARD | {"result": "Silver"})
+    assert "Something else is recorded" in text and "Result Gold Silver" in text
     office.press("Sign")
     first, second = by_hand(computer)
     assert second.supersedes == first.hash
@@ -145,7 +145,7 @@ def test_a_conflicting_record_becomes_a_correction(computer: Computer, office: O
 def test_mistakes_are_mended_as_by_command(computer: Computer, office: OfficeClient) -> None:
     award(office)
     say_what_is_wrong(office, "VSOSH", "fields")
-    assert "won took part" in fill_in(office, {"status": "participant"})
+    assert "Gold Bronze" in fill_in(office, {"result": "Bronze"})
     assert "Recorded." in office.press("Sign")
     press_record(office, "VSOSH")
     office.press("Check it", wrong="pupil", other=chosen(office, "Выдумкина Варвара · 7a-03"))
@@ -155,7 +155,7 @@ def test_mistakes_are_mended_as_by_command(computer: Computer, office: OfficeCli
     assert "Recorded." in office.press("Sign")
     page = by_hand(computer)
     computer.type("append", "contest_award", "--pupil", "7a-01", *TYPED)
-    computer.type("correct", by_hand(computer)[-1].hash.hex(), "status=participant", "--yes")
+    computer.type("correct", by_hand(computer)[-1].hash.hex(), "result=Bronze", "--yes")
     refile(computer, by_hand(computer)[-1].hash.hex(), "7a-03")
     right = next(pupil for pupil in by_hand(computer)[len(page) :] if pupil.pseudonym == page[-1].pseudonym)
     computer.type("withdraw", right.hash.hex(), "--reason", "court", "--yes")
@@ -168,18 +168,18 @@ def test_a_correction_keeps_the_fields_that_its_form_does_not_offer(
 ) -> None:
     mark = ["school_year=2025/2026", *MARK_FIELDS[1:-1], "value=4"]
     computer.type("append", "subject_result", "--pupil", "7a-02", *mark)
-    project = ["title_code=P1", "role_code=author", "date=2026-10-12", f"evidence_hash={'ab' * 32}"]
+    project = ["title=P1", "category=author", "date=2026-10-12", f"evidence_hash={'ab' * 32}"]
     computer.type("append", "project", "--pupil", "7a-02", *project)
     open_pupil(office, TIHON)
     say_what_is_wrong(office, "P1", "fields")
-    fill_in(office, {"role_code": "leader"})
+    fill_in(office, {"category": "leader"})
     office.press("Sign")
     office.follow("All years")
     say_what_is_wrong(office, "4", "fields")
     fill_in(office, {"value": "5"})
     office.press("Sign")
     project_now, mark_now = by_hand(computer)[2:]
-    assert project_now.fields == by_hand(computer)[1].fields | {"role_code": "leader"}
+    assert project_now.fields == by_hand(computer)[1].fields | {"category": "leader"}
     assert mark_now.fields == by_hand(computer)[0].fields | {"value": "5"}
     computer.type("withdraw", mark_now.hash.hex(), "--reason", "court", "--yes")
     assert "marks from 2 to 5" in new_record(office, TIHON, "subject_result")
@@ -190,7 +190,7 @@ def test_a_large_file_has_its_own_fingerprint(computer: Computer, office: Office
     """A project's film is larger than any list may be."""
     film = os.urandom(FILE_BYTES_MAX + 100_000)
     new_record(office, TIHON, "project")
-    typed = {"field-title_code": "P1", "field-role_code": "author", "field-date": "2026-10-12"}
+    typed = {"field-title": "P1", "field-category": "author", "field-date": "2026-10-12"}
     office.press("Check it", {"field-evidence_hash": ("film.mp4", film)}, **typed)
     office.press("Sign")
     assert by_hand(computer)[0].fields["evidence_hash"] == hashlib.sha256(film).hexdigest()

@@ -12,9 +12,9 @@ from tests.support.office_pages import chosen, open_pupil, press_record
 
 ALENA, TIHON = "Сказкина Алёна", "Небывалов Тихон"
 AWARDS = (
-    "local_id;event_code;subject_title;level;status;date\n"
-    "7a-01;VSOSH;История;school;winner;2026-10-12\n"
-    "7a-02;VSOSH;История;school;participant;2026-10-12\n"
+    "local_id;kind;title;category;level;result;date\n"
+    "7a-01;contest_award;VSOSH;История;school;winner;2026-10-12\n"
+    "7a-02;contest_award;VSOSH;История;school;participant;2026-10-12\n"
 )
 
 
@@ -29,7 +29,7 @@ def office(clerk: Clerk) -> Iterator[OfficeClient]:
 def awards(clerk: Clerk) -> dict[str, str]:
     """Return the live result of each pupil, by name."""
     names = {pupil.pseudonym: pupil.name for pupil in clerk.register().pupils.values()}
-    return {names[award.pseudonym]: award.fields["status"] for award in live_records(clerk, "contest_award")}
+    return {names[award.pseudonym]: award.fields["result"] for award in live_records(clerk, "contest_award")}
 
 
 @pytest.mark.slow
@@ -52,6 +52,6 @@ def test_two_pupils_whose_results_were_mixed_up(
     office.press("Check it", right=right)
     assert awards(clerk) == {ALENA: "winner", TIHON: "participant"}, "nothing is signed yet"
     if right != "leave":
-        assert f"{TIHON}: Result took part won" in office.text
+        assert f"{TIHON}: Result participant winner" in office.text
         assert "Recorded." in office.press("Sign")
     assert awards(clerk) == results

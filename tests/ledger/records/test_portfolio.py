@@ -123,7 +123,7 @@ def under(consent_record: Record, **fields: Any) -> Record:
 
 def award(**fields: Any) -> Record:
     """Return a prize."""
-    values = {"event_code": "olymp-1", "level": "regional", "status": "winner", "date": TODAY}
+    values = {"title": "olymp-1", "level": "regional", "result": "Gold", "date": TODAY}
     return record("contest_award", **(values | fields))
 
 
@@ -520,8 +520,8 @@ def another_value_under_a_code_with_a_russian_letter(anna: GrowingPortfolio) -> 
 @attack("record.identity")
 def another_status_under_the_code_of_an_event_typed_on_the_other_keyboard(anna: GrowingPortfolio) -> Record:
     """Every letter of ``MOCKBA-1`` is on both keyboards; small letters are no other code either."""
-    anna.take(award(event_code="MOCKBA-1"))
-    return award(number=2, event_code="Москва-1", status="participant")
+    anna.take(award(title="MOCKBA-1"))
+    return award(number=2, title="Москва-1", result="Bronze")
 
 
 @attack("record.identity")

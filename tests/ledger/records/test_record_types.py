@@ -15,7 +15,9 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from ledger import codec
+from ledger.records.line import line_problem
 from ledger.records.record_types import (
+    ACHIEVEMENTS,
     Kind,
     applied_kind,
     check_fields,
@@ -29,6 +31,10 @@ from ledger.records.record_types import (
 
 RECORD_SCHEMA = parse_record_schema(default_schema_json())
 
+ACHIEVEMENT = (
+    "title category? result? level? awarded_by? date hours? document_no? evidence_hash?",
+    "title category date",
+)
 # The table of KINDS, written down again by hand: fields (? = optional), then identity fields.
 TABLE = {
     "enrolment": ("org_id stage class_level entry_type date", "org_id date"),
@@ -41,15 +47,17 @@ TABLE = {
         "org_id school_year term days_possible present excused unexcused",
         "org_id school_year term",
     ),
-    "contest_award": ("event_code level status subject_title? date document_no?", "event_code level date"),
-    "gto_badge": ("stage badge date order_no", "stage badge"),
-    "sport_award": ("sport_code level place? date", "sport_code level date"),
-    "supplementary_course": (
-        "provider programme_code hours completed_on",
-        "provider programme_code completed_on",
+    "contest_award": ACHIEVEMENT,
+    "sport_award": ACHIEVEMENT,
+    "gto_badge": (
+        "title category result level? awarded_by? date hours? document_no evidence_hash?",
+        "category result",
     ),
-    "project": ("title_code role_code evidence_hash date", "title_code date"),
-    "certificate": ("type document_no date registry_ref?", "type document_no"),
+    "supplementary_course": ACHIEVEMENT,
+    "project": ACHIEVEMENT,
+    "certificate": (ACHIEVEMENT[0].replace("document_no?", "document_no"), "document_no"),
+    "volunteering": ACHIEVEMENT,
+    "school_award": ACHIEVEMENT,
     "reference": ("registry_code opaque_handle valid_until", "registry_code"),
     "notice": ("text_hash lang shown_on channel", "text_hash shown_on"),
     "family_key": ("key holder scope made_by slip? who", "key"),
@@ -63,7 +71,7 @@ TABLE = {
         "request_id requester role agency? school? purpose kinds basis_ref outcome hour",
         "request_id",
     ),
-    "objection": ("target reason_code right? date", ""),
+    "objection": ("target reason_code right? wrong_field? date", ""),
     "reply": ("target date", "target date"),
 }
 LAW = (
@@ -79,25 +87,19 @@ GOOD: dict[str, dict[str, Any]] = {
     "transfer": {"from_org": "school-7", "exit_type": "other", "date": "2026-10-30"},
     "subject_result": {
         "org_id": "school-7", "school_year": "2026/2027", "term": "q1", "subject_title": "ALG",
-        "scale": "ru5",
-        "value": "4", "result_type": "term",
+        "scale": "ru5", "value": "4", "result_type": "term",
     },
     "attendance_summary": {
         "org_id": "school-7", "school_year": "2026/2027", "term": "q1", "days_possible": 44, "present": 41,
         "excused": 2, "unexcused": 1,
     },
-    "contest_award": {
-        "event_code": "VSOSH-2026", "level": "school", "status": "winner", "subject_title": "ALG",
-        "date": "2026-10-14", "document_no": "ДИП-2026/7",
-    },
-    "gto_badge": {"stage": 4, "badge": "gold", "date": "2026-11-06", "order_no": "ПР-2026/41"},
-    "sport_award": {"sport_code": "SWIM", "level": "final", "place": 1, "date": "2026-10-02"},
-    "supplementary_course": {
-        "provider": "KVANT", "programme_code": "ROBOT-1", "hours": 36, "completed_on": "2026-11-02",
-    },
-    "project": {"title_code": "BIO-3", "role_code": "author", "evidence_hash": HASH, "date": "2026-11-02"},
-    "certificate": {
-        "type": "diploma", "document_no": "107704/0001234", "date": "2026-06-25", "registry_ref": "R1",
+    **{
+        kind: {
+            "title": "Конкурс «Большая перемена»", "category": "7–8 классы", "result": "Диплом II степени",
+            "level": "national", "awarded_by": "Центр «Квант»", "date": "2026-10-14", "hours": 36,
+            "document_no": "ДИП-2026/7", "evidence_hash": HASH,
+        }
+        for kind in ACHIEVEMENTS
     },
     "reference": {"registry_code": "fis_frdo", "opaque_handle": "0f" * 32, "valid_until": "2027-06-30"},
     "notice": {"text_hash": HASH, "lang": "ru", "shown_on": "2026-08-28", "channel": "paper"},
@@ -268,8 +270,8 @@ def test_a_refusal_names_field_value_and_allowed_values() -> None:
     assert check_fields(kind, good("subject_result", school_year="2026-27")) == [
         ("school_year", "'2026-27' given; it must be a school year such as 2026/2027")
     ]
-    ((_, text),) = check_fields(RECORD_SCHEMA.kinds["sport_award"], good("sport_award", place="first"))
-    assert text == "'first' given; it must be a whole number from 1 to 9999, or left out"
+    ((_, text),) = check_fields(RECORD_SCHEMA.kinds["sport_award"], good("sport_award", hours="first"))
+    assert text == "'first' given; it must be a whole number from 1 to 2000, or left out"
     assert check_fields(RECORD_SCHEMA.kinds["family_key"], good("family_key", holder="uncle")) == [
         ("holder", "'uncle' given; it must be one of guardian, pupil")
     ]
@@ -303,18 +305,16 @@ def test_a_refusal_names_field_value_and_allowed_values() -> None:
         ("attendance_summary", {"reason": "grippe"}, "reason"),
         ("attendance_summary", {"date": "2026-11-12"}, "date"),
         ("contest_award", {"level": "world"}, "level"),
-        ("contest_award", {"status": "first of 300"}, "status"),
-        ("gto_badge", {"badge": "platinum"}, "badge"),
-        ("gto_badge", {"stage": 19}, "stage"),
-        ("gto_badge", {"stage": 0}, "stage"),
-        ("gto_badge", {"stage": True}, "stage"),
-        ("gto_badge", {"stage": "4"}, "stage"),
-        ("gto_badge", {"stage": 4.0}, "stage"),
-        ("sport_award", {"place": 0}, "place"),
+        ("contest_award", {"comment": "first of 300"}, "comment"),
+        ("sport_award", {"hours": 2001}, "hours"),
+        ("sport_award", {"hours": True}, "hours"),
+        ("sport_award", {"hours": "4"}, "hours"),
+        ("sport_award", {"hours": 4.0}, "hours"),
+        ("objection", {"right": "He deserved more"}, "right"),
+        ("objection", {"wrong_field": "all of it"}, "wrong_field"),
         ("supplementary_course", {"hours": 0}, "hours"),
         ("project", {"evidence_hash": "AB" * 32}, "evidence_hash"),
         ("project", {"evidence": "file contents"}, "evidence"),
-        ("certificate", {"type": "military_id"}, "type"),
         ("certificate", {"document_no": "112-233-445-95"}, "document_no"),
         ("certificate", {"document_no": "89161234567"}, "document_no"),
         ("reference", {"registry_code": "medical_record"}, "registry_code"),
@@ -357,9 +357,10 @@ def test_no_kind_takes_a_column_beside_its_own(name: str) -> None:
 
 
 @pytest.mark.parametrize("name", TABLE)
-def test_free_text_fits_into_no_field(name: str) -> None:
+def test_free_text_fits_into_no_field_but_a_line(name: str) -> None:
     texts = ["Хороший, но ленится", "a b", "line\nline", "x" * 65, "", "=1+1", "+7916"]
-    for field, text in product(RECORD_SCHEMA.kinds[name].fields, texts):
+    kind = RECORD_SCHEMA.kinds[name]
+    for field, text in product([field for field in kind.fields if field not in kind.lines], texts):
         assert field in paths(name, good(name, **{field: text})), (field, text)
 
 
@@ -440,7 +441,7 @@ def test_any_value_in_any_field_gives_problems(name: str, value: object, data: s
 
 
 def test_a_value_past_what_python_can_print_or_walk_is_refused() -> None:
-    assert paths("sport_award", good("sport_award", place=10**5000)) == ["place"]
+    assert paths("sport_award", good("sport_award", hours=10**5000)) == ["hours"]
     deep: list[Any] = []
     for _ in range(50_000):
         deep = [deep]
@@ -448,6 +449,8 @@ def test_a_value_past_what_python_can_print_or_walk_is_refused() -> None:
     assert paths("handover", good("handover", date=deep)) == ["date"]
 
 
+FORMATS = jsonschema.FormatChecker(formats=["date"])
+FORMATS.checks("line")(lambda value: type(value) is not str or not line_problem(value))
 known = {item for fields in GOOD.values() for item in fields.values() if isinstance(item, str)}
 plain = st.one_of(
     st.none(),
@@ -467,9 +470,7 @@ def test_the_parts_judge_as_the_whole_schema_does(name: str, data: st.DataObject
     fields = {**GOOD[name], **changes}
     for field in data.draw(st.sets(st.sampled_from(kind.fields), max_size=1)):
         fields.pop(field, None)
-    whole = jsonschema.Draft202012Validator(
-        dict(kind.schema), format_checker=jsonschema.FormatChecker(formats=["date"])
-    ).is_valid(fields)
+    whole = jsonschema.Draft202012Validator(dict(kind.schema), format_checker=FORMATS).is_valid(fields)
     problems = check_fields(kind, fields)
     if problems and whole:  # only a rule that no schema can say
         assert all(re.search("digits|make|years in a row|not be before", text) for _, text in problems)

@@ -17,7 +17,7 @@ from ledger.records.record_types import (
     parse_record_schema,
 )
 from ledger.records.schema import Schema, problems_of
-from tests.ledger.records.test_record_types import GOOD, TABLE, known
+from tests.ledger.records.test_record_types import FORMATS, GOOD, TABLE, known
 
 RECORD_SCHEMA = parse_record_schema(default_schema_json())
 
@@ -45,7 +45,7 @@ def strict(schema: Schema) -> Any:
         "integer", lambda _, one: type(one) is int
     )
     kind = jsonschema.validators.extend(jsonschema.Draft202012Validator, type_checker=checker)
-    return kind(schema, format_checker=jsonschema.FormatChecker(formats=["date"]))
+    return kind(schema, format_checker=FORMATS)
 
 
 @settings(max_examples=4 * settings.default.max_examples)

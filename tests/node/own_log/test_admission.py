@@ -583,7 +583,7 @@ def test_nobody_writes_in_another_schools_portfolio(local: LocalAgency) -> None:
     local.take(agency.grant("board", unit="exams", role="examiner", is_issuer=True))
     terms = {"result_type": "exam_oge", "scale": "pt100", "value": "80", "term": "year"}
     exam = mark("boris", "russian", number=1, issuer="exams", **terms)
-    award = {"event_code": "olymp", "level": "school", "status": "winner", "date": "2024-11-12"}
+    award = {"title": "olymp", "level": "school", "result": "Gold", "date": "2024-11-12"}
     for number, (author, written, is_taken) in enumerate(
         (
             ("former", mark("boris", "physics"), False),

@@ -35,7 +35,7 @@ ON = 7
 
 def certificate(pupil: str, number: str, *, salts: str = "") -> Record:
     """Return a certificate with a unique number and a unique source."""
-    plain = record("certificate", pseudonym=pupil, type="diploma", document_no=number, date="2026-09-02")
+    plain = record("certificate", pseudonym=pupil, title="Diploma", document_no=number, date="2026-09-02")
     return make_record(
         pseudonym=plain.pseudonym,
         kind=plain.kind,

@@ -741,7 +741,7 @@ def test_an_issuer_hears_neither_when_a_child_came_nor_when_it_left(
     school.take(school.agency.grant("examiner", unit="exams", is_issuer=True))
     day = {"date": "2026-09-03", "from_org": "school-1", "exit_type": "transferred"}
     school.enter(record("transfer", **day), number=90)
-    early = {"event_code": "vsosh", "level": "school", "status": "winner", "date": "2024-05-01"}
+    early = {"title": "vsosh", "level": "school", "result": "Gold", "date": "2024-05-01"}
     award = record("contest_award", issuer="exams", period="2023/2024", **early)
     school.enter(award, by="examiner", number=91)
     enrolled = school.agency.entry([record("enrolment", issuer="exams", number=9)], by="examiner", number=92)

@@ -1,0 +1,57 @@
+"""Checks and compares *lines*: short texts in a school's own words, such as the title of an award.
+
+A line consists of words from a fixed list of letters, digits and punctuation, with single spaces between
+them. The list is written out, so that the verdict does not depend on the version of Unicode. It has no ``@``,
+no ``<`` and no invisible character. A line has no ten digits in a row and no obvious web address.
+
+These rules keep contacts and markup out. They cannot recognise a name or a diagnosis: the school's computer
+looks for those (``pledger.drafts.wording``). PROTOCOL, section 13.3, specifies the format.
+"""
+
+from __future__ import annotations
+
+import re
+
+from ledger.records.vocabulary import shape_of
+from ledger.sentence import Sentence
+
+LINE_MAX = 120
+"""Longest line, in characters. The longest of 35 real titles of awards has 94."""
+
+_LETTERS = "A-Za-zÀ-ÖØ-öø-žȘ-țΆΈ-ΊΌΎ-ΡΣ-ώЀ-ҁҊ-ӿḀ-ỹ"
+_PUNCTUATION = r""".,:;!?¡¿…'’‘"«»“”„()\[\]&+*#№§%°ºª×½£€$₽®™♭♯/–—-"""
+_FOREIGN = re.compile(f"[^ 0-9{_LETTERS}{_PUNCTUATION}]")
+_TEN_DIGITS = re.compile(r"[0-9](?:[ ().–—-]{0,2}[0-9]){9}")
+_WEB_ADDRESS = re.compile(r"://|[Ww]{3}\.|[A-Za-z]\.[A-Za-z]{2,6}/")
+_NOT_IN_KEY = re.compile(f"[^0-9{_LETTERS}+#]")
+"""Finds the characters that do not tell two lines apart. ``C``, ``C++`` and ``C#`` are three subjects."""
+
+
+def line_problem(text: str, length_max: int = LINE_MAX) -> str:
+    """Return why a text is not a line of at most ``length_max`` characters, and what to do; "" for a line."""
+    if not text:
+        return Sentence("it is empty")
+    if len(text) > length_max:
+        return Sentence("it has {count} characters, and {most} fit: shorten it", len(text), length_max)
+    if foreign := _FOREIGN.search(text):
+        if foreign[0].isprintable():
+            return Sentence("the character {sign} cannot be recorded: reword the text", foreign[0])
+        return Sentence(
+            "character {place} is invisible, or an unusual space: type the text again", foreign.start() + 1
+        )
+    if "" in text.split(" "):
+        return Sentence("it has a space too many: leave single spaces, and only between words")
+    if _TEN_DIGITS.search(text):
+        return Sentence(
+            "ten digits in a row may be a telephone or personal number: leave them out, or put a comma "
+            "between two numbers"
+        )
+    return Sentence("it looks like a web address: leave that out") if _WEB_ADDRESS.search(text) else ""
+
+
+def line_key(text: str) -> str:
+    """Return a key that is equal for lines that differ only in capitals, spaces, punctuation or look-alikes.
+
+    ``Duke of Edinburgh's Award`` and ``duke of edinburgh’s award`` have the same key.
+    """
+    return _NOT_IN_KEY.sub("", shape_of(text)).replace("Ё", "E")

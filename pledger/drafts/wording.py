@@ -1,0 +1,171 @@
+"""Looks for pupils' names and sensitive words in the lines of a record, before the record is signed.
+
+Only the school's computer can do this, because only it has the class register. A pupil's full name is
+refused. A surname alone, or a word about health or religion, gets a question: a pupil may be called Duke, and
+a Paralympic medal must stay possible. The lists catch slips of a careful clerk, and cannot stop a careless
+clerk (THREATS.md).
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass, replace
+from itertools import pairwise
+from typing import Any, Literal, NamedTuple
+from unicodedata import combining, normalize
+
+from ledger.records.record_types import is_achievement
+from ledger.sentence import Sentence
+
+LINES = ("title", "category", "result", "awarded_by")
+"""The fields of an achievement that hold the school's own words."""
+_LINES_OF_MARKS = ("subject_title", "value")
+_SURNAME_LETTERS_MIN = 3
+"""Shorter parts of a name, such as "de", are too common to ask about."""
+
+_WORD = re.compile(r"[^\W\d_]+(?:['’][^\W\d_]+)*")
+_POSSESSIVE = re.compile(r"['’]s$")
+_RUSSIAN_ENDING = re.compile(r"(?<=[а-я]{3})(?:ого|ому|ая|ий|ый|ой|ей|ым|им|ую|ем|ом|ия|ии|ию|[аяуюеиыйь])$")
+_SENSITIVE = re.compile(
+    r"""(?<!\w)(?:
+    health | illness | sick(?:ness)?\b | diagnos | hospital\b | cancer | leuka?emia | diabet | asthma | epilep
+      | injur | therapy | medical | pregnan | bereave | young\ carer
+    | disab | paralymp | para\b | deaf | blind | wheelchair | autis | dyslex | adhd\b | send?\b | abilympic
+      | special\ (?:educational\ )?(?:needs|olympics)
+    | religio | christian | catholic | muslim | islam | jewish | hindu\b | sikh | buddhis | church | mosque
+      | bible | qur.?an | baptis
+    | behaviou?r | conduct\b | detention | exclusion | suspension | truan
+    | born\b | birth | d\.?o\.?b\b
+    | здоровь | болезн | диагноз | больниц | онколог | диабет | астм | лечени | реабилит | травм
+    | инвалид | овз\b | паралимп | сурдлимп | абилимпикс | глухи | слепы | слабовид | слабослыш | аутиз
+      | коррекцион | адаптивн | ограниченными\ возможност
+    | религи | православ | христиан | мусульман | ислам | иуде | будди | церк[ов] | мечет | библи[яий]\b
+      | коран | воскресн\w+\ школ
+    | поведени | выговор | взыскани
+    | г\.\ ?р\b | рождения | родил[ас]
+    )\w*""",
+    re.IGNORECASE | re.VERBOSE,
+)
+"""Finds words about health, disability, religion, conduct and birth, in English and in Russian."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Finding:
+    """Something in a line that forbids signing it, or that a person must confirm first."""
+
+    code: Literal["line.pupil_name", "line.surname", "line.sensitive"]
+    text: str
+    """The whole line."""
+    message: str
+    field: str = ""
+
+    @property
+    def is_refusal(self) -> bool:
+        """Whether the line must be reworded. Otherwise a person may confirm the line."""
+        return self.code == "line.pupil_name"
+
+
+class _Word(NamedTuple):
+    """A word as it was typed, and in the form that is compared."""
+
+    typed: str
+    stem: str
+
+
+class PupilNames:
+    """The names in a class register, searchable by each of their words in any grammatical case."""
+
+    def __init__(self, names: Iterable[str]) -> None:
+        """Index full names. The order of surname and given name does not matter."""
+        self._others: dict[str, set[str]] = {}
+        """Stem of a word to the stems of the other words in the names that have the word."""
+        self._surnames: set[str] = set()
+        for name in names:
+            parts = [stems for part in name.split() if (stems := {word.stem for word in _words(part)})]
+            for place, stems in enumerate(parts):
+                others = set[str]().union(*parts[:place], *parts[place + 1 :])
+                for stem in stems:
+                    self._others.setdefault(stem, set()).update(others)
+            is_surname_first = "," in name or bool(re.search("[а-я]", name.lower()))
+            self._surnames.update(*parts[:1], *([] if is_surname_first else parts[-1:]))
+
+    def full_name_in(self, text: str) -> str:
+        """Return the first two neighbouring words of a text that name a pupil; "" if there are none.
+
+        These are two words of the same name, or a surname and an initial.
+        """
+        words = _words(text)
+        for first, second in pairwise(words):
+            if second.stem in self._others.get(first.stem, ()):
+                return f"{first.typed} {second.typed}"
+        for place, word in enumerate(words):
+            if self._is_surname(word):
+                letters = {stem[0] for stem in self._others[word.stem]}
+                for beside in (*words[max(place - 1, 0) : place], *words[place + 1 : place + 2]):
+                    if beside.stem in letters and _is_initial(beside.typed, text):
+                        return f"{word.typed} {beside.typed}."
+        return ""
+
+    def surname_in(self, text: str) -> str:
+        """Return the first word of a text that is a pupil's surname; "" if there is none."""
+        return next((word.typed for word in _words(text) if self._is_surname(word)), "")
+
+    def _is_surname(self, word: _Word) -> bool:
+        return word.stem in self._surnames and len(word.stem) >= _SURNAME_LETTERS_MIN
+
+
+def review_line(text: str, names: PupilNames) -> list[Finding]:
+    """Return what is wrong or doubtful about a line: a refusal alone, or the questions, or nothing."""
+    if name := names.full_name_in(text):
+        message = Sentence(
+            "«{name}» is the name of a pupil, and names are never recorded: leave it out", name
+        )
+        return [Finding(code="line.pupil_name", text=text, message=message)]
+    findings = []
+    if surname := names.surname_in(text):
+        message = Sentence(
+            "«{word}» is also in the name of a pupil: reword the text, or confirm that no pupil is meant",
+            surname,
+        )
+        findings.append(Finding(code="line.surname", text=text, message=message))
+    if sensitive := _SENSITIVE.search(text):
+        message = Sentence(
+            "«{word}» may tell of health, disability, religion, conduct or birth: reword the text, or "
+            "confirm that the family wants it recorded",
+            sensitive[0],
+        )
+        findings.append(Finding(code="line.sensitive", text=text, message=message))
+    return findings
+
+
+def review_fields(fields: Mapping[str, Any], names: PupilNames) -> list[Finding]:
+    """Return the findings about all lines of a record, each with its field.
+
+    Marks get no questions: every pupil of a class has Religious Studies, so the subject tells nothing.
+    """
+    return list(_findings(fields, names))
+
+
+def _findings(fields: Mapping[str, Any], names: PupilNames) -> Iterator[Finding]:
+    may_ask = is_achievement(fields)
+    for name in LINES if may_ask else _LINES_OF_MARKS:
+        if isinstance(text := fields.get(name), str):
+            for finding in review_line(text, names):
+                if may_ask or finding.is_refusal:
+                    yield replace(finding, field=name)
+
+
+def _words(text: str) -> list[_Word]:
+    return [_Word(typed, _stem(typed)) for typed in _WORD.findall(text)]
+
+
+def _stem(word: str) -> str:
+    """Return a word in small letters, without accents, apostrophes and the ending of its grammatical case."""
+    bare = _RUSSIAN_ENDING.sub("", _POSSESSIVE.sub("", word.casefold().replace("ё", "е")))
+    return "".join(sign for sign in normalize("NFD", bare) if sign.isalpha() and not combining(sign))
+
+
+def _is_initial(letter: str, text: str) -> bool:
+    """Return whether a single letter of a text is an initial, and not a word such as "a" or "в"."""
+    return f"{letter}." in text or (letter.isupper() and not text.isupper() and letter not in "AIВИКОСУ")
