@@ -77,7 +77,7 @@ found_ledger() {
     printf 'a passphrase for the smoke test\n' | tee "$work/secret/passphrase" >"$work/agencies/secret/passphrase"
     chown -R 10001 "$work"
     for name in "${agencies[@]}"; do
-        pledger agency new "$name" --ledger smoke --url "http://$name:8700" --listen 0.0.0.0:8700 --dir "agencies/$name" >/dev/null
+        pledger agency new "$name" --title "Agency $name" --ledger smoke --url "http://$name:8700" --listen 0.0.0.0:8700 --dir "agencies/$name" >/dev/null
         sed -i 's/^metrics = ""/metrics = "0.0.0.0:9700"/' "$work/agencies/$name/node.toml"
     done
     pledger roster draft agencies/{district,sport,centre}/agency.json -o roster.json >/dev/null
@@ -95,7 +95,7 @@ sequences() { pledger --json node status --url "$(url "$1")" | grep -q '"is_sequ
 
 enrol_class() {
     key=$(pledger --json staff key --node "$(url district)" --ledger "$ledger" --school school-1 --home clerk | grep -o '"key": "[0-9a-f]*"' | cut -d'"' -f4)
-    pledger staff grant "$key" --role clerk --school school-1 --kinds all --from 2026-09-01 --until 2027-08-31 \
+    pledger staff grant "$key" --role clerk --school school-1 --title "School 1" --kinds all --from 2026-09-01 --until 2027-08-31 \
         --agency-dir agencies/district --node "$(url district)" >/dev/null
     cp cli/samples/roster.csv "$work/roster.csv"
     echo "what is recorded, and why" >"$work/notice.txt"

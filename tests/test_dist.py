@@ -18,6 +18,7 @@ from pledger.client.http_client import HttpClient
 from pledger.protocol.procedures import fetch_json
 from tests.support.agencies import PASSPHRASE, Agency
 from tests.support.operator_commands import founded
+from tests.support.tweetnacl import need_npm
 
 pytestmark = pytest.mark.slow
 
@@ -27,7 +28,7 @@ NOT_PYTHON = {
     for folder in ("ledger", "pledger", "node", "cli")
     for path in (ROOT / folder).rglob("*")
     if path.is_file() and path.suffix not in (".py", ".pyc", ".po")
-}
+} | {"node/web/npm/nacl-fast.min.js"}
 """The lists, samples, texts and profiles that the commands read."""
 
 
@@ -49,6 +50,7 @@ def built(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """A folder with a wheel and an sdist of this checkout, built in a copy of what git would hand out."""
     if not (ROOT / ".git").exists():
         pytest.skip("this is no checkout: what is here was handed out already")
+    need_npm()
     folder = tmp_path_factory.mktemp("dist")
     source = folder / "source"
     for name in run("git", "ls-files", "--cached", "--others", "--exclude-standard", cwd=ROOT).splitlines():
@@ -77,7 +79,9 @@ def test_the_installed_wheel_works_without_a_checkout(built: Path, tmp_path: Pat
     assert where.startswith(str(tmp_path))
     (tmp_path / "passphrase").write_text("correct horse battery")
     words = ("--ledger", "test", "--url", "http://127.0.0.1:8700", "--passphrase-file", "passphrase")
-    run(pledger, "agency", "new", "district", *words, "--dir", "district", cwd=tmp_path)
+    run(
+        pledger, "agency", "new", "district", "--title", "district", *words, "--dir", "district", cwd=tmp_path
+    )
     assert version_of(pledger, founded(tmp_path / "ledger")["district"]) == wheel.name.split("-")[1]
     run(python, "-c", "from cli.main import pledger; list(pledger.commands.values())", cwd=tmp_path)
     assert "Реестр достижений учеников" in run(pledger, "--lang", "ru", "--help", cwd=tmp_path)

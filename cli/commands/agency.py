@@ -56,10 +56,11 @@ from pledger.protocol.submission import (
 
 @command(
     "new",
-    "pledger agency new district-7 --ledger portfolio --url http://10.0.0.7:8700 --dir district-7 "
-    "--root-key /media/stick/root.key",
+    "pledger agency new district-7 --title 'Wrenshire County Council' --ledger portfolio "
+    "--url http://10.0.0.7:8700 --dir district-7 --root-key /media/stick/root.key",
 )
 @click.argument("agency")
+@click.option("--title", required=True, help="The name by which families know the agency.")
 @click.option("--ledger", required=True, help="Name of the ledger, the same for all its agencies.")
 @click.option("--url", required=True, help="Where the other agencies reach this node.")
 @click.option("--listen", help="Address and port to bind, if not those of --url.")
@@ -71,6 +72,7 @@ from pledger.protocol.submission import (
 @root_passphrase_option
 def new(
     agency: str,
+    title: str,
     ledger: str,
     url: str,
     listen: str | None,
@@ -81,7 +83,13 @@ def new(
 ) -> None:
     """Make an agency: its directory, its configuration, the node's keys and the root key."""
     plan = plan_agency(
-        directory, ledger=ledger, agency=agency, url=url, listen=listen, root_key_file=root_key_file
+        directory,
+        ledger=ledger,
+        agency=agency,
+        title=title,
+        url=url,
+        listen=listen,
+        root_key_file=root_key_file,
     )
     passphrase = take_passphrase(passphrase_file, NODE_KEYS, is_new=True)
     root_passphrase = take_passphrase(root_passphrase_file, "the root key", is_new=True, is_root=True)

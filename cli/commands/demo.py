@@ -23,7 +23,7 @@ import sys
 import tempfile
 import time
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import asdict, dataclass, field
 from datetime import timedelta
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -37,6 +37,7 @@ from cli.terminal.options import FOLDER, command
 from cli.terminal.prompts import open_session
 from ledger.errors import StoreError
 from ledger.records.requests import PAPER
+from ledger.records.vocabulary import About
 from pledger.base import keyfile, system
 from pledger.base.files import create_file, open_to_append
 from pledger.base.system import PASSPHRASE_FILE_VARIABLE, ROOT_PASSPHRASE_VARIABLE
@@ -64,6 +65,7 @@ class DemoSchool(NamedTuple):
 
     agency_title: str
     unit: str
+    about: About
     samples: Sequence[str]
     """The class list, then lists about the pupils of the class."""
 
@@ -87,14 +89,25 @@ RUSSIA = Country(
     name="russia",
     folder=SAMPLES,
     schools={
-        "district": DemoSchool("school district", "school-7", ["roster", "results", "attendance", "awards"]),
+        "district": DemoSchool(
+            "Управление образования Светлоозёрска",
+            "school-7",
+            About(title="Средняя школа № 7", town="Светлоозёрск", telephone="+7 000 555-01-07"),
+            ["roster", "results", "attendance", "awards"],
+        ),
         "sport": DemoSchool(
-            "sports federation",
+            "Комитет по спорту Светлоозёрска",
             "club-3",
+            About(title="Спортивная школа «Волна»", town="Светлоозёрск", telephone="+7 000 555-03-77"),
             ["roster-sport", "sport-federation", "gto-federation", "certificates-sport"],
         ),
         "centre": DemoSchool(
-            "supplementary-education centre", "centre-2", ["roster-centre", "courses-centre"]
+            "Управление культуры Светлоозёрска",
+            "centre-2",
+            About(
+                title="Музыкальная школа им. М. И. Глинки", town="Светлоозёрск", telephone="+7 000 555-08-42"
+            ),
+            ["roster-centre", "courses-centre"],
         ),
     },
     pupil="7a-01",
@@ -106,10 +119,23 @@ ENGLAND = Country(
     folder=SAMPLES / "england",
     schools={
         "district": DemoSchool(
-            "local authority", "oakfield", ["roster", "gcse-grades", "a-level-grades", "awards"]
+            "Wrenshire County Council",
+            "oakfield",
+            About(title="Oakfield Community School", town="Marlbrook", telephone="01632 960 214"),
+            ["roster", "gcse-grades", "a-level-grades", "awards"],
         ),
-        "sport": DemoSchool("sports association", "riverside-club", ["roster-sport", "sport"]),
-        "centre": DemoSchool("music service", "music-centre", ["roster-centre", "courses"]),
+        "sport": DemoSchool(
+            "Wrenshire Sport Partnership",
+            "riverside-club",
+            About(title="Marlbrook Swimming Club", town="Marlbrook", telephone="01632 960 377"),
+            ["roster-sport", "sport"],
+        ),
+        "centre": DemoSchool(
+            "Wrenshire Music Service",
+            "music-centre",
+            About(title="Hartwell School of Music", town="Hartwell", telephone="01632 960 842"),
+            ["roster-centre", "courses"],
+        ),
     },
     pupil="10a-01",
     contest="Bebras",
@@ -299,7 +325,10 @@ def _found_ledger(run: DemoRun) -> str:
     """Create the demonstration's agencies, and sign the first list of them (roster). Return the ledger id."""
     for agency, school in run.country.schools.items():
         run.tell(f"make agency {agency} ({school.agency_title})")
-        run.pledger(f"agency new {agency} --ledger demo --url {run.urls[agency]} --dir {agency}")
+        title = shlex.quote(school.agency_title)
+        run.pledger(
+            f"agency new {agency} --title {title} --ledger demo --url {run.urls[agency]} --dir {agency}"
+        )
     public = " ".join(f"{agency}/agency.json" for agency in AGENCIES)
     drafted = run.pledger(f"roster draft {public} --record-schema {run.country.name} -o roster.json")
     ledger_id = str(drafted["ledger_id"])
@@ -321,7 +350,9 @@ def _make_clerk(run: DemoRun, ledger_id: str, agency: str, home: str) -> None:
     unit = f"--school {code}" if agency == "district" else f"--issuer {code}"
     workspace = run.pledger(f"staff key --node {url} --ledger {ledger_id} {unit} --home {home}")
     terms = f"--role clerk {unit} --kinds all --from 2026-09-01 --until 2027-08-31"
-    run.pledger(f"staff grant {workspace['key']} {terms} --agency-dir {agency}")
+    about = asdict(run.country.schools[agency].about)
+    names = " ".join(f"--{option} {shlex.quote(text)}" for option, text in about.items())
+    run.pledger(f"staff grant {workspace['key']} {terms} {names} --agency-dir {agency}")
 
 
 def _record_lists(run: DemoRun, ledger_id: str, agency: str) -> int:

@@ -134,7 +134,7 @@ def draft(
 ) -> None:
     """Draft a roster from the agencies' public files: the first of a new ledger, or the next version.
 
-    With --next the files are those of agencies that join, or that have a new root key.
+    With --next the files are those of agencies that join, or that have a new root key or title.
     """
     changes = DraftChanges(
         public=read_public_files(agencies),
@@ -345,6 +345,11 @@ def _describe_changes(previous: Roster, roster: Roster) -> list[str]:
     lines = [f"differences from version {previous.version}:"]
     lines += [f"  {_difference_text(difference)}" for difference in differences(previous, roster)]
     lines += [f"{name} joins" for name in roster.agencies if name not in previous.agencies]
+    lines += [
+        f"{name} is renamed: families will read {title} instead of {previous.titles[name]}"
+        for name, title in roster.titles.items()
+        if previous.titles.get(name, title) != title
+    ]
     for name, end in roster.final_heads.items():
         what = "gets a new root key" if name in roster.agencies else "leaves"
         lines.append(f"{name} {what}; its log ends at size {end.head.size}, root {end.head.root.hex()}")
@@ -404,9 +409,9 @@ def _next_steps(plan: InstallPlan, directory: Path) -> list[str]:
 
 def _describe_keys(roster: Roster) -> list[Part]:
     """Return the keys that may sign the next version, which every signer should compare, and the last day."""
-    rows = [[name, key.hex()] for name, key in roster.agencies.items()]
+    rows = [[name, roster.titles[name], key.hex()] for name, key in roster.agencies.items()]
     recovery = [] if roster.recovery_key is None else [f"recovery key {roster.recovery_key.hex()}"]
-    return [Table(columns=["agency", "root key"], rows=rows), *recovery, _last_write_text(roster)]
+    return [Table(columns=["agency", "title", "root key"], rows=rows), *recovery, _last_write_text(roster)]
 
 
 def _kinds_table(roster: Roster) -> Table:
@@ -443,7 +448,10 @@ def _roster_value(previous: Roster | None, roster: Roster) -> dict[str, Any]:
         **named,
         "hash": roster.hash.hex(),
         "version": roster.version,
-        "agencies": [{"id": name, "root_key": key.hex()} for name, key in roster.agencies.items()],
+        "agencies": [
+            {"id": name, "title": roster.titles[name], "root_key": key.hex()}
+            for name, key in roster.agencies.items()
+        ],
         "kinds": list(roster.record_schema.kinds),
         "recovery_key": roster.recovery_key and roster.recovery_key.hex(),
         "differences": previous and [asdict(difference) for difference in differences(previous, roster)],

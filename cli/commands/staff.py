@@ -26,7 +26,7 @@ import io
 import os
 from collections.abc import Sequence
 from contextlib import ExitStack
-from dataclasses import asdict
+from dataclasses import asdict, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -42,6 +42,7 @@ from cli.terminal.options import (
     ISO_DATE,
     LOG_PLACE,
     Decorated,
+    about_options,
     command,
     group,
     home_option,
@@ -273,12 +274,13 @@ def agency_options(function: Decorated) -> Decorated:
 
 @command(
     "grant",
-    "pledger staff grant KEY --role clerk --school school-12 --kinds all --from 2026-09-01 "
-    "--until 2027-08-31 --agency-dir district",
+    "pledger staff grant KEY --role clerk --school school-12 --title 'School 12' --town Marlbrook "
+    "--kinds all --from 2026-09-01 --until 2027-08-31 --agency-dir district",
 )
 @click.argument("key", type=HEX32)
 @click.option("--role", required=True, help="A role in the record schema, such as clerk.")
 @unit_options
+@about_options
 @click.option(
     "--kinds",
     required=True,
@@ -293,6 +295,9 @@ def grant_command(
     role: str,
     school: str | None,
     issuer: str | None,
+    title: str | None,
+    town: str | None,
+    telephone: str | None,
     kinds: str,
     valid_from: datetime.date,
     valid_until: datetime.date,
@@ -306,7 +311,14 @@ def grant_command(
     office or a club, adds its results to those of all schools too. The log shows key and days; all else is in
     it as a salted commitment only.
     """
-    from node.admin.grants import grant_key, keys_by_unit, open_agency, scope_for
+    from node.admin.grants import (
+        changed_about,
+        grant_key,
+        keys_by_unit,
+        open_agency,
+        registered_about,
+        scope_for,
+    )
 
     if valid_from > valid_until:
         raise Usage("--from {first_day} is after --until {last_day}", valid_from, valid_until)
@@ -314,9 +326,15 @@ def grant_command(
     unit, is_issuer = unit_of(school, issuer)
     scope = scope_for(agency.roster.record_schema, role, kinds, unit=unit, is_issuer=is_issuer)
     registrar = _unlock_registrar(agency, passphrase_file)
+    about = changed_about(registered_about(agency.outbox(registrar), unit), title, town, telephone)
+    scope = replace(scope, about=about)
     sent = grant_key(agency, registrar, key, scope, now(), valid_from=valid_from, valid_until=valid_until)
     value = {"key": key.hex(), "role": role, "unit": unit, "is_issuer": is_issuer, "kinds": list(scope.kinds)}
-    value |= {"from": valid_from.isoformat(), "until": valid_until.isoformat()}
+    value |= {
+        "from": valid_from.isoformat(),
+        "until": valid_until.isoformat(),
+        "about": about and asdict(about),
+    }
     line = say(
         "granted: {role} of {unit}, {count} kind, {first_day} to {last_day}",
         role,

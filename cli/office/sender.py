@@ -16,6 +16,7 @@ from pledger.errors import Busy
 from pledger.protocol.messages import ProblemAnswer, Unreachable
 from pledger.protocol.procedures import fetch_json
 from pledger.workspace.colleagues import exchange
+from pledger.workspace.registration import refresh_registration, registration
 from pledger.workspace.session import Session
 
 PAUSE_S = 60.0
@@ -39,6 +40,7 @@ class OutboxSender:
         self._office = office
         self._signer: SigningKey | None = None
         self._next_s = 0.0
+        self._is_name_fresh = False
 
     def send_when_due(self) -> None:
         """Start to send if somebody has just opened the office, or if the pause is over."""
@@ -47,6 +49,7 @@ class OutboxSender:
             return
         if signer is not self._signer or time.monotonic() >= self._next_s:
             pause_s = GRANTED_S if self._office.has_rights is False else PAUSE_S
+            self._is_name_fresh &= signer is self._signer
             self._signer, self._next_s = signer, time.monotonic() + pause_s
             worker.begin_aside(lambda shown: self._send(signer, shown))
 
@@ -86,3 +89,6 @@ class OutboxSender:
             office.fetch_keys(session)
         if office.has_rights:
             session.outbox.let_wait(without)
+            if not (self._is_name_fresh and registration(session.store).title):
+                refresh_registration(session)
+                self._is_name_fresh = True

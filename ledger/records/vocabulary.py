@@ -100,6 +100,15 @@ FORBIDDEN_WORDS = frozenset(
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class About:
+    """How families and outsiders know a school or issuer. `ledger.governance.names` checks the texts."""
+
+    title: str
+    town: str = ""
+    telephone: str = ""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class Scope:
     """The content of a grant: a role, a school or issuer, and the kinds of records that the grant covers."""
 
@@ -110,6 +119,7 @@ class Scope:
     is_issuer: bool = False
     """Whether the unit is an examination office, a club or similar, which adds results to schools'
     portfolios."""
+    about: About | None = None
 
 
 def check_words(name: str, path: str) -> None:

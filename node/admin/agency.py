@@ -12,6 +12,7 @@ from unicodedata import normalize
 
 from ledger.crypto import SEED_BYTES, SigningKey
 from ledger.errors import Malformed
+from ledger.governance.names import check_title
 from ledger.json_reader import parse_json
 from ledger.origin import check_name
 from ledger.records.vocabulary import plain_digits
@@ -24,7 +25,7 @@ from pledger.errors import Usage
 
 PUBLIC_FILE = "agency.json"
 PUBLIC_BYTES_MAX = 10_000
-"""Most bytes in an ``agency.json``. The file has four short fields."""
+"""Most bytes in an ``agency.json``. The file has five short fields."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -33,6 +34,7 @@ class PublicFile:
 
     ledger: str
     agency: str
+    title: str
     root_key: bytes
 
 
@@ -43,6 +45,7 @@ class AgencyPlan:
     directory: Path
     ledger: str
     agency: str
+    title: str
     url: str
     config_text: str
     root_key_file: Path
@@ -57,7 +60,14 @@ class NewAgency:
 
 
 def plan_agency(
-    directory: Path, *, ledger: str, agency: str, url: str, listen: str | None, root_key_file: Path | None
+    directory: Path,
+    *,
+    ledger: str,
+    agency: str,
+    title: str,
+    url: str,
+    listen: str | None,
+    root_key_file: Path | None,
 ) -> AgencyPlan:
     """Check the settings of a new agency; raise `Usage` or `Malformed` if they are invalid. Changes nothing.
 
@@ -65,6 +75,7 @@ def plan_agency(
     """
     check_name(agency, "agency")
     check_name(ledger, "ledger")
+    check_title(title)
     if (directory / FILE_NAME).exists():
         raise Usage("{directory} is an agency already: choose another --dir", directory)
     config = format_config(
@@ -77,6 +88,7 @@ def plan_agency(
         directory=directory,
         ledger=ledger,
         agency=agency,
+        title=title,
         url=url,
         config_text=config,
         root_key_file=root_key_file or directory / ROOT_KEY_FILE,
@@ -96,7 +108,9 @@ def apply_agency(plan: AgencyPlan, passphrase: str, root_passphrase: str) -> New
         plan.root_key_file, plan.agency, {ROOT: root}, root_passphrase, os.urandom, cost=keyfile.OFFLINE
     )
     make_keys(directory, plan.agency, passphrase)
-    public = PublicFile(ledger=plan.ledger, agency=plan.agency, root_key=SigningKey(root).public_key)
+    public = PublicFile(
+        ledger=plan.ledger, agency=plan.agency, title=plan.title, root_key=SigningKey(root).public_key
+    )
     text = json.dumps(public_value(public, plan.url), indent=1)
     create_file(directory / PUBLIC_FILE, f"{text}\n".encode())
     create_file(directory / FILE_NAME, plan.config_text.encode())
@@ -107,7 +121,13 @@ def apply_agency(plan: AgencyPlan, passphrase: str, root_passphrase: str) -> New
 
 def public_value(public: PublicFile, url: str) -> dict[str, str]:
     """Return the JSON value of the ``agency.json`` of an agency whose node is at ``url``."""
-    return {"ledger": public.ledger, "agency": public.agency, "root_key": public.root_key.hex(), "url": url}
+    return {
+        "ledger": public.ledger,
+        "agency": public.agency,
+        "title": public.title,
+        "root_key": public.root_key.hex(),
+        "url": url,
+    }
 
 
 def read_public_files(paths: Sequence[Path]) -> list[PublicFile]:
@@ -123,9 +143,11 @@ def read_public_files(paths: Sequence[Path]) -> list[PublicFile]:
 
 def _read_public_file(path: Path) -> PublicFile:
     match parse_json(read_file(path, bytes_max=PUBLIC_BYTES_MAX), str(path)):
-        case {"ledger": str(ledger), "agency": str(agency), "root_key": str(key)}:
-            return PublicFile(ledger=ledger, agency=check_name(agency, "agency"), root_key=_parse_key(key))
-    raise Malformed("{path}: an agency.json must have ledger, agency and root_key", path)
+        case {"ledger": str(ledger), "agency": str(agency), "title": str(title), "root_key": str(key)}:
+            return PublicFile(
+                ledger=ledger, agency=check_name(agency, "agency"), title=title, root_key=_parse_key(key)
+            )
+    raise Malformed("{path}: an agency.json must have ledger, agency, title and root_key", path)
 
 
 def _parse_key(text: str) -> bytes:

@@ -47,7 +47,7 @@ class DraftChanges:
     """The changes that a draft makes to the version before."""
 
     public: Sequence[PublicFile]
-    """The agencies that join or have a new root key."""
+    """The agencies that join, or have a new root key or a new title."""
     record_schema: dict[str, Any] | None
     """The new record schema; None to keep the present schema."""
     recovery_key: bytes | None
@@ -58,6 +58,11 @@ class DraftChanges:
     def roots(self) -> dict[str, bytes]:
         """Agency to root key, for agencies that join or have a new root key."""
         return {file.agency: file.root_key for file in self.public}
+
+    @property
+    def titles(self) -> dict[str, str]:
+        """Agency to title, for the same agencies."""
+        return {file.agency: file.title for file in self.public}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -82,6 +87,7 @@ def first_roster(changes: DraftChanges) -> Roster:
     raw = format_roster(
         ledger=ledgers[0],
         agencies=changes.roots,
+        titles=changes.titles,
         record_schema=changes.record_schema or default_schema_json(),
         recovery_key=changes.recovery_key,
         last_write_day=changes.last_write_day,
@@ -115,11 +121,13 @@ def next_roster(
         name: key for name, key in {**before.agencies, **changes.roots}.items() if name not in leaving
     }
     ended = [name for name, key in before.agencies.items() if agencies.get(name) != key]
+    _check_titles_kept(before, changes, ended)
     recovery = changes.recovery_key or before.recovery_key
     _check_recovery(agencies, recovery)
     raw = format_roster(
         ledger=before.ledger,
         agencies=agencies,
+        titles={**before.titles, **changes.titles},
         record_schema=changes.record_schema or before.record_schema_json,
         version=before.version + 1,
         prev=before.hash,
@@ -178,6 +186,20 @@ def read_record_schema(source: str) -> dict[str, Any]:
             ", ".join(missing),
         )
     return value
+
+
+def _check_titles_kept(before: Roster, changes: DraftChanges, ended: Sequence[str]) -> None:
+    """Raise `Usage` if an agency gets a new title with its new root key.
+
+    A new title needs the full quorum, which the agency that has lost its key cannot help to reach.
+    """
+    for name in ended:
+        if changes.titles.get(name, before.titles[name]) != before.titles[name]:
+            raise Usage(
+                "{name} cannot get a new title with a new root key: write {title} into its agency.json",
+                name,
+                repr(before.titles[name]),
+            )
 
 
 def _check_recovery(agencies: Mapping[str, bytes], recovery_key: bytes | None) -> None:

@@ -37,7 +37,7 @@ def agencies_value(
         urls = placed.card.urls if placed else ()
         return {
             "id": agency,
-            "title": agency,
+            "title": rosters[-1].titles[agency],
             "urls": [url.rstrip("/") for url in urls if is_fit_for_browsers(url, agency, config)],
             "sealing_key": placed.card.sealing_key.hex() if placed else "",
         }

@@ -35,6 +35,7 @@ from pledger.errors import Usage
 from pledger.protocol.signed_request import ask_staff
 from pledger.workspace.paper import EnteredRequest, enter
 from pledger.workspace.pupil import Pupil
+from pledger.workspace.registration import refresh_registration
 from pledger.workspace.sealed import SealedStore, SealedValue
 from pledger.workspace.session import Session
 from pledger.workspace.submit import Recording, record_drafts, typed_draft
@@ -82,14 +83,12 @@ def make_slips(
     holder: str,
     scope: str,
     with_further: bool,
-    school: str = "",
 ) -> tuple[Recording, list[Slip]]:
     """Make access slips for families and record their keys; return the node's result, and the slips to print.
 
-    No slips are returned unless the node has recorded all keys. ``school`` is the school's name for the
-    family's page; "" means the school's code. If a family has opened a slip already, a further slip is made
-    only with ``with_further``, and a colleague has to confirm the slip. Raises `Usage` if the agency has
-    signed no address for families.
+    No slips are returned unless the node has recorded all keys. If a family has opened a slip already, a
+    further slip is made only with ``with_further``, and a colleague has to confirm the slip. Raises `Usage`
+    if the agency has signed no address for families.
     """
     seeds = [os.urandom(SEED_BYTES) for _ in pupils]
     signatures = [
@@ -109,6 +108,7 @@ def make_slips(
     records = make_records(drafts, os.urandom)
     takes_two = [verdict.rule == "record.family_key" for verdict in session.check(records)]
     url = address_for_families(session)
+    refresh_registration(session)  # the sheets name the school and its telephone
     if not with_further:  # a family that has opened a slip has the slip on paper
         opened = [pupil.slip for pupil, is_further in zip(pupils, takes_two, strict=True) if is_further]
         confirm_printed(session, opened)
@@ -132,7 +132,7 @@ def make_slips(
         if is_further:
             details = {"holder": holder, "scope": scope, "who": _who(pupil, seed)}
             entered = enter(session, pupil, "slip", key=key, slip_signature=signature, **details)
-        link = f"{url}{PAGE}#{seed.hex()}+{_encode_names(pupil.name, school)}"
+        link = f"{url}{PAGE}#{seed.hex()}+{_encode_name(pupil.name)}"
         slips.append(Slip(pupil=pupil, seed=seed, link=link, entered=entered))
     return recording, slips
 
@@ -184,9 +184,9 @@ def _who(pupil: Pupil, seed: bytes) -> bytes:
     return name_hash(pupil.name, name_secret(seed))
 
 
-def _encode_names(*names: str) -> str:
-    """Return names for a slip's link: lines in UTF-8, encoded as base64url without padding."""
-    return base64.urlsafe_b64encode("\n".join(names).encode()).rstrip(b"=").decode()
+def _encode_name(name: str) -> str:
+    """Return a pupil's name for a slip's link: UTF-8, encoded as base64url without padding."""
+    return base64.urlsafe_b64encode(name.encode()).rstrip(b"=").decode()
 
 
 def address_for_families(session: Session) -> str:

@@ -479,7 +479,15 @@ def test_without_its_keys_the_node_lets_no_barred_parent_open_the_slip_again(dis
     district.serve()
     staff = ("--role", "clerk", "--school", "school-1", "--kinds", "all", "--until", "2099-01-01")
     ask(
-        "staff", "grant", district.clerk.key, *staff, "--from", "2024-01-01", "--agency-dir", agency.directory
+        "staff",
+        "grant",
+        district.clerk.key,
+        *staff,
+        "--title=Oakfield",
+        "--from",
+        "2024-01-01",
+        "--agency-dir",
+        agency.directory,
     )
     catch_up(district.clerk)
     assert district.father.ask("slip_state", signer=printed)["state"] == "ended"

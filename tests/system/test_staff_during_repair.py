@@ -193,7 +193,18 @@ def test_a_new_clerk_and_the_registrar_work_in_the_new_era(town: Town) -> None:
     made = environment.ask(
         "staff", "key", "--node", town.district.url, "--ledger", ledger, "--school", "school-1"
     )
-    granted = ("staff", "grant", made["key"], "--role", "clerk", "--school", "school-1", "--kinds", "all")
+    granted = (
+        "staff",
+        "grant",
+        made["key"],
+        "--title=Oakfield",
+        "--role",
+        "clerk",
+        "--school",
+        "school-1",
+        "--kinds",
+        "all",
+    )
     ask(*granted, "--agency-dir", directory, "--from", "2024-01-01", "--until", "2099-01-01")
 
     def rows() -> dict[str, dict[str, str]]:

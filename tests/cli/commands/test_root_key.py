@@ -15,7 +15,7 @@ from pledger.base.keyfile import INTERACTIVE, is_passphrase_of
 from tests.support.agencies import PASSPHRASE, REPOSITORY, ROOT_PASSPHRASE, Agency
 from tests.support.operator_commands import ask, founded, say
 
-NEW = ("agency", "new", "north", "--ledger", "test", "--url", "http://127.0.0.1:1")
+NEW = ("agency", "new", "north", "--title", "north", "--ledger", "test", "--url", "http://127.0.0.1:1")
 
 
 @pytest.fixture

@@ -58,7 +58,7 @@ def test_an_agency_joins_founds_its_log_under_the_new_version_and_is_replicated(
     port = free_ports(1)[0]
     north = Agency(made["centre"].world, "north", tmp_path / "north", port)
     words = ("--ledger", "test", "--url", north.url, "--dir", north.directory)
-    ask("agency", "new", "north", *words)
+    ask("agency", "new", "north", "--title", "north", *words)
     roster = drafted(made["district"], north.directory / "agency.json")
     value = parse_roster(roster.read_bytes())
     assert (value.version, list(value.agencies), dict(value.final_heads)) == (2, [*NAMES, "north"], {})
@@ -267,7 +267,7 @@ def test_a_ledger_is_founded_and_changed_without_root_keys_in_the_directories(tm
     made = [tmp_path / name for name in NAMES]
     for port, directory in enumerate(made, 1):
         words = ("--ledger", "test", "--url", f"http://127.0.0.1:{port}", "--dir", directory)
-        say("agency", "new", directory.name, *words)
+        say("agency", "new", directory.name, "--title", directory.name, *words)
         (directory / "keys" / "root.key").rename(f"{directory}.key")
 
     def sign(roster: Path) -> list[Path]:

@@ -79,6 +79,6 @@ def test_a_school_sees_which_keys_have_a_right_to_its_records(
 
 def test_preferences_are_saved(offline_clerk: Clerk, office: OfficeClient) -> None:
     office.get("settings")
-    assert "Настройки" in office.press("Save", language="ru", minutes="5", telephone="+7 000 555-01-23")
+    assert "Настройки" in office.press("Save", language="ru", minutes="5")
     kept = read_preferences(offline_clerk.home / "office.toml")
-    assert (kept.lock_after_min, kept.telephone) == (5, "+7 000 555-01-23")
+    assert kept.lock_after_min == 5

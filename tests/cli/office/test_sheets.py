@@ -10,10 +10,10 @@ from typing import cast
 import pytest
 
 from cli.office.drawing import draw
-from cli.office.office import Preferences
 from cli.office.sheets import PrintedSheet, blank_form, slip_sheet, wish_sheet
 from ledger.errors import Malformed
 from ledger.records.requests import PAPER, Envelope
+from pledger.protocol.organisation import Organisation
 from pledger.protocol.signed_request import OfStaff, sign_request
 from pledger.workspace.paper import EnteredRequest, describe_request, find_waiting
 from pledger.workspace.pupil import Pupil
@@ -66,7 +66,7 @@ def sheets_with(text: str) -> list[PrintedSheet]:
 
 def drawn(text: str) -> str:
     """Return the page of these sheets, with the text also as the school's name and telephone."""
-    office = SimpleNamespace(today=TODAY, school_name=text, preferences=Preferences(telephone=text))
+    office = SimpleNamespace(today=TODAY, school=Organisation(title=text, town=text, telephone=text))
     return draw("sheets.html", {"sheets": sheets_with(text), "office": office})
 
 

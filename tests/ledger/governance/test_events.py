@@ -63,6 +63,7 @@ SAMPLES: list[Governance] = [
     ),
     Erasure(root=seed("erased")),
 ]
+ABOUT = {"title": "Школа № 7", "town": "", "telephone": "+7 (000) 555-01-07"}
 OPENING = {
     "salt": bytes(range(16)),
     "role": "clerk",
@@ -190,7 +191,9 @@ def test_scopes_parse_to_themselves(unit: str, kinds: set[str], is_issuer: bool)
         {"salt": bytes(15)}, {"salt": "x" * 16}, {"role": ""}, {"role": "x" * 41}, {"role": None},
         {"school": ""}, {"school": 1}, {"issuer": "exams"}, {"kinds": ["b", "a"]}, {"kinds": ["a", "a"]},
         {"kinds": [1]}, {"kinds": [["a"]]}, {"kinds": "a"}, {"kinds": [f"k{n:03}" for n in range(101)]},
-        {"note": "x"},
+        {"note": "x"}, {"about": None}, {"about": {"title": "A"}}, {"about": ABOUT, "note": "x"},
+        {"about": ABOUT | {"note": "x"}}, {"about": ABOUT | {"title": ""}},
+        {"about": ABOUT | {"town": "\n"}}, {"about": ABOUT | {"telephone": "see evil.example"}},
     ],
 )  # fmt: skip
 def test_scopes_of_any_other_form_are_refused(changes: dict[str, Any]) -> None:

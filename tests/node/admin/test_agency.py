@@ -33,7 +33,9 @@ def files_in(folder: Path) -> dict[Path, bytes]:
 
 def found(directory: Path) -> Config:
     """Found a ledger of one agency, and check that no plan changes a file."""
-    plan = plan_agency(directory, ledger="region", agency="a", url=URL, listen=None, root_key_file=None)
+    plan = plan_agency(
+        directory, ledger="region", agency="a", title="Агентство", url=URL, listen=None, root_key_file=None
+    )
     assert not files_in(directory)
     public = apply_agency(plan, PASSPHRASE, ROOT_PASSPHRASE).public
     recovery_key = SigningKey(bytes(32)).public_key
@@ -72,8 +74,10 @@ def test_new_keys_are_stored_only_when_their_card_is_applied(tmp_path: Path) -> 
 
 def test_the_root_key_in_a_public_file_has_to_be_32_bytes_in_hex(tmp_path: Path) -> None:
     path = tmp_path / "agency.json"
-    path.write_text(f'{{"ledger": "region", "agency": "a", "root_key": "{"AB" * 32}"}}')
-    assert read_public_files([path]) == [PublicFile(ledger="region", agency="a", root_key=b"\xab" * 32)]
-    path.write_text('{"ledger": "region", "agency": "a", "root_key": "abab"}')
+    path.write_text(f'{{"ledger": "region", "agency": "a", "title": "A", "root_key": "{"AB" * 32}"}}')
+    assert read_public_files([path]) == [
+        PublicFile(ledger="region", agency="a", title="A", root_key=b"\xab" * 32)
+    ]
+    path.write_text('{"ledger": "region", "agency": "a", "title": "A", "root_key": "abab"}')
     with pytest.raises(Usage, match="not 32 bytes in hex"):
         read_public_files([path])

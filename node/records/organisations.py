@@ -1,0 +1,114 @@
+"""Names the school or club that signed a record, from the scope openings of this agency's grants.
+
+Title and town are those of the grant under which the record was signed, so a certificate keeps the name
+that the school had then. The telephone number is that of the newest grant. A void grant names nobody,
+because the thief of a registrar's key may have signed it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from dataclasses import asdict, dataclass
+
+from ledger.governance.authorization import EARLY_DAYS, Authority, PlacedGrant, valid_grants
+from ledger.governance.events import parse_scope
+from ledger.records.record import Record
+from ledger.records.rights import is_own
+from ledger.records.vocabulary import About, Scope
+from node.own_log.sequencer import Sequencer
+from node.store.records import BodyStore
+from pledger.protocol.organisation import Organisation
+
+
+class NewestScopes:
+    """Remembers the newest scope with a name for each school, because finding it decrypts every grant."""
+
+    def __init__(self) -> None:
+        self._authority: Authority | None = None
+        self._by_unit: dict[str, Scope] = {}
+        self._lost: list[bytes] = []
+
+    def by_unit(self, authority: Authority, bodies: BodyStore) -> Mapping[str, Scope]:
+        """Return the code of each school or issuer to its scope. Read the grants again if they changed."""
+        known = self._authority
+        is_same = known is not None and known.grants is authority.grants and known.void is authority.void
+        if not is_same or any(map(bodies.scope, self._lost)):
+            grants = [placed for key in authority.grants for placed in valid_grants(authority, key)]
+            grants.sort(key=lambda placed: placed.place)
+            self._by_unit = {scope.unit: scope for scope in _named_scopes(grants, bodies)}
+            self._lost = [placed.grant.scope for placed in grants if not bodies.scope(placed.grant.scope)]
+            self._authority = authority
+        return self._by_unit
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Organisations:
+    """Finds the registered names of this agency's schools and issuers."""
+
+    sequencer: Sequencer
+    bodies: BodyStore
+    newest: NewestScopes
+
+    def of_unit(self, unit: str) -> Organisation:
+        """Return a school or issuer as the newest grant names it."""
+        return self._organisation(unit, None)
+
+    def of_agency(self, agency: str) -> Organisation:
+        """Return an unknown school of an agency. Only that agency's node knows the names of its schools."""
+        authority = self.sequencer.state.authority
+        newest_first = (adopt.roster for adopt in authority.adopted_at(self.sequencer.state.size).terms())
+        titles = (roster.titles[agency] for roster in newest_first if agency in roster.titles)
+        return Organisation(registered_by=next(titles, ""))
+
+    def of_record(self, record: Record) -> Organisation | None:
+        """Return the school or issuer whose staff signed a record; None if the node wrote the record.
+
+        A key that has been revoked since still names its school.
+        """
+        stored = self.bodies.find(record.hash)
+        place = None if stored is None else self.sequencer.find(stored.entry_id)
+        if place is None:
+            return None
+        leaf, authority = self.sequencer.leaf_at(place), self.sequencer.state.authority
+        if leaf.header.author not in authority.grants:
+            return None
+        in_force = [
+            placed
+            for placed in valid_grants(authority, leaf.header.author)
+            if placed.place < place
+            and placed.grant.valid_from - EARLY_DAYS <= leaf.day <= placed.grant.valid_until
+        ]
+        # A restore can lose the opening of a grant. The school's newest grant then names the school.
+        for scopes in (_named_scopes(reversed(in_force), self.bodies), self._newest_scopes().values()):
+            for scope in scopes:
+                if is_own(scope, record):
+                    return self._organisation(scope.unit, scope.about)
+        return self.of_unit(record.issuer or "")
+
+    def value_of(self, record: Record) -> dict[str, str] | None:
+        """Return `of_record` in the form for an answer."""
+        organisation = self.of_record(record)
+        return None if organisation is None else asdict(organisation)
+
+    def _newest_scopes(self) -> Mapping[str, Scope]:
+        return self.newest.by_unit(self.sequencer.state.authority, self.bodies)
+
+    def _organisation(self, unit: str, signed_as: About | None) -> Organisation:
+        registered_by = self.of_agency(self.sequencer.origin.agency).registered_by
+        scope = self._newest_scopes().get(unit)
+        if scope is None or scope.about is None:
+            return Organisation(id=unit, registered_by=registered_by)
+        about = signed_as or scope.about
+        return Organisation(
+            id=unit,
+            title=about.title,
+            town=about.town,
+            telephone=scope.about.telephone,
+            registered_by=registered_by,
+        )
+
+
+def _named_scopes(grants: Iterable[PlacedGrant], bodies: BodyStore) -> list[Scope]:
+    """Return the scopes of the grants whose openings the node has, and that name their school."""
+    openings = (bodies.scope(placed.grant.scope) for placed in grants)
+    return [scope for scope in map(parse_scope, filter(None, openings)) if scope.about is not None]

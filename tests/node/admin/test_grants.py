@@ -1,0 +1,40 @@
+"""A registrar types a school's name once, and later grants keep it."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from node.admin.grants import open_agency, registered_about
+from tests.support.agencies import SCHOOL, Nodes
+from tests.support.memory_ledger import key
+from tests.support.operator_commands import founded, say
+
+
+@pytest.mark.slow
+def test_the_first_grant_needs_a_name_and_a_later_grant_changes_only_what_is_typed(
+    tmp_path: Path, nodes: Nodes
+) -> None:
+    district = founded(tmp_path)["district"]
+    nodes.serve(district)
+
+    def grant(name: str, *names: str, code: int = 0) -> str:
+        terms = [
+            "--role=clerk",
+            "--school=school-1",
+            "--kinds=all",
+            "--from=2024-01-01",
+            "--until=2099-01-01",
+        ]
+        staff = key(name).public_key.hex()
+        return say("staff", "grant", staff, *terms, *names, "--agency-dir", district.directory, code=code)
+
+    assert "--title" in grant("first", code=2) and "--title" in grant("first", "--town=Marlbrook", code=2)
+    grant("first", "--title", SCHOOL.title, "--town", SCHOOL.town)
+    grant("second")
+    grant("third", "--telephone", "01632 960 999")
+    outbox = open_agency(district.directory).outbox(key("district registrar"))
+    assert len(outbox.entries()) == 3
+    assert registered_about(outbox, "school-1") == replace(SCHOOL, telephone="01632 960 999")
