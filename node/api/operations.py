@@ -6,6 +6,7 @@ import re
 
 from node.api.openapi import Content, Operation, Parameter, Schema
 from node.records.awards import STATUS_PATH
+from node.web import tweetnacl
 from node.web.page import PAGE_TYPE
 from node.witness.witness import ADD_CHECKPOINT_PATH
 from pledger.protocol.heads import HEADS_PATH, WAIT_MAX_S
@@ -71,6 +72,9 @@ STATUS = Operation(
     "/v1/status", "Show the state of the node and its logs", {200: Content("The status.", (JSON,), _STATUS)}
 )
 STATUS_PAGE = _page("/", "Show the status to people")
+TWEETNACL = Operation(
+    tweetnacl.PATH, "Serve TweetNaCl to old browsers", {200: Content("The script.", (TEXT,))}
+)
 PAGES = (
     _page("/family", "Serve the page that a family's slip opens"),
     _page("/check", "Serve the page that a link or a certificate opens"),

@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 
+from node.web import tweetnacl
 from node.web.page import SCRIPTS, page_at, security_headers
 from tests.support.source_texts import ROOT
 
@@ -50,7 +51,8 @@ def test_the_policy_allows_this_script_and_this_style_only(path: str) -> None:
     for tag in ("script", "style"):
         (text,) = re.findall(f"(?s)<{tag}>(.*?)</{tag}>", page)
         digest = base64.b64encode(hashlib.sha256(text.encode()).digest()).decode()
-        assert f"; {tag}-src 'sha256-{digest}';" in policy
+        pinned = f" '{tweetnacl.HASH}'" if tag == "script" else ""
+        assert f"; {tag}-src 'sha256-{digest}'{pinned};" in policy
     (of_page,) = re.findall('Content-Security-Policy" content="([^"]*)"', page)
     assert policy.startswith(f"{of_page}; frame-ancestors 'none'; sandbox allow-scripts")
     assert "allow-same-origin" not in policy, "each node would hear which node served the page"
@@ -71,4 +73,4 @@ def test_each_sentence_stands_between_its_signs() -> None:
 def test_the_parts_of_the_page_are_packaged() -> None:
     packaged = tomllib.loads((ROOT / "pyproject.toml").read_text())["tool"]["setuptools"]["package-data"]
     suffixes = {f"*{Path(path).suffix}" for path in WEB.iterdir() if path.is_file()} - {"*.py"}
-    assert set(packaged["node.web"]) == suffixes
+    assert set(packaged["node.web"]) == suffixes | {"npm/*.js"}

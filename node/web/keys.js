@@ -1,0 +1,73 @@
+// Ed25519 (RFC 8032) and X25519 (RFC 7748), from the browser's Web Crypto. Browsers before 2025 lack one or both, and only
+// those load TweetNaCl from the node. Any other error of Web Crypto reaches the reader, and is no reason to fall back.
+
+const curvesKnown = {};
+let tweetNaCl = null;
+
+async function publicKeyOf(seed) {
+  if (!(await hasCurve("Ed25519"))) return (await loadedTweetNaCl()).sign.keyPair.fromSeed(seed).publicKey;
+  const {x} = await crypto.subtle.exportKey("jwk", await browserKey("Ed25519", seed));
+  return fromBase64url(x);
+}
+
+async function signatureOf({seed, publicKey}, message) {
+  if (!(await hasCurve("Ed25519"))) return (await loadedTweetNaCl()).sign.detached(message, joined(seed, publicKey));
+  return new Uint8Array(await crypto.subtle.sign("Ed25519", await browserKey("Ed25519", seed), message));
+}
+
+// The secret that two X25519 keys share, from the secret half of one and the public half of the other. With a public key of
+// small order the secret is all zeros, which everybody knows.
+async function sharedSecret(secret, publicKey) {
+  if (publicKey.length !== 32) throw new Problem("strange");
+  const shared = (await hasCurve("X25519"))
+    ? await browserSharedSecret(secret, publicKey)
+    : (await loadedTweetNaCl()).scalarMult(secret, publicKey);
+  if (shared.every((byte) => byte === 0)) throw new Problem("strange");
+  return shared;
+}
+
+async function browserSharedSecret(secret, publicKey) {
+  const rule = {name: "X25519", public: await crypto.subtle.importKey("raw", publicKey, {name: "X25519"}, false, [])};
+  return new Uint8Array(await crypto.subtle.deriveBits(rule, await browserKey("X25519", secret), 256));
+}
+
+async function sha512(...parts) {
+  return new Uint8Array(await crypto.subtle.digest("SHA-512", joined(...parts)));
+}
+
+// A secret key in the form that browsers read: PKCS #8, as in RFC 8410.
+function browserKey(name, secret) {
+  const [identifier, use] = name === "Ed25519" ? ["70", "sign"] : ["6e", "deriveBits"];
+  const start = unhex("302e020100300506032b65" + identifier + "04220420");
+  return crypto.subtle.importKey("pkcs8", joined(start, secret), {name}, true, [use]);
+}
+
+// Whether Web Crypto knows a curve's name. The question has a fixed key, so no data decides the answer.
+async function hasCurve(name) {
+  if (!(name in curvesKnown)) {
+    try {
+      await browserKey(name, new Uint8Array(32).fill(1));
+      curvesKnown[name] = true;
+    } catch (error) {
+      // Old versions of Firefox call an unknown name a syntax error.
+      if (error.name !== "NotSupportedError" && error.name !== "SyntaxError") throw error;
+      curvesKnown[name] = false;
+    }
+  }
+  return curvesKnown[name];
+}
+
+// The library is run as an inline script, because only for those can the policy of an old browser demand a hash.
+async function loadedTweetNaCl() {
+  if (!tweetNaCl) {
+    const answer = await fetch(TWEETNACL.path, {credentials: "omit", redirect: "error"}).catch(() => null);
+    if (!answer && location.protocol !== "file:") throw new Problem("lost");
+    if (!answer || answer.status === 404) throw new Problem("old_browser");
+    if (!answer.ok) throw new Problem("busy");
+    const text = await answer.text();
+    if ("sha256-" + btoa(String.fromCharCode(...(await sha256(utf8(text))))) !== TWEETNACL.hash) throw new Problem("strange");
+    document.head.appendChild(document.createElement("script")).textContent = text;
+    tweetNaCl = self.nacl;
+  }
+  return tweetNaCl;
+}
