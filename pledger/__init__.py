@@ -1,7 +1,86 @@
-"""The client library: what staff, auditors and nodes need to talk to a ledger."""
+"""The client library: what staff, auditors and nodes need to talk to a ledger.
 
+Programs use only the names in ``__all__``, which docs/API.md describes. All modules below this package are
+internal, and change without notice::
+
+    import pledger
+
+    school = pledger.Workspace("~/.pledger", passphrase=passphrase)
+    school.append(pledger.Fact("p1", "subject_result", fields))
+
+A name is loaded when it is first used. Every command and every node imports this package, and most of them
+need none of these names.
+"""
+
+from importlib import import_module
 from importlib.util import find_spec
 from pathlib import Path
+from typing import TYPE_CHECKING
+
+__all__ = [
+    "Busy",
+    "Fact",
+    "LedgerError",
+    "Newcomer",
+    "News",
+    "NoWorkspace",
+    "Notice",
+    "Problem",
+    "Receipt",
+    "Rejected",
+    "Report",
+    "Result",
+    "SignedRecord",
+    "Unreachable",
+    "Workspace",
+    "WrongPassphrase",
+    "verify",
+]
+
+_MODULES = {
+    "Busy": "pledger.errors",
+    "Fact": "pledger.drafts.facts",
+    "LedgerError": "ledger.errors",
+    "Newcomer": "pledger.workspace.newcomers",
+    "News": "pledger.news",
+    "NoWorkspace": "pledger.errors",
+    "Notice": "pledger.api.workspace",
+    "Problem": "pledger.api.results",
+    "Receipt": "pledger.api.results",
+    "Rejected": "pledger.api.results",
+    "Report": "ledger.verify.report",
+    "Result": "pledger.api.results",
+    "SignedRecord": "pledger.workspace.portfolio",
+    "Unreachable": "pledger.protocol.messages",
+    "Workspace": "pledger.api.workspace",
+    "WrongPassphrase": "ledger.errors",
+    "verify": "pledger.api.audit",
+}
+"""The module that defines each public name."""
+
+if TYPE_CHECKING:
+    from ledger.errors import LedgerError, WrongPassphrase
+    from ledger.verify.report import Report
+    from pledger.api.audit import verify
+    from pledger.api.results import Problem, Receipt, Rejected, Result
+    from pledger.api.workspace import Notice, Workspace
+    from pledger.drafts.facts import Fact
+    from pledger.errors import Busy, NoWorkspace
+    from pledger.news import News
+    from pledger.protocol.messages import Unreachable
+    from pledger.workspace.newcomers import Newcomer
+    from pledger.workspace.portfolio import SignedRecord
+else:
+
+    def __getattr__(name: str) -> object:
+        """Load a public name."""
+        if name not in _MODULES:
+            raise AttributeError(f"module 'pledger' has no attribute {name!r}")
+        return getattr(import_module(_MODULES[name]), name)
+
+    def __dir__() -> list[str]:
+        """Return the public names, for ``help`` and for completion in a console."""
+        return __all__
 
 
 def _check_ledger_is_ours() -> None:

@@ -23,6 +23,16 @@ class Undone(LedgerError):
     """An earlier step is missing: there is no workspace, no connection to a node, or no enrolled pupil."""
 
 
+class NoWorkspace(Undone):
+    """A folder has no workspace that can be used: none was made there, or a part of it is missing.
+
+    Example::
+
+        except NoWorkspace:
+            show_setup_page()
+    """
+
+
 class Busy(LedgerError):
     """Another program holds the lock of the workspace. Nothing was signed, so the call can be repeated.
 

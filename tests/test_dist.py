@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import shutil
 import subprocess
 import sys
 import sysconfig
@@ -14,10 +15,12 @@ from pathlib import Path
 
 import pytest
 
+from ledger.tlog.note import format_vkey, verifier_of
 from pledger.client.http_client import HttpClient
 from pledger.protocol.procedures import fetch_json
-from tests.support.agencies import PASSPHRASE, Agency
+from tests.support.agencies import PASSPHRASE, Agency, Nodes
 from tests.support.operator_commands import founded
+from tests.support.programs import english_clerk
 from tests.support.tweetnacl import need_npm
 
 pytestmark = pytest.mark.slow
@@ -30,6 +33,8 @@ NOT_PYTHON = {
     if path.is_file() and path.suffix not in (".py", ".pyc", ".po")
 } | {"node/web/npm/nacl-fast.min.js"}
 """The lists, samples, texts and profiles that the commands read."""
+RECEIPT_VERIFIER = ("proofbundle==6.3.1", "rfc8785")
+"""Only the environment of the examples gets this tool: it would add a plugin to pytest."""
 
 
 def run(*command: object, cwd: Path) -> str:
@@ -61,7 +66,15 @@ def built(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return folder
 
 
-def test_the_installed_wheel_works_without_a_checkout(built: Path, tmp_path: Path) -> None:
+@pytest.fixture(scope="module")
+def installed(built: Path) -> Path:
+    """A clean virtual environment with the wheel."""
+    venv.create(built / "venv", symlinks=True)
+    install(built / "venv", *built.glob("*.whl"))
+    return built / "venv"
+
+
+def test_the_installed_wheel_works_without_a_checkout(built: Path, installed: Path, tmp_path: Path) -> None:
     """Every data file is in it and the sdist; in a clean environment keys are made and help is Russian."""
     [wheel], [sdist] = built.glob("*.whl"), built.glob("*.tar.gz")
     with zipfile.ZipFile(wheel) as archive:
@@ -72,11 +85,9 @@ def test_the_installed_wheel_works_without_a_checkout(built: Path, tmp_path: Pat
     with tarfile.open(sdist) as archive:
         # without .dockerignore an image built from the sdist would take in the keys of docker/agencies
         assert {name.partition("/")[2] for name in archive.getnames()} >= NOT_PYTHON | {".dockerignore"}
-    venv.create(tmp_path / "venv", symlinks=True)
-    python, pledger = tmp_path / "venv" / "bin" / "python", tmp_path / "venv" / "bin" / "pledger"
-    install(tmp_path / "venv", wheel)
+    python, pledger = installed / "bin" / "python", installed / "bin" / "pledger"
     where = run(python, "-c", "import ledger; print(ledger.__path__[0])", cwd=tmp_path)
-    assert where.startswith(str(tmp_path))
+    assert where.startswith(str(installed))
     (tmp_path / "passphrase").write_text("correct horse battery")
     words = ("--ledger", "test", "--url", "http://127.0.0.1:8700", "--passphrase-file", "passphrase")
     run(
@@ -85,6 +96,40 @@ def test_the_installed_wheel_works_without_a_checkout(built: Path, tmp_path: Pat
     assert version_of(pledger, founded(tmp_path / "ledger")["district"]) == wheel.name.split("-")[1]
     run(python, "-c", "from cli.main import pledger; list(pledger.commands.values())", cwd=tmp_path)
     assert "Реестр достижений учеников" in run(pledger, "--lang", "ru", "--help", cwd=tmp_path)
+
+
+def test_the_examples_run_from_the_wheel_beside_a_programs_own_modules(
+    installed: Path, tmp_path: Path, nodes: Nodes, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The program has its own cli.py and node.py, on PYTHONPATH too. Another project's tool checks a
+    receipt."""
+    program, clerk = tmp_path / "program", english_clerk(tmp_path, nodes)
+    shutil.copytree(installed / "share/pledger/examples", program)
+    python, url = installed / "bin" / "python", clerk.agency.url
+    run(sys.executable, "-m", "mypy", "--strict", "--python-executable", python, ".", cwd=program)
+    install(installed, "--no-deps", *RECEIPT_VERIFIER)
+    for name in ("cli.py", "node.py"):
+        (program / name).write_text("raise SystemExit('a module of the program was imported')")
+    (program / "notice.txt").write_text("What is recorded about your child")
+    for name, value in (clerk.environment() | {"PYTHONPATH": str(program)}).items():
+        monkeypatch.setenv(name, value)
+    monkeypatch.setenv("PATH", str(installed / "bin"), prepend=os.pathsep)
+
+    counts, entry = run(python, "term_marks.py", "notice.txt", cwd=program).splitlines()
+    assert counts == "2 new, 0 recorded before"
+    assert run(python, "term_marks.py", "notice.txt", cwd=program) == "0 new, 2 recorded before\n"
+    marks = run(python, "changed_mark.py", cwd=program)
+    assert sorted(marks.splitlines()) == ["Art and design: 9", "History: 7"]
+    ledger_id = clerk.workspace.settings.ledger_id
+    assert run(python, "audit.py", url, ledger_id, cwd=program).endswith("\nverified\n")
+    check = ("sh", "check_receipt.sh", url, entry.removeprefix("entry "))
+    run(*check, format_vkey(clerk.agency.verifier), cwd=program)
+    with pytest.raises(AssertionError, match="FAIL"):
+        run(
+            *check, format_vkey(verifier_of(clerk.agency.verifier.name, clerk.signer.public_key)), cwd=program
+        )
+    assert "accepted" in run("pledger", "outbox", "list", cwd=program)
+    assert "--dir" in run(python, "-m", "pledger", "node", "run", "--help", cwd=program)
 
 
 def test_a_newer_build_takes_the_place_of_an_older_one_and_the_other_way_round(

@@ -206,7 +206,7 @@ def _check_backup(file: Path, keys: Path, passphrase: str) -> None:
     held, missing = found.records["held"], found.records["missing"]
     is_false = found.report.verdict == "failed"
     verdict = "contains false data: keep it, and restore another backup" if is_false else "can be restored"
-    problems = [f"{problem.log or '-'}: {problem.violation}" for problem in found.report.problems]
+    problems = [f"{problem.log or '-'}: {problem}" for problem in found.report.problems]
     output.show(
         {
             "made": found.made,

@@ -188,7 +188,7 @@ class DemoRun:
         """Start a pledger command as a separate process with the log file ``NAME.log``."""
         with open_to_append(self.directory / f"{name}.log") as log:
             self.processes[name] = subprocess.Popen(
-                [sys.executable, "-m", "cli.main", *words],
+                [sys.executable, "-m", "pledger", *words],
                 stdin=subprocess.DEVNULL,
                 stdout=subprocess.DEVNULL,
                 stderr=log,

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import sys
 from pathlib import Path
-from tempfile import TemporaryFile
 from typing import Any
 
 import click
@@ -20,20 +19,18 @@ from cli.terminal.options import ADDRESS, EXISTING_FILE, HEX32, command
 from cli.terminal.saved_verdict import verify_saved
 from ledger.errors import LedgerError, Malformed
 from ledger.forks.evidence import is_evidence
-from ledger.log.layout import Progress
 from ledger.records.credential import is_award
 from ledger.sentence import Sentence, joined
 from ledger.verify.award import open_award
-from ledger.verify.fast_path import JudgeAhead
 from ledger.verify.inventory import FILE_BYTES_MAX, is_saved
 from ledger.verify.ledger import OTHER_LEDGER
-from ledger.verify.ledger import verify as verify_source
 from ledger.verify.proof import is_proof, verify_proof, verify_with_key
 from ledger.verify.report import Level, Report, problem_report
 from pledger.award_texts import award_texts
 from pledger.base.files import read_file
 from pledger.base.workers import judging_ahead, judging_on, verify_many
 from pledger.dossier.addresses import is_address, open_source
+from pledger.dossier.audit import verify_place
 from pledger.errors import Usage
 from pledger.i18n import headings, say, say_word, translated, translated_under
 
@@ -112,26 +109,7 @@ def _verify_logs(target: str, ledger_id: bytes, level: Level, dask: str | None) 
     """
     judging = judging_ahead() if dask is None else judging_on(dask)
     with judging as judge_ahead, output.progress() as step:  # processes are forked before threads
-        return _judge_source(target, ledger_id, level, step, judge_ahead)
-
-
-def _judge_source(
-    target: str, ledger_id: bytes, level: Level, step: Progress, judge_ahead: JudgeAhead
-) -> Report:
-    """Verify the logs at ``target``; return the report. A damaged archive is a problem in the report."""
-    try:
-        with open_source(target) as source:
-            return verify_source(
-                source,
-                ledger_id,
-                level=level,
-                check_signatures=verify_many,
-                progress=step,
-                judge_ahead=judge_ahead,
-                scratch=TemporaryFile,
-            )
-    except Malformed as error:
-        return problem_report(ledger_id, "zip.layout", str(error))
+        return verify_place(target, ledger_id, level, progress=step, judge_ahead=judge_ahead)
 
 
 def _read_single(target: str) -> bytes | None:

@@ -19,7 +19,7 @@ from ledger.log.leaf import Leaf, own_violations, parse_leaf
 from ledger.log.state import JudgedLeaf
 from ledger.origin import Head, Origin, Place, parse_origin
 from ledger.records.credential import SignedAward
-from ledger.rules import check_none, violation
+from ledger.rules import RULES, check_none, violation
 from ledger.sentence import Sentence
 from ledger.tlog.checkpoint import Checkpoint, parse_checkpoint
 from ledger.tlog.note import NoteVerifier, parse_note, verifier_of
@@ -284,7 +284,7 @@ def _with_log_problems(report: Report, own: AgencyVerifier, shown: JudgedLeaf | 
     of the log.
     """
     problems, warnings = own.problems(), (*report.warnings, *own.warnings())
-    is_decided = all(problem.violation.rule.error is not MissingData for problem in problems)
+    is_decided = all(RULES[problem.code].error is not MissingData for problem in problems)
     if is_decided and shown and shown.leaf and not own.has_entry(shown.leaf.header.entry_id):
         report = with_problem(
             report, "record.proof", Sentence("the entry is in a closed branch: it is not part of the log")

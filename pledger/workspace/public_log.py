@@ -17,6 +17,7 @@ from ledger.governance.roster import Roster
 from ledger.log.layout import Progress, Source
 from ledger.log.state import ChainState
 from ledger.origin import Origin, Place, parse_origin
+from ledger.rules import RULES
 from ledger.tlog.note import NoteVerifier, verifier_of
 from ledger.verify.agency import AgencyVerifier
 from ledger.verify.ledger import open_agencies
@@ -62,10 +63,10 @@ class PublicLog:
     def broken(self) -> dict[Place, str]:
         """Return the problems of single entries, by the place of the entry."""
         return {
-            Place(log.origin.era, problem.violation.index): str(problem.violation)
+            Place(log.origin.era, problem.index): str(problem)
             for log in self.agency.logs
             for problem in log.problems()
-            if problem.violation.index is not None
+            if problem.index is not None
         }
 
     def leaves(self, last: int | None = None) -> Iterator[tuple[Place, bytes]]:
@@ -94,16 +95,14 @@ def read_log(
     verifier.run()
     newest = verifier.newest()
     if newest is None:
-        broken = [
-            problem.violation for problem in verifier.problems() if problem.violation.rule.verdict == "log"
-        ]
-        if broken[0].rule.name == "log.missing" and all(log.checkpoint is None for log in verifier.logs):
+        broken = [problem for problem in verifier.problems() if RULES[problem.code].verdict == "log"]
+        if broken[0].code == "log.missing" and all(log.checkpoint is None for log in verifier.logs):
             raise MissingData(
                 "the log of {agency} is not here yet: that agency can find out why with `pledger node "
                 "doctor`",
                 agency,
             )
-        raise broken[0].rule.error(str(broken[0]))
+        raise RULES[broken[0].code].error(str(broken[0]))
     return PublicLog(verifier, newest)
 
 

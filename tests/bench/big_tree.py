@@ -120,7 +120,7 @@ def main(folder: str) -> None:
         for child in multiprocessing.active_children():
             workers += _own_mb(child.pid or os.getpid())
     for problem in report.problems[:3]:
-        sys.stderr.write(f"{problem.violation}\n")
+        sys.stderr.write(f"{problem}\n")
     sys.stdout.write(f"{report.verdict} {peak_mb() + workers:.1f}\n")
 
 

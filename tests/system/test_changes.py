@@ -252,9 +252,9 @@ def test_an_auditor_finds_at_every_size_what_the_replica_found(change: Callable[
         found: dict[int, Rules] = {}
         for problem in report.problems:
             if problem.log == str(made.log.origin):
-                assert problem.violation.index is not None
-                found.setdefault(problem.violation.index, ())
-                found[problem.violation.index] += (problem.violation.rule.name,)
+                assert problem.index is not None
+                found.setdefault(problem.index, ())
+                found[problem.index] += (problem.code,)
         end = min(size, made.ended_at or size)
         assert found == {index: rules for index, rules in made.broken.items() if index < end}
         is_ended = any(

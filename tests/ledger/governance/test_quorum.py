@@ -393,7 +393,7 @@ def test_a_missing_transition_is_named_by_the_verifier() -> None:
         log.kept = {"checkpoint.certified": log.kept["checkpoint.certified"]} | files
         report = judge(world, level="certified")
         [problem] = [problem for problem in report.problems if problem.log == "test/centre/1"]
-        assert "none under roster version 2" in problem.violation.detail
+        assert "none under roster version 2" in problem.text
         assert len([warning for warning in report.warnings if "certified/2" in warning]) == warnings
     log.kept["certified/2"] = transition
     report = judge(world, level="certified")

@@ -152,9 +152,7 @@ def test_an_entry_that_stands_again_in_another_bundle_is_named() -> None:
     log.rebuild()
     for source in (MemorySource(log.world.tree()), ChangingSource(log.world.tree())):
         report = verify(source, log.world.ledger_id)
-        assert [(problem.violation.rule.name, problem.violation.index) for problem in report.problems] == [
-            ("entry.repeated", 602)
-        ]
+        assert [(problem.code, problem.index) for problem in report.problems] == [("entry.repeated", 602)]
 
 
 class ChangingSource(MemorySource):
@@ -193,7 +191,7 @@ def test_a_late_answer_gives_the_same_report(monkeypatch: pytest.MonkeyPatch) ->
     log.rebuild()
     monkeypatch.setattr(log_reader, "_AT_ONCE", 300)
     report = verify(MemorySource(log.world.tree()), log.world.ledger_id, scratch=TemporaryFile)
-    assert [problem.violation.index for problem in report.problems] == [602, 603, 604, 605, 606]
+    assert [problem.index for problem in report.problems] == [602, 603, 604, 605, 606]
     monkeypatch.setattr(agency, "LateIndex", lambda scratch: EntryIndex())
     assert verify(MemorySource(log.world.tree()), log.world.ledger_id) == report
 

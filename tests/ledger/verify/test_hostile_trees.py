@@ -52,13 +52,13 @@ def test_a_log_has_as_many_eras_as_cards() -> None:
     """A recursive verifier once ran out of stack here."""
     report = hostile_trees.eras_in_line(CARDS_MAX - 1).verify()
     assert [line.era for line in report.logs] == list(range(1, CARDS_MAX + 1))
-    assert "reconcile.missing" not in {problem.violation.rule.name for problem in report.problems}
+    assert "reconcile.missing" not in {problem.code for problem in report.problems}
 
 
 @covers("reconcile.limit")
 def test_openings_that_close_a_branch_again_and_again_are_not_judged_for_ever() -> None:
     """Each opening costs the whole branch, and an honest owner closes a branch once."""
     tree = hostile_trees.closed_again(20)
-    codes = [problem.violation.rule.name for problem in tree.verify().problems]
+    codes = [problem.code for problem in tree.verify().problems]
     assert codes.count("reconcile.limit") > 10 and set(codes) == {"reconcile.limit", "reconcile.lists"}
     agreed(tree.files, tree.ledger_id)

@@ -62,7 +62,7 @@ def judge(files: Files, **options: Any) -> Report:
 
 def codes(report: Report) -> list[str]:
     """Return the rules that were named."""
-    return [problem.violation.rule.name for problem in report.problems]
+    return [problem.code for problem in report.problems]
 
 
 def log_of(path: str) -> str:
@@ -101,7 +101,7 @@ def test_any_byte_changed_is_seen_and_named(path: str) -> None:
         assert report.verdict == ("incomplete" if is_size else "failed")
         assert {problem.log for problem in report.problems} == {log_of(path)}
         assert {problem.fault for problem in report.problems} == {"bundle"}, "it is the bearer's fault alone"
-        index = report.problems[0].violation.index
+        index = report.problems[0].index
         if "entries" in path and index is not None and "bundle.form" not in codes(report):
             assert index in (entry_at(data, at), entry_at(data, at) + 1), "it, or the next, which names it"
 
@@ -210,7 +210,7 @@ def test_names_that_lead_outside_are_refused(name: str) -> None:
     """A tool that unpacks such a dossier would write where the attacker wants."""
     report = verify(ListedSource(TREE, [*TREE, name]), WORLD.ledger_id)
     assert codes(report) == ["tree.name"]
-    assert len(str(report.problems[0].violation)) < 400
+    assert len(str(report.problems[0])) < 400
 
 
 def test_a_name_given_twice_is_refused() -> None:
@@ -324,9 +324,10 @@ def test_an_invalid_leaf_of_a_signed_log_is_its_owners_fault() -> None:
     log.append(log.leaf(log.private([record(number=9)], agency="sport")))
     report = verify(MemorySource(world.tree()), world.ledger_id)
     assert report.verdict == "failed"
-    assert [
-        (problem.violation.rule.name, problem.violation.index, problem.fault) for problem in report.problems
-    ] == [("author.key_role", 4, "owner"), ("entry.agency", 5, "owner")]
+    assert [(problem.code, problem.index, problem.fault) for problem in report.problems] == [
+        ("author.key_role", 4, "owner"),
+        ("entry.agency", 5, "owner"),
+    ]
 
 
 @covers("bundle.form")
@@ -335,7 +336,7 @@ def test_a_bundle_that_is_none_names_its_first_entry() -> None:
     entries = decode_bundle(TREE[path], 4)
     data = encode_bundle(entries[:2]) + (len(entries[2]) + 9).to_bytes(2, "big") + entries[2]
     report = judge(TREE | {path: data + encode_bundle(entries[3:])})
-    assert (codes(report)[0], report.problems[0].violation.index) == ("bundle.form", 0)
+    assert (codes(report)[0], report.problems[0].index) == ("bundle.form", 0)
 
 
 def long_log() -> World:
@@ -362,7 +363,7 @@ def test_every_entry_of_a_long_log_is_named_when_it_is_changed() -> None:
         data[start + 60] ^= 4
         report = verify(MemorySource(LONG_TREE | {bundle: bytes(data)}), LONG.ledger_id)
         assert report.verdict == "failed"
-        assert report.problems[0].violation.index == index
+        assert report.problems[0].index == index
 
 
 def test_a_thousand_missing_files_do_not_hide_a_false_one() -> None:

@@ -204,7 +204,7 @@ def test_an_era_that_drops_an_entry_fails_in_every_peers_dossier(net: Net, tmp_p
     for name in ("centre", "sport"):
         report, _ = reread(net.peers[name], tmp_path, level="leaf")
         assert report.verdict == "failed"
-        assert "reconcile.lists" in {problem.violation.rule.name for problem in report.problems}
+        assert "reconcile.lists" in {problem.code for problem in report.problems}
 
 
 @pytest.mark.slow

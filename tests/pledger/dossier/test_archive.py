@@ -152,7 +152,7 @@ def test_a_dossier_packed_by_an_unusual_method_is_refused(
     """Such a method may need gigabytes before its first byte."""
     report = judged(packed(_members(archive), method), world.ledger_id, tmp_path / "d.zip")
     assert report.verdict == "failed"
-    assert "only stored and deflated" in report.problems[0].violation.detail
+    assert "only stored and deflated" in report.problems[0].text
 
 
 def _with_field(data: bytes, name: str, offset: int, value: int, form: str = "<H") -> bytes:
@@ -233,7 +233,7 @@ def test_a_roster_nested_too_deep_is_malformed(deep: bytes, tmp_path: Path) -> N
     report = judged(
         packed({"roster/1.json": deep, "roster/1.note": b"x"}), roster_hash(deep), tmp_path / "d.zip"
     )
-    assert report.problems[0].violation.rule.name == "roster.form"
+    assert report.problems[0].code == "roster.form"
 
 
 @pytest.mark.slow

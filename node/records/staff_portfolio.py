@@ -1,0 +1,70 @@
+"""Shows staff a pupil's whole portfolio at their school, as far as their grants allow.
+
+The rights are those of a single `RecordAccess.read`, and the family learns of the reading in the same way.
+A family's slips and acts are left out: staff ask for them with ``family``, which hides who asked for what.
+"""
+
+from __future__ import annotations
+
+from typing import Any
+
+from ledger.governance.authorization import Author
+from ledger.records.access import Reader
+from ledger.records.record import PSEUDONYM_BYTES, Record
+from ledger.records.record_types import is_withdrawal, is_written_by_staff
+from ledger.records.rights import is_kept_by
+from ledger.records.vocabulary import PURPOSES
+from node.records.read import ACCESS, RecordAccess
+from pledger.protocol.signed_request import SignedRequest
+
+
+def show_portfolio(
+    access: RecordAccess, asked: SignedRequest, author: Author, hour: int
+) -> dict[str, Any] | None:
+    """Return the live records that ``author`` may read in the portfolio that the request names.
+
+    On return the access record is safe on disk. Return None for invalid arguments, for an unknown pupil, and
+    for a portfolio of another school, unless the author's issuer has results there.
+    """
+    match asked.arguments:
+        case {"pseudonym": bytes(pseudonym), **rest} if not rest and len(pseudonym) == PSEUDONYM_BYTES:
+            scopes = access.admission().scopes_of(author)
+        case _:
+            return None
+    keeping = [scope for scope in scopes if is_kept_by(pseudonym, scope.unit)]
+    near = [*keeping, *(scope for scope in scopes if scope.is_issuer)]
+    if not near:  # another school's portfolio: do not read it, and do not tell its family who asked
+        access.count_unknown(hour)
+        return None
+    portfolio = access.portfolio(pseudonym)
+    kinds = {name for name, kind in portfolio.record_schema.kinds.items() if is_written_by_staff(kind)}
+    facts = [
+        record
+        for record in portfolio.live.values()
+        if record.kind in kinds and not is_withdrawal(record.fields)
+    ]
+    readers = [Reader(scope=scope, purpose=purpose) for purpose in PURPOSES for scope in near]
+    shown = {reader: access.shown_to(reader, portfolio, facts) for reader in readers}
+    records = list({record.hash: record for of_reader in shown.values() for record in of_reader}.values())
+    reader = max(readers, key=lambda reader: len({record.kind for record in shown[reader]}))
+    basis = {} if records else {"basis_ref": portfolio.record_schema.kinds[ACCESS].act}
+    noted = access.access_record(asked, pseudonym, records, reader, hour, "shown", **basis)
+    if (
+        not (keeping or records)
+        or noted is None
+        or not access.write_access(asked, portfolio, noted, hour, is_counted=True)
+    ):
+        access.count_unknown(hour)
+        return None
+    return {"records": _rows(access, records)}
+
+
+def _rows(access: RecordAccess, records: list[Record]) -> list[list[bytes]]:
+    """Return both parts, the entry's id and the author of each record in the log, by the hour of receipt."""
+    entry_of = access.bodies.entries_of({record.hash for record in records})
+    leaves = {entry_id: access.sequencer.leaf_of(entry_id) for entry_id in set(entry_of.values())}
+    logged = [(record, leaf) for record in records if (leaf := leaves.get(entry_of.get(record.hash, b"")))]
+    return [
+        [record.owner_part, record.shown_part, leaf.header.entry_id, leaf.header.author]
+        for record, leaf in sorted(logged, key=lambda pair: pair[1].received_hour)
+    ]

@@ -1,0 +1,1 @@
+"""The interface for programs, which ``import pledger`` exports. Prints nothing and asks nothing."""

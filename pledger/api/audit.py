@@ -1,0 +1,34 @@
+"""Verifies a ledger for a program."""
+
+from __future__ import annotations
+
+import os
+import re
+from typing import get_args
+
+from ledger.verify.report import Level, Report
+from pledger.dossier.audit import verify_place
+from pledger.errors import Usage
+
+
+def verify(source: str | os.PathLike[str], ledger_id: str, *, level: Level = "leaf") -> Report:
+    """Verify every log of a ledger, and return the report. Needs no key and no workspace.
+
+    ``source`` is the path of a dossier or of a published folder, or the URL of a node. ``ledger_id`` has 64
+    hex digits, and must have reached you by a trusted way. With ``level="certified"`` the verdict is
+    "incomplete" while other agencies have not cosigned the newest entries.
+
+    False or missing data gives a report with problems, and no exception. Raises `Unreachable` if the node
+    does not answer, and `LedgerError` for an invalid argument or a path that cannot be read.
+
+    Example::
+
+        report = verify("dossier.zip", ledger_id)
+        if report.verdict != "verified":
+            alert([problem.text for problem in report.problems])
+    """
+    if not re.fullmatch("[0-9a-f]{64}", ledger_id):
+        raise Usage("{text} must be 32 bytes in hex", repr(ledger_id))
+    if level not in get_args(Level):
+        raise Usage("{name} must be {form}", "level", " | ".join(get_args(Level)))
+    return verify_place(os.fspath(source), bytes.fromhex(ledger_id), level)

@@ -1,0 +1,380 @@
+"""Records and reads pupils' facts for a program, by the functions that commands and the office use.
+
+A program differs from a person in two ways. It cannot be asked, so each doubt is a refusal until the caller
+confirms its code. And it runs again unwatched, so nothing is signed before the node has said what is new.
+"""
+
+from __future__ import annotations
+
+import datetime
+import hashlib
+import logging
+import os
+import re
+import time
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager, contextmanager, nullcontext
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any, Literal, TypeAlias
+
+from ledger.errors import Refused
+from ledger.log.layout import Progress
+from ledger.records.record import Record
+from ledger.sentence import Sentence
+from pledger.api.results import Problem, Receipt, Rejected, Result
+from pledger.drafts.facts import SOURCE, Fact, Value, draft_facts, exact_values, fact_schemas
+from pledger.drafts.rows import LOCAL_ID, Draft
+from pledger.errors import INVALID, CellProblem, ListRefused
+from pledger.i18n import in_language
+from pledger.news import News
+from pledger.protocol.messages import ProblemAnswer, Unreachable, is_refusal
+from pledger.workspace.corrections import (
+    REASONS,
+    CorrectionBuilder,
+    MendedRecord,
+    check_mends,
+    prepare_corrections,
+    record_mends,
+)
+from pledger.workspace.enrolment import ShownNotice, record_enrolment
+from pledger.workspace.newcomers import Newcomer, read_newcomers
+from pledger.workspace.portfolio import SignedRecord, fetch_portfolio, signed_records
+from pledger.workspace.precheck import ListPlan, make_plan, record_plan
+from pledger.workspace.session import Session, hold_session
+from pledger.workspace.settings import open_workspace
+from pledger.workspace.submit import Recording
+from pledger.workspace.upkeep import catch_up, exchange_with_colleagues, fetch_place_of
+
+Reason: TypeAlias = Literal["entered_in_error", "decision_changed", "court"]
+
+RENEWAL_PAUSE_S = 60.0
+"""Seconds between two renewals of all receipts, as in the office. A renewal costs a request for each entry
+that is not certified yet."""
+POLL_S = 0.5
+"""Seconds between two questions of `Workspace.wait`. An entry is certified after a few seconds."""
+
+_LOG = logging.getLogger("pledger")
+
+
+@dataclass(frozen=True, slots=True)
+class Notice:
+    """The privacy notice that the families were shown on paper before the first record.
+
+    Example::
+
+        Notice(Path("notice.pdf").read_bytes(), shown_on=date(2026, 9, 1))
+    """
+
+    text: bytes = field(repr=False)
+    """The file with the text. Only its SHA-256 is recorded, so the school must keep the file."""
+    shown_on: datetime.date = field(kw_only=True)
+    language: Literal["en", "ru"] | None = field(default=None, kw_only=True)
+    """The language of the text; None for the language of the ledger's record schema."""
+
+
+class Workspace:
+    """The folder of a member of staff: a key, the class register, and the entries that were signed there.
+
+    ``pledger init`` or ``pledger join`` makes the folder. Each call locks the folder only while it runs, so
+    the office can stay open beside a program. A call blocks; in a coroutine use `asyncio.to_thread`.
+
+    Each call except `kinds` first sends entries that wait, and exchanges entries with colleagues. It raises
+    `Unreachable` without the node, `Busy` if the folder stays locked, and `LedgerError` if the disk fails.
+
+    Example::
+
+        school = Workspace("~/.pledger", passphrase=os.environ["PLEDGER_PASSPHRASE"])
+    """
+
+    def __init__(
+        self,
+        home: str | os.PathLike[str],
+        *,
+        passphrase: str,
+        patience_s: float = 10,
+        on_news: Callable[[News], object] | None = None,
+    ) -> None:
+        """Unlock the key in the folder ``home``. This needs no network, but about a second: keep the object.
+
+        A call waits ``patience_s`` seconds for the lock. ``on_news`` gets each `News` at the end of a call;
+        by default they go to the logger "pledger" at the level INFO. Raises `NoWorkspace` and
+        `WrongPassphrase`.
+        """
+        self._home = Path(home).expanduser().absolute()
+        self._signer = open_workspace(self._home).unlock(passphrase)
+        self._patience_s = patience_s
+        self._on_news = on_news or _log_news
+        self._renewal_due_s = time.monotonic()
+
+    @property
+    def key(self) -> str:
+        """The public key that signs here, as 64 hex digits."""
+        return self._signer.public_key.hex()
+
+    @property
+    def ledger_id(self) -> str:
+        """The id of the ledger, as 64 hex digits."""
+        return open_workspace(self._home).settings.ledger_id
+
+    @property
+    def url(self) -> str:
+        """The address of the agency's node."""
+        return open_workspace(self._home).settings.url
+
+    def kinds(self) -> dict[str, dict[str, Any]]:
+        """Return the JSON Schema of `Fact.fields` for each kind of record that staff write. Needs no network.
+
+        Example::
+
+            terms = school.kinds()["subject_result"]["properties"]["term"]["enum"]
+        """
+        return fact_schemas(open_workspace(self._home).record_schema())
+
+    def enrol(self, *newcomers: Newcomer, notice: Notice) -> Result:
+        """Enrol the children who are not in the class register yet; count the others.
+
+        Each child gets two records: the ``notice`` and the enrolment. Names stay in the folder. Raises
+        `Rejected`, and enrols nobody, if any child has a problem.
+
+        Example::
+
+            school.enrol(Newcomer("p1", "Ada Byron", "10A", since=first_day, how="new"), notice=notice)
+        """
+        _check_types(newcomers, Newcomer)
+        text_hash = hashlib.sha256(notice.text).digest()
+        shown = ShownNotice(text_hash=text_hash, shown_on=notice.shown_on, language=notice.language or "")
+        with self._session() as session:
+            enrolment = read_newcomers(session, newcomers, shown)
+            plan = _clean_plan(session, enrolment.drafts, enrolment.problems, again=True)
+            recording = record_enrolment(session, enrolment, plan, offline=False)
+            return Result(records=_signed(session, recording, plan.records), known=enrolment.here)
+
+    def append(self, *facts: Fact) -> Result:
+        """Record the facts that are new; count the others. Pass many facts at once: each call asks the node.
+
+        Raises `Rejected`, and signs nothing, if any fact has a problem. If the connection breaks after the
+        signature, the records are returned as "waiting", and the next call sends them.
+
+        Example::
+
+            term = {"school_year": "2026/2027", "term": "t1", "scale": "gcse", "result_type": "term"}
+            school.append(Fact("p1", "subject_result", {**term, "subject_title": "History", "value": "7"}))
+        """
+        _check_types(facts, Fact)
+        with self._session() as session:
+            plan = _clean_plan(session, *draft_facts(facts, session.writer()))
+            records = _signed(session, record_plan(session, plan, offline=False), plan.records)
+            return Result(records=records, known=len(facts) - len(records))
+
+    def correct(
+        self,
+        record_id: str,
+        fields: Mapping[str, Value | None],
+        *,
+        reason: Reason,
+        confirmed: Collection[str] = (),
+    ) -> Result:
+        """Replace a record by a new record, in which ``fields`` have new values. None removes a field.
+
+        The old record stays in the ledger, and the family sees both. A record that has these values already
+        is counted. ``confirmed`` is as in `Fact`. Raises `Rejected` for invalid values, and for a record that
+        is unknown, replaced or withdrawn.
+
+        Example::
+
+            [new] = school.correct(record.id, {"value": "8"}, reason="entered_in_error").records
+        """
+        values, faults = exact_values({name: value for name, value in fields.items() if value is not None})
+        changes = {**dict.fromkeys(fields), **values}
+        return self._mend(
+            record_id,
+            reason,
+            confirmed,
+            lambda mender, old: mender.change(old, changes, faults, reason, SOURCE),
+        )
+
+    def withdraw(self, record_id: str, *, reason: Reason) -> Result:
+        """Take a record back. The result has the record that says so; a repetition is counted.
+
+        Raises `Rejected` for a record that is unknown, or was replaced.
+
+        Example::
+
+            school.withdraw(record.id, reason="decision_changed")
+        """
+        return self._mend(record_id, reason, (), lambda mender, old: mender.withdraw(old, reason, SOURCE))
+
+    def portfolio(self, pupil: str) -> list[SignedRecord]:
+        """Read at the node all live records of a pupil at this school that this key's grant may read.
+
+        Results that examination offices and clubs have added are included. The records are sorted by school
+        year, and then by the hour in which the node received them. The family sees that this key has read
+        them. Raises `Rejected` for an unknown local id.
+
+        Example::
+
+            marks = [record for record in school.portfolio("p1") if record.kind == "subject_result"]
+        """
+        with self._session() as session:
+            if pupil not in session.register.pupils:
+                text = session.writer().why_unknown(str(pupil))
+                raise Rejected([Problem(index=None, code="pupil.unknown", text=text, field="pupil")])
+            session.fetch_family_news()
+            return fetch_portfolio(session, session.child(pupil))
+
+    def wait(self, record: SignedRecord, *, timeout_s: float = 60) -> Receipt:
+        """Wait until other agencies have certified the entry of a record, and return the checked receipt.
+
+        Records with the same `SignedRecord.entry` have the same receipt. In a ledger of one agency the
+        receipt comes at once. Raises `TimeoutError` after ``timeout_s`` seconds, and `Rejected` if the node
+        has refused a record that was waiting.
+
+        Example::
+
+            receipt = school.wait(result.records[0], timeout_s=30)
+        """
+        end_s = time.monotonic() + timeout_s
+        while True:
+            with self._session() as session:
+                entry_id, place = fetch_place_of(
+                    session, bytes.fromhex(record.id), bytes.fromhex(record.entry)
+                )
+                if place.is_certified or len(session.workspace.rosters()[-1].agencies) == 1:
+                    session.screen.tell(*session.look_after().news())  # stores the certified receipt
+                    return Receipt(
+                        entry=entry_id.hex(),
+                        origin=place.checkpoint.origin,
+                        index=place.index,
+                        cosigned=place.cosigned,
+                        proof=place.receipt,
+                    )
+            if (rest_s := end_s - time.monotonic()) <= 0:
+                text = Sentence("entry {entry} is recorded, but not certified yet", entry_id.hex())
+                raise TimeoutError(text)
+            time.sleep(min(POLL_S, rest_s))
+
+    def _mend(
+        self,
+        record_id: str,
+        reason: str,
+        confirmed: Collection[str],
+        build: Callable[[CorrectionBuilder, Record], MendedRecord],
+    ) -> Result:
+        """Check, sign and send the correction or withdrawal that ``build`` makes of a record."""
+        if not re.fullmatch("[0-9a-f]{64}", record_id):
+            text = Sentence("{text} must be 32 bytes in hex", repr(record_id))
+            raise Rejected([Problem(index=None, code=INVALID, text=text, field="record_id")])
+        if reason not in REASONS:
+            text = Sentence("one of {words}", ", ".join(REASONS))
+            raise Rejected([Problem(index=None, code=INVALID, text=text, field="reason")])
+        with self._session() as session:
+            mender, find = prepare_corrections(session, [record_id], offline=False)
+            mend = build(mender, find(record_id))
+            check_mends(session, [mend], confirmed=confirmed, needs_node=True)
+            records = _signed(session, record_mends(session, [mend], offline=False), mend.new)
+            return Result(records=records, known=0 if records else 1)
+
+    @contextmanager
+    def _session(self) -> Iterator[Session]:
+        """Lock the folder and bring it up to date. Hand the news on after the lock is released."""
+        news = _NewsList()
+        folder = open_workspace(self._home)
+        try:
+            with (
+                _as_public_errors(),
+                hold_session(folder, self._signer, news, _now, None, self._patience_s) as session,
+            ):
+                is_due = time.monotonic() >= self._renewal_due_s
+                catch_up(session, renews=is_due)
+                if is_due:
+                    self._renewal_due_s = time.monotonic() + RENEWAL_PAUSE_S
+                yield session
+        finally:
+            for item in dict.fromkeys(news.all):
+                self._on_news(item)
+
+
+class _NewsList:
+    """Collects the news of a session, and ignores its progress."""
+
+    def __init__(self) -> None:
+        """Start without news."""
+        self.all: list[News] = []
+
+    def tell(self, *news: News) -> None:
+        """Keep the news until the call ends."""
+        self.all += news
+
+    def progress(self) -> AbstractContextManager[Progress]:
+        """Return a context whose function shows nothing."""
+        return nullcontext(lambda label, done, total: None)
+
+
+def _log_news(news: News) -> None:
+    _LOG.info("%r", news)
+
+
+def _now() -> datetime.datetime:
+    return datetime.datetime.now(datetime.UTC)
+
+
+def _check_types(items: Sequence[object], wanted: type) -> None:
+    """Raise `TypeError` for an item of another class, such as a list that was passed without a star."""
+    for item in items:
+        if not isinstance(item, wanted):
+            text = Sentence(
+                "{given} is no {wanted}: pass a list as *items", type(item).__name__, wanted.__name__
+            )
+            raise TypeError(text)
+
+
+def _clean_plan(
+    session: Session, drafts: Sequence[Draft], problems: Sequence[CellProblem], *, again: bool = False
+) -> ListPlan:
+    """Return the plan for some drafts, if the node has judged them all and nothing is wrong."""
+    plan = make_plan(session, drafts, problems, offline=False, again=again)
+    if drafts and plan.foreseen is None:
+        raise Unreachable("the node has not said what is recorded already, so nothing was signed")
+    if plan.problems:
+        raise ListRefused(plan.problems)
+    return plan
+
+
+def _signed(session: Session, recording: Recording, records: Sequence[Record]) -> tuple[SignedRecord, ...]:
+    """Return those of ``records`` that are accepted or wait now, and hand them on to the colleagues."""
+    if recording.is_refused:  # somebody else was quicker, between the check and the signature
+        raise ListRefused(recording.refusals)
+    if recording.recorded:
+        exchange_with_colleagues(session)
+    return tuple(signed_records(session.register, recording.entries, records))
+
+
+@contextmanager
+def _as_public_errors() -> Iterator[None]:
+    """Raise `Rejected` for each kind of refusal, and `Unreachable` if the node cannot work now."""
+    try:
+        yield
+    except ListRefused as error:
+        raise Rejected(map(_public_problem, error.problems)) from None
+    except Refused as error:
+        problems = (Problem(index=None, code=one.rule.name, text=one.detail) for one in error.violations)
+        raise Rejected(problems) from None
+    except ProblemAnswer as error:
+        if not is_refusal(error.problem.status):
+            raise Unreachable("{code}: {detail}", error.problem.code, error.problem.detail) from error
+        raise Rejected([Problem(index=None, code=error.problem.code, text=error.problem.detail)]) from None
+
+
+def _public_problem(problem: CellProblem) -> Problem:
+    """Return a problem with the index of its item in place of the row, which counts from 1."""
+    existing = problem.existing if problem.code == "record.identity" else None
+    column = "pupil" if problem.column == LOCAL_ID else problem.column
+    return Problem(
+        index=problem.row - 1 if problem.row else None,
+        code=problem.code,
+        text=in_language(problem.text, "en"),
+        field="" if "," in column else column,
+        existing=existing.hash.hex() if existing else None,
+        signed_by=existing.signer.hex() if existing and existing.signer else None,
+    )

@@ -1,0 +1,134 @@
+"""Makes records from the exact values of a program. A value is checked, and is never changed.
+
+`pledger.drafts.values` reads the cells that people type, and has to guess what they mean. Here nothing is
+guessed: ``01.02.2026`` is no date, and the number 7 is not the mark "7". The checks are those of a row.
+"""
+
+from __future__ import annotations
+
+import copy
+import datetime
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any, TypeAlias
+
+from ledger.records.record_types import Kind, RecordSchema, is_written_by_staff
+from ledger.sentence import Sentence
+from pledger.drafts.rows import (
+    LOCAL_ID,
+    UNIT_FIELD,
+    CheckedFields,
+    Draft,
+    Row,
+    WriterContext,
+    check_content,
+    draft_for_pupil,
+    without_repetitions,
+)
+from pledger.errors import CellProblem
+
+Value: TypeAlias = str | int | datetime.date
+
+SOURCE = "API"
+"""Stands for the name of a file in labels, so that the office's signed lists show where they came from."""
+NO_TEXT = Sentence("{type} given; it must be a str")
+
+
+@dataclass(frozen=True, slots=True)
+class Fact:
+    """Something to record about a pupil: a mark, an award, days missed.
+
+    Example::
+
+        fields = {"title": "Regional Maths Challenge", "result": "Silver", "date": date(2026, 11, 12)}
+        Fact("p1", "contest_award", fields)
+    """
+
+    pupil: str
+    """The school's own id of the pupil, as it was enrolled."""
+    kind: str
+    """A key of `Workspace.kinds`."""
+    fields: Mapping[str, Value]
+    """The values as the kind's schema wants them. A day is a `datetime.date`, or its ISO text."""
+    confirmed: Collection[str] = field(default=(), kw_only=True)
+    """Codes of the doubts that a person has answered with "it is right", such as ``pupil.left``."""
+
+
+def fact_schemas(record_schema: RecordSchema) -> dict[str, dict[str, Any]]:
+    """Return a new JSON Schema of the fields for each kind that staff write. The school's code is
+    optional."""
+    return {
+        name: {
+            **copy.deepcopy(dict(kind.schema)),
+            "required": [field_name for field_name in kind.required if field_name != UNIT_FIELD],
+        }
+        for name, kind in record_schema.kinds.items()
+        if is_written_by_staff(kind)
+    }
+
+
+def draft_facts(facts: Sequence[Fact], writer: WriterContext) -> tuple[list[Draft], list[CellProblem]]:
+    """Return the drafts of some facts in their order, and all errors. The first fact is row 1.
+
+    Facts that repeat the same record give a single draft.
+    """
+    kinds = {name: kind for name, kind in writer.record_schema.kinds.items() if is_written_by_staff(kind)}
+    by_kind, problems = dict[str, list[Draft]](), list[CellProblem]()
+    for number, fact in enumerate(facts, start=1):
+        row = Row(number, {LOCAL_ID: str(fact.pupil)}, file=SOURCE)
+        if not isinstance(fact.pupil, str):
+            problems.append(row.problem(LOCAL_ID, Sentence(NO_TEXT, type(fact.pupil).__name__)))
+        elif fact.kind not in kinds:
+            text = Sentence("unknown kind {name}; the kinds are {kinds}", repr(fact.kind), ", ".join(kinds))
+            problems.append(row.problem("kind", text, "kind.unknown"))
+        else:
+            kind = kinds[fact.kind]
+            draft = draft_for_pupil(row, kind, _content_of(fact, kind, writer), writer)
+            if isinstance(draft, Draft):
+                draft = draft._replace(confirmed=fact.confirmed) if fact.confirmed else draft
+                by_kind.setdefault(fact.kind, []).append(draft)
+            else:
+                problems += draft
+    drafts = list[Draft]()
+    for name, of_kind in by_kind.items():
+        distinct, clashes = without_repetitions(of_kind, kinds[name])
+        drafts += distinct
+        problems += clashes
+    return sorted(drafts, key=lambda draft: draft.row or 0), problems
+
+
+def exact_values(fields: Mapping[str, object]) -> tuple[dict[str, Any], dict[str, str]]:
+    """Return the values as a record holds them, and an error for each value of a type that no field has."""
+    values, faults = dict[str, Any](), dict[str, str]()
+    for name, value in fields.items():
+        if type(value) is str or type(value) is int:
+            values[name] = value
+        elif isinstance(value, str):  # such as a member of a StrEnum
+            values[name] = str.__str__(value)
+        elif isinstance(value, datetime.date) and not isinstance(value, datetime.datetime):
+            values[name] = value.isoformat()
+        else:
+            faults[name] = Sentence("{type} given; it must be a str, an int or a date", type(value).__name__)
+    return values, faults
+
+
+def type_faults(values: Mapping[str, Any], kind: Kind) -> dict[str, str]:
+    """Return an error for each number in a field of texts. The schema would say "7 given; it must be 7"."""
+    return {
+        name: Sentence(NO_TEXT, "int")
+        for name, value in values.items()
+        if type(value) is int and name in kind.fields and name not in kind.integers
+    }
+
+
+def _content_of(fact: Fact, kind: Kind, writer: WriterContext) -> CheckedFields:
+    """Check the fields of a fact, without the pupil. Results are cached in `WriterContext.seen`."""
+    values, faults = exact_values(fact.fields)
+    school = writer.school_of(fact.pupil)
+    key = SOURCE, kind.name, school, *values.items(), *faults.items()
+    content = writer.seen.get(key)
+    if content is None:
+        content = writer.seen[key] = check_content(
+            values, faults | type_faults(values, kind), kind, writer, school
+        )
+    return content
