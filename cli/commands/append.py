@@ -11,6 +11,7 @@ from cli.terminal import output
 from cli.terminal.options import (
     again_option,
     command,
+    confirm_option,
     home_option,
     left_option,
     offline_option,
@@ -40,6 +41,7 @@ from pledger.workspace.submit import typed_draft
 )
 @again_option
 @left_option
+@confirm_option
 @offline_option
 @home_option
 @passphrase_option
@@ -49,6 +51,7 @@ def append_command(
     pupil: str,
     again: bool,
     left: tuple[str, ...],
+    confirmed: tuple[str, ...],
     offline: bool,
     home: Path,
     passphrase_file: Path | None,
@@ -68,7 +71,7 @@ def append_command(
                 ", ".join(session.record_schema.kinds),
             )
         draft = typed_draft(session, kind.name, clean(pupil), cells, say("command line"))
-        confirmed = [PUPIL_LEFT] if draft.local_id in left else []
+        confirmed += (PUPIL_LEFT,) if draft.local_id in left else ()
         plan = make_plan(session, [draft], offline=offline, again=again, confirmed=confirmed)
         recording = refuse_plan(plan) if plan.problems else record_plan(session, plan, offline=offline)
     answer = answer_of(recording)

@@ -10,7 +10,7 @@ from typing import Any
 from ledger.rules import RULES
 from ledger.sentence import Sentence
 from pledger.base.system import as_typed
-from pledger.errors import WITHDRAWN, CellProblem, ExistingRecord
+from pledger.errors import LINE_DOUBTS, WITHDRAWN, CellProblem, ExistingRecord
 from pledger.i18n import say, translated, translated_under
 
 NOTHING_DIFFERS = Sentence("the record says this already: there is nothing to correct")
@@ -91,6 +91,8 @@ def todo_text(problem: CellProblem) -> str:
         return correction_command(problem) or say(NOTHING_DIFFERS)
     if problem.code == "pupil.left":
         return say("if you mean this pupil, add --left {local_id}", problem.value)
+    if problem.code in LINE_DOUBTS:
+        return say("to confirm, add --confirm {code}", problem.code)
     return advice_on(problem.code)
 
 

@@ -51,7 +51,7 @@ class Fact:
     fields: Mapping[str, Value]
     """The values as the kind's schema wants them. A day is a `datetime.date`, or its ISO text."""
     confirmed: Collection[str] = field(default=(), kw_only=True)
-    """Codes of the doubts that a person has answered with "it is right", such as ``pupil.left``."""
+    """Codes of the doubts that a person has answered with "it is right", such as ``line.surname``."""
 
 
 def fact_schemas(record_schema: RecordSchema) -> dict[str, dict[str, Any]]:
@@ -74,6 +74,7 @@ def draft_facts(facts: Sequence[Fact], writer: WriterContext) -> tuple[list[Draf
     """
     kinds = {name: kind for name, kind in writer.record_schema.kinds.items() if is_written_by_staff(kind)}
     by_kind, problems = dict[str, list[Draft]](), list[CellProblem]()
+    seen = dict[object, CheckedFields]()
     for number, fact in enumerate(facts, start=1):
         row = Row(number, {LOCAL_ID: str(fact.pupil)}, file=SOURCE)
         if not isinstance(fact.pupil, str):
@@ -83,7 +84,7 @@ def draft_facts(facts: Sequence[Fact], writer: WriterContext) -> tuple[list[Draf
             problems.append(row.problem("kind", text, "kind.unknown"))
         else:
             kind = kinds[fact.kind]
-            draft = draft_for_pupil(row, kind, _content_of(fact, kind, writer), writer)
+            draft = draft_for_pupil(row, kind, _content_of(fact, kind, writer, seen), writer)
             if isinstance(draft, Draft):
                 draft = draft._replace(confirmed=fact.confirmed) if fact.confirmed else draft
                 by_kind.setdefault(fact.kind, []).append(draft)
@@ -121,14 +122,14 @@ def type_faults(values: Mapping[str, Any], kind: Kind) -> dict[str, str]:
     }
 
 
-def _content_of(fact: Fact, kind: Kind, writer: WriterContext) -> CheckedFields:
-    """Check the fields of a fact, without the pupil. Results are cached in `WriterContext.seen`."""
+def _content_of(
+    fact: Fact, kind: Kind, writer: WriterContext, seen: dict[object, CheckedFields]
+) -> CheckedFields:
+    """Check the fields of a fact, without the pupil. Most facts repeat a content in ``seen``."""
     values, faults = exact_values(fact.fields)
     school = writer.school_of(fact.pupil)
-    key = SOURCE, kind.name, school, *values.items(), *faults.items()
-    content = writer.seen.get(key)
+    key = kind.name, school, *values.items(), *faults.items()
+    content = seen.get(key)
     if content is None:
-        content = writer.seen[key] = check_content(
-            values, faults | type_faults(values, kind), kind, writer, school
-        )
+        content = seen[key] = check_content(values, faults | type_faults(values, kind), kind, writer, school)
     return content

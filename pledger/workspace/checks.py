@@ -7,16 +7,18 @@ names the codes.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from typing import Any
 
 from ledger.sentence import Sentence
 from pledger.drafts.rows import LOCAL_ID, Draft
-from pledger.errors import CellProblem
+from pledger.drafts.wording import Finding, PupilNames, review_fields
+from pledger.errors import LINE_DOUBTS, CellProblem
 from pledger.workspace.session import Session
 
 PUPIL_LEFT = "pupil.left"
 FACT_WITHDRAWN = "fact.withdrawn"
-DOUBTS = frozenset({PUPIL_LEFT, FACT_WITHDRAWN})
+DOUBTS = frozenset({PUPIL_LEFT, FACT_WITHDRAWN, *LINE_DOUBTS})
 """The codes that can be confirmed."""
 
 _ALSO_FOR_DUPLICATES = ("alias", "enrolment", "notice", "reply", "transfer")
@@ -29,11 +31,32 @@ def is_confirmed(code: str, draft: Draft, confirmed: Collection[str]) -> bool:
     return code in DOUBTS and (code in confirmed or code in draft.confirmed)
 
 
+def line_reviewer(session: Session) -> Callable[[Mapping[str, Any]], list[Finding]]:
+    """Return a function that finds pupils' names and sensitive words in the fields of a record.
+
+    The function remembers its answers, because the rows of a list repeat the same few hundred texts.
+    """
+    names = PupilNames(pupil.name for pupil in session.register.pupils.values())
+    findings = dict[tuple[Any, ...], list[Finding]]()
+
+    def review(fields: Mapping[str, Any]) -> list[Finding]:
+        """Return the findings about the lines among ``fields``."""
+        key = tuple(item for item in fields.items() if isinstance(item[1], str))
+        if key not in findings:
+            findings[key] = review_fields(fields, names)
+        return findings[key]
+
+    return review
+
+
 def review_drafts(session: Session, drafts: Iterable[Draft]) -> Iterator[tuple[Draft, CellProblem]]:
     """Yield each problem and doubt that the class register raises against a draft."""
     pupils, kinds = session.register.pupils, session.record_schema.kinds
     unusual = {pupil.pseudonym: pupil for pupil in pupils.values() if pupil.alias_of or pupil.left}
+    review_lines = line_reviewer(session)
     for draft in drafts:
+        for finding in review_lines(draft.fields):
+            yield draft, draft.problem(finding.code, finding.message, finding.field)
         pupil = unusual.get(draft.pseudonym)
         if pupil and pupil.alias_of and draft.kind not in _ALSO_FOR_DUPLICATES:
             text = Sentence("enrolled twice: see {local_id}", pupil.alias_of)

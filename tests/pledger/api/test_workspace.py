@@ -9,6 +9,7 @@ import pickle
 from collections.abc import Callable
 from dataclasses import replace
 from datetime import date, datetime, timedelta
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -57,6 +58,10 @@ def refusal(clerk: Clerk, call: Callable[[], object]) -> list[tuple[int | None, 
     ]
     assert pickle.loads(pickle.dumps(rejected.value)).problems == rejected.value.problems
     return [(problem.index, problem.code, problem.field) for problem in rejected.value.problems]
+
+
+def award(title: str, *confirmed: str) -> Fact:
+    return Fact("p1", "contest_award", {"title": title, "date": date(2026, 11, 12)}, confirmed=confirmed)
 
 
 def marks_of(school: Workspace, pupil: str) -> dict[str, str]:
@@ -162,6 +167,31 @@ def test_a_refusal_names_every_bad_newcomer_and_enrols_none(school: Workspace, c
     assert [record.pupil for record in result.records] == ["n1", "n1", "n2", "n2", "p9", "p9"]
 
 
+def test_a_doubtful_title_is_refused_until_its_own_code_is_confirmed(school: Workspace, clerk: Clerk) -> None:
+    """A pupil's name cannot be confirmed. A correction is no way around, and commands check the same."""
+    name, surname, sensitive = "Dev Quill's prize", "The Thistle Cup", "Paralympic swimming"
+    awards = award(name, "line.pupil_name"), award(surname, "line.sensitive"), award(sensitive)
+    assert refusal(clerk, lambda: school.append(*awards)) == [
+        (0, "line.pupil_name", "title"),
+        (1, "line.surname", "title"),
+        (2, "line.sensitive", "title"),
+    ]
+    [cup] = school.append(award(surname, "line.surname")).records
+    assert cup.fields == {"title": surname, "date": "2026-11-12"}
+    for text, code in ((name, "line.pupil_name"), (sensitive, "line.sensitive")):
+        correct = partial(school.correct, cup.id, {"category": text}, reason="court")
+        assert refusal(clerk, partial(correct, confirmed=["line.pupil_name"])) == [(None, code, "category")]
+    [cup] = correct(confirmed=["line.sensitive"]).records
+    [cup] = school.correct(cup.id, {"category": None}, reason="court").records
+    assert "category" not in cup.fields
+    for typed in (
+        ("append", "contest_award", "--pupil", "p2", f"title={sensitive}", "date=2026-11-12", "--offline"),
+        ("correct", cup.id, f"result={sensitive}", "--yes", "--offline"),
+    ):
+        assert "add --confirm line.sensitive" in clerk.type(*typed, code=4).stderr
+        assert clerk.ask(*typed, "--confirm", "line.sensitive")["waiting"] == 1
+
+
 def test_a_mark_is_corrected_and_withdrawn_and_returns_only_if_confirmed(
     school: Workspace, clerk: Clerk
 ) -> None:
@@ -237,7 +267,7 @@ def test_the_portfolio_has_the_results_of_others_as_far_as_the_grant_allows(
 ) -> None:
     """The family sees each reader."""
     rights: dict[str, dict[str, Any]] = {
-        "examiner": {"role": "examiner", "unit": "exams", "is_issuer": True},
+        "examiner": {"unit": "exams", "is_issuer": True},
         "teacher": {"kinds": ("enrolment",)},
         "stranger": {"unit": "school-2"},
     }
@@ -250,26 +280,25 @@ def test_the_portfolio_has_the_results_of_others_as_far_as_the_grant_allows(
         with at_work(other) as session:
             session.save_register(session.register.knowing(clerk.register().pupils.values()))
     school.append(mark("p1"), mark("p2"))
-    programs["examiner"].append(mark("p1", "9", "Physics", term="year", result_type="exam"))
+    programs["examiner"].append(award("Regional Maths Challenge"))
     [family] = slips_of(clerk, "p1")
     read = {(record.kind, record.issuer, record.signed_by) for record in school.portfolio("p1")}
     own = {(kind, None, school.key) for kind in ("notice", "enrolment", "subject_result")}
-    assert read == {*own, ("subject_result", "exams", programs["examiner"].key)}
+    assert read == {*own, ("contest_award", "exams", programs["examiner"].key)}
     assert [record.issuer for record in programs["examiner"].portfolio("p1")] == ["exams"]
     assert [record.kind for record in programs["teacher"].portfolio("p1")] == ["enrolment"]
     for name, pupil in (("stranger", "p1"), ("examiner", "p2")):
         with pytest.raises(Rejected, match=r"node\.unreadable"):
             programs[name].portfolio(pupil)
-    seen = json.dumps(family.open().ask("see"), default=bytes.hex)
-    readers = {
-        name
-        for name, program in {**programs, "clerk": school}.items()
-        if f'"requester": "{program.key}"' in seen
+    looks = {(look["school"], *look["kinds"]) for look in family.open().ask("see")["looks"]}
+    assert looks == {
+        ("school-1", "contest_award", "enrolment", "notice", "subject_result"),
+        ("school-1", "enrolment"),
+        ("exams", "contest_award"),
     }
-    assert readers == {"clerk", "examiner", "teacher"}
     assert refusal(clerk, lambda: school.portfolio("nobody")) == [(None, "pupil.unknown", "pupil")]
     join(clerk, "p1", "p2")
-    assert sum(record.kind == "subject_result" for record in school.portfolio("p1")) == 3
+    assert sum(record.kind == "subject_result" for record in school.portfolio("p1")) == 2
 
 
 def test_a_familys_refusal_arrives_as_news_and_as_a_code(school: Workspace, clerk: Clerk) -> None:
