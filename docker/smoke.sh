@@ -72,31 +72,41 @@ pledger() {
         --env PLEDGER_ROOT_PASSPHRASE="the root keys of the smoke test" --env HOME="$work" --volume "$work:$work" --workdir "$work" $PLEDGER_IMAGE "$@"
 }
 
+# field NAME: a text in the JSON that a command has printed
+field() { grep -o "\"$1\": \"[^\"]*\"" | head -1 | cut -d'"' -f4; }
+
+# make_agency NAME COMMAND...: runs `init` or `join`. The containers stand in one of the engine's private networks
+make_agency() {
+    local name=$1
+    shift
+    pledger --json "$@" --agency "$name" --url "http://$name:8700" --listen 0.0.0.0:8700 --dir "agencies/$name" \
+        --node-passphrase-file secret/passphrase --network 10.0.0.0/8 --network 172.16.0.0/12 --network 192.168.0.0/16
+    sed -i 's/^metrics = ""/metrics = "0.0.0.0:9700"/' "$work/agencies/$name/node.toml"
+}
+
 found_ledger() {
     mkdir -p "$work/agencies" "$work/agencies/secret" "$work/secret"
     printf 'a passphrase for the smoke test\n' | tee "$work/secret/passphrase" >"$work/agencies/secret/passphrase"
     chown -R 10001 "$work"
-    for name in "${agencies[@]}"; do
-        pledger agency new "$name" --title "Agency $name" --ledger smoke --url "http://$name:8700" --listen 0.0.0.0:8700 --dir "agencies/$name" >/dev/null
-        sed -i 's/^metrics = ""/metrics = "0.0.0.0:9700"/' "$work/agencies/$name/node.toml"
-    done
-    pledger roster draft agencies/{district,sport,centre}/agency.json -o roster.json >/dev/null
-    for name in "${agencies[@]}"; do pledger roster sign roster.json --dir "agencies/$name" -o "$name.sig" >/dev/null; done
-    for name in "${agencies[@]}"; do
-        peers=()
-        for other in "${agencies[@]}"; do [ "$other" = "$name" ] || peers+=(--peer "$other=http://$other:8700"); done
-        pledger roster finish roster.json {district,sport,centre}.sig --dir "agencies/$name" "${peers[@]}" >/dev/null
-    done
-    ledger=$(sha256sum "$work/roster.json" | cut -c1-64)
+    ledger=$(make_agency district init --ledger smoke --record-schema russia --no-school | field ledger_id)
+    compose up --detach district >/dev/null 2>&1 || compose up --detach district
+    until_true 60 "district does not sequence" sequences district
+    local invitation codes=() network  # where `pledger` runs: the nodes know each other by name only there
+    network=$(docker network ls --format '{{.Name}}' | grep '^pledger-smoke')
+    invitation=$(pledger --json invite --dir agencies/district | field invitation)
+    for name in sport centre; do codes+=("$(make_agency "$name" join "$invitation" | field check_code)"); done
+    pledger admit "${codes[@]}" --yes --dir agencies/district >/dev/null 2>"$work/last" || { cat "$work/last" >&2; fail "admit"; }
+    for name in sport centre; do pledger join --wait --yes --dir "agencies/$name" >/dev/null 2>"$work/last" || { cat "$work/last" >&2; fail "join"; }; done
 }
 
 url() { echo "http://127.0.0.1:${port[$1]}"; }
 sequences() { pledger --json node status --url "$(url "$1")" | grep -q '"is_sequencing": true'; }
 
 enrol_class() {
-    key=$(pledger --json staff key --node "$(url district)" --ledger "$ledger" --school school-1 --home clerk | grep -o '"key": "[0-9a-f]*"' | cut -d'"' -f4)
-    pledger staff grant "$key" --role clerk --school school-1 --title "School 1" --kinds all --from 2026-09-01 --until 2027-08-31 \
-        --agency-dir agencies/district --node "$(url district)" >/dev/null
+    invitation=$(pledger --json invite --url "$(url district)" --dir agencies/district | field invitation)
+    code=$(pledger --json join "$invitation" --school school-1 --home clerk | field check_code)
+    pledger admit "$code" --role clerk --title "School 1" --until "$(date -d '+1 year' +%F)" --yes \
+        --dir agencies/district --node "$(url district)" >/dev/null
     cp cli/samples/roster.csv "$work/roster.csv"
     echo "what is recorded, and why" >"$work/notice.txt"
     pledger import roster.csv --notice-file notice.txt --shown-on 2026-09-01 --yes --home clerk >/dev/null

@@ -19,6 +19,7 @@ from cli.terminal import output
 from cli.terminal.agency_prompts import (
     NODE_KEYS,
     check_registrars,
+    node_passphrase,
     passphrase_for,
     registrar_option,
     registrar_options,
@@ -40,10 +41,11 @@ from cli.terminal.options import (
 from cli.terminal.prompts import ask_new_passphrase, take_passphrase
 from ledger.governance.events import Card
 from ledger.origin import Place
-from node.admin.agency import PUBLIC_FILE, apply_agency, plan_agency, public_value
+from node.admin.agency import PUBLIC_FILE, apply_agency, check_new_key_file, plan_agency, public_value
 from node.admin.cards import CardChanges, apply_card, plan_card, post_entry_file, read_card_draft, sign_card
 from node.admin.keys import REGISTRAR, ROTATED, apply_passphrase_change, plan_passphrase_change
 from node.directory.config import load_config
+from node.directory.stored_passphrase import read_stored_passphrase, store_passphrase
 from pledger.base.files import PUBLIC_MODE, replace_file
 from pledger.base.keyfile import (
     read_passphrase,
@@ -82,6 +84,8 @@ def new(
     root_passphrase_file: Path | None,
 ) -> None:
     """Make an agency: its directory, its configuration, the node's keys and the root key."""
+    if root_key_file is not None:
+        check_new_key_file(root_key_file)
     plan = plan_agency(
         directory,
         ledger=ledger,
@@ -96,7 +100,7 @@ def new(
     made = apply_agency(plan, passphrase, root_passphrase)
     is_on_server = made.is_root_key_on_server
     output.show(
-        public_value(made.public, url) | {"directory": str(directory), "is_root_key_on_server": is_on_server},
+        public_value(made.public) | {"directory": str(directory), "is_root_key_on_server": is_on_server},
         f"made agency {agency} in {directory}",
         f"  the root key is {plan.root_key_file}: keep it and its passphrase away from the server, "
         "in two copies",
@@ -130,16 +134,24 @@ def passphrase(
     A copy of the keys that was made before opens with the old passphrase.
     """
     plan = plan_passphrase_change(directory, files)
-    old = take_passphrase(passphrase_file, f"the keys in {plan.paths[0]}", is_root=plan.is_root)
+    if files:
+        old = take_passphrase(passphrase_file, f"the keys in {plan.paths[0]}", is_root=plan.is_root)
+    else:
+        old = node_passphrase(directory, passphrase_file)
     if new_passphrase_file is None and not output.is_attended():
         raise Usage("no new passphrase, and no terminal to ask for it: give --new-passphrase-file FILE")
     new = read_passphrase({}, new_passphrase_file) or ask_new_passphrase("New passphrase")
     changed = apply_passphrase_change(plan, old, new)
+    is_stored = not files and read_stored_passphrase(directory) is not None
+    if is_stored:
+        store_passphrase(directory, new)
     output.show(
         {"changed": list(map(str, changed))},
         *(f"changed {path}" for path in changed),
         "  next: replace the other copies of this file"
         if plan.is_root
+        else "  next: make a backup"
+        if is_stored
         else "  next: write it into /etc/pledger/AGENCY.passphrase, restart the service, make a backup",
     )
 
@@ -179,7 +191,9 @@ def card(
     """
     config = load_config(directory)
     plan = plan_card(config, CardChanges(rotate=rotate, add=add, drop=drop, void_from=void_from, urls=urls))
-    replace_file(target, apply_card(plan, passphrase_for(plan.rotation, passphrase_file)), mode=PUBLIC_MODE)
+    replace_file(
+        target, apply_card(plan, passphrase_for(plan.rotation, directory, passphrase_file)), mode=PUBLIC_MODE
+    )
     following = plan.draft.card
     ours = ", ".join(sorted(set(rotate) - {REGISTRAR}))
     output.show(

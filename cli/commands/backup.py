@@ -18,7 +18,7 @@ from pathlib import Path
 import click
 
 from cli.terminal import output
-from cli.terminal.agency_prompts import NODE_KEYS, unlock_root_key
+from cli.terminal.agency_prompts import NODE_KEYS, node_passphrase, unlock_root_key
 from cli.terminal.options import (
     ADDRESS,
     EXISTING_FILE,
@@ -72,7 +72,7 @@ def backup_node(directory: Path, folder: Path, keys: Path, passphrase_file: Path
     config, time = load_config(directory), now()
     if not folder.is_dir():
         raise Usage("{folder} is not a folder: is the disk for backups mounted?", folder)
-    passphrase = take_passphrase(passphrase_file, f"the node of {config.agency}")
+    passphrase = node_passphrase(directory, passphrase_file)
     target = folder / f"{config.agency}-{time:%Y-%m-%d-%H%M%S}{SUFFIX}"
     back_up(config, passphrase, target, keys, int(time.timestamp()))
     size, remarks = target.stat().st_size, warnings(config, (folder, keys))
@@ -137,7 +137,7 @@ def restore_node(
     check_stopped(directory)
     root = None if root_key is None else unlock_root_key(root_key, root_passphrase_file)
     if file is not None and keys is not None:
-        passphrase = take_passphrase(passphrase_file, NODE_KEYS)
+        passphrase = node_passphrase(directory, passphrase_file)
         made, said = _unpack(file, keys, directory, root, passphrase, yes=yes)
         if root is None:
             output.show(
@@ -187,7 +187,7 @@ def _renew_keys(
     suffix = plan.suffix
     question = f"Make new keys for {config.agency}? The old files in {directory} are renamed to ...{suffix}."
     check_wanted(question, yes=yes)
-    passphrase = take_passphrase(passphrase_file, NODE_KEYS, is_new=True)
+    passphrase = node_passphrase(directory, passphrase_file, is_new=True)
     is_whole = apply_renewal(plan, passphrase, now())
     origin = continue_log(config, KEYS_LOST, root, passphrase, now, is_whole=is_whole)
     return origin, [

@@ -344,11 +344,12 @@ def _found_ledger(run: DemoRun) -> str:
     return ledger_id
 
 
-def _make_clerk(run: DemoRun, ledger_id: str, agency: str, home: str) -> None:
+def _make_clerk(run: DemoRun, agency: str, home: str) -> None:
     """Create a clerk's workspace with a new key, and give the key the right to write records."""
-    url, code = run.urls[agency], run.country.schools[agency].unit
+    code = run.country.schools[agency].unit
     unit = f"--school {code}" if agency == "district" else f"--issuer {code}"
-    workspace = run.pledger(f"staff key --node {url} --ledger {ledger_id} {unit} --home {home}")
+    invitation = run.pledger(f"invite --dir {agency}")["invitation"]
+    workspace = run.pledger(f"join {invitation} {unit} --home {home}")
     terms = f"--role clerk {unit} --kinds all --from 2026-09-01 --until 2027-08-31"
     about = asdict(run.country.schools[agency].about)
     names = " ".join(f"--{option} {shlex.quote(text)}" for option, text in about.items())
@@ -358,7 +359,7 @@ def _make_clerk(run: DemoRun, ledger_id: str, agency: str, home: str) -> None:
 def _record_lists(run: DemoRun, ledger_id: str, agency: str) -> int:
     """Let a clerk enrol a class and import lists. Return the number of new records."""
     home = f"{agency}-clerk"
-    _make_clerk(run, ledger_id, agency, home)
+    _make_clerk(run, agency, home)
     folder, names = run.country.folder, run.country.schools[agency].samples
     class_list, *lists = [shlex.quote(str(folder / f"{name}.csv")) for name in names]
     notice = "--notice-file notice.txt --shown-on 2026-09-01"
@@ -412,7 +413,7 @@ def _fork_and_repair(run: DemoRun, ledger_id: str) -> dict[str, Any]:
     shutil.rmtree(data)
     system.move(backup, data)
     run.start_nodes("district", alone=True)
-    _make_clerk(run, ledger_id, "district", "district-clerk-2")
+    _make_clerk(run, "district", "district-clerk-2")
     run.tell("district: restored from the backup and forced to go on: its log forks")
     run.start_nodes("sport", "centre")
 

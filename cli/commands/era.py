@@ -123,7 +123,7 @@ def plan(
         foreseen = preview_era(config, decision, now())
     else:
         planned = plan_era(config, decision, now())
-        draft = apply_era(planned, passphrase_for(planned.rotation, passphrase_file))
+        draft = apply_era(planned, passphrase_for(planned.rotation, config.directory, passphrase_file))
         replace_file(target, draft, mode=PUBLIC_MODE)
         foreseen = planned.era
     registrars = [key.hex() for key in planned_card(foreseen).registrar_keys]
@@ -276,7 +276,9 @@ def _confirm_and_sign(
     question = f"Open a new era of {config.agency}'s log? It cannot be taken back."
     check_wanted(question, *_describe_plan(preview_era(config, decision, now())), yes=yes)
     planned = plan_era(config, decision, now())
-    entry = sign_opening(apply_era(planned, passphrase_for(planned.rotation, passphrase_file)), root)
+    entry = sign_opening(
+        apply_era(planned, passphrase_for(planned.rotation, config.directory, passphrase_file)), root
+    )
     return entry, _describe_plan(planned.era) if yes else []
 
 

@@ -1,9 +1,7 @@
-"""Drafts, signs and finishes rosters. The first roster founds a ledger.
+"""``pledger roster``: drafts, signs and installs rosters by files, where ``init`` and ``admit`` do not do.
 
-Each later version changes which agencies take part, or what may be recorded. The agencies exchange small
-public files: the ``agency.json`` of each agency, the draft, and a signature from each agency. A later version
-is drafted from the newest version in an agency's directory. ``ledger.governance.roster`` says how many
-agencies have to sign. One node stores the finished version, and the other nodes copy it from there.
+That is: for a root key on a machine without a network, for a ledger that several agencies found together, and
+for all changes but new agencies. ``ledger.governance.roster`` says how many agencies have to sign.
 """
 
 from __future__ import annotations
@@ -30,18 +28,22 @@ from cli.terminal.options import (
     directory_option,
     group,
     now,
+    overrule_option,
+    root_key_option,
     root_passphrase_option,
 )
 from cli.terminal.prompts import take_passphrase
-from ledger.days import day_number, day_of
-from ledger.governance.differences import Difference, differences
+from cli.terminal.roster_text import describe_changes, last_write_text, show_ballot
+from ledger.days import day_number
+from ledger.governance.differences import differences
 from ledger.governance.roster import (
     Roster,
     check_usable,
 )
 from ledger.origin import Origin, is_era
 from ledger.records.record_types import Kind
-from ledger.records.retention import NOTICE_DAYS, shortenings
+from ledger.tlog.note import NOTE_BYTES_MAX
+from node.admin.admission import cast_votes, look_at_votes
 from node.admin.agency import read_public_files
 from node.admin.keys import ROOT_KEY_FILE, make_recovery_key, read_recovery_key
 from node.admin.roster_drafts import (
@@ -63,14 +65,12 @@ from node.admin.roster_votes import (
     voters_of,
 )
 from node.directory.config import load_config
+from node.directory.networks import closed_peers
 from node.directory.rosters import load_rosters
-from pledger.base.files import PUBLIC_MODE, replace_file
+from pledger.base.files import PUBLIC_MODE, read_file, replace_file
 from pledger.base.keyfile import read_passphrase
 from pledger.errors import Usage
 
-root_key_option = click.option(
-    "--root-key", "root_key_file", type=EXISTING_FILE, help="The root key's file; otherwise that of --dir."
-)
 recovery_passphrase_option = click.option(
     "--passphrase-file",
     type=FILE,
@@ -158,7 +158,7 @@ def draft(
         _roster_value(previous, roster) | _votes_value(before, roster),
         f"drafted {target}: ledger {roster.ledger}, version {roster.version}, "
         f"{len(roster.agencies)} agencies, {len(roster.record_schema.kinds)} kinds of record",
-        *(_describe_changes(previous, roster) if previous else [f"  ledger id {roster.hash.hex()}"]),
+        *(describe_changes(previous, roster) if previous else [f"  ledger id {roster.hash.hex()}"]),
         f"  {_describe_votes(before, roster)}",
         f"  next: each of them types pledger roster sign {target} --dir AGENCY -o AGENCY.sig",
     )
@@ -200,6 +200,7 @@ def recovery_key_command(
 )
 @previous_option
 @shorten_option
+@overrule_option
 @root_key_option
 @directory_option
 @recovery_passphrase_option
@@ -210,6 +211,7 @@ def sign(
     recovery_key_file: Path | None,
     previous_file: Path | None,
     may_shorten: bool,
+    may_overrule: bool,
     root_key_file: Path | None,
     directory: Path,
     passphrase_file: Path | None,
@@ -231,11 +233,12 @@ def sign(
         passphrase = take_passphrase(
             passphrase_file or root_passphrase_file, f"the recovery key in {recovery_key_file}", is_root=True
         )
-        vote = vote_with_recovery_key(roster, read_recovery_key(recovery_key_file, passphrase))
+        key = read_recovery_key(recovery_key_file, passphrase)
+        vote = vote_with_recovery_key(roster, key, recovery_key_file, may_overrule=may_overrule)
     else:
         config = load_config(directory)
         root = unlock_root_key(root_key_file or directory / ROOT_KEY_FILE, root_passphrase_file)
-        vote = vote_as_agency(roster, str(roster_file), config, root)
+        vote = vote_as_agency(roster, str(roster_file), config, root, may_overrule=may_overrule)
     replace_file(target, vote.signed_note, mode=PUBLIC_MODE)
     remarks = [
         f"not compared: {name} ends at size {size}, of which there is no copy here"
@@ -245,21 +248,38 @@ def sign(
         _roster_value(previous, roster) | {"signature": str(target), "unchecked": remarks},
         f"signed version {roster.version} for {vote.voter}: {target}",
         *_describe_keys(roster),
-        *(_describe_changes(previous, roster) if previous else [_kinds_table(roster)]),
+        *(describe_changes(previous, roster) if previous else [_kinds_table(roster)]),
         *(f"  {remark}" for remark in remarks),
-        "  next: if all this is agreed, send the signature to the other agencies, else delete it; with "
-        "enough signatures pledger roster finish takes them",
+        "  next: if all this is agreed, hand the signature in (pledger roster post; for a first roster "
+        "pledger roster finish); else delete it",
     )
+
+
+@command("post", "pledger roster post roster-2.json district.sig")
+@click.argument("roster_file", type=EXISTING_FILE)
+@click.argument("signatures", nargs=-1, required=True, type=EXISTING_FILE)
+@directory_option
+def post(roster_file: Path, signatures: Sequence[Path], directory: Path) -> None:
+    """Hand votes for the next roster to the agency's node, which collects the others."""
+    config = load_config(directory)
+    notes = [read_file(path, bytes_max=NOTE_BYTES_MAX) for path in signatures]
+    show_ballot(cast_votes(config, look_at_votes(config, read_roster(roster_file)).ballot, notes))
 
 
 @command(
     "finish",
-    "pledger roster finish roster.json a.sig b.sig c.sig --dir a --peer b=http://10.0.0.8:8700",
+    "pledger roster finish roster.json a.sig b.sig c.sig --dir a",
     "pledger roster finish roster-2.json a.sig b.sig --dir d --from http://10.0.0.7:8700 --ledger 3f9c...",
 )
 @click.argument("roster_file", type=EXISTING_FILE)
 @click.argument("signatures", nargs=-1, required=True, type=EXISTING_FILE)
-@click.option("--peer", "peers", multiple=True, metavar="AGENCY=URL", help="Where another agency's node is.")
+@click.option(
+    "--peer",
+    "peers",
+    multiple=True,
+    metavar="AGENCY=URL",
+    help="Another address than the roster's, or a folder.",
+)
 @click.option(
     "--from",
     "place",
@@ -296,6 +316,12 @@ def finish(
     key_file = root_key_file or directory / ROOT_KEY_FILE
     root = unlock_root_key(key_file, root_passphrase_file) if plan.is_new else None
     apply_install(plan, root, addresses, now())
+    for name, url in closed_peers(load_config(directory), roster).items():
+        output.remark(
+            f"warning: {name} is at {url}, a private address: add its network to networks in node.toml"
+        )
+    if addresses and not plan.is_new:
+        output.remark("the node reads new addresses of --peer when it is started again")
     output.show(
         {
             "ledger_id": plan.ledger_id.hex(),
@@ -315,7 +341,7 @@ def show(roster_file: Path, previous_file: Path | None, directory: Path) -> None
     """Show a roster: its agencies, what may be recorded, and all that differs from the version before."""
     roster = read_roster(roster_file)
     previous = find_previous(roster, previous_file, directory)
-    changes = _describe_changes(previous, roster) if previous else []
+    changes = describe_changes(previous, roster) if previous else []
     if previous is None and roster.version > 1:
         changes = [f"not compared with version {roster.version - 1}: add --previous FILE, or --dir AGENCY"]
     output.show(
@@ -334,49 +360,11 @@ COMMANDS = [
         draft,
         recovery_key_command,
         sign,
+        post,
         finish,
         show,
     ),
 ]
-
-
-def _describe_changes(previous: Roster, roster: Roster) -> list[str]:
-    """Return a line for each difference from the version before, and then what the gravest of them mean."""
-    lines = [f"differences from version {previous.version}:"]
-    lines += [f"  {_difference_text(difference)}" for difference in differences(previous, roster)]
-    lines += [f"{name} joins" for name in roster.agencies if name not in previous.agencies]
-    lines += [
-        f"{name} is renamed: families will read {title} instead of {previous.titles[name]}"
-        for name, title in roster.titles.items()
-        if previous.titles.get(name, title) != title
-    ]
-    for name, end in roster.final_heads.items():
-        what = "gets a new root key" if name in roster.agencies else "leaves"
-        lines.append(f"{name} {what}; its log ends at size {end.head.size}, root {end.head.root.hex()}")
-    if roster.recovery_key not in (None, previous.recovery_key):
-        lines.append("a new recovery key: an agency that holds it can sign the next version alone")
-    if roster.last_write_day not in (None, previous.last_write_day):
-        lines.append(_last_write_text(roster))
-    lines += [
-        f"shorter retention: {change.kind} is kept {change.months_after} months instead of "
-        f"{change.months_before}; each node destroys older records {NOTICE_DAYS} days after it sees this"
-        for change in shortenings(previous.record_schema, roster.record_schema)
-    ]
-    return lines
-
-
-def _difference_text(difference: Difference) -> str:
-    if difference.before is None:
-        return f"{difference.path}: added {difference.after}"
-    if difference.after is None:
-        return f"{difference.path}: removed {difference.before}"
-    return f"{difference.path}: {difference.before} -> {difference.after}"
-
-
-def _last_write_text(roster: Roster) -> str:
-    if roster.last_write_day is None or roster.last_write_day > day_number(datetime.date.max):
-        return "no last day for writing"
-    return f"staff may write until {day_of(roster.last_write_day)}"
 
 
 def _describe_votes(before: Sequence[Roster], roster: Roster) -> str:
@@ -401,9 +389,8 @@ def _next_steps(plan: InstallPlan, directory: Path) -> list[str]:
             "  print the ledger id where people can compare it: auditors need nothing else",
         ]
     return [
-        f"{plan.config.agency} has version {plan.roster.version}; from here it reaches the other agencies",
+        f"{plan.config.agency} has version {plan.roster.version}; its node takes it up and spreads it",
         ledger_id,
-        f"  next: start the node again (pledger node run --dir {directory})",
     ]
 
 
@@ -411,7 +398,7 @@ def _describe_keys(roster: Roster) -> list[Part]:
     """Return the keys that may sign the next version, which every signer should compare, and the last day."""
     rows = [[name, roster.titles[name], key.hex()] for name, key in roster.agencies.items()]
     recovery = [] if roster.recovery_key is None else [f"recovery key {roster.recovery_key.hex()}"]
-    return [Table(columns=["agency", "title", "root key"], rows=rows), *recovery, _last_write_text(roster)]
+    return [Table(columns=["agency", "title", "root key"], rows=rows), *recovery, last_write_text(roster)]
 
 
 def _kinds_table(roster: Roster) -> Table:

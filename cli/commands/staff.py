@@ -1,4 +1,4 @@
-"""``pledger staff``: makes a staff key and workspace, and signs and lists grants and revocations.
+"""``pledger staff``: signs and lists grants and revocations.
 
 ``pledger staff backup`` and ``restore``: save the workspace in a file, and put it back.
 
@@ -23,9 +23,7 @@ from __future__ import annotations
 import csv
 import datetime
 import io
-import os
 from collections.abc import Sequence
-from contextlib import ExitStack
 from dataclasses import asdict, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -44,6 +42,7 @@ from cli.terminal.options import (
     Decorated,
     about_options,
     command,
+    default_directory,
     group,
     home_option,
     now,
@@ -64,80 +63,18 @@ from pledger.i18n import headings, say, say_word, translated
 from pledger.workspace.backup import make_backup
 from pledger.workspace.lost_key import SuspectEntries, find_suspect_entries
 from pledger.workspace.outbox import count_unsent
-from pledger.workspace.public_log import authority_at, checked_node
+from pledger.workspace.public_log import authority_at
 from pledger.workspace.put_back import Restorer
 from pledger.workspace.session import Session
 from pledger.workspace.settings import (
     Settings,
     WorkspaceFolder,
-    check_no_workspace,
-    connect_workspace,
-    make_workspace,
     open_workspace,
     put_aside,
 )
 
 if TYPE_CHECKING:
     from node.admin.grants import AgencyDirectory, SentEntry
-
-
-@command(
-    "key",
-    "pledger staff key --node http://127.0.0.1:8101 --ledger LEDGER-ID --school school-12",
-    "pledger staff key --agency district --ledger LEDGER-ID --school school-12   (without a network)",
-)
-@click.option("--node", "url", metavar="URL", help="The agency's node; its roster and keys are checked.")
-@click.option("--agency", metavar="ID", help="Instead of --node, when there is no network: connect later.")
-@click.option("--ledger", "ledger_id", type=HEX32, required=True, help="The ledger id.")
-@unit_options
-@home_option
-@passphrase_option
-def key_command(
-    url: str | None,
-    agency: str | None,
-    ledger_id: bytes,
-    school: str | None,
-    issuer: str | None,
-    home: Path,
-    passphrase_file: Path | None,
-) -> None:
-    """Make a staff key and workspace.
-
-    The secret key stays in the workspace under your passphrase; give the public key that is printed to the
-    registrar, who grants it a role.
-    """
-    if (url is None) == (agency is None):
-        raise Usage("give either --node URL or, without a network, --agency ID")
-    check_no_workspace(home)
-    warn_of_cloud(home)
-    unit, is_issuer = unit_of(school, issuer)
-    if url is None:
-        settings = Settings(ledger_id=ledger_id.hex(), agency=str(agency), unit=unit, is_issuer=is_issuer)
-        workspace = _make_new_workspace(home, settings, passphrase_file)
-    else:
-        with ExitStack() as stack:
-            with output.progress() as progress:  # ends before the question, which the bar would hide
-                node = stack.enter_context(checked_node(url, ledger_id, progress))
-            name = node.target.agency
-            settings = Settings(ledger_id=ledger_id.hex(), agency=name, unit=unit, is_issuer=is_issuer)
-            workspace = _make_new_workspace(home, settings, passphrase_file)
-            workspace = connect_workspace(workspace, node.source, node.target, node.versions)
-    _show_workspace(workspace)
-
-
-@command("connect", "pledger staff connect --node http://127.0.0.1:8101")
-@click.option("--node", "url", metavar="URL", required=True, help="The agency's node.")
-@home_option
-def connect_command(url: str, home: Path) -> None:
-    """Connect the workspace to the agency's node, or fetch its new keys and roster."""
-    workspace = open_workspace(home)
-    with (
-        workspace.locked(),
-        output.progress() as progress,
-        checked_node(url, workspace.ledger_id, progress) as node,
-    ):
-        workspace = connect_workspace(workspace, node.source, node.target, node.versions)
-    _show_workspace(workspace)
 
 
 @command("list", "pledger staff list", "pledger staff list --agency-dir district")
@@ -162,7 +99,7 @@ def list_command(agency_dir: Path | None, url: str | None, home: Path) -> None:
         {"agency": target.agency, "staff": [dict(zip(columns, row, strict=True)) for row in rows]},
         Table(columns=headings(["key", "valid_from", *columns[2:]]), rows=table_rows)
         if rows
-        else say("{agency} has not granted any keys yet: pledger staff grant --help", target.agency),
+        else say("{agency} has not granted any keys yet: pledger invite", target.agency),
     )
 
 
@@ -212,34 +149,6 @@ def restore_command(
     output.show(asdict(result) | {"damaged": result.damaged and str(result.damaged)}, *result.lines())
 
 
-def _make_new_workspace(home: Path, settings: Settings, passphrase_file: Path | None) -> WorkspaceFolder:
-    passphrase = take_passphrase(passphrase_file, say("the new staff key in {home}", home), is_new=True)
-    return make_workspace(home, settings, passphrase, os.urandom)
-
-
-def _show_workspace(workspace: WorkspaceFolder) -> None:
-    """Print a workspace's public key, agency, school, node address and folder, and the user's next step."""
-    settings, key = workspace.settings, workspace.public_key().hex()
-    value: dict[str, Any] = {
-        "key": key,
-        "home": str(workspace.home),
-        "ledger_id": settings.ledger_id,
-        "agency": settings.agency,
-        "unit": settings.unit,
-        "node": settings.url or None,
-    }
-    output.show(
-        value,
-        say("key     {key}", key),
-        say("agency  {agency}, school or issuer {unit}", settings.agency, settings.unit),
-        say("node    {node}", settings.url or say("not connected")),
-        say("home    {home}", workspace.home),
-        say("Next: have the registrar grant this key (pledger staff grant), then enrol a class.")
-        if settings.url
-        else say("Next: with a network, pledger staff connect --node URL."),
-    )
-
-
 def _grant_rows(authority: Authority, key: bytes) -> list[list[object]]:
     revoked = authority.revoked.get(key)
     return [
@@ -266,7 +175,7 @@ def agency_options(function: Decorated) -> Decorated:
     directory = click.Path(path_type=Path, file_okay=False, exists=True)
     for option in (
         click.option("--node", "url", metavar="URL", help="The node, if not at the URL in node.toml."),
-        click.option("--agency-dir", type=directory, required=True, help="The agency directory."),
+        click.option("--agency-dir", type=directory, default=default_directory, help="The agency directory."),
     ):
         function = option(function)
     return function
@@ -380,7 +289,9 @@ def revoke_command(
 
 
 def _unlock_registrar(agency: AgencyDirectory, passphrase_file: Path | None) -> SigningKey:
-    return agency.unlock(take_passphrase(passphrase_file, say("the registrar key in {path}", agency.path)))
+    from cli.terminal.agency_prompts import node_passphrase
+
+    return agency.unlock(node_passphrase(agency.path, passphrase_file))
 
 
 def _show_sent(sent: SentEntry, value: dict[str, Any], line: str) -> None:
@@ -477,15 +388,14 @@ def _find_entries_of(workspace: WorkspaceFolder, lost: bytes, since: datetime.da
 def _steps_after_loss(settings: Settings, key: str, suspect: str) -> Sequence[tuple[str, str, str]]:
     """Return the steps after the loss of a staff key: who acts, the task, and the command to type."""
     unit = f"{'--issuer' if settings.is_issuer else '--school'} {settings.unit}"
-    node = f"--node {settings.url or 'URL'} --ledger {settings.ledger_id} {unit}"
     return (
         (
             "registrar",
             say("revokes the key at once"),
             f"pledger staff revoke {key} --suspect-from {suspect or 'ERA:INDEX'} --agency-dir DIR",
         ),
-        ("you", say("make a new key, on a clean computer"), f"pledger staff key {node}"),
-        ("registrar", say("grants the new key"), f"pledger staff grant NEWKEY --role ROLE {unit} ..."),
+        ("you", say("make a new key, on a clean computer"), f"pledger join INVITATION {unit}"),
+        ("registrar", say("grants the new key"), "pledger admit CODE"),
         (
             "colleague",
             say(
@@ -574,9 +484,7 @@ def _state(count: int, before: int) -> Sentence:
 COMMANDS = [
     group(
         "staff",
-        "Staff keys: make one, grant and revoke, list; what to do when one is lost.",
-        key_command,
-        connect_command,
+        "Staff keys: grant and revoke, list; what to do when one is lost.",
         backup_command,
         restore_command,
         grant_command,

@@ -13,6 +13,7 @@ from cli.terminal.options import HEX32
 from cli.terminal.prompts import check_wanted, take_passphrase
 from ledger.governance.events import Card
 from node.admin.keys import RootKey, Rotation, check_root_key_file, read_root_key
+from node.directory.stored_passphrase import read_stored_passphrase
 from pledger.errors import Usage
 
 NODE_KEYS = "the node's keys"
@@ -34,9 +35,18 @@ def unlock_root_key(path: Path, root_passphrase_file: Path | None) -> RootKey:
     return read_root_key(path, take_passphrase(root_passphrase_file, f"the root key in {path}", is_root=True))
 
 
-def passphrase_for(rotation: Rotation, passphrase_file: Path | None) -> str | None:
+def node_passphrase(directory: Path, passphrase_file: Path | None, *, is_new: bool = False) -> str:
+    """Return the passphrase of a node's keys: from the file, as it is stored, or as `take_passphrase` does.
+
+    The stored passphrase comes before the environment, which may hold the passphrase of a staff key.
+    """
+    stored = None if passphrase_file else read_stored_passphrase(directory)
+    return stored or take_passphrase(passphrase_file, NODE_KEYS, is_new=is_new)
+
+
+def passphrase_for(rotation: Rotation, directory: Path, passphrase_file: Path | None) -> str | None:
     """Return the passphrase of the node's keys; None, without asking, if there is no new key to store."""
-    return None if rotation.is_stored else take_passphrase(passphrase_file, NODE_KEYS)
+    return None if rotation.is_stored else node_passphrase(directory, passphrase_file)
 
 
 def check_registrars(drafted: Card, named: Sequence[bytes]) -> None:

@@ -6,26 +6,36 @@ import json
 import os
 import re
 from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 from unicodedata import normalize
 
 from ledger.crypto import SEED_BYTES, SigningKey
-from ledger.errors import Malformed
+from ledger.errors import Malformed, StoreError
 from ledger.governance.names import check_title
+from ledger.governance.roster import check_url
 from ledger.json_reader import parse_json
 from ledger.origin import check_name
 from ledger.records.vocabulary import plain_digits
 from node.admin.keys import ROOT_KEY_FILE, make_keys, same_passphrase_error
-from node.directory.config import FILE_NAME, format_config, parse_config
+from node.api.listen_address import bind
+from node.directory.config import FILE_NAME, format_config, parse_config, with_networks
+from node.directory.networks import Network
 from pledger.base import keyfile, system
-from pledger.base.files import create_file, make_folder, read_file
+from pledger.base.files import create_file, format_toml, make_folder, read_file
 from pledger.base.keyfile import ROOT, write_key_file
 from pledger.errors import Usage
 
 PUBLIC_FILE = "agency.json"
 PUBLIC_BYTES_MAX = 10_000
 """Most bytes in an ``agency.json``. The file has five short fields."""
+PORTS = range(8700, 8800)
+ID_CHARS_MAX = 40
+"""Longest code that is made from a name: the limit for a school's code."""
+_LETTERS = "a,b,v,g,d,e,zh,z,i,y,k,l,m,n,o,p,r,s,t,u,f,kh,ts,ch,sh,shch,,y,,e,yu,ya"
+_LATIN = dict(enumerate(_LETTERS.split(","), 0x430))
+"""The small letters of the Russian alphabet in Latin letters."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -35,6 +45,7 @@ class PublicFile:
     ledger: str
     agency: str
     title: str
+    url: str
     root_key: bytes
 
 
@@ -49,6 +60,12 @@ class AgencyPlan:
     url: str
     config_text: str
     root_key_file: Path
+
+    def public_file(self, root_key: bytes) -> PublicFile:
+        """Return what a roster needs to know of the agency, given its public root key."""
+        return PublicFile(
+            ledger=self.ledger, agency=self.agency, title=self.title, url=self.url, root_key=root_key
+        )
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -68,10 +85,11 @@ def plan_agency(
     url: str,
     listen: str | None,
     root_key_file: Path | None,
+    networks: Sequence[Network] = (),
 ) -> AgencyPlan:
     """Check the settings of a new agency; raise `Usage` or `Malformed` if they are invalid. Changes nothing.
 
-    By default the node listens at the host and port of ``url``, and the root key goes into ``directory``.
+    By default the node listens at `listen_address`, and the root key goes into ``directory``.
     """
     check_name(agency, "agency")
     check_name(ledger, "ledger")
@@ -81,9 +99,12 @@ def plan_agency(
     config = format_config(
         ledger=ledger, agency=agency, url=url, listen=listen or listen_address(url), peers={}
     )
+    if listen is None and url.startswith("https:"):
+        config = format_toml({"proxies": ["127.0.0.1"]}, config)
+    if networks:
+        config = with_networks(config, networks)
     parse_config(config.encode(), directory, "these options")
-    if root_key_file is not None and (root_key_file.exists() or not root_key_file.parent.is_dir()):
-        raise Usage("{path} must be a new file in an existing folder: is the stick mounted?", root_key_file)
+    check_url(url)
     return AgencyPlan(
         directory=directory,
         ledger=ledger,
@@ -95,38 +116,76 @@ def plan_agency(
     )
 
 
+def check_new_key_file(path: Path) -> None:
+    """Raise `Usage` unless a key can be written to ``path``, which the operator has named."""
+    if path.exists() or not path.parent.is_dir():
+        raise Usage("{path} must be a new file in an existing folder: is the stick mounted?", path)
+
+
+def check_port(plan: AgencyPlan) -> None:
+    """Raise `StoreError` if the node of a planned agency could not listen."""
+    config = parse_config(plan.config_text.encode(), plan.directory)
+    try:
+        bind(config.host, config.port).close()
+    except StoreError:
+        raise StoreError(
+            "a node cannot listen on {host}:{port} of this machine: choose another --url or --listen",
+            config.host,
+            config.port,
+        ) from None
+
+
+def free_loopback_url() -> str:
+    """Return the address for a node on this machine alone: the first free port from 8700 on."""
+    for port in PORTS:
+        with suppress(StoreError), bind("127.0.0.1", port):
+            return f"http://127.0.0.1:{port}"
+    raise Usage("no usual port of this machine is free: name the node's address with --url")
+
+
+def id_from(title: str) -> str:
+    """Return a code for the name of an agency or a school, such as ``shkola-7``; "" if no letter is
+    usable."""
+    letters = normalize("NFKD", title.replace("\N{NUMERO SIGN}", " ").lower()).translate(_LATIN)
+    words = re.findall("[a-z0-9]+", re.sub("['\u2019\u0300-\u036f]", "", letters))
+    return "-".join(words)[:ID_CHARS_MAX].rstrip("-")
+
+
 def apply_agency(plan: AgencyPlan, passphrase: str, root_passphrase: str) -> NewAgency:
-    """Write the keys, the public file and the settings of a new agency.
+    """Write the keys, the public file and the settings of a new agency; raise as `write_agency` does."""
+    public = write_agency(plan, os.urandom(SEED_BYTES), passphrase, root_passphrase)
+    create_file(plan.directory / FILE_NAME, plan.config_text.encode())
+    return NewAgency(
+        public=public, is_root_key_on_server=system.is_on_one_disk(plan.root_key_file, plan.directory)
+    )
+
+
+def write_agency(plan: AgencyPlan, root: bytes, passphrase: str, root_passphrase: str) -> PublicFile:
+    """Write the keys and the public file of a new agency whose root key has the seed ``root``.
 
     Raises `Usage` if the two passphrases are the same.
     """
     if normalize("NFC", passphrase) == normalize("NFC", root_passphrase):
         raise same_passphrase_error()
-    directory, root = plan.directory, os.urandom(SEED_BYTES)
-    make_folder(directory / "keys", mode=0o700)
+    make_folder(plan.directory / "keys", mode=0o700)
     write_key_file(
         plan.root_key_file, plan.agency, {ROOT: root}, root_passphrase, os.urandom, cost=keyfile.OFFLINE
     )
-    make_keys(directory, plan.agency, passphrase)
-    public = PublicFile(
-        ledger=plan.ledger, agency=plan.agency, title=plan.title, root_key=SigningKey(root).public_key
-    )
-    text = json.dumps(public_value(public, plan.url), indent=1)
-    create_file(directory / PUBLIC_FILE, f"{text}\n".encode())
-    create_file(directory / FILE_NAME, plan.config_text.encode())
-    return NewAgency(
-        public=public, is_root_key_on_server=system.is_on_one_disk(plan.root_key_file, directory)
-    )
+    make_keys(plan.directory, plan.agency, passphrase)
+    public = plan.public_file(SigningKey(root).public_key)
+    text = json.dumps(public_value(public), indent=1)
+    create_file(plan.directory / PUBLIC_FILE, f"{text}\n".encode())
+    return public
 
 
-def public_value(public: PublicFile, url: str) -> dict[str, str]:
-    """Return the JSON value of the ``agency.json`` of an agency whose node is at ``url``."""
+def public_value(public: PublicFile) -> dict[str, str]:
+    """Return the JSON value of an agency's ``agency.json``."""
     return {
         "ledger": public.ledger,
         "agency": public.agency,
         "title": public.title,
         "root_key": public.root_key.hex(),
-        "url": url,
+        "url": public.url,
     }
 
 
@@ -143,11 +202,21 @@ def read_public_files(paths: Sequence[Path]) -> list[PublicFile]:
 
 def _read_public_file(path: Path) -> PublicFile:
     match parse_json(read_file(path, bytes_max=PUBLIC_BYTES_MAX), str(path)):
-        case {"ledger": str(ledger), "agency": str(agency), "title": str(title), "root_key": str(key)}:
+        case {
+            "ledger": str(ledger),
+            "agency": str(agency),
+            "title": str(title),
+            "url": str(url),
+            "root_key": str(key),
+        }:
             return PublicFile(
-                ledger=ledger, agency=check_name(agency, "agency"), title=title, root_key=_parse_key(key)
+                ledger=ledger,
+                agency=check_name(agency, "agency"),
+                title=title,
+                url=url,
+                root_key=_parse_key(key),
             )
-    raise Malformed("{path}: an agency.json must have ledger, agency, title and root_key", path)
+    raise Malformed("{path}: an agency.json must have ledger, agency, title, url and root_key", path)
 
 
 def _parse_key(text: str) -> bytes:
@@ -158,6 +227,11 @@ def _parse_key(text: str) -> bytes:
 
 
 def listen_address(url: str) -> str:
-    """Return the host and port on which the node with this URL listens."""
+    """Return the host and port on which the node with this URL listens.
+
+    A node speaks HTTP, so an https address is that of a web server in front of the node.
+    """
+    if url.startswith("https:"):
+        return f"127.0.0.1:{PORTS[0]}"
     host = url.split("://", 1)[-1].split("/", 1)[0]
-    return host if ":" in host else f"{host}:{443 if url.startswith('https') else 80}"
+    return host if re.search(":[0-9]+$", host) else f"{host}:80"

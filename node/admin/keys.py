@@ -20,6 +20,7 @@ from pledger.base import keyfile
 from pledger.base.files import make_folder
 from pledger.base.keyfile import (
     MASTER,
+    RECOVERY,
     ROOT,
     change_key_file,
     change_passphrase,
@@ -41,7 +42,6 @@ REGISTRAR = "registrar"
 ROTATED = (*(name for name in NODE_SECRETS if name not in ("log", MASTER)), REGISTRAR)
 """Keys that a new card can replace. The log key changes only with a new era, and the master key never changes
 with a card."""
-RECOVERY = "recovery"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

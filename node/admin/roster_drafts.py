@@ -64,6 +64,11 @@ class DraftChanges:
         """Agency to title, for the same agencies."""
         return {file.agency: file.title for file in self.public}
 
+    @property
+    def urls(self) -> dict[str, str]:
+        """Agency to the address of its node, for the same agencies."""
+        return {file.agency: file.url for file in self.public}
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LogEndQuery:
@@ -88,6 +93,7 @@ def first_roster(changes: DraftChanges) -> Roster:
         ledger=ledgers[0],
         agencies=changes.roots,
         titles=changes.titles,
+        urls=changes.urls,
         record_schema=changes.record_schema or default_schema_json(),
         recovery_key=changes.recovery_key,
         last_write_day=changes.last_write_day,
@@ -128,6 +134,7 @@ def next_roster(
         ledger=before.ledger,
         agencies=agencies,
         titles={**before.titles, **changes.titles},
+        urls={**before.urls, **changes.urls},
         record_schema=changes.record_schema or before.record_schema_json,
         version=before.version + 1,
         prev=before.hash,
@@ -137,7 +144,22 @@ def next_roster(
     )
     roster = parse_roster(raw)
     check_successor(versions, roster)
+    check_recovery_handover(versions, roster)
     return roster
+
+
+def check_recovery_handover(earlier: Sequence[Roster], roster: Roster) -> None:
+    """Raise `Usage` if a roster of two agencies has a recovery key from a time when one agency was alone.
+
+    An agency that is alone may hold the recovery key. With that key it could remove the second agency.
+    """
+    held = {version.recovery_key for version in earlier if len(version.agencies) == 1}
+    if len(roster.agencies) > 1 and roster.recovery_key in held:
+        raise Usage(
+            "two agencies need a new recovery key, because the first could remove the second with the old "
+            "key. An outsider makes it with pledger join INVITATION --recovery, and the first agency admits "
+            "both check codes at once. With two new agencies at once, no such key is needed"
+        )
 
 
 def find_previous(roster: Roster, file: Path | None, directory: Path) -> Roster | None:

@@ -16,6 +16,7 @@ from urllib.parse import urlsplit
 from ledger.log.state import ChainState
 from ledger.records.record_types import RecordSchema
 from node.directory.config import Config, is_url
+from node.directory.networks import is_allowed
 from node.directory.rosters import Rosters
 from pledger.i18n import family_languages
 
@@ -70,4 +71,4 @@ def is_fit_for_browsers(url: str, agency: str, config: Config) -> bool:
         ip = ip_address("127.0.0.1" if host == "localhost" else host)
     except ValueError:
         return is_https and (is_named or _PUBLIC_NAME.fullmatch(host) is not None)
-    return (is_https or ip.is_loopback) and (is_named or config.may_connect_to(ip))
+    return (is_https or ip.is_loopback) and (is_named or is_allowed(str(ip), config.url, config.networks))

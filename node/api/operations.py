@@ -10,6 +10,7 @@ from node.web import tweetnacl
 from node.web.page import PAGE_TYPE
 from node.witness.witness import ADD_CHECKPOINT_PATH
 from pledger.protocol.heads import HEADS_PATH, WAIT_MAX_S
+from pledger.protocol.join_request import APPLICANT_PATH, JOIN_PATH, VOTES_PATH
 from pledger.protocol.messages import JSON, MSGPACK, OCTETS, PROBLEM, TEXT
 from pledger.protocol.procedures import BRANCHES_PATH
 from pledger.protocol.signed_request import REQUESTS_PATH
@@ -154,6 +155,24 @@ REQUEST = Operation(
     "Answer a signed request of staff or of a family",
     {200: Content("The sealed answer.", (OCTETS,))},
     body=Content("The sealed request.", (OCTETS,)),
+)
+
+JOIN = Operation(
+    JOIN_PATH,
+    "Leave a request to join; leaving it again is harmless",
+    {200: Content("`ok`", (TEXT,))},
+    body=Content("The signed request.", (OCTETS,)),
+)
+APPLICANT = Operation(
+    APPLICANT_PATH,
+    "Fetch the request to join that has a check code",
+    {200: Content("The signed request.", (MSGPACK,))},
+    parameters=(Parameter("code", "[0-9A-Z-]{24}", "The check code.", "7K2M-Q0ZD-41XB-N8RT-W5HE", "query"),),
+)
+VOTES = Operation(
+    VOTES_PATH,
+    "Fetch the votes for the draft of the next roster that this agency has signed",
+    {200: Content("A signed note.", (TEXT,))},
 )
 
 COSIGN = Operation(

@@ -14,7 +14,9 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import logging
 from collections.abc import Callable, Coroutine
+from functools import partial
 
 from ledger.errors import (
     Conflict,
@@ -27,7 +29,7 @@ from ledger.errors import (
 from ledger.log.layout import RosterPath, format_tree_path
 from ledger.origin import Origin
 from node.directory.config import Config
-from node.directory.rosters import Rosters
+from node.directory.rosters import Rosters, SignedRoster
 from node.gossip.clock_check import NodeClock
 from node.gossip.heads import Heads
 from node.gossip.log_pulls import LogPulls
@@ -182,6 +184,10 @@ class Gossip:
         # if the known heads were forgotten meanwhile, all heads are checked again
         known_rows = set(before.rows if before and self._shown.list_of(agency) else ())
         self._shown.store(agency, after)
+        version, roster_hash = after.roster
+        is_rival = version <= len(self._rosters) and roster_hash != self._rosters[version - 1].hash
+        if is_rival and (before is None or before.roster != after.roster):
+            await self._keep_rival(agency, version)
         await self._follow_rosters(agency, after)
         await self._follow_rows(agency, [row for row in after.rows if row not in known_rows])
         return True
@@ -213,21 +219,47 @@ class Gossip:
         """Fetch the roster versions that an agency has and this node lacks."""
         newest = self._rosters[-1].version
         for version in range(newest + 1, min(head_list.roster[0], newest + ROSTERS_AT_ONCE) + 1):
-            paths = [format_tree_path(RosterPath(version, is_note)) for is_note in (False, True)]
-            pair = [await self._client.drive(agency, lambda path=path: fetch_file(path)) for path in paths]  # type: ignore[misc]
-            if None in pair:
-                raise MissingData(
-                    "{agency} does not have the roster version {version} that it names", agency, version
-                )
+            pair = await self._fetch_roster(agency, version)
             try:
-                is_new = await self._env.run_in_db_thread(self._add_roster, version, (pair[0], pair[1]))
+                await self.take_roster(version, pair)
             except (StoreError, Conflict) as error:  # an error of this node, not of the agency
                 jsonlog.fault("roster.failed", error, version=version)
                 return
-            if is_new:
-                jsonlog.event("roster.took", version=version, agencies=len(self._rosters.others) + 1)
-                self._shown.forget_all()  # new agencies, and leaves under the new version, count now
-                self._pulls.schedule.retry()
+            except VerificationError:  # it may follow another history
+                await self._keep_rival(agency, version - 1)
+                raise
+
+    async def take_roster(self, version: int, pair: SignedRoster) -> None:
+        """Check, store and use a roster version, unless the node has that version already."""
+        if await self._env.run_in_db_thread(self._add_roster, version, pair):
+            jsonlog.event("roster.took", version=version, agencies=len(self._rosters.others) + 1)
+            self._shown.forget_all()  # new agencies, and leaves under the new version, count now
+            self._pulls.schedule.retry()
+
+    async def _fetch_roster(self, agency: str, version: int) -> SignedRoster:
+        """Fetch the unchecked files of a roster version that an agency says it has."""
+        paths = [format_tree_path(RosterPath(version, is_note)) for is_note in (False, True)]
+        raw, signatures = [await self._client.drive(agency, partial(fetch_file, path)) for path in paths]
+        if raw is None or signatures is None:
+            raise MissingData(
+                "{agency} does not have the roster version {version} that it names", agency, version
+            )
+        return raw, signatures
+
+    async def _keep_rival(self, agency: str, last: int) -> None:
+        """Find where an agency's rosters up to version ``last`` leave this node's, and keep that evidence.
+
+        The search goes back from ``last``, and an agency that shows no valid rival proves nothing.
+        """
+        for version in range(last, max(1, last - ROSTERS_AT_ONCE), -1):
+            if version in self._rosters.rivals:
+                return
+            with contextlib.suppress(VerificationError):  # the histories may part earlier
+                pair = await self._fetch_roster(agency, version)
+                if pair[0] != self._rosters[version - 1].raw:
+                    await self._env.run_in_db_thread(self._rosters.add_rival, version, pair)
+                    jsonlog.event("roster.rival", level=logging.ERROR, version=version, agency=agency)
+                return
 
     def _add_roster(self, version: int, pair: tuple[bytes, bytes]) -> bool:
         """Store a roster version; return False if the node has the version already."""

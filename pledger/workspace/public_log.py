@@ -7,7 +7,6 @@ proof can show that the log has no newer entries.
 from __future__ import annotations
 
 from collections.abc import Iterator
-from contextlib import contextmanager
 from dataclasses import dataclass
 
 from ledger.errors import Malformed, MissingData, VerificationError
@@ -27,6 +26,7 @@ from pledger.base.workers import verify_many
 from pledger.client.http_client import HttpClient
 from pledger.dossier.sources import HttpSource
 from pledger.protocol.environment import CancelSwitch
+from pledger.protocol.invitation import Invitation
 from pledger.protocol.procedures import fetch_json
 from pledger.workspace.settings import Target
 
@@ -139,24 +139,25 @@ def target_of(state: ChainState, url: str) -> Target:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CheckedNode:
-    """A node whose rosters and log were checked from the ledger id on."""
+    """What a node has shown, checked from an invitation on: all that connects a workspace to the node."""
 
     source: Source
+    """The files of the rosters."""
     target: Target
     versions: int
     """Number of the roster versions."""
+    authority: Authority
 
 
-@contextmanager
-def checked_node(
-    url: str, ledger_id: bytes, progress: Progress, line: CancelSwitch | None = None
-) -> Iterator[CheckedNode]:
-    """Check the node at an address, and yield the data that connect a workspace to the node."""
-    with HttpClient(url, line=line) as client:
+def checked_node(invitation: Invitation, progress: Progress, line: CancelSwitch | None = None) -> CheckedNode:
+    """Check the rosters and the log of the node that an invitation names."""
+    with HttpClient(invitation.url, line=line) as client:
         source = HttpSource(client)
-        rosters = read_checked_rosters(source, ledger_id)
-        log = read_log(source, ledger_id, rosters, ask_agency(client), progress)
-        yield CheckedNode(source=source, target=target_of(log.state, url), versions=len(rosters))
+        files = invitation.copy_rosters(source)
+        rosters = invitation.read_rosters(files)
+        log = read_log(source, invitation.ledger_id, rosters, ask_agency(client), progress)
+        target = target_of(log.state, invitation.url)
+    return CheckedNode(source=files, target=target, versions=len(rosters), authority=log.authority)
 
 
 def authority_at(url: str, target: Target, progress: Progress, line: CancelSwitch | None = None) -> Authority:

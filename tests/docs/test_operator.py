@@ -15,8 +15,18 @@ from pathlib import Path
 
 import pytest
 
-from tests.support.agencies import REPOSITORY, Agency, Nodes, free_ports, nodes, wait_for
-from tests.support.operator_commands import say
+from node.directory.stored_passphrase import store_passphrase
+from tests.support.agencies import (
+    PASSPHRASE,
+    REPOSITORY,
+    Agency,
+    Nodes,
+    ServedNode,
+    free_ports,
+    nodes,
+    wait_for,
+)
+from tests.support.operator_commands import ask, say
 
 __all__ = ["nodes"]
 DOCUMENTS = {name: REPOSITORY / "docs" / f"OPERATOR{end}.md" for name, end in (("en", ""), ("ru", ".ru"))}
@@ -25,30 +35,27 @@ WALKS = ["en", pytest.param("ru", marks=pytest.mark.long)]
 LINES_MAX = 500
 ADDRESSES = {"district": "school", "sport": "sport", "centre": "centre", "lyceum": "lyceum"}
 COLLEAGUES = ("sport", "centre")
-OF_EACH = re.compile(
-    r"pledger agency new district|cp \S+/district/|pledger roster sign"
-    r"|pledger roster finish roster\.json|systemctl enable --now pledger@district"
-)
+OF_EACH = re.compile(r"pledger (admit LYCEUM_CODE|roster sign|roster post)")
 """What each agency types at its own node."""
+OF_NEWCOMERS = re.compile(r"(pledger join|systemctl enable) .*\bsport\b")
+"""What ``centre`` types like ``sport``."""
 SAID = {
-    "agency new": "made agency",
-    "roster draft roster": "agencies",
-    "roster sign": "signed version",
-    "roster finish roster.json": "is ready",
+    "init": "region",
+    "admit SPORT_CODE": "district, centre, sport",
     "node restore .* --check": "can be restored",
     "verify": "dossier.zip",
     "node restore .* --dir": "it goes on as region/district/",
     "agency card": "drafted card",
     "agency sign": "signed card",
     "agency post": "sequenced at index",
-    "roster draft --next lyceum": "lyceum joins",
-    "roster finish roster-2.json .*district --peer": "district has version 2",
-    "roster finish roster-2.json .*lyceum --root": "lyceum is ready",
+    "admit LYCEUM_CODE": "lyceum joins",
+    "join --dir /var/lib/pledger/lyceum": "lyceum joins",
+    "roster sign": "signed version",
     "roster draft --next --leave": "lyceum leaves; its log ends at size",
 }
 """Part of what a command prints."""
 PRINTED = {
-    "LEDGER_ID": re.compile(r"ledger id ([0-9a-f]{64})"),
+    "INVITATION": re.compile(r"(http://\S+#[a-z2-7]+)"),
     "BACKUP": re.compile(r"wrote (\S+\.backup)"),
     "REGISTRAR_KEY": re.compile(r"--registrar ([0-9a-f]{64})"),
 }
@@ -79,6 +86,8 @@ class ManualReader:
         self.type(line)
         for name in COLLEAGUES if OF_EACH.match(line) else ():
             self.type(self.swapped(line, name))
+        if OF_NEWCOMERS.match(line):
+            self.type(line.replace("sport", "centre"))
 
     def lose(self) -> None:
         """Bring about what the next lines mend: a disk, the keys, everything."""
@@ -103,36 +112,35 @@ class ManualReader:
             self.control(words[-2:] if "--now" in words else words[-1:], is_restart="restart" in words)
             if len(self.nodes.served) > len(COLLEAGUES):  # else some are still to be started
                 self.wait_for_rest()
-        elif program == "pledger":
-            self.run(line, words)
         else:
-            assert program == "cp"
-            shutil.copy(*words)
+            assert program == "pledger"
+            self.run(line, words)
 
     def filled(self, line: str) -> str:
         """The line with this test's folders and addresses, and what was printed before."""
         for name, agency in self.agencies.items():
             line = line.replace(f"https://{ADDRESSES[name]}.example", agency.url)
-            if f"agency new {name}" in line:
-                line = line.replace("--listen 127.0.0.1:8700", f"--listen 127.0.0.1:{agency.port}")
         line = re.sub(r"(?<![\w.])/(?=(var|media)/)", f"{self.folder}/", line)
         for name, value in self.known.items():
             line = line.replace(name, value)
         return line
 
     def run(self, line: str, words: list[str]) -> None:
-        asked = ["--yes"] if words[:2] == ["node", "restore"] and "--root-key" in words else []
+        asked = ["--yes"] if re.search("restore .*--root-key|admit|join", line) else []
         if words[:2] == ["node", "doctor"]:
             self.wait_for_rest()
+        if words[:2] == ["join", "--dir"]:
+            self.wait_for_roster(Path(words[2]).name)
         printed = say(*words, *asked, language=self.language)
         found = [text for typed, text in SAID.items() if re.search(f"pledger {typed}", line)]
         assert all(text in printed for text in found), (line, printed)
         for name, looks in PRINTED.items():
             if hit := looks.search(printed):
                 self.known[name] = hit[1]
-        if words[:2] == ["agency", "new"]:  # the nodes of this test stand in a private network
-            path = Path(words[words.index("--dir") + 1]) / "node.toml"
-            path.write_text(path.read_text().replace("networks = []", 'networks = ["127.0.0.0/8"]'))
+        if words[0] == "init":
+            self.known["LEDGER_ID"] = ask("invite", *words[-2:])["ledger_id"]
+        if words[0] == "join" and (code := re.search(r"(?:[0-9A-Z]{4}-){4}[0-9A-Z]{4}", printed)):
+            self.known[f"{Path(words[-1]).name.upper()}_CODE"] = code[0]
 
     def control(self, units: list[str], *, is_restart: bool) -> None:
         """Do what systemd does with the units of ``docs/systemd``."""
@@ -150,6 +158,14 @@ class ManualReader:
         [node] = [one for one in self.nodes.served if one.agency.name == name]
         node.stop()
         self.nodes.served.remove(node)
+
+    def wait_for_roster(self, name: str) -> None:
+        """Wait until every running node uses a roster that names an agency."""
+
+        def is_named(node: ServedNode) -> bool:
+            return any(log["origin"].split("/")[1] == name for log in node.status()["logs"])
+
+        wait_for(lambda: all(map(is_named, self.nodes.served)), f"the votes for {name}")
 
     def wait_for_rest(self) -> None:
         """Wait until all logs are certified, and each present witness key has cosigned each of them.
@@ -178,7 +194,7 @@ class ManualReader:
 def test_it_does_what_it_says(
     language: str, tmp_path: Path, nodes: Nodes, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Three agencies found a ledger, one loses disk, keys and everything, a fourth joins."""
+    """One agency founds a ledger and admits two more, loses disk, keys and everything, a fourth joins."""
     monkeypatch.chdir(tmp_path)
     for pause in ("REFILL_S", "LATE_S"):  # the test changes keys much more often than an agency does
         monkeypatch.setattr(f"node.witness.pinning.{pause}", 1.0)
@@ -189,6 +205,8 @@ def test_it_does_what_it_says(
         name: Agency(None, name, home / name, port)  # type: ignore[arg-type]
         for name, port in zip(ADDRESSES, ports, strict=True)
     }
+    for agency in made.values():  # as the installation does
+        store_passphrase(agency.directory, PASSPHRASE)
     reader = ManualReader(tmp_path, language, nodes, made)
     for line in lines(language):
         reader.follow(line)

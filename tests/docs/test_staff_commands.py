@@ -14,13 +14,14 @@ import re
 import shlex
 import subprocess
 import sys
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 import openpyxl
 import pytest
 
 from pledger.base.keyfile import COST_MIN, write_key_file
+from pledger.protocol.invitation import parse_invitation
 from tests.support.agencies import DEADLINE_S, PASSPHRASE, REPOSITORY, Agency, Nodes, found_agencies
 from tests.support.memory_ledger import seed
 
@@ -38,8 +39,9 @@ EXIT = re.compile(r"#\s*exit (\d+)\s*$")
 LEFT_OUT = re.compile(r"…|\b(?=[0-9a-f]*\d)[0-9a-f]{6,}\b")
 """The parts of an output block that are not compared; hashes differ on every computer."""
 PRINTED = {
-    "YOUR_KEY": (r"staff key .*LEDGER_ID(?!.*--home)", r"\b[0-9a-f]{64}\b"),
-    "NEW_KEY": (r"staff key .*--home NEW_FOLDER", r"\b[0-9a-f]{64}\b"),
+    "CHECK_CODE": (r"join THE_INVITATION(?!.*--home)", r"(?:[0-9A-Z]{4}-){4}[0-9A-Z]{4}"),
+    "NEW_CODE": (r"join .*--home NEW_FOLDER", r"(?:[0-9A-Z]{4}-){4}[0-9A-Z]{4}"),
+    "YOUR_KEY": (r"staff list", r"\b[0-9a-f]{64}\b"),
     "RECORD": (r"import marks\.csv", r"marks\.csv \S+ 4 .*\b([0-9a-f]{16})$"),
     "ENTRY": (r"outbox send", r"\b[0-9a-f]{16}\b"),
     "SECOND": (r"append .*VSOSH-RUS", r"\b[0-9a-f]{16}$"),
@@ -194,9 +196,9 @@ def test_it_does_what_it_says(language: str, district: Agency, tmp_path: Path) -
     known = {
         "NODE_URL": district.url,
         "LEDGER_ID": ledger_id,
-        "WRONG_ID": ledger_id[:-4] + ("0000" if ledger_id[-4:] != "0000" else "1111"),
+        "THE_INVITATION": district.invitation,
+        "FALSE_INVITATION": str(replace(parse_invitation(district.invitation), ledger_id=bytes(32))),
         "AGENCY_DIR": str(district.directory),
-        "FIRST_DAY": str(today - datetime.timedelta(30)),
         "LAST_DAY": str(today + datetime.timedelta(300)),
         "LOST_DAY": str(today + datetime.timedelta(1)),  # nothing was written since
         "NEW_FOLDER": "new",

@@ -47,4 +47,4 @@ def test_the_commands_of_the_units_are_ours(path: Path, tmp_path: Path) -> None:
     """The command gets past its options, and fails only because the agency is missing."""
     [typed] = re.findall(r"^ExecStart=/opt/pledger/bin/pledger (.*)$", path.read_text(), re.MULTILINE)
     words = [re.sub(r"^(%S)?/", f"{tmp_path}/", word) for word in typed.split()]
-    assert "pledger agency new" in say(*words, code=2)
+    assert "pledger init" in say(*words, code=2)

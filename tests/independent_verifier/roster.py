@@ -12,6 +12,7 @@ from tests.independent_verifier.formats import NAME, Bad, H, is_int, is_text, ne
 
 PUBLIC = ("log.reconcile", "roster.adopt", "agency.card", "staff.grant", "staff.revoke", "record.erase")
 HEX32 = "[0-9a-f]{64}"
+URL = r"https?://[A-Za-z0-9.:\[\]_-]{1,180}/?"
 TOP = words("ledger version prev agencies recovery_key last_write_day final_heads record_schema")
 HIDDEN = [(0, 0x1F), (0x7F, 0x9F), (0xAD, 0xAD), (0x61C, 0x61C), (0x200B, 0x200F), (0x2028, 0x202E)]
 HIDDEN += [(0x2060, 0x206F), (0xFEFF, 0xFEFF)]
@@ -54,8 +55,11 @@ def parse_roster(raw: bytes) -> dict[str, Any]:
     need(type(v["agencies"]) is list and 1 <= len(v["agencies"]) <= 1000)
     for member in v["agencies"]:
         need(
-            type(member) is dict and set(member) == {"id", "title", "root_key"} and is_title(member["title"])
+            type(member) is dict
+            and set(member) - {"url"} == {"id", "title", "root_key"}
+            and is_title(member["title"])
         )
+        need(member.get("url") is None or is_text(member["url"], URL))
         need(is_text(member["id"], NAME) and is_text(member["root_key"], HEX32))
     roots = {member["id"]: bytes.fromhex(member["root_key"]) for member in v["agencies"]}
     need(len(v["agencies"]) == len(roots) == len(set(roots.values())))
@@ -105,6 +109,10 @@ def check_quorum(old: dict[str, Any], new: dict[str, Any], raw: bytes) -> None:
     )
     titles = {member["id"]: member["title"] for member in old["agencies"]}
     is_rest_same &= all(titles.get(member["id"]) == member["title"] for member in new["agencies"])
+    urls = {member["id"]: member.get("url") for member in old["agencies"]}
+    is_rest_same &= all(
+        urls.get(one["id"]) == one.get("url") for one in new["agencies"] if one["id"] not in changed
+    )
     if len(changed) == 1 and set(new["roots"]) <= set(old["roots"]) and is_rest_same and n > 1:
         voters.remove(f"{old['ledger']}/{changed[0]}/root")
     needed = min(len(voters), n) if old["recovery"] else q(len(voters))

@@ -189,10 +189,7 @@ def test_a_new_clerk_and_the_registrar_work_in_the_new_era(town: Town) -> None:
     write_secret(directory / "keys" / "registrar.key", "district registrar", "registrar")
     home = town.folder / "newcomer"
     environment = Clerk(town.district, "newcomer", home)
-    ledger = town.district.world.ledger_id.hex()
-    made = environment.ask(
-        "staff", "key", "--node", town.district.url, "--ledger", ledger, "--school", "school-1"
-    )
+    made = environment.ask("join", town.district.invitation, "--school", "school-1")
     granted = (
         "staff",
         "grant",

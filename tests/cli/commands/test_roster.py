@@ -63,19 +63,18 @@ def test_an_agency_joins_founds_its_log_under_the_new_version_and_is_replicated(
     value = parse_roster(roster.read_bytes())
     assert (value.version, list(value.agencies), dict(value.final_heads)) == (2, [*NAMES, "north"], {})
     signatures = signed(roster, made.values())
-    peers = [f"--peer={agency.name}={agency.url}" for agency in made.values()]
+    peers = [
+        f"--peer={agency.name}={agency.url}" for agency in made.values()
+    ]  # their roster has no addresses
     ledger = ("--ledger", made["centre"].world.ledger_id.hex())
     assert "add --from" in finish(roster, signatures, north, code=2)
     wrong = ("--ledger", "00" * 32)
     finish(roster, signatures, north, "--from", made["sport"].url, *wrong, *peers, code=1)
     assert not (north.directory / "roster" / "1.json").exists()
     finish(roster, signatures, north, "--from", made["sport"].url, *ledger, *peers)
-    for node, agency in zip(list(nodes.served), made.values(), strict=True):
-        node.stop()
-        finish(roster, signatures, agency, f"--peer=north={north.url}")
-        assert load_config(agency.directory).peers["north"] == (north.url,)
-        assert len(load_config(agency.directory).peers) == 3
-    running = [nodes.serve(agency, is_vouched=True) for agency in (*made.values(), north)]
+    assert len(load_config(north.directory).peers) == 3
+    finish(roster, signatures, made["district"])
+    running = [*nodes.served, nodes.serve(north)]
 
     def sizes(node: ServedNode) -> list[int]:
         return [log["size"] for log in node.status()["logs"]]

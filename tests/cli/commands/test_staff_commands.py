@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager
 from pathlib import Path
@@ -13,7 +12,7 @@ from click.testing import CliRunner
 from hypothesis import given
 from hypothesis import strategies as st
 
-from cli.commands import staff
+from cli.commands import join
 from cli.main import pledger
 from cli.terminal import output
 from ledger.errors import LedgerError, Malformed, VerificationError
@@ -90,33 +89,6 @@ def script(world: World, enrolled: Computer, monkeypatch: pytest.MonkeyPatch) ->
 # The workspace.
 
 
-def test_a_workspace_made_without_a_network_is_connected_later(tmp_path: Path) -> None:
-    world, home = World(), tmp_path / "home"
-    environment = {"PLEDGER_PASSPHRASE": PASSPHRASE}
-    typed = ["staff", "key", "--agency", AGENCY, "--ledger", world.ledger_id.hex(), "--school", UNIT]
-    result = CliRunner().invoke(pledger, [*typed, "--home", str(home), "--json"], env=environment)
-    assert result.exit_code == 0, result.output
-    workspace = open_workspace(home)
-    assert workspace.public_key().hex() == json.loads(result.stdout)["key"]
-    late = CliRunner().invoke(pledger, ["outbox", "list", "--home", str(home)], env=environment)
-    assert (late.exit_code, "staff connect" in late.stderr) == (2, True)
-    connect_workspace(workspace, MemorySource(world.tree()), target(world.logs[AGENCY]), 1)
-    assert open_workspace(home).target().log == target(world.logs[AGENCY]).log
-
-
-@pytest.mark.parametrize(
-    ("unit", "code"),
-    [(["--school", "x"], 0), (["--issuer", "x"], 0), ([], 2), (["--school", "x", "--issuer", "x"], 2)],
-)
-def test_a_key_is_a_school_s_or_an_office_s(tmp_path: Path, unit: list[str], code: int) -> None:
-    home, words = tmp_path / "home", ["staff", "key", "--agency", AGENCY, "--ledger", "ab" * 32]
-    environment = {"PLEDGER_PASSPHRASE": PASSPHRASE}
-    result = CliRunner().invoke(pledger, [*words, *unit, "--home", str(home)], env=environment)
-    assert result.exit_code == code, result.output
-    if code == 0:
-        assert open_workspace(home).settings.is_issuer == (unit[0] == "--issuer")
-
-
 def test_no_progress_bar_hides_the_question_for_the_new_passphrase(
     agency: Agency, nodes: Nodes, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -128,18 +100,18 @@ def test_no_progress_bar_hides_the_question_for_the_new_passphrase(
         shown.append("end of the bar")
 
     monkeypatch.setattr(output, "progress", progress)
-    monkeypatch.setattr(staff, "take_passphrase", lambda *_, is_new: shown.append("question") or PASSPHRASE)
+    monkeypatch.setattr(join, "take_passphrase", lambda *_, is_new: shown.append("question") or PASSPHRASE)
     nodes.serve(agency)
-    typed = ["staff", "key", "--node", agency.url, "--ledger", agency.world.ledger_id.hex(), "--school", UNIT]
+    typed = ["join", agency.invitation, "--school", UNIT]
     assert CliRunner().invoke(pledger, [*typed, "--home", str(tmp_path / "home")]).exit_code == 0
     assert shown == ["end of the bar", "question"]
 
 
-def test_a_second_key_never_overwrites_the_first(new_computer: Computer) -> None:
+def test_a_second_key_never_overwrites_the_first(new_computer: Computer, agency: Agency) -> None:
     path = new_computer.workspace.key_path
     for content in (path.read_bytes(), b""):  # a crash may leave an empty file
         path.write_bytes(content)
-        new_computer.type("staff", "key", "--agency", AGENCY, "--ledger", "ab" * 32, "--school", UNIT, code=4)
+        new_computer.type("join", agency.invitation, "--school", "another-school", code=4)
         assert path.read_bytes() == content
 
 

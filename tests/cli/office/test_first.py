@@ -1,15 +1,17 @@
-"""The first day at a new computer: a key by the registrar's paper, with a node or without one."""
+"""The first day at a new computer: a key by the registrar's invitation, and a check code."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
-from pledger.workspace.settings import open_workspace
-from tests.support.agencies import Agency, Nodes
-from tests.support.clerks import clerk_of, grant_keys
+from pledger.protocol.invitation import parse_invitation
+from tests.support.agencies import Agency, Nodes, wait_for
+from tests.support.clerks import clerk_of
+from tests.support.new_users import LAST_DAY, NewUser
 from tests.support.office_client import OfficeClient
 from tests.support.staff_workspace import PASSPHRASE, UNIT
 
@@ -23,37 +25,39 @@ def office(tmp_path: Path) -> Iterator[OfficeClient]:
 
 
 def paper(agency: Agency, **other: str) -> dict[str, str]:
-    """Return the values that a clerk types on the first page."""
-    ledger = agency.world.ledger_id.hex().upper()
-    digits = " ".join(ledger[at : at + 4] for at in range(0, 64, 4))
+    """Return the values that a clerk enters on the first page."""
     phrases = {"passphrase": PASSPHRASE, "again": PASSPHRASE}
-    return {"url": agency.url, "ledger": digits, "unit": UNIT, **phrases, **other}
+    return {"invitation": agency.invitation, "unit": UNIT, **phrases, **other}
 
 
-def test_the_first_page_makes_the_same_workspace_as_the_command(
-    agency: Agency, office: OfficeClient, nodes: Nodes, tmp_path: Path
+def test_a_clerk_pastes_the_invitation_and_reads_the_check_code_out(
+    office: OfficeClient, nodes: Nodes, tmp_path: Path
 ) -> None:
-    nodes.serve(agency)
-    said = office.press("Make the key", **paper(agency))
-    made = open_workspace(tmp_path / "home")
-    assert made.public_key().hex() == "".join(said.partition("Key")[2].split("School")[0].split())
-    assert "Give this page to the registrar" in said
-    typed = clerk_of(agency, tmp_path / "typed")
-    typed.type("staff", "connect", "--node", agency.url)
-    assert made.settings == typed.workspace.settings
-    assert "Give this page" in office.press("Is it granted?")
-    grant_keys(agency, {"new": made.public_key()})
+    """The node is restarted meanwhile, and gets the request again."""
+    registrar = NewUser(tmp_path / "registrar")
+    invitation = registrar.init("--no-school")["invitation"]
+    node = registrar.serve(nodes)
+    wait_for(lambda: node.status()["size"], "the opening")
+    phrases = {"passphrase": PASSPHRASE, "again": PASSPHRASE}
+    said = office.press("Make the key", invitation=invitation, unit=UNIT, **phrases)
+    code = said.partition("read this check code out:")[2].split()[0]
+    node.stop()
+    registrar.serve(nodes)
+    assert code in office.press("Is it granted?")
+    registrar.say("admit", code, "--role", "clerk", "--until", LAST_DAY, "--title", "Oakfield", "--yes")
     assert "Begin with the list" in office.press("Is it granted?")
 
 
 def test_no_key_is_made_by_what_is_wrong(
     agency: Agency, office: OfficeClient, nodes: Nodes, tmp_path: Path
 ) -> None:
-    """The node is checked against the paper, and the form keeps the typed address."""
+    """The node is checked against the invitation, and the form keeps what was pasted."""
+    assert "no answer from" in office.press("Make the key", **paper(agency))
     nodes.serve(agency)
+    false = replace(parse_invitation(agency.invitation), roster_hash=bytes(32))
     for typed, told in (
-        ({"ledger": "ab" * 32}, "does not belong to the ledger on your paper"),
-        ({"ledger": "ab"}, "You typed 2."),
+        ({"invitation": str(false)}, "does not show the ledger that you were invited to"),
+        ({"invitation": agency.invitation[:-3]}, "not a whole invitation"),
         ({"again": "another horse"}, "not the same"),
         ({"passphrase": "short", "again": "short"}, "at least 12 characters"),
         ({"unit": "our school!"}, "must be the code of a school"),
@@ -62,33 +66,6 @@ def test_no_key_is_made_by_what_is_wrong(
         assert agency.url in office.html
         assert office.method == "GET", "the browser has no passphrase that it would send again"
         assert not (tmp_path / "home" / "staff.key").exists()
-
-
-def test_without_a_network_the_key_is_made_and_connected_later(
-    agency: Agency, office: OfficeClient, nodes: Nodes
-) -> None:
-    assert "The node does not answer" in office.press("Make the key", **paper(agency))
-    said = office.press("Make the key without the node", agency="district")
-    assert "Give this page to the registrar" in said
-    assert "Connect to the agency's node once" in office.follow("Continue")
-    assert "no answer from" in office.press("Connect", url=agency.url)
-    nodes.serve(agency)
-    assert "Begin with the list" in office.press("Connect", url=agency.url)
-
-
-def test_a_wrong_address_is_corrected_without_copying_the_paper_again(
-    agency: Agency, office: OfficeClient, tmp_path: Path
-) -> None:
-    """Nobody wants to type the 64 digits of the ledger id twice."""
-    office.press("Make the key", **paper(agency, is_issuer="1"))
-    office.press("Correct the address")
-    assert agency.url in office.html
-    assert agency.world.ledger_id.hex() in office.html
-    assert ("is_issuer", "1") in office.page.forms[-1].fields
-    phrases = {"passphrase": PASSPHRASE, "again": PASSPHRASE}
-    office.press("Make the key", **phrases)
-    office.press("Make the key without the node", agency="district")
-    assert open_workspace(tmp_path / "home").settings.is_issuer
 
 
 def test_a_forgotten_passphrase_puts_the_folder_aside(agency: Agency, tmp_path: Path) -> None:

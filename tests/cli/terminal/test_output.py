@@ -218,9 +218,7 @@ def test_a_pipe_gets_whole_lines() -> None:
 
 def test_text_that_the_stream_cannot_take_is_escaped() -> None:
     runner = CliRunner(charset="ascii")
-    result = runner.invoke(
-        pledger, ["staff", "key", "--agency", "школа", "--ledger", "ab" * 32, "--school", "x"]
-    )
+    result = runner.invoke(pledger, ["admit", "школа"])
     assert result.exit_code == 2
     assert "\\u0448" in result.stderr
 

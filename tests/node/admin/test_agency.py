@@ -74,10 +74,14 @@ def test_new_keys_are_stored_only_when_their_card_is_applied(tmp_path: Path) -> 
 
 def test_the_root_key_in_a_public_file_has_to_be_32_bytes_in_hex(tmp_path: Path) -> None:
     path = tmp_path / "agency.json"
-    path.write_text(f'{{"ledger": "region", "agency": "a", "title": "A", "root_key": "{"AB" * 32}"}}')
+    path.write_text(
+        f'{{"ledger": "region", "agency": "a", "title": "A", "url": "http://a", "root_key": "{"AB" * 32}"}}'
+    )
     assert read_public_files([path]) == [
-        PublicFile(ledger="region", agency="a", title="A", root_key=b"\xab" * 32)
+        PublicFile(ledger="region", agency="a", title="A", url="http://a", root_key=b"\xab" * 32)
     ]
-    path.write_text('{"ledger": "region", "agency": "a", "title": "A", "root_key": "abab"}')
+    path.write_text(
+        '{"ledger": "region", "agency": "a", "title": "A", "url": "http://a", "root_key": "abab"}'
+    )
     with pytest.raises(Usage, match="not 32 bytes in hex"):
         read_public_files([path])

@@ -28,7 +28,12 @@ def test_the_list_has_the_address_and_the_sealing_key_of_the_card(school: School
 
 
 def test_no_card_sends_a_browser_where_the_node_would_not_go(school: School) -> None:
-    config = replace(school.node.config, networks=(), peers={"north": ("http://127.0.0.1:7/",)})
+    config = replace(
+        school.node.config,
+        url="https://school.example",
+        networks=(),
+        peers={"north": ("http://127.0.0.1:7/",)},
+    )
     fit = ["https://north.example", "https://8.8.8.8:8443/", "http://127.0.0.1:7"]
     unfit = [
         *("http://north.example", "http://8.8.8.8", "https://north.example/path", "javascript:alert(1)"),

@@ -22,6 +22,8 @@ from pledger.protocol.messages import Request, Response, Unreachable
 from pledger.protocol.procedures import fetch_json
 from tests.support.agencies import found_agencies
 
+PUBLIC = "https://school.example"
+
 
 def _ask(config: Config, url: str) -> Response:
     async def ask() -> Response:
@@ -42,18 +44,22 @@ def test_a_card_sends_nobody_into_a_private_network(tmp_path: Path, host: str) -
     ) as inner:
         url = f"http://{host}:{inner.getsockname()[1]}"
         with pytest.raises(Unreachable, match=rf"{re.escape(url)}: \S+ is in a private network"):
-            _ask(config, url)
+            _ask(replace(config, url=PUBLIC), url)  # it listens on loopback, as behind a web server
         inner.settimeout(0)
         with pytest.raises(BlockingIOError):
             inner.accept()
 
 
-def test_the_operators_own_peers_and_networks_are_asked(tmp_path: Path) -> None:
+def test_the_operators_peers_and_networks_are_asked_and_loopback_from_loopback(tmp_path: Path) -> None:
     """Nobody listens at the address, so the error shows that the node tried to connect."""
     config = load_config(found_agencies(tmp_path, ("district", "sport"))["district"].directory)
     [url] = config.peers["sport"]
     open_config = replace(config, peers={}, networks=(ip_network("127.0.0.0/8"),))
-    for settings in (config, open_config):
+    for settings in (
+        replace(config, url=PUBLIC),
+        replace(open_config, url=PUBLIC),
+        replace(config, peers={}),
+    ):
         with pytest.raises(Unreachable, match="refused"):
             _ask(settings, url)
 

@@ -93,7 +93,7 @@ def test_a_slip_leads_to_the_address_that_the_agency_has_signed(clerk: Clerk) ->
     ForwardingServer.node = clerk.agency.url
     with http.server.ThreadingHTTPServer(("127.0.0.1", 0), ForwardingServer) as server:
         threading.Thread(target=server.serve_forever, args=(POLL_S,), daemon=True).start()
-        clerk.type("staff", "connect", "--node", f"http://127.0.0.1:{server.server_port}")
+        clerk.type("join", f"http://127.0.0.1:{server.server_port}")
         with at_work(clerk) as session:
             pupil = session.known_pupil("7a-01")
             _, [slip] = make_slips(session, [pupil], holder="guardian", scope="full", with_further=False)

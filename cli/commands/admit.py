@@ -1,0 +1,285 @@
+"""``pledger invite`` and ``pledger admit``: an agency's side of bringing in staff and other agencies."""
+
+from __future__ import annotations
+
+import datetime
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Any
+
+import click
+
+from cli.terminal import output
+from cli.terminal.agency_prompts import node_passphrase, unlock_root_key
+from cli.terminal.answer import Part
+from cli.terminal.new_agency import ask_about, ask_networks, parse_networks
+from cli.terminal.options import (
+    FILE,
+    ISO_DATE,
+    about_options,
+    command,
+    dir_words,
+    directory_option,
+    network_option,
+    now,
+    overrule_option,
+    passphrase_option,
+    root_key_option,
+    root_passphrase_option,
+    yes_option,
+)
+from cli.terminal.prompts import check_wanted
+from cli.terminal.roster_text import describe_changes, members_table, show_ballot
+from ledger.records.vocabulary import Scope
+from node.admin import admission
+from node.admin.founding import FIRST_ROLE, end_of_school_year
+from node.admin.grants import (
+    ALL_KINDS,
+    changed_about,
+    grant_key,
+    keys_by_unit,
+    open_agency,
+    registered_about,
+    scope_for,
+)
+from node.admin.keys import ROOT_KEY_FILE
+from node.admin.roster_votes import vote_as_agency
+from node.directory.config import Config, is_url, load_config
+from node.directory.networks import is_on_loopback
+from node.directory.rosters import load_rosters
+from pledger.base.files import PUBLIC_MODE, replace_file
+from pledger.errors import Usage
+from pledger.i18n import say
+from pledger.protocol.check_code import parse_code
+from pledger.protocol.invitation import invitation_to
+from pledger.protocol.join_request import JoinRequest, NewMember, NewStaff
+
+
+@command("invite", "pledger invite")
+@click.option("--url", help="The node's address for those whom you invite, if not that in node.toml.")
+@directory_option
+def invite(url: str | None, directory: Path) -> None:
+    """Print the invitation for staff, other agencies and auditors.
+
+    It is no secret and gives no rights. But hand it over by a way that the reader trusts: all checks begin
+    from it.
+    """
+    config = load_config(directory)
+    if url is not None and not is_url(url):
+        raise Usage("{url} is not a plain http or https URL, such as https://node.example:8700", url)
+    invitation = invitation_to(url or config.url, load_rosters(config)[0])
+    value = {"invitation": str(invitation), "url": invitation.url, "ledger_id": invitation.ledger_id.hex()}
+    output.show(value, str(invitation))
+    output.remark(
+        say("Staff paste it into pledger office, or type: pledger join INVITATION --school CODE"),
+        say("An agency types: pledger join INVITATION --agency ID --url URL"),
+        say("Each then reads a check code out to you, and you type: pledger admit CODE"),
+    )
+    if is_on_loopback(invitation.url):
+        output.remark(say("This address works only on this machine."))
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class _Rights:
+    """The options for staff."""
+
+    role: str | None
+    kinds: str | None
+    until: datetime.date | None
+    title: str | None
+    town: str | None
+    telephone: str | None
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class _Voting:
+    """The options for agencies."""
+
+    root_key_file: Path | None
+    networks: Sequence[str]
+    target: Path | None
+    may_overrule: bool
+
+
+@command(
+    "admit",
+    "pledger admit CODE --role clerk --until 2027-08-31",
+    "pledger admit CODE OTHER_CODE --root-key /media/stick/district.key",
+)
+@click.argument("codes", metavar="CODE...", nargs=-1, required=True)
+@click.option("--role", help="For staff: a role in the record schema, such as clerk.")
+@click.option(
+    "--kinds", help="For staff: kinds, separated by commas; all (the default); or none, to confirm only."
+)
+@click.option("--until", type=ISO_DATE, help="For staff: the last day of the rights.")
+@about_options
+@root_key_option
+@network_option
+@click.option("-o", "target", type=FILE, help="Only write the draft, for a root key on another machine.")
+@overrule_option
+@yes_option
+@click.option("--node", "url", metavar="URL", help="The node, if not at the URL in node.toml.")
+@directory_option
+@passphrase_option
+@root_passphrase_option
+def admit(
+    codes: Sequence[str],
+    yes: bool,
+    url: str | None,
+    directory: Path,
+    passphrase_file: Path | None,
+    root_passphrase_file: Path | None,
+    **typed: Any,
+) -> None:
+    """Admit staff or agencies, by the check codes that they read out to you.
+
+    Staff get their rights at once. An agency needs the votes of the agencies in the roster: each types the
+    same codes, and the nodes collect the votes. With one agency so far, admit two more at once, or one
+    together with the outsider who holds the new recovery key.
+    """
+    voting = {name: typed.pop(name) for name in ("root_key_file", "networks", "target", "may_overrule")}
+    config, rights = load_config(directory), _Rights(**typed)
+    url = url or config.url
+    is_staff = any(value is not None for value in typed.values())
+    requests = [
+        admission.find_request(config, url, code, now().date(), is_staff=is_staff)
+        for code in dict.fromkeys(map(parse_code, codes))
+    ]
+    if not is_staff and not isinstance(requests[0].applicant, NewStaff):
+        _admit_agencies(config, requests, _Voting(**voting), root_passphrase_file, yes=yes)
+    elif any(voting.values()):
+        raise Usage("--root-key, --network, -o and --overrule are for agencies, and not for staff")
+    else:
+        _admit_staff(config, url, requests, rights, passphrase_file, yes=yes)
+
+
+def _admit_staff(
+    config: Config,
+    url: str,
+    requests: Sequence[JoinRequest],
+    rights: _Rights,
+    passphrase_file: Path | None,
+    *,
+    yes: bool,
+) -> None:
+    """Show for which school the applicants ask, have that confirmed, and grant their keys."""
+    applicants = {admission.check_new_staff(config, request) for request in requests}
+    if len(applicants) > 1:
+        raise Usage("these requests are for different schools: admit the staff of one school at a time")
+    [applicant], agency, today = applicants, open_agency(config.directory, url), now().date()
+    role, until = _ask_role_and_day(applicant, rights, today)
+    schema, kinds = agency.roster.record_schema, rights.kinds or ALL_KINDS
+    scope = scope_for(schema, role, kinds, unit=applicant.unit, is_issuer=applicant.is_issuer)
+    registrar = agency.unlock(node_passphrase(config.directory, passphrase_file))
+    known, names = (
+        registered_about(agency.outbox(registrar), scope.unit),
+        (rights.title, rights.town, rights.telephone),
+    )
+    if known is None:
+        output.remark(say("You have granted no key for {unit} before.", scope.unit))
+        names = ask_about(*names)
+    scope = replace(scope, about=changed_about(known, *names))
+    check_wanted(say("Grant these rights?"), _rights_text(scope, until), yes=yes)
+    granted = []
+    for request in requests:
+        sent = grant_key(agency, registrar, request.key, scope, now(), valid_from=today, valid_until=until)
+        output.tell(*sent.renewal.news(), *sent.delivery.news(besides=[sent.stored]))
+        granted.append({"check_code": request.check_code, "key": request.key.hex(), "index": sent.index()})
+    value = {"role": role, "unit": scope.unit, "kinds": list(scope.kinds), "until": until.isoformat()}
+    output.show(
+        value | {"is_issuer": scope.is_issuer, "granted": granted},
+        *(
+            say("{code} is admitted: {rights}", one["check_code"], _rights_text(scope, until))
+            for one in granted
+        ),
+    )
+    if len(keys_by_unit(agency.outbox(registrar))[scope.unit]) == 1:
+        output.remark(
+            say("{unit} has one key so far. A consent on paper needs a second person's key.", scope.unit)
+        )
+
+
+def _ask_role_and_day(
+    applicant: NewStaff, rights: _Rights, today: datetime.date
+) -> tuple[str, datetime.date]:
+    """Return the role and the last day of a grant. Without a terminal, the options have to name both."""
+    role, until = rights.role, rights.until
+    if role is None or until is None:
+        if not output.is_attended():
+            raise Usage("a member of staff of {unit} asks for rights: add --role and --until", applicant.unit)
+        output.remark(say("A member of staff of {unit} asks for rights.", applicant.unit))
+        role = role or output.ask_line(say("Role"), FIRST_ROLE)
+        proposed = end_of_school_year(today).isoformat()
+        until = until or ISO_DATE.convert(
+            output.ask_line(say("Last day of the rights"), proposed), None, None
+        )
+    if until < today:
+        raise Usage("--until {day} is in the past", until)
+    return role, until
+
+
+def _rights_text(scope: Scope, until: datetime.date) -> str:
+    unit = f"{scope.unit} ({scope.about.title})" if scope.about else scope.unit
+    if scope.is_issuer:
+        unit = say("the issuer {unit}, which adds results to the portfolios of all schools", unit)
+    return say(
+        "{role} of {unit}; kinds of records: {kinds}; until {day}", scope.role, unit, len(scope.kinds), until
+    )
+
+
+def _admit_agencies(
+    config: Config,
+    requests: Sequence[JoinRequest],
+    voting: _Voting,
+    root_passphrase_file: Path | None,
+    *,
+    yes: bool,
+) -> None:
+    """Show the next roster, have it confirmed, and vote for it with the root key."""
+    plan = admission.plan_admission(config, requests)
+    before, draft = plan.ballot.before, plan.ballot.draft
+    urls = [request.applicant.url for request in requests if isinstance(request.applicant, NewMember)]
+    known = list(dict.fromkeys([*config.networks, *parse_networks(voting.networks)]))
+    networks = ask_networks(config.url, urls, known)
+    output.remark_parts(*describe_changes(before, draft), members_table(draft), *_warnings(plan))
+    if voting.target is None:
+        check_wanted(say("Vote for version {version} of the roster?", draft.version), yes=yes)
+        root = unlock_root_key(voting.root_key_file or config.directory / ROOT_KEY_FILE, root_passphrase_file)
+        vote = vote_as_agency(draft, draft.ledger, config, root, may_overrule=voting.may_overrule)
+        show_ballot(admission.cast_votes(config, plan.ballot, [vote.signed_note]))
+    else:
+        replace_file(voting.target, draft.raw, mode=PUBLIC_MODE)
+        here = dir_words(config.directory)
+        output.show(
+            {"draft": str(voting.target), "version": draft.version},
+            say(
+                "Next: {command}",
+                f"pledger roster sign {voting.target} --root-key ROOT_KEY -o vote.sig{here}",
+            ),
+            say("Then: {command}", f"pledger roster post {voting.target} vote.sig{here}"),
+        )
+    if networks != list(config.networks):
+        admission.open_networks(config, networks)
+        output.remark(
+            say("node.toml names a new private network: start the node again, so that it may go there.")
+        )
+
+
+def _warnings(plan: admission.AdmissionPlan) -> list[Part]:
+    """Return what a voter should know beside the differences."""
+    draft, lines = plan.ballot.draft, list[Part]()
+    if plan.other_voters:
+        lines.append(
+            say(
+                "Warning: {voters} voted for another draft of this version. All agencies have to admit the "
+                "same check codes, and your key signs only one draft.",
+                ", ".join(plan.other_voters),
+            )
+        )
+    if draft.quorum == len(draft.agencies):
+        lines.append(say("With fewer than four agencies, nothing is certified while one node is away."))
+    return lines
+
+
+COMMANDS = [invite, admit]

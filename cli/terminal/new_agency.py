@@ -1,0 +1,149 @@
+"""Holds the options and questions that ``init`` and ``join`` have in common when they make an agency."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass
+from ipaddress import ip_network
+from pathlib import Path
+
+from cli.terminal import output
+from node.admin.agency import AgencyPlan, free_loopback_url, id_from, plan_agency
+from node.admin.setup import ChosenPassphrases, offline_key_file
+from node.directory.config import Config
+from node.directory.networks import Network, closed_network
+from node.service.health import SHEET_FILE
+from pledger.base import system
+from pledger.base.keyfile import ROOT, check_new_passphrase, read_passphrase
+from pledger.base.system import ROOT_PASSPHRASE_VARIABLE
+from pledger.errors import Usage
+from pledger.i18n import say
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class AgencyOptions:
+    """The values of `cli.terminal.options.new_agency_options`."""
+
+    directory: Path
+    agency: str | None
+    agency_title: str | None
+    url: str | None
+    listen: str | None
+    networks: Sequence[str]
+    keys_to: Path | None
+    node_passphrase_file: Path | None
+    root_passphrase_file: Path | None
+
+
+def ask_name(question: str, code: str | None, title: str | None, default: str) -> tuple[str, str]:
+    """Return the code and the title of an agency or a school. Each is made from the other, if it is
+    missing."""
+    if code is None and title is None:
+        title = output.ask_line(question, default)
+    if code is None:
+        code = id_from(title or "") or id_from(default)
+    return code, title or code
+
+
+def ask_about(
+    title: str | None, town: str | None, telephone: str | None
+) -> tuple[str | None, str | None, str | None]:
+    """Return the name, town and telephone of a school. In a terminal, ask for each value that is None."""
+    if title is None:
+        title = output.ask_line(say("Name of the school")) or None
+    if town is None:
+        town = output.ask_line(say("Its town (or nothing)")) or None
+    if telephone is None:
+        telephone = output.ask_line(say("Its telephone, for families (or nothing)")) or None
+    return title, town, telephone
+
+
+def check_same_agency(options: AgencyOptions, config: Config) -> None:
+    """Raise `Usage` if the options contradict the agency that an earlier attempt has made."""
+    if options.agency not in (None, config.agency) or options.url not in (None, config.url):
+        raise Usage(
+            "{directory} has agency {agency} at {url} already: go on without --agency and --url, or choose "
+            "another --dir",
+            options.directory,
+            config.agency,
+            config.url,
+        )
+
+
+def plan_new_agency(options: AgencyOptions, ledger: str, peer_urls: Iterable[str]) -> AgencyPlan:
+    """Ask for what is missing, and return the checked settings of an agency. Changes nothing."""
+    question = say("Name of the agency that runs the node")
+    agency, title = ask_name(question, options.agency, options.agency_title, say("Education authority"))
+    url = options.url or free_loopback_url()
+    return plan_agency(
+        options.directory,
+        ledger=ledger,
+        agency=agency,
+        title=title,
+        url=url,
+        listen=options.listen,
+        networks=ask_networks(url, [url, *peer_urls], parse_networks(options.networks)),
+        root_key_file=offline_key_file(options.directory, options.keys_to, ROOT, agency),
+    )
+
+
+def parse_networks(typed: Iterable[str]) -> list[Network]:
+    """Return the networks of the options ``--network``; raise `Usage` for any other text."""
+    networks = []
+    for text in typed:
+        try:
+            networks.append(ip_network(text))
+        except ValueError:
+            raise Usage("--network {text}: give a network such as 10.0.0.0/8", text) from None
+    return networks
+
+
+def ask_networks(own_url: str, urls: Iterable[str], known: Sequence[Network]) -> list[Network]:
+    """Return ``known`` and the private networks that the operator opens, so that a node reaches ``urls``.
+
+    Raises `Usage` if an address stays closed.
+    """
+    networks = list(known)
+    for url in urls:
+        if (network := closed_network(url, own_url, networks)) is None:
+            continue
+        question = say(
+            "{url} is a private address. May this node connect to nodes in {network}?", url, network
+        )
+        if not (output.is_attended() and output.ask_yes(question)):
+            raise Usage(
+                "{url} is a private address, and a node connects only to the private networks that you name: "
+                "add --network {network}, or the larger network in which all nodes stand",
+                url,
+                network,
+            )
+        networks.append(network)
+    return networks
+
+
+def chosen_passphrases(options: AgencyOptions) -> ChosenPassphrases:
+    """Return the passphrases of node and root key that the operator has put into files or the environment."""
+    chosen = ChosenPassphrases(
+        node=read_passphrase({}, options.node_passphrase_file),
+        root=read_passphrase(os.environ, options.root_passphrase_file, ROOT_PASSPHRASE_VARIABLE),
+    )
+    for passphrase in filter(None, (chosen.node, chosen.root)):
+        check_new_passphrase(passphrase)
+    return chosen
+
+
+def sheet_of(directory: Path) -> str | None:
+    """Return the path of the sheet with an agency's passphrases; None if there is no sheet."""
+    return str(directory / SHEET_FILE) if (directory / SHEET_FILE).exists() else None
+
+
+def key_lines(directory: Path, key_files: Iterable[str]) -> Iterator[str]:
+    """Yield what the operator has to do with the sheet of passphrases, and with the offline keys."""
+    if sheet := sheet_of(directory):
+        yield say("Print the sheet with the passphrases, then delete it: {path}", sheet)
+    for path in map(Path, key_files):
+        if path.exists() and system.is_on_one_disk(path, directory):
+            yield say("Before real use, move this key to a stick: {path}", path)
+        else:
+            yield say("Keep this key in a safe, in two copies: {path}", path)

@@ -1,0 +1,209 @@
+"""Admits applicants by their check codes: checks their requests, drafts the next roster, and casts votes.
+
+The same requests give the same draft at every agency, so no draft has to travel. Each request is checked here
+again, whatever the node has checked: the code that a person has typed is the only thing that is trusted.
+"""
+
+from __future__ import annotations
+
+import datetime
+from collections.abc import Callable, Iterable, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+from dataclasses import dataclass
+from typing import TypeVar
+
+from ledger.days import day_number
+from ledger.errors import Conflict, LedgerError
+from ledger.governance.roster import RECOVERY_BELOW, Roster, check_successor, check_usable, members_of
+from node.admin.agency import PublicFile
+from node.admin.roster_drafts import DraftChanges, LogEndQuery, next_roster
+from node.directory.ballot import Ballot, load_ballot, save_ballot, signed_lines
+from node.directory.config import FILE_NAME, Config, is_url, with_networks
+from node.directory.networks import Network, closed_network
+from node.directory.rosters import check_following, load_rosters, save_roster
+from node.service.health import open_files
+from node.store.connect import is_begun
+from pledger.base.files import replace_file
+from pledger.client.http_client import HttpClient
+from pledger.errors import Usage
+from pledger.protocol.join_request import (
+    JoinRequest,
+    NewMember,
+    NewStaff,
+    RecoveryHolder,
+    fetch_join_request,
+    fetch_votes,
+)
+from pledger.protocol.messages import Procedure
+from pledger.workspace.settings import check_unit
+
+ANSWER_S = 5.0
+"""Seconds to wait for another agency's node. Without its answer, the own node collects its vote later."""
+ASKED_AT_ONCE = 16
+Result = TypeVar("Result")
+
+
+def find_request(config: Config, url: str, code: str, today: datetime.date, *, is_staff: bool) -> JoinRequest:
+    """Return the checked request with a check code, from the own node at ``url`` or from another agency's
+    node.
+
+    Other nodes are not asked if the request is known to be of staff. Raises `Usage` if no node has the
+    request, and `VerificationError` if it has expired or is for another ledger.
+    """
+    with HttpClient(url) as client:
+        request = client.run(fetch_join_request(code))
+    if request is None and not is_staff:
+        request = next(iter(_ask_other_nodes(config, lambda: fetch_join_request(code))), None)
+    if request is None:
+        raise Usage(
+            "no request has the check code {code}: have it read out again. If it is right, the applicant "
+            "types pledger join again, with your invitation: a node forgets requests when it is restarted",
+            code,
+        )
+    request.check_current(load_rosters(config)[0], day_number(today))
+    return request
+
+
+def check_new_staff(config: Config, request: JoinRequest) -> NewStaff:
+    """Return the applicant of a request; raise unless it is new staff of this agency.
+
+    Raises `Conflict` for a key that the log knows, so that a request gives rights only once.
+    """
+    applicant = request.applicant
+    if not isinstance(applicant, NewStaff) or applicant.agency != config.agency:
+        raise Usage(
+            "{code} is not the request of a member of staff of {agency}", request.check_code, config.agency
+        )
+    check_unit(applicant.unit)
+    with open_files(config) as files:
+        authority = files.state.authority
+    if request.key in authority.grants or request.key in authority.revoked:
+        raise Conflict(
+            "the request {code} was used already: its key has been granted or revoked. To give a key other "
+            "rights, use pledger staff grant",
+            request.check_code,
+        )
+    return applicant
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class AdmissionPlan:
+    """The next roster with the new agencies, and how the other agencies have voted so far."""
+
+    ballot: Ballot
+    other_voters: Sequence[str]
+    """Names of the keys that have voted for another draft of the same version."""
+
+
+def plan_admission(config: Config, requests: Sequence[JoinRequest]) -> AdmissionPlan:
+    """Draft the roster that admits the agencies of these requests. Changes nothing.
+
+    The requests include that of the recovery key's holder if the ledger will have two agencies. Raises
+    `Conflict` for an agency that a roster names already, and `Usage` if the requests do not go together.
+    """
+    rosters = load_rosters(config)[0]
+    public = sorted(_new_members(rosters, requests), key=lambda file: file.agency)
+    recovery_keys = [request.key for request in requests if isinstance(request.applicant, RecoveryHolder)]
+    if not public or len({file.agency for file in public}) + len(recovery_keys) != len(requests):
+        raise Usage("give the check codes of staff, or of different agencies, but not both at once")
+    is_small = len(rosters[-1].agencies) + len(public) < RECOVERY_BELOW
+    if len(recovery_keys) > is_small:
+        raise Usage(
+            "only a ledger of two agencies takes a recovery key, and only one: leave out its check code"
+        )
+    changes = DraftChanges(
+        public=public, record_schema=None, recovery_key=next(iter(recovery_keys), None), last_write_day=None
+    )
+    return look_at_votes(config, next_roster(rosters, changes, (), LogEndQuery(url=config.url)))
+
+
+def look_at_votes(config: Config, draft: Roster) -> AdmissionPlan:
+    """Return the votes for a draft that this agency and the other nodes have; raise unless it is the next."""
+    rosters = load_rosters(config)[0]
+    check_usable(draft)
+    check_successor(rosters, draft)
+    own = load_ballot(config.directory, rosters)
+    ballot = own if own and own.draft.hash == draft.hash else Ballot(before=rosters[-1], draft=draft)
+    voted: set[str] = set()
+    for raw in _ask_other_nodes(config, fetch_votes):
+        ballot = ballot.with_votes(raw)
+        text, lines = signed_lines(rosters[-1], raw)
+        if text.split("\n")[1:2] == [str(draft.version)]:
+            voted.update(lines)
+    return AdmissionPlan(ballot=ballot, other_voters=sorted(voted - ballot.votes.keys()))
+
+
+def cast_votes(config: Config, ballot: Ballot, notes: Iterable[bytes]) -> Ballot:
+    """Add the votes in signed notes to a ballot, and hand it to the agency's node; return the new ballot.
+
+    With enough votes the roster is installed. Otherwise the node collects the missing votes. Raises `Usage`
+    for a note without a vote for the draft.
+    """
+    for raw in notes:
+        if not Ballot(before=ballot.before, draft=ballot.draft).with_votes(raw).votes:
+            raise Usage("a signature is not a vote for this draft, by a key that may vote on it")
+        ballot = ballot.with_votes(raw)
+    if ballot.is_carried:
+        pair = (ballot.draft.raw, ballot.signed_note)
+        check_following(load_rosters(config)[0][: ballot.before.version], pair)
+        save_roster(config.directory, ballot.draft.version, pair)
+    else:
+        save_ballot(config.directory, ballot)
+    return ballot
+
+
+def open_networks(config: Config, networks: Sequence[Network]) -> None:
+    """Write the private networks to which the node may connect into its configuration."""
+    path = config.directory / FILE_NAME
+    replace_file(path, with_networks(path.read_text(encoding="utf-8"), networks).encode())
+
+
+def _new_members(rosters: Sequence[Roster], requests: Sequence[JoinRequest]) -> Iterable[PublicFile]:
+    """Yield the agencies among the applicants; raise `Conflict` for an id that a roster has ever named."""
+    members = members_of(rosters)
+    for request in requests:
+        if isinstance(applicant := request.applicant, NewMember):
+            if applicant.agency in members:
+                raise Conflict(
+                    "the roster has named an agency {agency} already: the request {code} was used, or its "
+                    "applicant has to choose another id",
+                    applicant.agency,
+                    request.check_code,
+                )
+            yield PublicFile(
+                ledger=rosters[0].ledger,
+                agency=applicant.agency,
+                title=applicant.title,
+                url=applicant.url,
+                root_key=request.key,
+            )
+
+
+def _ask_other_nodes(config: Config, procedure: Callable[[], Procedure[Result | None]]) -> list[Result]:
+    """Return the answers of the other agencies' nodes. Nodes that fail, or have nothing, are left out."""
+
+    def ask(url: str) -> Result | None:
+        is_named = any(url in urls for urls in config.peers.values())
+        if is_named or closed_network(url, config.url, config.networks) is None:
+            with suppress(LedgerError), HttpClient(url, ANSWER_S) as client:
+                return client.run(procedure())
+        return None
+
+    with ThreadPoolExecutor(ASKED_AT_ONCE) as pool:
+        return [answer for answer in pool.map(ask, _other_addresses(config)) if answer is not None]
+
+
+def _other_addresses(config: Config) -> list[str]:
+    """Return the addresses of the other agencies' nodes: from the configuration, the cards and the roster."""
+    newest = load_rosters(config)[0][-1]
+    others = [name for name in newest.agencies if name != config.agency]
+    urls = {name: [newest.urls.get(name, "")] for name in others}
+    if is_begun(config.log_database):
+        with open_files(config) as files:
+            logs = files.cosignature_history.logs
+            for name in others:
+                if (eras := logs.eras(name)) and (card := logs.state(eras[-1]).authority.card):
+                    urls[name] = list(card.card.urls)
+    named = (url for name in others for url in (*config.peers.get(name, ()), *urls[name]))
+    return list(dict.fromkeys(filter(is_url, named)))

@@ -1,0 +1,104 @@
+"""Collects the votes for the next roster from other nodes, and takes up what the operator has put on disk.
+
+A node asks only while its own agency has voted for a draft, and only for that draft. So no other node and no
+stranger can make it store or complete anything else. The finished version spreads like every roster.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from contextlib import suppress
+
+from ledger.errors import LedgerError
+from node.directory.ballot import VOTES_FILE, Ballot, load_ballot
+from node.directory.config import Config
+from node.directory.rosters import Rosters, read_stored_roster
+from node.gossip.gossip import Gossip
+from node.gossip.peer_client import PeerClient
+from node.gossip.pull_schedule import loop_time
+from pledger.base import jsonlog
+from pledger.base.files import disk_errors
+from pledger.protocol.environment import Environment
+from pledger.protocol.join_request import fetch_votes
+
+LOOK_S = 0.5
+"""Seconds between two looks into the agency's directory."""
+PAUSE_MAX_S = 60.0
+"""Longest pause between two rounds. Votes may take days, and the last voter's node asks at once."""
+ANSWER_S = 10.0
+"""Seconds to wait for a node's votes. A silent node must not hold up the round."""
+
+
+class VoteCollector:
+    """Completes the draft that this agency has voted for, and lets new rosters take effect without a
+    restart."""
+
+    def __init__(
+        self, config: Config, rosters: Rosters, gossip: Gossip, client: PeerClient, env: Environment
+    ) -> None:
+        """Prepare the exchange. Nothing is read before `run`."""
+        self._config = config
+        self._rosters = rosters
+        self._gossip = gossip
+        self._client = client
+        self._env = env
+        self._ballot: Ballot | None = None
+        self._file_stamp: tuple[int, int] | None = None
+        self._pause_s = LOOK_S
+        self._ask_at = 0.0
+
+    @property
+    def ballot(self) -> Ballot | None:
+        """The votes that this node shows; None if its agency has not voted on the next version."""
+        is_open = self._ballot is not None and self._ballot.before.hash == self._rosters[-1].hash
+        return self._ballot if is_open else None
+
+    async def run(self) -> None:
+        """Look for new rosters and votes, without end."""
+        failure = jsonlog.LastingFault("votes.failed")
+        while True:
+            await asyncio.sleep(LOOK_S)
+            try:
+                await self._take_stored_rosters()
+                self._read_ballot()
+                if (ballot := self.ballot) is not None and loop_time() >= self._ask_at:
+                    await self._collect(ballot)
+                failure.note(None)
+            except LedgerError as error:
+                failure.note(error)
+
+    async def _take_stored_rosters(self) -> None:
+        """Use the roster versions that a command has installed in the directory."""
+        while pair := read_stored_roster(self._config.directory, version := len(self._rosters) + 1):
+            await self._gossip.take_roster(version, pair)
+
+    def _read_ballot(self) -> None:
+        """Read the ballot from the directory if a command has written it since the last look."""
+        path = self._config.directory / VOTES_FILE
+        with disk_errors(path):
+            status = path.stat() if path.is_file() else None
+        stamp = status and (status.st_ino, status.st_mtime_ns)
+        if stamp != self._file_stamp:
+            self._ballot = load_ballot(self._config.directory, self._rosters)
+            self._file_stamp = stamp
+            self._pause_s = LOOK_S
+            self._ask_at = 0.0
+
+    async def _collect(self, ballot: Ballot) -> None:
+        """Ask all other nodes for their votes, and install the draft if it has enough."""
+        for raw in filter(None, await asyncio.gather(*map(self._ask, self._rosters.others))):
+            ballot = await self._env.run_in_thread(ballot.with_votes, raw)
+        self._ballot = ballot
+        self._pause_s = min(2 * self._pause_s, PAUSE_MAX_S)
+        self._ask_at = loop_time() + self._pause_s
+        self._read_ballot()  # the operator may have voted for another draft meanwhile
+        if self.ballot is ballot and ballot.is_carried:
+            await self._gossip.take_roster(ballot.draft.version, (ballot.draft.raw, ballot.signed_note))
+
+    async def _ask(self, agency: str) -> bytes | None:
+        """Return the votes that an agency's node shows; None without an answer. Gossip reports silent
+        nodes."""
+        with suppress(LedgerError, TimeoutError):
+            async with asyncio.timeout(ANSWER_S):
+                return await self._client.drive(agency, fetch_votes)
+        return None

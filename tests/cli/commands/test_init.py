@@ -1,0 +1,166 @@
+"""``pledger init``: from an empty home folder to a ledger, a node and a clerk."""
+
+from __future__ import annotations
+
+import datetime
+import re
+import socket
+from pathlib import Path
+
+import pytest
+
+from ledger.errors import StoreError
+from node.admin.agency import id_from
+from node.admin.founding import end_of_school_year
+from node.directory.config import load_config
+from node.directory.rosters import load_rosters
+from pledger.base.keyfile import is_passphrase_of
+from pledger.protocol.invitation import parse_invitation
+from pledger.workspace.settings import open_workspace
+from tests.support.agencies import PASSPHRASE, Nodes, wait_for
+from tests.support.new_users import NewUser
+
+
+@pytest.fixture
+def founder(tmp_path: Path) -> NewUser:
+    return NewUser(tmp_path / "founder")
+
+
+def check_founded(founder: NewUser, nodes: Nodes) -> None:
+    """Check that the node records, and that its log has granted the founder's key."""
+    node = founder.serve(nodes)
+    wait_for(lambda: node.status()["is_sequencing"] and node.status()["size"] > 1, "the grant")
+    key = open_workspace(founder.home / ".pledger").public_key().hex()
+    assert [row["key"] for row in founder.ask("staff", "list")["staff"]] == [key]
+
+
+@pytest.mark.parametrize(("language", "warning"), [("en", "Nobody witnesses"), ("ru", "никто не заверяет")])
+def test_a_person_answers_four_questions_and_invents_one_passphrase(
+    founder: NewUser, nodes: Nodes, language: str, warning: str
+) -> None:
+    founder.environment = {
+        "PLEDGER_PASSPHRASE": None,
+        "PLEDGER_ROOT_PASSPHRASE": None,
+        "PLEDGER_LANG": language,
+    }
+    answers = ["St Mary's Trust", "Школа № 7", "Marlbrook", "", PASSPHRASE, PASSPHRASE]
+    assert warning in founder.say("init", "--url", founder.url, answers=answers)
+    [roster], _ = load_rosters(load_config(founder.directory))
+    assert (roster.titles, roster.urls) == (
+        {"st-marys-trust": "St Mary's Trust"},
+        {"st-marys-trust": founder.url},
+    )
+    assert open_workspace(founder.home / ".pledger").settings.unit == "shkola-7"
+    printed = re.findall(r"(?m)^    (\S+)$", (founder.directory / "passphrases.txt").read_text("utf-8"))
+    keys = [founder.directory / "keys" / f"{name}.key" for name in ("root", "recovery", "node")]
+    assert len(set(printed)) == 3 and all(map(is_passphrase_of, keys, printed))
+    check_founded(founder, nodes)
+
+
+def test_the_doctor_warns_until_keys_and_sheet_have_left_the_machine(founder: NewUser, nodes: Nodes) -> None:
+    made = founder.init()
+    founder.serve(nodes)
+    assert parse_invitation(made["invitation"]).ledger_id.hex() == made["ledger_id"]
+    for path in map(Path, (*made["key_files"], made["sheet"])):
+        assert any(str(path) in warning for warning in founder.ask("node", "doctor")["warnings"])
+        path.unlink()
+    assert not any("this server" in warning for warning in founder.ask("node", "doctor")["warnings"])
+
+
+def test_a_server_gets_no_workspace_and_its_keys_go_to_a_stick(founder: NewUser, tmp_path: Path) -> None:
+    words = ("init", "--url", "https://school.example", "--no-school", "--keys-to", tmp_path / "stick")
+    assert "is the stick mounted?" in founder.say(*words, code=2) and not founder.files()
+    (tmp_path / "stick").mkdir()
+    assert {Path(path).parent.name for path in founder.ask(*words)["key_files"]} == {"stick"}
+    assert sorted(path.name for path in (founder.directory / "keys").iterdir()) == [
+        "node.key",
+        "registrar.key",
+    ]
+    config = load_config(founder.directory)
+    assert (config.host, str(config.proxies[0])) == ("127.0.0.1", "127.0.0.1/32")
+    assert not (founder.home / ".pledger").exists()
+
+
+@pytest.mark.parametrize(
+    ("words", "told"),
+    [
+        (("--url", "http://10.1.2.3:8700"), "add --network 10.1.2.0/24"),
+        (("--network", "ours"), "give a network"),
+        (("--school", "our school!"), "must be the code of a school"),
+        (("--telephone", "ask me"), "not a telephone number"),
+        (("--until", "2020-01-01"), "in the past"),
+        (("--record-schema", "atlantis"), "is not a file"),
+    ],
+)
+def test_a_wrong_answer_changes_nothing(founder: NewUser, words: tuple[str, ...], told: str) -> None:
+    assert told in founder.say("init", *words, code=2)
+    assert not founder.files()
+
+
+def test_a_busy_port_changes_nothing(founder: NewUser) -> None:
+    with socket.create_server(("127.0.0.1", founder.port)):
+        assert "choose another --url" in founder.say("init", "--url", founder.url, code=5)
+    assert not founder.files()
+
+
+@pytest.mark.parametrize(
+    "step", ["agency.make_keys", "setup.begin", "founding.connect_workspace", "founding.grant_key"]
+)
+def test_init_is_typed_again_after_a_failure(
+    founder: NewUser, nodes: Nodes, monkeypatch: pytest.MonkeyPatch, tmp_path: Path, step: str
+) -> None:
+    def fail(*_: object, **__: object) -> None:
+        raise StoreError("the disk is full")
+
+    words = ("init", "--url", founder.url, "--keys-to", tmp_path)
+    with monkeypatch.context() as patch:
+        patch.setattr(f"node.admin.{step}", fail)
+        founder.say(*words, code=5)
+    founder.say(*words)
+    check_founded(founder, nodes)
+
+
+def test_a_second_init_deletes_no_key(founder: NewUser, tmp_path: Path) -> None:
+    """Not even if ``node.toml`` is lost, or if another ledger's keys are on the stick."""
+    founder.init("--no-school", "--keys-to", tmp_path)
+    other = NewUser(tmp_path / "other")
+    assert "is not overwritten" in other.say("init", "--no-school", "--keys-to", tmp_path, code=2)
+    assert "is an agency already" in founder.say("init", code=2)
+    (founder.directory / "node.toml").unlink()
+    before = founder.files()
+    for _ in range(2):
+        assert "is not overwritten" in founder.say("init", code=2)
+    assert founder.files() == before
+
+
+def test_a_failed_attempt_deletes_no_key_on_another_stick(
+    founder: NewUser, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
+    words = ("init", "--no-school", "--keys-to", tmp_path)
+    with monkeypatch.context() as patch:
+        patch.setattr("node.admin.setup.begin", lambda _: open(tmp_path / "no" / "disk", "rb"))  # noqa: SIM115
+        founder.say(*words, code=5)
+    for path in tmp_path.glob("*.key"):
+        path.unlink()
+    NewUser(tmp_path / "other").say(*words)
+    assert "is not overwritten" in founder.say(*words, code=2)
+
+
+def test_a_new_passphrase_of_the_node_is_stored_too(founder: NewUser, tmp_path: Path) -> None:
+    founder.init("--no-school")
+    (tmp_path / "new").write_text("a passphrase of our own")
+    founder.say("agency", "passphrase", "--new-passphrase-file", tmp_path / "new")
+    assert (founder.home / ".pledger-agency.passphrase").read_text() == "a passphrase of our own\n"
+
+
+def test_codes_and_days_are_proposed() -> None:
+    assert [id_from(title) for title in ("Лицей «Щит» № 2", "École d'été", "学校")] == [
+        "litsei-shchit-2",
+        "ecole-dete",
+        "",
+    ]
+    assert [end_of_school_year(datetime.date(2027, month, 20)).year for month in (1, 7, 9)] == [
+        2027,
+        2028,
+        2028,
+    ]

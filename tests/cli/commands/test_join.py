@@ -1,0 +1,284 @@
+"""``pledger invite``, ``join`` and ``admit``: staff and agencies come in by check codes."""
+
+from __future__ import annotations
+
+import datetime
+import shutil
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from cli.terminal import join_dialog
+from node.admin import admission, joining
+from node.directory.config import load_config
+from node.directory.rosters import load_rosters
+from pledger.protocol.invitation import parse_invitation
+from pledger.workspace.settings import open_workspace
+from tests.support.agencies import Nodes, ServedNode, wait_for
+from tests.support.new_users import LAST_DAY, NewUser
+
+RIGHTS = ("--role", "clerk", "--until", LAST_DAY, "--yes")
+WRONG_CODE = "7K2M-Q0ZD-41XB-N8RT-W5HE"
+
+
+@pytest.fixture
+def founder(tmp_path: Path, nodes: Nodes) -> NewUser:
+    """The operator of the only agency, whose node runs."""
+    user = NewUser(tmp_path / "district")
+    user.init("--school", "school-7")
+    user.serve(nodes)
+    return user
+
+
+def invitation_of(user: NewUser) -> str:
+    return user.run("invite").stdout.strip()
+
+
+def beside(founder: NewUser, name: str) -> NewUser:
+    return NewUser(founder.home.with_name(name))
+
+
+def applicant(founder: NewUser, name: str, *words: object) -> tuple[NewUser, str]:
+    """Return the operator of an agency that has asked to join, and its check code."""
+    user = beside(founder, name)
+    return user, user.ask("join", invitation_of(founder), "--agency", name, "--url", user.url, *words)[
+        "check_code"
+    ]
+
+
+def recovery_code(founder: NewUser, name: str = "notary") -> str:
+    holder = beside(founder, name)
+    return str(
+        holder.ask("join", invitation_of(founder), "--recovery", "--keys-to", holder.home)["check_code"]
+    )
+
+
+def versions(user: NewUser) -> int:
+    return len(load_rosters(load_config(user.directory))[0])
+
+
+def version_at(node: ServedNode) -> Any:
+    return node.status()["condition"]["roster_version"]
+
+
+@pytest.fixture
+def three(founder: NewUser, nodes: Nodes) -> list[NewUser]:
+    """Three agencies whose nodes run. The founder has admitted the other two at once."""
+    (sport, first), (centre, second) = applicant(founder, "sport"), applicant(founder, "centre")
+    assert founder.ask("admit", first, second, "--yes")["is_in_force"]
+    wait_for(lambda: version_at(nodes.served[0]) == 2, "the roster to take effect")
+    for user in (sport, centre):
+        assert user.ask("join", "--yes")["is_admitted"]
+        user.serve(nodes)
+    return [founder, sport, centre]
+
+
+# Staff.
+
+
+def test_a_colleague_is_admitted_once(founder: NewUser, nodes: Nodes) -> None:
+    head = beside(founder, "head")
+    code = head.ask("join", invitation_of(founder), "--school", "school-7")["check_code"]
+    assert head.ask("join")["check_code"] == code
+    assert "no request has the check code" in founder.say("admit", WRONG_CODE, *RIGHTS, code=2)
+    assert "add --role and --until" in founder.say("admit", code, code=2)
+    founder.say("admit", code, code=130, answers=["", "", "no"])
+    assert len(founder.ask("staff", "list")["staff"]) == 1
+    assert "clerk of school-7" in founder.say("admit", code.lower(), answers=["", "", "yes"])
+    before = founder.files()
+    assert "was used already" in founder.say("admit", code, *RIGHTS, code=4)
+    assert founder.files() == before
+    wait_for(lambda: head.ask("join")["is_admitted"], "the grant to be published")
+
+
+def test_a_revoked_key_does_not_come_back_by_its_request(founder: NewUser) -> None:
+    made = beside(founder, "head").ask("join", invitation_of(founder), "--school", "school-7")
+    founder.say("staff", "revoke", made["key"])
+    assert "was used already" in founder.say("admit", made["check_code"], *RIGHTS, code=4)
+
+
+def test_the_registrar_sees_that_an_applicant_claims_to_be_an_issuer(founder: NewUser) -> None:
+    """An issuer writes into the portfolios of all schools."""
+    club = beside(founder, "club")
+    code = club.ask("join", invitation_of(founder), "--issuer", "club-3")["check_code"]
+    assert open_workspace(club.home / ".pledger").settings.is_issuer
+    said = founder.say("admit", code, *RIGHTS[:-1], "--title", "Otters", code=2)
+    assert "no key for club-3 before" in said and "the portfolios of all schools" in said and "--yes" in said
+
+
+def test_a_request_expires_even_if_the_node_still_shows_it(
+    founder: NewUser, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    code = beside(founder, "head").ask("join", invitation_of(founder), "--school", "school-7")["check_code"]
+    later = datetime.datetime.now(datetime.UTC) + datetime.timedelta(days=16)
+    monkeypatch.setattr("cli.commands.admit.now", lambda: later)
+    assert "has expired" in founder.say("admit", code, *RIGHTS, code=1)
+
+
+@pytest.mark.parametrize("who", [("--school", "school-7"), ("--agency", "sport"), ("--recovery",)])
+@pytest.mark.parametrize("false", ["ledger_id", "roster_hash"])
+def test_a_false_invitation_makes_no_key(founder: NewUser, who: tuple[str, ...], false: str) -> None:
+    invitation = replace(parse_invitation(invitation_of(founder)), **{false: bytes(32)})  # type: ignore[arg-type]
+    victim = beside(founder, "victim")
+    stick = () if "--school" in who else ("--keys-to", victim.home)
+    assert "do not rely on this" in victim.say("join", invitation, *who, *stick, code=1)
+    assert not victim.files()
+
+
+# Agencies.
+
+
+def test_the_second_agency_hears_the_recovery_key_from_its_holder(founder: NewUser, nodes: Nodes) -> None:
+    """The founder tries to keep the old key, and then puts in a key of its own."""
+    (sport, code), notary, own = (
+        applicant(founder, "sport"),
+        recovery_code(founder),
+        recovery_code(founder, "own"),
+    )
+    before = founder.files()
+    assert "need a new recovery key" in founder.say("admit", code, "--yes", code=2)
+    assert "and only one" in founder.say("admit", code, notary, own, "--yes", code=2)
+    assert founder.files() == before
+    said = founder.say("admit", code, own, "--yes")
+    assert "sport joins" in said and "recovery_key: " in said
+    wait_for(lambda: version_at(nodes.served[0]) == 2, "the roster to take effect")
+    before = sport.files()
+    assert "add --recovery-code" in sport.say("join", "--yes", code=2)
+    assert "do not join" in sport.say("join", "--yes", "--recovery-code", notary, code=1)
+    assert "is in no ledger yet" in sport.say("node", "run", code=2)
+    assert sport.files() == before
+    assert "sport joins" in sport.say("join", answers=[own, "yes"])
+    node = sport.serve(nodes)
+    wait_for(lambda: all(log["certified_size"] for log in node.status()["logs"]), "both logs to be certified")
+    assert not load_config(sport.directory).peers
+
+
+def test_a_newcomer_refuses_the_founders_old_recovery_key(
+    founder: NewUser, nodes: Nodes, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The founder's program has no scruples, and an accomplice reads the old key's code out."""
+    sport, code = applicant(founder, "sport")
+    with monkeypatch.context() as patch:
+        patch.setattr("node.admin.roster_drafts.check_recovery_handover", lambda *_: None)
+        founder.say("admit", code, "--yes")
+    wait_for(lambda: version_at(nodes.served[0]) == 2, "the roster to take effect")
+    monkeypatch.setattr(joining, "check_recovery_code", lambda *_: None)
+    assert "need a new recovery key" in sport.say("join", "--yes", "--recovery-code", WRONG_CODE, code=2)
+
+
+def test_join_waits_for_the_votes_and_goes_on_after_an_interruption(
+    founder: NewUser, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def interrupt(*_: object) -> None:
+        raise KeyboardInterrupt
+
+    (sport, code), (_, other) = applicant(founder, "sport"), applicant(founder, "centre")
+    monkeypatch.setattr(join_dialog, "LOOK_S", 0.01)
+    before = sport.files()
+    with monkeypatch.context() as patch:
+        patch.setattr("cli.terminal.join_dialog.suppress", interrupt)
+        said = sport.say("join", invitation_of(founder), "--agency", "sport", "--wait", code=2)
+    assert code in said and "go on with pledger join" in said and sport.files() == before
+    assert "has agency sport" in sport.say("join", "--agency", "football", code=2)
+    founder.say("admit", code, other, "--yes")
+    assert "sport has joined" in sport.say("join", "--wait", "--yes")
+    assert "is an agency already" in sport.say("join", "--agency", "sport", code=2)
+
+
+def test_an_id_that_went_to_another_key_is_not_joined(founder: NewUser, nodes: Nodes) -> None:
+    (sport, _), (_, other) = applicant(founder, "sport"), applicant(founder, "centre")
+    twin = beside(founder, "twin")
+    code = twin.ask("join", invitation_of(founder), "--agency", "sport", "--url", twin.url)["check_code"]
+    founder.say("admit", code, other, "--yes")
+    wait_for(lambda: version_at(nodes.served[0]) == 2, "the roster to take effect")
+    assert "to another root key" in sport.say("join", "--yes", code=4)
+    assert "was used" in founder.say("admit", code, "--yes", code=4)
+
+
+def test_a_private_address_needs_the_operators_word(founder: NewUser) -> None:
+    sport, words = beside(founder, "sport"), ("--agency", "sport", "--url", "http://10.1.2.3:8700")
+    assert "add --network 10.1.2.0/24" in sport.say("join", invitation_of(founder), *words, code=2)
+    assert not sport.files()
+    networks = ("--network", "10.0.0.0/8", "--network", "127.0.0.0/8")
+    code = sport.ask("join", invitation_of(founder), *words, *networks)["check_code"]
+    codes = (code, recovery_code(founder))
+    assert (
+        "add --network 10.1.2.0/24" in founder.say("admit", *codes, "--yes", code=2)
+        and versions(founder) == 1
+    )
+    founder.say("admit", *codes, answers=["yes", "yes"])
+    assert list(map(str, load_config(founder.directory).networks)) == ["10.1.2.0/24"]
+
+
+@pytest.mark.slow
+def test_the_nodes_collect_the_votes_and_an_offline_root_key_votes_too(
+    three: list[NewUser], nodes: Nodes, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """No command sees another agency's vote. The request lies only at the founder's node."""
+    (district, sport, centre), (_, code) = three, applicant(three[0], "lyceum")
+    monkeypatch.setattr(admission, "fetch_votes", lambda: admission.fetch_join_request(WRONG_CODE))
+    for user in (district, sport):
+        assert user.ask("admit", code, "--yes")["votes"] == 1
+    draft, vote = tmp_path / "draft.json", tmp_path / "vote.sig"
+    key = shutil.move(centre.directory / "keys" / "root.key", tmp_path)
+    centre.say("admit", code, "-o", draft)
+    centre.say("roster", "sign", draft, "--root-key", key, "-o", vote)
+    assert "not a vote for this draft" in centre.say("roster", "post", draft, draft, code=2)
+    assert [version_at(node) for node in nodes.served] == [2, 2, 2]
+    centre.say("roster", "post", draft, vote)
+    wait_for(lambda: [version_at(node) for node in nodes.served] == [3, 3, 3], "the roster to take effect")
+
+
+@pytest.mark.slow
+def test_a_root_key_signs_one_draft_of_a_version(three: list[NewUser], tmp_path: Path, nodes: Nodes) -> None:
+    """The agency's directory remembers it for the second stick, and the stick for a restored directory."""
+    (district, sport, _), keys = three, three[0].directory / "keys"
+    (_, lyceum), (_, college) = applicant(district, "lyceum"), applicant(district, "college")
+    second_stick = shutil.copy(keys / "root.key", tmp_path)
+    district.say("admit", lyceum, "--yes")
+    district.say("admit", lyceum, "--yes")
+    assert "never expires" in district.say("admit", college, "--yes", "--root-key", second_stick, code=4)
+    (district.directory / "signed-drafts.txt").unlink()
+    assert "never expires" in district.say("admit", college, "--yes", code=4)
+    warning = "portfolio/district/root voted for another draft"
+    wait_for(lambda: warning in sport.say("admit", college, lyceum, code=2), "the node to show the vote")
+    assert district.ask("admit", college, lyceum, "--yes", "--overrule")["votes"] == 1
+    wait_for(
+        lambda: sport.ask("admit", lyceum, college, "--yes")["votes"] == 2, "the node to show the new vote"
+    )
+
+
+@pytest.mark.slow
+def test_the_founders_second_version_2_is_refused_and_kept_as_evidence(
+    founder: NewUser, nodes: Nodes, tmp_path: Path
+) -> None:
+    """The founder has kept a copy from the time when it was alone, and later runs that at its address."""
+    sport, code = applicant(founder, "sport")
+    (_, puppet), (_, doll), notary = (
+        applicant(founder, "puppet"),
+        applicant(founder, "doll"),
+        recovery_code(founder),
+    )
+    copy = tmp_path / "copy"
+    shutil.copytree(founder.directory, copy, ignore=shutil.ignore_patterns("data"))
+    founder.say("admit", puppet, doll, "--yes", "--dir", copy)
+    founder.say("admit", code, notary, "--yes")
+    rival = (copy / "roster" / "2.json", "-o", tmp_path / "sig", "--overrule")
+    assert "is in force" in founder.say("roster", "sign", *rival, code=4)
+    wait_for(lambda: version_at(nodes.served[0]) == 2, "the roster to take effect")
+    sport.say("join", "--yes", "--recovery-code", notary)
+    true = invitation_of(founder)
+    founder.say("join")
+    nodes.served[0].stop()
+    shutil.copytree(copy / "roster", founder.directory / "roster", dirs_exist_ok=True)
+    founder.serve(nodes)
+    assert "second history" in beside(founder, "clerk").say("join", true, "--school", "school-7", code=1)
+    assert "as evidence" in founder.say("join", invitation_of(founder), code=1)
+    node = sport.serve(nodes)
+    wait_for(lambda: node.status()["condition"]["rival_rosters"], "the evidence")
+    assert (sport.directory / "rivals" / "2.json").read_bytes() == (copy / "roster" / "2.json").read_bytes()
+    node.stop()
+    sport.serve(nodes)
+    assert "signed both: portfolio/district/root" in sport.say("node", "doctor", code=3)
