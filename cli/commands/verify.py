@@ -26,7 +26,6 @@ from ledger.verify.inventory import FILE_BYTES_MAX, is_saved
 from ledger.verify.ledger import OTHER_LEDGER
 from ledger.verify.proof import is_proof, verify_proof, verify_with_key
 from ledger.verify.report import Level, Report, problem_report
-from pledger.award_texts import award_texts
 from pledger.base.files import read_file
 from pledger.base.workers import judging_ahead, judging_on, verify_many
 from pledger.dossier.addresses import is_address, open_source
@@ -134,7 +133,7 @@ def _read_single(target: str) -> bytes | None:
 def _verify_proof(data: bytes, ledger_id: bytes, keys: str, level: Level) -> Report:
     """Verify a proof or an award with the log's key from ``keys``, and return the report."""
     try:
-        proof, award = open_award(data, award_texts)
+        proof, award = open_award(data)
     except LedgerError as error:
         return problem_report(ledger_id, "record.proof", str(error))
     if not is_address(keys) and _is_policy(Path(keys)):

@@ -24,6 +24,7 @@ from typing import Any, TypeAlias
 from ledger.crypto import SIGNATURE_BYTES, Signer, is_signature
 from ledger.errors import Malformed
 from ledger.json_reader import parse_json
+from ledger.records.award_texts import AwardTexts
 
 Document: TypeAlias = dict[str, Any]
 
@@ -31,7 +32,9 @@ CONTEXT = "https://www.w3.org/ns/credentials/v2"
 BADGE_CONTEXT = "https://purl.imsglobal.org/spec/ob/v3p0/context-3.0.3.json"
 DID_CONTEXTS = ("https://www.w3.org/ns/did/v1", "https://w3id.org/security/multikey/v1")
 LIST_SIZE = 1 << 17
-"""Number of awards in a status list: the smallest size that the specification allows."""
+"""Number of bits in a status list: the smallest size that the specification allows."""
+LIST_PLACES = LIST_SIZE // 2
+"""Number of awards in a status list. Each award has two bits: see `status_list`."""
 
 _BADGE = "https://purl.imsglobal.org/spec/vc/ob/vocab.html#"
 _CREDENTIAL = "https://www.w3.org/2018/credentials#"
@@ -79,9 +82,9 @@ class Award:
     ids: tuple[str, str, str]
     """Random URNs of the credential, of its subject, and of the achievement."""
     issuer: str
-    agency: str
-    name: str
-    description: str
+    issuer_name: str
+    """The title of the agency, as a roster has it."""
+    texts: AwardTexts
     narrative: str
     """The record schema's explanation of the record's kind."""
     valid_from: str
@@ -113,8 +116,8 @@ def award_document(award: Award) -> Document:
         "@context": [CONTEXT, BADGE_CONTEXT],
         "id": award.ids[0],
         "type": ["VerifiableCredential", "OpenBadgeCredential"],
-        "name": award.name,
-        "issuer": {"id": award.issuer, "type": ["Profile"], "name": award.agency},
+        "name": award.texts.name,
+        "issuer": {"id": award.issuer, "type": ["Profile"], "name": award.issuer_name},
         "validFrom": award.valid_from,
         "validUntil": award.valid_until,
         "credentialSubject": {
@@ -123,9 +126,9 @@ def award_document(award: Award) -> Document:
             "achievement": {
                 "id": award.ids[2],
                 "type": ["Achievement"],
-                "achievementType": "Achievement",
-                "name": award.name,
-                "description": award.description,
+                "achievementType": award.texts.achievement_type,
+                "name": award.texts.name,
+                "description": award.texts.description,
                 "criteria": {"narrative": award.narrative},
             },
         },
@@ -182,15 +185,23 @@ def issuer_document(issuer: str, keys: Iterable[bytes]) -> Document:
     }
 
 
+def place_of(number: int) -> int:
+    """Return the index in a status list for one of its `LIST_PLACES`: a bit in the first half of a byte."""
+    return number // 4 * 8 + number % 4
+
+
 def status_list(issuer: str, url: str, in_force: Iterable[int], valid: tuple[str, str]) -> Document:
     """Build the W3C status list in which verifiers see whether an award (a credential) is revoked.
 
     ``in_force`` has the places of the valid awards: all other places are marked as revoked. ``valid`` has the
     first and the last moment at which verifiers may use the list.
+
+    The specification counts the bits of a byte from the left, and LearnCard counts them from the right. So an
+    award has a place in the left half of a byte (`place_of`), and its mirror image in the right half too.
     """
     bits = bytearray(b"\xff") * (LIST_SIZE // 8)
     for place in in_force:
-        bits[place // 8] &= ~(0x80 >> place % 8)
+        bits[place // 8] &= ~(0x80 >> place % 8 | 0x01 << place % 8)
     packed = base64.urlsafe_b64encode(gzip.compress(bytes(bits), mtime=0)).decode().rstrip("=")
     subject = {"id": f"{url}#list", "type": "BitstringStatusList", "statusPurpose": "revocation"}
     return {
@@ -241,9 +252,8 @@ def _signed_award_in(document: Document, record_proof: bytes) -> SignedAward:
     award = Award(
         ids=(_plain(document["id"]), _plain(subject["id"]), _plain(achievement["id"])),
         issuer=_plain(document["issuer"]["id"]),
-        agency=_plain(document["issuer"]["name"]),
-        name=str(document["name"]),
-        description=str(achievement["description"]),
+        issuer_name=str(document["issuer"]["name"]),
+        texts=AwardTexts(*(str(achievement[name]) for name in ("name", "description", "achievementType"))),
         narrative=str(achievement["criteria"]["narrative"]),
         valid_from=_plain(document["validFrom"]),
         valid_until=_plain(document["validUntil"]),

@@ -5,45 +5,46 @@ The record proof inside an award shows only that some record is in a log. People
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
-from typing import Any, TypeAlias
+from collections.abc import Iterable, Sequence
 
 from ledger.errors import VerificationError
+from ledger.governance.roster import Roster
+from ledger.records.award_texts import LANGUAGES, award_texts
 from ledger.records.credential import SignedAward, is_award, parse_award
-from ledger.records.record_types import RecordSchema
 from ledger.verify.record_proof import parse_record_proof
 
-AwardTexts: TypeAlias = Callable[[str, Mapping[str, Any], str], tuple[str, str]]
-"""A function from a record's kind, its fields and a language to the name and description of its award."""
 
-
-def open_award(data: bytes, texts_of: AwardTexts) -> tuple[bytes, SignedAward | None]:
+def open_award(data: bytes) -> tuple[bytes, SignedAward | None]:
     """Return the proof in a file, and the award around it, if any. Proof and signature are not checked yet.
 
-    Raises `Malformed` for a changed file, and `VerificationError` if the award's text or agency is not that
-    of its record.
+    Raises `Malformed` for a changed file, and `VerificationError` if the award's text is not that of its
+    record.
     """
     proof, signed = parse_award(data) if is_award(data) else (data, None)
     if signed is not None:
-        award, found = signed.award, parse_record_proof(proof)
-        texts = [texts_of(found.shown.kind, found.shown.fields, language) for language in ("en", "ru")]
-        if (award.name, award.description) not in texts or award.agency != found.leaf.header.agency:
+        shown = parse_record_proof(proof).shown
+        texts = [award_texts(shown.kind, shown.fields, language) for language in LANGUAGES]
+        if signed.award.texts not in texts:
             raise VerificationError("the text of this award does not follow from its record")
     return proof, signed
 
 
-def check_award(signed: SignedAward, system_keys: Iterable[bytes], schemas: Iterable[RecordSchema]) -> None:
-    """Raise `VerificationError` unless a system key signed the award, and a schema has its explanation.
+def check_award(signed: SignedAward, system_keys: Iterable[bytes], rosters: Sequence[Roster]) -> None:
+    """Raise `VerificationError` unless a system key signed the award, and rosters have its other texts.
 
-    ``system_keys`` are those of all cards of the record's agency, ``schemas`` those of all roster versions.
+    ``system_keys`` are those of all cards of the record's agency. ``rosters`` are all versions, so an award
+    stays valid after the agency has changed its title, or the kind its explanation.
     """
+    found = parse_record_proof(signed.award.record_proof)
+    agency, name = found.leaf.header.agency, found.shown.kind
     if not any(map(signed.is_signed_by, system_keys)):
         raise VerificationError(
             "{agency} did not sign this award as it is, or signed it with a key that is newer than your copy "
             "of the log",
-            signed.award.agency,
+            agency,
         )
-    name = parse_record_proof(signed.award.record_proof).shown.kind
-    kinds = (schema.kinds[name] for schema in schemas if name in schema.kinds)
-    if not any(signed.award.narrative in kind.explanation.values() for kind in kinds):
+    kinds = (roster.record_schema.kinds[name] for roster in rosters if name in roster.record_schema.kinds)
+    is_explained = any(signed.award.narrative in kind.explanation.values() for kind in kinds)
+    is_named = any(signed.award.issuer_name == roster.titles.get(agency) for roster in rosters)
+    if not (is_explained and is_named):
         raise VerificationError("the text of this award does not follow from its record")

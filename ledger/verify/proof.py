@@ -155,7 +155,7 @@ def _with_award_problem(
         key for log in own.mains for placed in log.state.authority.cards for key in placed.card.system_keys
     }
     try:
-        check_award(award, keys, (roster.record_schema for roster in rosters))
+        check_award(award, keys, rosters)
     except LedgerError as error:
         return with_problem(report, "record.proof", str(error))
     return replace(report, unchecked=(*report.unchecked, REVOKED))

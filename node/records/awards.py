@@ -21,13 +21,13 @@ from ledger.crypto import Signer
 from ledger.days import day_of
 from ledger.records import credential
 from ledger.records.access import Anybody
-from ledger.records.credential import LIST_SIZE, Document
+from ledger.records.award_texts import award_texts
+from ledger.records.credential import LIST_PLACES, LIST_SIZE, Document
 from ledger.records.record import Record
 from ledger.records.record_types import applied_kind, kept_until
 from node.records.inventories import Inventories
 from node.records.read import RecordAccess
 from node.store.database import Schema
-from pledger.award_texts import award_texts
 
 STATUS_PATH = "/award/status/"
 LIST_DAYS = 7
@@ -45,7 +45,7 @@ SCHEMA = Schema(
 )
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True)
 class Awards:
     """Signs pupils' records as Open Badges credentials, and publishes the lists of revoked credentials."""
 
@@ -58,6 +58,8 @@ class Awards:
     """Stolen node keys, whose signatures prove nothing any more."""
     _lists: dict[int, tuple[tuple[int, bytes], Document]] = field(default_factory=dict, init=False)
     """The signed lists that have awards, by number, each after its hour and the key that signed it."""
+    _checked_hour: int = field(default=0, init=False)
+    """The hour (since 1970) of the last search for outdated awards; 0 after a start."""
 
     @property
     def issuer(self) -> str:
@@ -74,15 +76,13 @@ class Awards:
         if proof is None or not is_shown:
             return None
         kind = applied_kind(sequencer.record_schema.kinds[record.kind], record.fields)
-        name, description = award_texts(record.kind, record.fields, language)
         place, today = self._status_index(record.hash), day_of(hour // _HOURS_A_DAY)
         own, subject, achievement = (uuid.UUID(bytes=self.access.random(16), version=4).urn for _ in range(3))
         award = credential.Award(
             ids=(own, subject, achievement),
             issuer=self.issuer,
-            agency=sequencer.origin.agency,
-            name=name,
-            description=description,
+            issuer_name=sequencer.state.authority.roster.titles[sequencer.origin.agency],
+            texts=award_texts(record.kind, record.fields, language),
             narrative=kind.explanation[language],
             valid_from=f"{today}T00:00:00Z",
             valid_until=f"{kept_until(kind.retention_months, today)}T00:00:00Z",
@@ -123,15 +123,20 @@ class Awards:
     def revoke_outdated(self, hour: int) -> None:
         """Revoke the signed awards whose records were corrected, withdrawn or erased.
 
-        Each call checks a twenty-fourth of the awards, so that all awards are checked within a day.
+        Each award has an hour of the day at which it is checked. A call also checks the awards of the hours
+        that were missed, and the first call after a start checks all: many nodes are off at night.
         """
         database = self.access.database
+        first = min(max(self._checked_hour + 1, hour - _HOURS_A_DAY + 1), hour)
         query = "SELECT record FROM award WHERE hour = ? AND record IS NOT NULL"
-        names = [name for (name,) in database.rows(query, (hour % _HOURS_A_DAY,))]
+        names = [
+            name for due in range(first, hour + 1) for (name,) in database.rows(query, (due % _HOURS_A_DAY,))
+        ]
         if ended := [(name,) for name in names if not self._is_in_force(name)]:
             self._lists.clear()
             with database.transaction():
                 database.write_many("UPDATE award SET record = NULL WHERE record = ?", ended)
+        self._checked_hour = hour
 
     def _is_in_force(self, name: bytes) -> bool:
         """Return whether a record is neither corrected, withdrawn, erased, nor signed with a stolen key.
@@ -153,8 +158,8 @@ class Awards:
         with database.transaction():
             while (row := database.row("SELECT place FROM award WHERE record = ?", (record,))) is None:
                 [(count,)] = database.rows("SELECT count(*) FROM award")
-                drawn = int.from_bytes(self.access.random(4)) % LIST_SIZE
-                place = count // (LIST_SIZE // 2) * LIST_SIZE + drawn
+                drawn = int.from_bytes(self.access.random(4)) % LIST_PLACES
+                place = count // (LIST_PLACES // 2) * LIST_SIZE + credential.place_of(drawn)
                 self._lists.pop(place // LIST_SIZE, None)
                 database.write(
                     "INSERT INTO award (place, hour, record) VALUES (?, ?, ?) ON CONFLICT (place) DO NOTHING",

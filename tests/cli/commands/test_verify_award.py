@@ -11,9 +11,9 @@ from typing import Any
 import pytest
 
 from ledger.records import credential
+from ledger.records.award_texts import award_texts
 from ledger.records.credential import Award
 from ledger.tlog.note import format_vkey, verifier_of
-from pledger.award_texts import award_texts
 from pledger.base.files import replace_file
 from tests.ledger.verify.test_proof import RECORDS, shown
 from tests.support.memory_ledger import World, record
@@ -30,13 +30,11 @@ class Auditor:
         for path, data in self.world.tree().items():
             (folder / "tree" / path).parent.mkdir(parents=True, exist_ok=True)
             (folder / "tree" / path).write_bytes(data)
-        name, description = award_texts("subject_result", dict(sorted(record().fields.items())), "ru")
         self.award = Award(
             ids=("urn:uuid:1", "urn:uuid:2", "urn:uuid:3"),
             issuer="did:web:school.example",
-            agency="district",
-            name=name,
-            description=description,
+            issuer_name=self.world.roster.titles["district"],
+            texts=award_texts("subject_result", record().fields, "ru"),
             narrative=self.world.roster.record_schema.kinds["subject_result"].explanation["ru"],
             valid_from="2026-12-21T00:00:00Z",
             valid_until="2031-12-21T00:00:00Z",
@@ -47,7 +45,8 @@ class Auditor:
 
     def signed(self, by: str = "system", **changes: Any) -> dict[str, Any]:
         """Return the award with these changes, signed by a key of the agency."""
-        award = replace(self.award, **changes)
+        texts = {name: changes.pop(name) for name in self.award.texts._fields if name in changes}
+        award = replace(self.award, texts=self.award.texts._replace(**texts), **changes)
         return credential.signed(
             credential.award_document(award), award.issuer, self.log.key(by), award.valid_from
         )
@@ -95,7 +94,7 @@ def test_a_second_title_for_other_readers_fails(auditor: Auditor) -> None:
     )
 
 
-@pytest.mark.parametrize("member", ["name", "description", "narrative", "agency"])
+@pytest.mark.parametrize("member", ["name", "description", "achievement_type", "narrative", "issuer_name"])
 def test_not_even_the_node_signs_a_text_that_the_record_does_not_say(auditor: Auditor, member: str) -> None:
     assert auditor.verdict(auditor.signed(**{member: "sport"})) == "failed"
 

@@ -8,6 +8,7 @@ import json
 import os
 from collections.abc import Callable
 
+from ledger.records.credential import place_of
 from ledger.records.record import Record
 from pledger.protocol.signed_request import Check
 from tests.support.agencies import mark
@@ -53,14 +54,14 @@ def valid_places(school: School) -> int:
     """Return how many awards the first status list calls valid."""
     packed = json.loads(school.get("/award/status/1").body)["credentialSubject"]["encodedList"]
     bits = gzip.decompress(base64.urlsafe_b64decode(packed[1:] + "=="))
-    return 8 * len(bits) - int.from_bytes(bits).bit_count()
+    return (8 * len(bits) - int.from_bytes(bits).bit_count()) // 2  # an award has two bits
 
 
 def test_the_status_list_is_not_made_for_each_reader(school: School) -> None:
     empty = work_of(lambda: school.get("/award/status/1"))
     database = school.node.stores.database
     with database.transaction():
-        rows = [(2 * number, os.urandom(32)) for number in range(3000)]
+        rows = [(place_of(number), os.urandom(32)) for number in range(3000)]
         database.write_many("INSERT INTO award (place, hour, record) VALUES (?, 0, ?)", rows)
     assert work_of(lambda: school.get("/award/status/1")) <= empty
     assert valid_places(school) == 3000

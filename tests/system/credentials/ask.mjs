@@ -1,6 +1,8 @@
-// Asks two verifiers that others wrote whether they accept an award. Standard input has {award, files, now_ms}: the
+// Asks three verifiers that others wrote whether they accept an award. Standard input has {award, files, now_ms}: the
 // award, what stands at each address, and the time. Standard output gets, for each verifier, "" or why it refuses.
 
+import {readFileSync} from "node:fs";
+import {createRequire} from "node:module";
 import {text} from "node:stream/consumers";
 import {DataIntegrityProof} from "@digitalbazaar/data-integrity";
 import {cryptosuite} from "@digitalbazaar/eddsa-rdfc-2022-cryptosuite";
@@ -24,11 +26,13 @@ console.log = console.error = () => {};
 
 // Nothing is fetched from a network.
 globalThis.fetch = async (request) => {
-  const found = known.get(request.url || String(request));
-  return new Response(JSON.stringify(found || {}), {
+  const url = request.url || String(request);
+  const found = known.get(url) || known.get(url.replace("%3A", ":").replace(/^http:/, "https:"));
+  const response = new Response(JSON.stringify(found || {}), {
     status: found ? 200 : 404,
     headers: {"Content-Type": "application/json"}
   });
+  return Object.defineProperty(response, "url", {value: url});
 };
 
 async function documentLoader(url) {
@@ -62,6 +66,14 @@ async function digitalCredentials() {
   return [...(found.errors || []).map(why), ...failed.map(({id, error}) => id + ": " + why(error))].join("; ");
 }
 
+async function learnCard() {
+  const {getDidKitPlugin} = createRequire(import.meta.url)("./package/dist/index.cjs");
+  const plugin = await getDidKitPlugin(readFileSync("package/dist/didkit_wasm_bg.wasm"), true);
+  const resolveDocument = async (url) => (await plugin.context.resolveStaticDocument({}, url)) || known.get(url);
+  const checks = ["proof", "credentialStatus"];
+  return (await plugin.methods.verifyCredential({context: {resolveDocument}}, award, {checks})).errors.join("; ");
+}
+
 const answers = {};
-for (const [name, ask] of Object.entries({digitalBazaar, digitalCredentials})) answers[name] = await ask().catch(why);
+for (const [name, ask] of Object.entries({digitalBazaar, digitalCredentials, learnCard})) answers[name] = await ask().catch(why);
 process.stdout.write(JSON.stringify(answers), () => process.exit());
