@@ -38,7 +38,7 @@ from ledger.errors import LedgerError
 from ledger.verify.ledger import verify
 from pledger.client.http_client import HttpClient
 from pledger.dossier.sources import HttpSource
-from pledger.imports.subjects import curricula
+from pledger.drafts.curricula import curricula
 from tests.support.agencies import Agency, Nodes, RunningNode, found_agencies, free_ports, wait_for
 from tests.support.clerks import Clerk, clerk_of, grant
 from tests.support.postgres_server import PostgresServer, find_programs

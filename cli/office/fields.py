@@ -13,19 +13,24 @@ from cli.office.answers import PageRequest
 from cli.office.drawing import day
 from ledger.records.record import Record
 from ledger.records.record_types import (
+    OWN_SCALE,
     Kind,
     RecordSchema,
     default_schema_json,
     parse_record_schema,
     school_year,
 )
+from pledger.drafts.cells import clean
 from pledger.drafts.rows import UNIT_FIELD
 from pledger.errors import ListRefused
 from pledger.spoken import UNTOLD, spoken, texts, value_text
+from pledger.workspace.school_lists import SchoolLists
 
-Sort: TypeAlias = Literal["radio", "select", "date", "number", "text", "file"]
+Sort: TypeAlias = Literal["radio", "select", "subject", "date", "number", "text", "file"]
 FIELD = "field-"
 """Prefix of the names of form fields that belong to a record."""
+NEW_SUBJECT = "new-subject"
+"""Name of the form field "Add a subject"."""
 RADIOS_MAX = 5
 """Most choices for radio buttons. More choices are shown as a drop-down list."""
 YEARS = 2
@@ -51,14 +56,28 @@ class Field:
 
 
 def fields_of(
-    kind: Kind, earlier: Iterable[Record], today: datetime.date, without: Sequence[str] = (UNIT_FIELD,)
+    kind: Kind,
+    earlier: Iterable[Record],
+    today: datetime.date,
+    lists: SchoolLists,
+    without: Sequence[str] = (UNIT_FIELD,),
 ) -> list[Field]:
     """Return the form fields for a new record of ``kind``, except the fields in ``without``.
 
-    ``earlier`` are live records of the same kind. Their values become suggestions.
+    ``earlier`` are live records of the same kind. Their values become suggestions. Subjects and own marks
+    come from the school's ``lists``.
     """
     before = [record.fields for record in earlier]
-    return [_field(kind, name, before, today) for name in kind.fields if name not in without]
+    return [
+        _with_lists(_field(kind, name, before, today), lists) for name in kind.fields if name not in without
+    ]
+
+
+def _with_lists(field: Field, lists: SchoolLists) -> Field:
+    """Return a form field that offers the school's subjects or own marks, if the field takes these."""
+    if field.name == "subject_title":
+        return replace(field, sort="subject", choices=sorted(lists.subjects), proposed=(), help="")
+    return replace(field, proposed=lists.marks) if field.name == "value" else field
 
 
 def _field(kind: Kind, name: str, before: Sequence[Mapping[str, Any]], today: datetime.date) -> Field:
@@ -102,11 +121,15 @@ def _default_value(name: str, choices: Sequence[str], before: Sequence[Mapping[s
     """Return the preset value of a form field: the current school year, or the school's most used scale."""
     if name == "school_year":
         return choices[0]
+    if name == "counted_in":
+        return choices[0]
     return mode(fields[name] for fields in before) if name == "scale" and before else ""
 
 
-def marks_of(kind: Kind, scale: str) -> Sequence[str]:
+def marks_of(kind: Kind, scale: str, lists: SchoolLists) -> Sequence[str]:
     """Return the marks of a scale, the highest first; none if there are too many for a list."""
+    if scale == OWN_SCALE:
+        return lists.marks
     for condition in kind.schema["allOf"]:
         if scale in condition["if"]["properties"].get("scale", {}).get("enum", ()):
             return tuple(reversed(condition["then"]["properties"]["value"].get("enum", ())))
@@ -116,7 +139,8 @@ def marks_of(kind: Kind, scale: str) -> Sequence[str]:
 def typed_in(sent: PageRequest) -> dict[str, str]:
     """Return the typed values by the names of the record's fields. The value of a file is its SHA-256."""
     files = {name.removeprefix(FIELD): file.sha256.hex() for name, file in sent.files.items()}
-    return {**sent.under(FIELD), **files}
+    added = {"subject_title": sent.text(NEW_SUBJECT)} if sent.text(NEW_SUBJECT) else {}
+    return {name: clean(text) for name, text in {**sent.under(FIELD), **files, **added}.items()}
 
 
 def filled(
@@ -133,9 +157,11 @@ def filled(
 def _with_value(field: Field, value: str, fault: str) -> Field:
     """Return a copy of a form field with a value and an error message.
 
-    An older school year is added to the choices. A file that was chosen before is not required again.
+    An older school year or a new subject is added to the choices. A file that was chosen before is not
+    required again.
     """
-    is_new = bool(field.choices and value and value not in field.choices)
+    has_choices = field.choices or field.sort == "subject"
+    is_new = bool(has_choices and value and value not in field.choices)
     choices = (*field.choices, value) if is_new else field.choices
     is_required = field.is_required and not (field.sort == "file" and value)
     return replace(field, value=value, choices=choices, is_required=is_required, fault=fault)

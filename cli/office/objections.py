@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from cli.office.answers import in_address
-from cli.office.drawing import day, mark_text
+from cli.office.drawing import day, mark_text, word
 from cli.office.fields import line_about
 from ledger.records.record import Record
 from pledger.i18n import say
@@ -24,6 +24,8 @@ class DisputedRecord:
     """The mark in the record; empty for a record without a mark."""
     right: str
     """The correct mark, according to the family; empty if the family named none."""
+    wrong_field: str
+    """The field of an achievement that is wrong, according to the family; empty if it named none."""
     answered_on: str
     """The day (ISO) on which the school confirmed the record; empty without an answer."""
 
@@ -33,6 +35,8 @@ class DisputedRecord:
         text = say("The family says that this is wrong.")
         if self.right:
             text = say("The family says: {right} is right, not {value}.", self.right, self.value)
+        if self.wrong_field:
+            text = say("The family says that this is wrong: {field}.", word(self.wrong_field, "wrong_field"))
         if self.answered_on:
             text += " " + say("The school answered on {day}: it is right.", day(self.answered_on))
         return text
@@ -48,6 +52,7 @@ def disputed_record(seen: WorkspaceView, record: Record) -> DisputedRecord | Non
         line=line_about(record, seen.record_schema),
         value=_mark_in(record),
         right=_mark_in(record, objection.right) if objection.right else "",
+        wrong_field=objection.wrong_field,
         answered_on=seen.answered.get(record.hash, ""),
     )
 

@@ -75,13 +75,15 @@ class Awards:
         is_shown = self.access.shown_to(Anybody(), self.access.portfolio(record.pseudonym), [record])
         if proof is None or not is_shown:
             return None
+        roster = sequencer.state.authority.roster
+        assert roster is not None, "a log with records has adopted a roster"
         kind = applied_kind(sequencer.record_schema.kinds[record.kind], record.fields)
         place, today = self._status_index(record.hash), day_of(hour // _HOURS_A_DAY)
         own, subject, achievement = (uuid.UUID(bytes=self.access.random(16), version=4).urn for _ in range(3))
         award = credential.Award(
             ids=(own, subject, achievement),
             issuer=self.issuer,
-            issuer_name=sequencer.state.authority.roster.titles[sequencer.origin.agency],
+            issuer_name=roster.titles[sequencer.origin.agency],
             texts=award_texts(record.kind, record.fields, language),
             narrative=kind.explanation[language],
             valid_from=f"{today}T00:00:00Z",

@@ -1,7 +1,7 @@
 """Turns the text of a cell into the value of a field, by the field's schema. The only changes are:
 
 - ``01.09.2026`` becomes ``2026-09-01`` if the field is a date;
-- a mark of a fixed scale gets its usual spelling: ``14,5`` becomes ``14.5``, and ``b+`` becomes ``B+``;
+- a mark gets the spelling of its scale: ``14,5`` becomes ``14.5``, and ``b+`` becomes ``B+``;
 - digits become an integer if the field is an integer;
 - text with commas becomes a list if the field is a list.
 
@@ -14,11 +14,11 @@ from __future__ import annotations
 
 import datetime
 import re
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 from ledger.records.record_types import OWN_SCALE, usual_mark
-from ledger.records.vocabulary import AS_LATIN, AS_RUSSIAN
+from ledger.records.vocabulary import AS_LATIN, AS_RUSSIAN, shape_of
 from ledger.sentence import Sentence
 
 _DATE_FORMS = (r"(?P<y>\d{4})-(?P<m>\d\d)-(?P<d>\d\d)", r"(?P<d>\d\d?)\.(?P<m>\d\d?)\.(?P<y>\d{4})")
@@ -76,11 +76,21 @@ def value_of(text: str, part: Part) -> Value:
     return text, _line_fault(text) if part.get("format") == "line" else _text_fault(text)
 
 
-def with_usual_mark(fields: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the fields of a record, with the mark spelled as its scale has it, if the scale is fixed."""
+def with_usual_mark(fields: Mapping[str, Any], own_marks: Sequence[str]) -> dict[str, Any]:
+    """Return the fields of a record, with the mark spelled as its scale has it.
+
+    ``own_marks`` are the marks of the school's own scale.
+    """
     mark = fields.get("value")
-    is_fixed = isinstance(mark, str) and fields.get("scale") != OWN_SCALE
-    return {**fields, "value": usual_mark(str(mark))} if is_fixed else dict(fields)
+    if not isinstance(mark, str):
+        return dict(fields)
+    is_own = fields.get("scale") == OWN_SCALE
+    return {**fields, "value": (listed_mark(mark, own_marks) or mark) if is_own else usual_mark(mark)}
+
+
+def listed_mark(text: str, own_marks: Sequence[str]) -> str:
+    """Return the mark among ``own_marks`` that a text is, in any letter case; "" if there is none."""
+    return next((mark for mark in own_marks if shape_of(mark.upper()) == shape_of(text.upper())), "")
 
 
 def _line_fault(text: str) -> str:

@@ -17,6 +17,7 @@ from unicodedata import combining, normalize
 
 from ledger.records.record_types import is_achievement
 from ledger.sentence import Sentence
+from pledger.errors import LINE_DOUBTS
 
 LINES = ("title", "category", "result", "awarded_by")
 """The fields of an achievement that hold the school's own words."""
@@ -54,7 +55,7 @@ _SENSITIVE = re.compile(
 class Finding:
     """Something in a line that forbids signing it, or that a person must confirm first."""
 
-    code: Literal["line.pupil_name", "line.surname", "line.sensitive"]
+    code: Literal["line.pupil_name", "line.surname", "line.sensitive", "subject.spelling", "mark.unlisted"]
     text: str
     """The whole line."""
     message: str
@@ -63,7 +64,7 @@ class Finding:
     @property
     def is_refusal(self) -> bool:
         """Whether the line must be reworded. Otherwise a person may confirm the line."""
-        return self.code == "line.pupil_name"
+        return self.code not in LINE_DOUBTS
 
 
 class _Word(NamedTuple):

@@ -1,12 +1,11 @@
-"""Finds school subjects in texts: subjects of curricula (``subjects.txt``), and names that the school has
+"""Finds school subjects in texts: subjects of curricula, and names that the school has
 used."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from functools import cache
-from importlib import resources
 
+from pledger.drafts.curricula import curricula
 from pledger.imports.words import plain
 
 NOTHING = "-"
@@ -15,21 +14,6 @@ NOTHING = "-"
 
 _ALONE = 4
 """A name with fewer letters is a subject only if the text contains nothing else."""
-
-
-@cache
-def curricula() -> Mapping[str, tuple[tuple[str, ...], ...]]:
-    """Return the subjects of curricula by language. Each subject is a tuple of its names, the usual name
-    first."""
-    subjects_by_language = dict[str, list[tuple[str, ...]]]()
-    for line in resources.files("pledger.imports").joinpath("subjects.txt").read_text("utf-8").splitlines():
-        if line.startswith("["):
-            subjects_by_language[line.strip("[]")] = []
-        elif line and not line.startswith("#"):
-            next(reversed(subjects_by_language.values())).append(
-                tuple(name.strip() for name in line.split("|"))
-            )
-    return {language: tuple(subjects) for language, subjects in subjects_by_language.items()}
 
 
 class Subjects:

@@ -37,6 +37,7 @@ LASTING = (
     "colleagues",
     "import_memory",
     "no_marks",
+    "school_lists",
     "unprinted_slips",
     "opened_slips",
     "queries",

@@ -14,6 +14,7 @@ from ledger.sentence import Sentence
 from pledger.drafts.rows import LOCAL_ID, Draft
 from pledger.drafts.wording import Finding, PupilNames, review_fields
 from pledger.errors import LINE_DOUBTS, CellProblem
+from pledger.workspace.school_lists import read_lists
 from pledger.workspace.session import Session
 
 PUPIL_LEFT = "pupil.left"
@@ -32,18 +33,23 @@ def is_confirmed(code: str, draft: Draft, confirmed: Collection[str]) -> bool:
 
 
 def line_reviewer(session: Session) -> Callable[[Mapping[str, Any]], list[Finding]]:
-    """Return a function that finds pupils' names and sensitive words in the fields of a record.
+    """Return a function that finds pupils' names and sensitive words in the fields of a record, and
+    subjects and marks that do not fit the school's lists.
 
     The function remembers its answers, because the rows of a list repeat the same few hundred texts.
     """
     names = PupilNames(pupil.name for pupil in session.register.pupils.values())
+    lists = read_lists(session.store)
     findings = dict[tuple[Any, ...], list[Finding]]()
 
     def review(fields: Mapping[str, Any]) -> list[Finding]:
         """Return the findings about the lines among ``fields``."""
+        nonlocal lists
         key = tuple(item for item in fields.items() if isinstance(item[1], str))
         if key not in findings:
-            findings[key] = review_fields(fields, names)
+            findings[key] = [*review_fields(fields, names), *lists.findings(fields)]
+            if "subject_title" in fields:  # a later row must not bring a second name of a new subject
+                lists = lists.with_subject(fields["subject_title"])
         return findings[key]
 
     return review

@@ -5,7 +5,7 @@
     [signed, signature]
     signed = [1, writer key, reader key, sealed content]
     content = {made_ms: time, entries: [entry...], pupils: [line...], no_marks: [row...],
-               slip_events: [event...]}
+               slip_events: [event...], lists: [decision...]}
 
 Only the reader can decrypt the file, so it can be sent in any way. Anybody can encrypt a file for a public
 key. Therefore the writer signs the file, and `pledger.workspace.colleagues` accepts only files from keys that
@@ -26,12 +26,15 @@ from ledger.sentence import Sentence
 from pledger.workspace.no_marks import Noted
 from pledger.workspace.outbox import OutboxEntry, StoredEntry, format_stored, parse_stored
 from pledger.workspace.pupil import Pupil
+from pledger.workspace.school_lists import Decisions
 
 VERSION = 1
 BYTES_MAX = 64 * 1024 * 1024
 """30,000 records need 10 MB."""
 ITEMS_MAX = 100_000
 """Most entries, pupils or missing marks in a file: as many as a class register has pupils."""
+LISTED_MAX = 2000
+"""Most subjects and own marks in a file. A large college has some hundred."""
 _DOMAIN = b"pledger/colleague-file/v1\x00"
 
 
@@ -49,6 +52,8 @@ class ColleagueFile:
     no_marks: Noted = field(default_factory=dict)
     slip_events: tuple[SlipEvent, ...] = ()
     """Further and ended slips, so that the reader notices a proof of an erasure that leaves a parent out."""
+    lists: Decisions = field(default_factory=dict)
+    """The school's subjects and own marks."""
 
 
 class _Content(MapForm, frozen=True):
@@ -58,6 +63,7 @@ class _Content(MapForm, frozen=True):
     entries: Annotated[list[StoredEntry], bounded(0, ITEMS_MAX)]
     pupils: Annotated[tuple[Pupil, ...], bounded(0, ITEMS_MAX)]
     no_marks: Annotated[Noted, bounded(0, ITEMS_MAX)]
+    lists: Annotated[Decisions, bounded(0, LISTED_MAX)]
     slip_events: Annotated[tuple[SlipEvent, ...], bounded(0, ITEMS_MAX)] = ()
 
 
@@ -70,6 +76,7 @@ def seal_colleague_file(file: ColleagueFile, writer: SigningKey, reader: bytes) 
         pupils=file.pupils,
         no_marks=file.no_marks,
         slip_events=file.slip_events,
+        lists=file.lists,
     )
     sealed = crypto.seal(crypto.Sealed.COLLEAGUE_FILE, crypto.sealing_key_of(reader), codec.dump(content))
     signed = codec.encode([VERSION, writer.public_key, reader, sealed])
@@ -104,6 +111,7 @@ def open_colleague_file(data: bytes, reader: SigningKey) -> ColleagueFile:
         pupils=content.pupils,
         no_marks=content.no_marks,
         slip_events=content.slip_events,
+        lists=content.lists,
     )
 
 

@@ -41,6 +41,7 @@ from pledger.workspace.no_marks import note_no_marks, read_no_marks
 from pledger.workspace.outbox import OutboxEntry, without_hidden
 from pledger.workspace.pupil import Movement, MovementFact, Pupil
 from pledger.workspace.register import merge_pupils, with_own_ids
+from pledger.workspace.school_lists import note_decisions, read_decisions
 from pledger.workspace.sealed import SealedStore, SealedValue
 from pledger.workspace.session import Session
 
@@ -239,13 +240,15 @@ def _accepted_entries(session: Session, wanted: Collection[bytes] | None = None)
 
 
 def _register_file(session: Session) -> ColleagueFile:
-    """Return a file with the class register and the missing marks, but without entries."""
+    """Return a file with the class register, the missing marks and the school's lists, but without
+    entries."""
     return ColleagueFile(
         writer=session.signer.public_key,
         made_ms=_now_ms(session),
         pupils=(*session.register.pupils.values(), *session.register.withdrawn),
         no_marks=read_no_marks(session.store),
         slip_events=all_slip_events(session.store),
+        lists=read_decisions(session.store),
     )
 
 
@@ -326,6 +329,7 @@ def take_missing(
         SETTLED.remove(session.store, (record.hash for stored in completed for record in stored.records))
     note_slip_events(session.store, file.slip_events)
     note_no_marks(session.store, file.no_marks)
+    note_decisions(session.store, file.lists)
     return ColleagueFileSummary(entries=len(new) + len(completed), pupils=pupils)
 
 
@@ -599,7 +603,7 @@ def _write_for_colleague(session: Session, colleague: Colleague, folder: Path) -
             write(stored.entry_id.hex(), file)
         given[stored.entry_id] = len(stored.gone)
     names = _register_file(session)
-    digest = _digest([names.pupils, names.no_marks, names.slip_events])
+    digest = _digest([names.pupils, names.no_marks, names.slip_events, names.lists])
     if digest != colleague.names_given:
         remove_files(*(path for name, path in own_files.items() if name.startswith(_NAMES)))
         write(f"{_NAMES}-{digest.hex()}", names)  # with a new name: the reader may be deleting the old file

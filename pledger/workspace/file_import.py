@@ -22,6 +22,7 @@ from pledger.workspace.enrolment import Enrolment, ShownNotice, read_enrolment, 
 from pledger.workspace.import_memory import ImportMemory, read_import_memory, write_import_memory
 from pledger.workspace.precheck import ListPlan, make_plan, record_plan
 from pledger.workspace.pupil import Pupil
+from pledger.workspace.school_lists import read_lists
 from pledger.workspace.session import Session
 from pledger.workspace.submit import Recording
 
@@ -138,7 +139,7 @@ def school_of(session: Session, remembered: ImportMemory) -> SchoolData:
         pupils=finder,
         subjects=Subjects(
             remembered.words.get("subject_title", {}),
-            remembered.used.get("subject_title", ()),
+            read_lists(session.store).subjects,
         ),
         kinds=session.record_schema.kinds,
         scales=frozenset(remembered.used.get("scale", ())),

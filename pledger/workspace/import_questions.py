@@ -13,6 +13,7 @@ from typing import Literal, TypeAlias
 from ledger.records.line import line_problem
 from ledger.records.record_types import Kind, check_fields, school_year
 from ledger.sentence import Sentence
+from pledger.drafts.curricula import curricula
 from pledger.drafts.values import value_of
 from pledger.errors import Usage
 from pledger.i18n import current, say, translated
@@ -29,7 +30,7 @@ from pledger.imports.questions import (
     SchoolData,
 )
 from pledger.imports.reading import Reading
-from pledger.imports.subjects import NOTHING, curricula
+from pledger.imports.subjects import NOTHING
 from pledger.spoken import spoken, texts
 
 Sort: TypeAlias = Literal["select", "date", "number", "text"]

@@ -17,7 +17,7 @@ from typing import Any
 from ledger.records.record import Basis, Record, make_record
 from ledger.records.record_types import school_year
 from node.records.retention import Retention
-from pledger.imports.subjects import curricula
+from pledger.drafts.curricula import curricula
 from pledger.workspace.delivery import sign_records
 from pledger.workspace.pupil import Pupil
 from pledger.workspace.register import NOBODY, PupilNames

@@ -10,7 +10,7 @@ import pytest
 
 from ledger.records.record_types import school_year
 from pledger.protocol.messages import ProblemAnswer
-from tests.support.clerks import RESULTS, Clerk
+from tests.support.clerks import AWARD_FIELDS, RESULTS, Clerk
 from tests.support.family_slips import HeldSlip, slips_of
 from tests.support.office_client import OfficeClient, unlocked_office
 
@@ -98,6 +98,34 @@ def test_a_family_names_no_value_that_the_record_cannot_have(slip: HeldSlip) -> 
     for right in ("6", "a text"):
         with pytest.raises(ProblemAnswer, match="there is no such record"):
             slip.ask("dispute", {"record": target, "reason": "wrong_fact", "right": right})
+
+
+def test_an_objection_names_the_wrong_field_of_an_achievement(clerk: Clerk, slip: HeldSlip) -> None:
+    """A mark has no such field, an achievement has no mark, and no other text fits."""
+    clerk.type("append", "contest_award", *AWARD_FIELDS, "--pupil", "7a-01")
+    about = {"record": slip.record("contest_award"), "reason": "wrong_fact"}
+    of_mark = about | {"record": slip.record("subject_result"), "wrong_field": "result"}
+    for wrong in (about | {"wrong_field": "he won"}, about | {"right": "4"}, of_mark):
+        with pytest.raises(ProblemAnswer):
+            slip.ask("dispute", wrong)
+    slip.ask("dispute", about | {"wrong_field": "result"})
+    clerk.type("outbox", "send")
+    with unlocked_office(clerk.home) as office:
+        assert "The family says that this is wrong: the result." in office.get("classes")
+
+
+def test_a_family_may_name_a_mark_in_small_letters_but_no_mark_in_words(clerk: Clerk, slip: HeldSlip) -> None:
+    """A node does not know a school's own marks, so any text would pass for such a mark."""
+    name = slip.record("subject_result").hex()
+    clerk.type("subjects", "--add-mark", "Secure")
+    clerk.type("correct", name, "scale=own", "value=Secure", "--yes")
+    own = mark(slip)["record"]
+    with pytest.raises(ProblemAnswer, match="there is no such record"):
+        slip.ask("dispute", {"record": own, "reason": "wrong_fact", "right": "Ask Mr Smith"})
+    clerk.type("correct", own.hex(), "scale=letters", "value=C", "--yes")
+    slip.ask("dispute", {"record": mark(slip)["record"], "reason": "wrong_fact", "right": "b+"})
+    [objection] = [record for record in slip.ask("see")["records"] if record["kind"] == "objection"]
+    assert objection["fields"]["right"] == "B+"
 
 
 def test_erased_marks_are_hidden_in_the_office_and_not_called_missing(clerk: Clerk, slip: HeldSlip) -> None:

@@ -70,7 +70,7 @@ def test_a_record_by_hand_is_that_of_the_command(computer: Computer, office: Off
     new_record(office, TIHON, "contest_award")
     assert "missing" in fill_in(office, AWARD | {"title": ""})
     assert by_hand(computer) == []
-    assert "Result won" in fill_in(office, AWARD)
+    assert "Result Gold" in fill_in(office, AWARD)
     shown = office.url
     assert "Recorded." in office.press("Sign")
     office._go("GET", shown)

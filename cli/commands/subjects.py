@@ -1,0 +1,57 @@
+"""``pledger subjects``: shows and changes the school's subjects, and the marks of its own scale."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import click
+
+from cli.terminal import output
+from cli.terminal.options import command, home_option, passphrase_option
+from cli.terminal.prompts import open_session
+from pledger.i18n import say
+from pledger.workspace.list_changes import add_marks, add_subject, remove_from_list
+from pledger.workspace.school_lists import read_lists
+
+
+@command(
+    "subjects", "pledger subjects --add Astronomy", "pledger subjects --add-mark Emerging --add-mark Secure"
+)
+@click.option("--add", multiple=True, metavar="SUBJECT", help="Add a subject; may be repeated.")
+@click.option("--apart", is_flag=True, help="Add it even if it is another name of a listed subject.")
+@click.option("--remove", multiple=True, metavar="SUBJECT", help="Remove a subject. Signed marks stay.")
+@click.option("--add-mark", multiple=True, metavar="MARK", help="Add a mark to the school's own scale.")
+@click.option("--remove-mark", multiple=True, metavar="MARK", help="Remove a mark from that scale.")
+@home_option
+@passphrase_option
+def subjects_command(
+    add: tuple[str, ...],
+    apart: bool,
+    remove: tuple[str, ...],
+    add_mark: tuple[str, ...],
+    remove_mark: tuple[str, ...],
+    home: Path,
+    passphrase_file: Path | None,
+) -> None:
+    """List or change the school's subjects and own marks.
+
+    A subject has one spelling, and joins the list with its first mark. A mark with scale=own must be listed
+    first. Colleagues get the lists too.
+    """
+    with open_session(home, passphrase_file) as session, session.store.writing():
+        for text in remove:
+            remove_from_list(session, "subject_title", text)
+        for text in remove_mark:
+            remove_from_list(session, "value", text)
+        for text in add:
+            add_subject(session, text, is_apart=apart)
+        add_marks(session, add_mark)
+        lists = read_lists(session.store)
+    output.show(
+        {"subjects": list(lists.subjects), "marks": list(lists.marks)},
+        say("Subjects: {list}", "; ".join(lists.subjects) or "–"),
+        say("Own marks: {list}", "; ".join(lists.marks) or "–"),
+    )
+
+
+COMMANDS = [subjects_command]

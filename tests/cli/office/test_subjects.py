@@ -1,0 +1,90 @@
+"""A school has one list of subjects and its own marks, in the office, in commands and among colleagues."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+import pytest
+
+from tests.support.clerks import MARK_FIELDS, Clerk, colleague_of, exchange, live_records
+from tests.support.office_client import OfficeClient, unlocked_office
+from tests.support.office_pages import fill_in, new_record
+
+pytestmark = pytest.mark.slow
+
+MARK = {"term": "q1", "scale": "ru5", "value": "5", "result_type": "term"}
+DESIGN = "Design & Technology (Textiles)"
+
+
+@pytest.fixture
+def office(clerk: Clerk) -> Iterator[OfficeClient]:
+    with unlocked_office(clerk.home) as office:
+        yield office
+
+
+def append(clerk: Clerk, *fields: str, code: int = 0) -> str:
+    """Record a mark of the first pupil, with some other fields than `MARK_FIELDS`; return the output."""
+    typed = {field.partition("=")[0]: field for field in (*MARK_FIELDS, *fields)}
+    return clerk.type("append", "subject_result", *typed.values(), "--pupil", "7a-01", code=code).output
+
+
+def marks(clerk: Clerk) -> list[tuple[str, str]]:
+    """Return subject and value of each live mark."""
+    records = live_records(clerk, "subject_result")
+    return sorted((record.fields["subject_title"], record.fields["value"]) for record in records)
+
+
+def test_a_form_offers_the_list_and_adds_a_subject_with_its_punctuation(
+    clerk: Clerk, office: OfficeClient
+) -> None:
+    new_record(office, "Сказкина Алёна", "subject_result")
+    office.fill("A subject that is not in the list", DESIGN)
+    assert DESIGN in fill_in(office, MARK)
+    assert "Recorded." in office.press("Sign")
+    new_record(office, "Небывалов Тихон", "subject_result")
+    assert DESIGN in office.page.labels["Subject"].options
+    office.fill("A subject that is not in the list", "design and technology, textiles")
+    assert f"calls this subject «{DESIGN}»" in fill_in(office, MARK) and "Sign" not in office.buttons
+    assert marks(clerk) == [(DESIGN, "5")]
+
+
+def test_maths_and_mathematics_are_one_subject_for_all_colleagues(clerk: Clerk) -> None:
+    """Two colleagues add both names before they exchange anything. The earlier name stays."""
+    colleague = colleague_of(clerk)
+    append(clerk, "subject_title=Maths")
+    colleague.type("subjects", "--add", "Mathematics")
+    exchange(clerk, colleague)
+    exchange(colleague, clerk)
+    assert clerk.ask("subjects")["subjects"] == colleague.ask("subjects")["subjects"] == ["Maths"]
+    assert "«Maths»" in append(colleague, "subject_title=Mathematics", "term=q2", code=4)
+    [mark] = live_records(clerk, "subject_result")
+    assert "«Maths»" in clerk.type("correct", mark.hash.hex(), "subject_title=Math", "--yes", code=4).output
+    assert "«Maths»" in colleague.type("subjects", "--add", "MATH", code=2).output
+    colleague.type("subjects", "--remove", "Maths", "--remove", "Maths", code=2)
+    assert colleague.ask("subjects")["subjects"] == ["Maths"], "a command that fails changes nothing"
+    colleague.type("subjects", "--remove", "Maths")
+    exchange(colleague, clerk)
+    assert clerk.ask("subjects")["subjects"] == []
+
+
+def test_a_school_may_teach_two_subjects_that_others_call_one(office: OfficeClient) -> None:
+    office.get("subjects")
+    office.press("Add the subject", subject="Religious Education")
+    assert "as «Religious Education»" in office.press("Add the subject", subject="Religious Studies")
+    office.press("Add the subject", is_apart="1")
+    assert {"Remove «Religious Education»", "Remove «Religious Studies»"} <= set(office.buttons)
+    assert "name of a pupil" in office.press("Add the subject", subject="Скрипка, Сказкина Алёна")
+
+
+def test_only_listed_marks_are_signed_in_an_own_scale(clerk: Clerk, office: OfficeClient) -> None:
+    assert "not one of the school's own marks" in append(clerk, "scale=own", "value=Secure", code=4)
+    office.get("subjects")
+    office.press("Add the marks", marks="Emerging\r\nSecure\r\n\r\n6+\r\nsecure")
+    assert clerk.ask("subjects")["marks"] == ["Emerging", "Secure", "6+"]
+    append(clerk, "scale=own", "value=secure")
+    append(clerk, "subject_title=Music", "scale=letters", "value=b+")
+    assert marks(clerk) == [("Music", "B+"), ("Алгебра", "Secure")]
+    name = live_records(clerk, "subject_result")[0].hash.hex()
+    assert "Emerging, Secure, 6+" in clerk.type("correct", name, "value=Lazy", "--yes", code=4).output
+    clerk.type("correct", name, "value=EMERGING", "--yes")
+    assert ("Алгебра", "Emerging") in marks(clerk)
