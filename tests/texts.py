@@ -114,8 +114,8 @@ def of_module(tree: ast.AST, path: str) -> Iterator[Said]:
 
 
 def of_templates() -> Iterator[Said]:
-    """Yield the sentences of the office's pages."""
-    for path in sorted(TEMPLATES.iterdir()):
+    """Yield the sentences of the office's pages and of a node's status page."""
+    for path in [*sorted(TEMPLATES.iterdir()), ROOT / "node/web/status.html"]:
         for call in Environment().parse(path.read_text(encoding="utf-8")).find_all(nodes.Call):
             match call:
                 case nodes.Call(node=nodes.Name(name="say"), args=[nodes.Const(value=str(text)), *_]):

@@ -15,11 +15,12 @@ from pathlib import Path
 from typing import Any
 
 import segno
-from jinja2 import Environment, FileSystemLoader, StrictUndefined
+from jinja2 import Environment
 
 from cli.office.answers import in_address
 from ledger.records.slip import DIGITS
 from pledger.i18n import LANGUAGES, current, in_language, say, say_label, say_word, translated
+from pledger.look.style import templates
 from pledger.spoken import spoken, text, texts, value_text
 
 _TYPED = re.compile(r"\bpledger [a-z]|(?<![\w-])--[a-z]|\b[0-9a-f]{16}")
@@ -101,13 +102,7 @@ def qr_code(text: str) -> str:
 @cache
 def _templates() -> Environment:
     """Return Jinja's environment with all functions and filters that the templates use."""
-    jinja = Environment(
-        loader=FileSystemLoader(FOLDER),
-        autoescape=True,
-        undefined=StrictUndefined,
-        trim_blocks=True,
-        lstrip_blocks=True,
-    )
+    jinja = templates(FOLDER)
     jinja.globals |= {
         "say": say,
         "say_word": say_word,

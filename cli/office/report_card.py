@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
 from cli.office.fields import line_about
 from cli.office.office import Office
 from ledger.records.record import Record
+from ledger.records.record_types import RecordSchema
 from pledger.spoken import spoken
 from pledger.workspace.gradebook import DUE, given_mark, is_term_mark, stay_on
 from pledger.workspace.pupil import Pupil
@@ -30,8 +31,18 @@ class ReportCard:
     """Subject and term of each missing mark."""
     attendance: Mapping[str, Record]
     """Term to the record on days missed."""
-    others: Sequence[tuple[str, str, Record]]
-    """Awards, courses and exams, each as day (ISO), text and record, in order of time."""
+    others: Sequence[tuple[str, Record]]
+    """Achievements and exams, as `achievements_among` returns them."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class YearlyMarks:
+    """A pupil's last mark of each school year: the mark for the year, or else for the latest term."""
+
+    years: Sequence[str]
+    """The school years with marks, the oldest first."""
+    subjects: Mapping[str, Mapping[str, Record]]
+    """Subject to the marks by school year."""
 
 
 def card_of(office: Office, pupil: Pupil, year: str) -> ReportCard:
@@ -62,16 +73,27 @@ def card_of(office: Office, pupil: Pupil, year: str) -> ReportCard:
         attendance={
             record.fields["term"]: record for record in records if record.kind == "attendance_summary"
         },
-        others=[
-            (
-                _day_of(record),
-                f"{spoken('title', record.kind)}: {line_about(record, seen.record_schema)}",
-                record,
-            )
-            for record in sorted(records, key=_day_of)
-            if record.kind not in _UNTOLD and not is_term_mark(record)
-        ],
+        others=achievements_among(records, seen.record_schema),
     )
+
+
+def achievements_among(records: Iterable[Record], record_schema: RecordSchema) -> list[tuple[str, Record]]:
+    """Return the achievements and exams, the newest first, each with its kind and content in a line."""
+    return [
+        (f"{spoken('title', record.kind)}: {line_about(record, record_schema)}", record)
+        for record in sorted(records, key=lambda record: (record.period, _day_of(record)), reverse=True)
+        if record.kind not in _UNTOLD and not is_term_mark(record)
+    ]
+
+
+def yearly_marks(records: Iterable[Record]) -> YearlyMarks:
+    """Return the last mark of each school year in each subject. Subjects are in alphabetical order."""
+    marks = [(mark, record) for record in records if (mark := given_mark(record))]
+    subjects: dict[str, dict[str, Record]] = {}
+    # The codes of terms are in the order of time, and "year" comes after them all.
+    for mark, record in sorted(marks, key=lambda pair: (pair[0].subject.casefold(), pair[0].term)):
+        subjects.setdefault(mark.subject, {})[record.period] = record
+    return YearlyMarks(years=sorted({record.period for _, record in marks}), subjects=subjects)
 
 
 def _day_of(record: Record) -> str:

@@ -14,10 +14,9 @@ from ledger.records.record_types import school_year
 from ledger.sentence import Sentence
 from pledger.workspace.paper import EnteredRequest
 from pledger.workspace.pupil import Pupil
+from pledger.workspace.registration import registration
 from pledger.workspace.session import Session
 from pledger.workspace.slips import Slip
-
-NUMBER_CHARS = 16
 
 FOR_PARENTS, FOR_PUPIL = Sentence("For the parents"), Sentence("For the pupil in person")
 LETTER = (
@@ -58,6 +57,7 @@ TO_KEEP = Sentence(
     "does not affect your child at school."
 )
 IN_FORCE = Sentence("In force since {day}; entered by {unit}.")
+THE_SCHOOL = Sentence("the school")
 NOT_YET = Sentence("Not in force yet: a second member of staff has to confirm it by {until}.")
 
 WISHES = (
@@ -88,7 +88,7 @@ class PrintedSheet:
 
     pupil: Pupil
     number: str
-    """The number by which school and family name the page."""
+    """The number of the slip, or else the pupil's number."""
     parts: Sequence[tuple[str, Sequence[Sentence]]]
     """The parts of the page: a style, and a heading with paragraphs."""
     slip: Slip | None = None
@@ -113,11 +113,10 @@ def wish_sheet(
 
     The page has the sentences about the wish (``told``), and says whether the wish is in force.
     """
-    state = Sentence(IN_FORCE, f"{session.now():%d.%m.%Y}", session.workspace.settings.unit)
+    state = Sentence(IN_FORCE, f"{session.now():%d.%m.%Y}", registration(session.store).title or THE_SCHOOL)
     if made.number:
         state = Sentence(NOT_YET, f"{date.fromisoformat(made.until):%d.%m.%Y}")
-    number = made.record.hex()[:NUMBER_CHARS] or made.number
-    return PrintedSheet(pupil=pupil, number=number, parts=[("", [HEADING, *told, state, TO_KEEP])])
+    return PrintedSheet(pupil=pupil, number=pupil.local_id, parts=[("", [HEADING, *told, state, TO_KEEP])])
 
 
 def blank_form(pupil: Pupil) -> PrintedSheet:

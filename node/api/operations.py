@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from dataclasses import replace
 
 from node.api.openapi import Content, Operation, Parameter, Schema
 from node.records.awards import STATUS_PATH
@@ -73,6 +74,10 @@ STATUS = Operation(
     "/v1/status", "Show the state of the node and its logs", {200: Content("The status.", (JSON,), _STATUS)}
 )
 STATUS_PAGE = _page("/", "Show the status to people")
+TRANSLATED_STATUS_PAGE = replace(
+    _page("/status/{language}", "Show the status to people, in a language"),
+    parameters=(Parameter("language", "en|ru", "The language.", "en"),),
+)
 TWEETNACL = Operation(
     tweetnacl.PATH, "Serve TweetNaCl to old browsers", {200: Content("The script.", (TEXT,))}
 )

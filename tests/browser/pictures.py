@@ -16,9 +16,10 @@ from pathlib import Path
 from cli.commands.demo import ENGLAND, RUSSIA, Country
 from ledger.records.record_types import default_schema_json
 from pledger.i18n import LANGUAGES
+from pledger.workspace.registration import refresh_registration
 from tests.browser.office_window import OfficeWindow, every_page, open_window
 from tests.support.agencies import REPOSITORY, Nodes, found_agencies
-from tests.support.clerks import clerk_of, grant
+from tests.support.clerks import Clerk, at_work, clerk_of, grant
 
 PICTURES = REPOSITORY / "docs" / "pictures"
 HEIGHT_MAX = 1400
@@ -33,6 +34,9 @@ class MarkList:
     header: str
     row: str
     marks: tuple[int, ...]
+    subjects: tuple[str, ...]
+    awards: tuple[tuple[str, str, str, str, str], ...]
+    """The first pupil's achievements: kind, title, result, who awarded it, and the day."""
 
     @property
     def roster(self) -> str:
@@ -58,6 +62,12 @@ LISTS = {
         header="Ученик;Предмет;Период;Итоговая оценка;Учебный год",
         row="{};Алгебра;1 четверть;{};2026/2027",
         marks=(5, 4, 7, 5, 3, 4),
+        subjects=("Алгебра", "Биология", "История", "Литература", "Русский язык", "Физика"),
+        awards=(
+            ("contest_award", "Конкурс «Северная лира»", "Лауреат II степени", "Фонд «Лира»", "2026-10-09"),
+            ("sport_award", "Первенство области по плаванию", "2 место", "Федерация плавания", "2026-02-14"),
+            ("project", "Почему мелеет Светлая?", "Диплом I степени", "Клуб «Первый опыт»", "2025-05-20"),
+        ),
     ),
     "en": MarkList(
         country=ENGLAND,
@@ -65,8 +75,29 @@ LISTS = {
         header="Pupil,Subject,Term,Grade,School year",
         row="{},Chemistry,Autumn,{},2026/27",
         marks=(7, 8, 11, 5, 9, 6),
+        subjects=("Biology", "Chemistry", "History", "English Language", "French", "Mathematics"),
+        awards=(
+            ("supplementary_course", "The Duke of Edinburgh’s Award", "Silver", "DofE", "2026-10-16"),
+            ("contest_award", "Mathematical Challenge", "Gold, Best in School", "UKMT", "2026-01-28"),
+            ("project", "Why is the Marl running dry?", "CREST Silver Award", "BSA", "2025-06-20"),
+        ),
     ),
 }
+
+
+def record_earlier_years(clerk: Clerk, sample: MarkList) -> None:
+    """Give the first pupil two years of marks, and some achievements."""
+    pupil, good = re.split("[;,]", sample.roster.splitlines()[1])[0], sample.marks[:2]
+    rows = [
+        f"{pupil};subject_result;{year}/{year + 1};year;year;{subject};{sample.scale};{good[place % 3 > 0]}"
+        for year in (2024, 2025)
+        for place, subject in enumerate(sample.subjects, year)
+    ]
+    marks = ["local_id;kind;school_year;term;result_type;subject_title;scale;value", *rows]
+    clerk.type("import", clerk.file("earlier.csv", "\n".join(marks)), "--yes")
+    for kind, title, result, awarded_by, date in sample.awards:
+        fields = (f"title={title}", f"result={result}", f"awarded_by={awarded_by}", f"date={date}")
+        clerk.type("append", kind, "--pupil", pupil, *fields)
 
 
 @contextmanager
@@ -76,8 +107,11 @@ def office(folder: Path, language: str, width: int) -> Iterator[OfficeWindow]:
     nodes, agency = Nodes(), found_agencies(folder / "agencies", record_schema=record_schema)["district"]
     nodes.serve(agency)
     clerk = clerk_of(agency, folder / "clerk")
-    grant(agency, "clerk")
+    grant(agency, "clerk", about=LISTS[language].country.schools["district"].about)
     clerk.enrol(roster=LISTS[language].roster)
+    record_earlier_years(clerk, LISTS[language])
+    with at_work(clerk) as session:
+        refresh_registration(session)
     try:
         with open_window(clerk, folder / "window", language) as window:
             window.browser.resize(width)
@@ -103,8 +137,6 @@ def pictures(folder: Path, language: str, pixels: int, *, all_pages: bool) -> No
     with tempfile.TemporaryDirectory() as scratch, office(Path(scratch), language, pixels) as window:
         browser, marks = window.browser, LISTS[language]
         window.choose_file("marks.csv", marks.text)
-        browser.one(f"option[value={marks.scale}]").click()
-        window.go(lambda: browser.one("button.main").click())
         draw(window, folder / f"import-{language}.png", pixels)
         window.go(lambda: browser.one("button.main").click())
         browser.type("typed", marks.names[0].split()[0])

@@ -12,7 +12,7 @@ from cli.terminal.options import now
 from ledger.records.record_types import school_year
 from tests.browser.chromium import Browser
 from tests.browser.office_window import Sit, every_page, start_office
-from tests.support.agencies import DEADLINE_S, free_ports
+from tests.support.agencies import DEADLINE_S, Nodes, found_agencies, free_ports
 from tests.support.canaries import found_in
 from tests.support.clerks import RESULTS, Clerk, other_marks
 from tests.support.office_client import OfficeClient
@@ -26,12 +26,19 @@ NAMES = ("Сказкина", "Небывалов")
 MARKS = "Ученик;Предмет;Оценка;Телефон\nСказкина Алёна;{0};5;1\nНебывалов Тихон;{0};{1};2\n"
 """Headers that no program has."""
 AXE = (Path(axe_core_python.__file__).parent / "axe.min.js").read_text(encoding="utf-8")
+VIOLATIONS = """
+const options = Object.assign({resultTypes: ["violations"]}, arguments[0] && {runOnly: arguments[0]});
+return axe.run(options).then((all) =>
+  all.violations.map((fault) => [fault.id, ...fault.nodes.map((node) => node.html)]));
+"""
+"""Runs all rules of axe, or the named rules. In the dark only colours differ."""
 WINDOWS = "tests.support.windows"
 """Runs pledger as on Windows, which Russian schools have."""
 LINKED = {
     "class/{class}/{year}/{term}",
     "class/{class}/{year}/{term}/cards",
     "pupils/{pupil}",
+    "pupils/{pupil}/years",
     "pupils/{pupil}/record/{record}",
     "pupils/{pupil}/gap/{year}/{term}/{subject}",
     "signed/{list}",
@@ -130,7 +137,10 @@ def test_every_page_can_be_read_pressed_and_found_by_everybody(clerk: Clerk, sit
     browser = window.browser
     assert judged(browser) == {}
     window.unlock()
-    judgements = {path: judged(browser) for path in every_page(window)}
+    judgements, titles = dict[str, object](), dict[str, str]()
+    for path in every_page(window):
+        judgements[path], titles[browser.heading] = judged(browser), browser.driver.title
+    assert len(set(titles.values())) > 15 and not [title for title in titles.values() if NAMES[0] in title]
     assert {path: faults for path, faults in judgements.items() if faults} == {}
     assert judgements.keys() >= LINKED
     window.choose_file("marks.csv", MARKS.format("Алгебра", 7))
@@ -140,22 +150,32 @@ def test_every_page_can_be_read_pressed_and_found_by_everybody(clerk: Clerk, sit
     assert judged(browser) == {}
 
 
+def test_a_node_s_own_pages_can_be_read_by_everybody(browser: Browser, tmp_path: Path, nodes: Nodes) -> None:
+    district = found_agencies(tmp_path)["district"]
+    nodes.serve(district)
+    for path in ("/", "/status/en", "/no-such-page"):
+        browser.open(district.url + path)
+        browser.unfold()
+        assert judged(browser) == {}, path
+    assert browser.complaints(but=["404"]) == []
+
+
 def judged(browser: Browser) -> Mapping[str, object]:
-    """Return the faults of the open page."""
+    """Return the faults of the open page, in light and in dark."""
     browser.run(AXE)
-    found = browser.run(
-        "return axe.run({resultTypes: ['violations']}).then((all) =>"
-        " all.violations.map((fault) => [fault.id, ...fault.nodes.map((node) => node.html)]))"
-    )
-    faults = browser.faults()
+    found = {"light": browser.run(VIOLATIONS, None), "faults": browser.faults()}
+    _emulate_scheme(browser, "dark")
+    found["dark"] = browser.run(VIOLATIONS, ["color-contrast", "link-in-text-block"])
+    _emulate_scheme(browser, "")
     browser.resize(320)
-    wider = browser.overflow()
+    found["wider"] = browser.overflow()
     browser.resize(1280)
-    return {
-        name: found_faults
-        for name, found_faults in {"axe": found, "faults": faults, "wider": wider}.items()
-        if found_faults
-    }
+    return {name: faults for name, faults in found.items() if faults}
+
+
+def _emulate_scheme(browser: Browser, scheme: str) -> None:
+    features = [{"name": "prefers-color-scheme", "value": scheme}]
+    browser.driver.execute_cdp_cmd("Emulation.setEmulatedMedia", {"features": features})
 
 
 def test_no_server_on_another_port_gets_the_cookie(clerk: Clerk, sit: Sit) -> None:

@@ -109,6 +109,9 @@ def test_the_errands_of_a_week(
     # Everything about a child on paper: one sheet; of the class as many as it has pupils
     window.find("сказ")
     assert window.sheets() == 1
+    press(say("Report card"))
+    assert window.sheets() == 1
+    window.find("сказ")
     press(say("Class {name}", "7а"))
     press(say("Report cards of all"))
     assert window.sheets() == 4
@@ -116,8 +119,9 @@ def test_the_errands_of_a_week(
     # A lost slip ends before there is a new one
     window.find("небыв")
     press(say("Make the family's slip"))
+    assert window.sheets() == 1
     press(say("Yes"))
-    press(say("Slip: lost, or one more"))
+    press(say("Slip"))
     window.choose("happened", "lost")
     press(say("Next"))
     press(say("Yes"))

@@ -125,7 +125,7 @@ def test_a_report_card_has_marks_gaps_days_missed_and_awards(
     assert row(office, "Алгебра") == " 4 –no mark"
     assert row(office, "Days missed") == " 7"
     assert row(office, "of these without an excuse") == " 2"
-    assert "Olympiad or contest: VSOSH" in office.text
+    assert "VSOSH" in office.text
     assert "Алгебра, quarter 1" in press_record(office, "4")
 
 

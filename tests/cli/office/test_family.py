@@ -68,7 +68,7 @@ def test_a_family_that_wants_nothing_recorded_is_left_out(clerk: Clerk, colleagu
 def test_a_colleague_has_a_record_of_the_wrong_child_destroyed(clerk: Clerk) -> None:
     colleague = colleague_of(clerk)
     with unlocked_office(clerk.home) as office:
-        open_alena(office, "All years")
+        open_alena(office)
         press_record(office, "5")
         office.press("Check it", wrong="pupil", other=chosen(office, "Придумов Елисей · 7b-01"))
         [number] = re.findall("number ([0-9a-f]+)", office.press("Sign"))
@@ -86,12 +86,12 @@ def test_a_lost_slip_ends_before_the_new_one_is_made(clerk: Clerk, monkeypatch: 
     lost = slips_of(clerk, "7a-01")[0].open()
     assert lost.ask("see")["records"]
     with unlocked_office(clerk.home) as office:
-        open_alena(office, "Slip: lost, or one more")
+        open_alena(office, "Slip")
         with monkeypatch.context() as patch:
             patch.setattr(slips, "make_slips", lambda *_, **__: 1 // 0)
             assert "That did not work" in office.press("Next", happened="lost")
         assert lost.ask("see") == {"ended": 1, "stolen": 0}
-        open_alena(office, "Slip: lost, or one more")
+        open_alena(office, "Slip")
         office.press("Next", happened="lost")
         assert office.html.count("<img") == 1
 
@@ -109,7 +109,7 @@ def test_after_a_change_of_name_the_office_offers_a_new_slip(clerk: Clerk) -> No
 def test_of_two_slips_only_the_lost_one_ends(clerk: Clerk) -> None:
     [lost], [other] = slips_of(clerk, "7a-01"), slips_of(clerk, "7a-01")
     with unlocked_office(clerk.home) as office:
-        open_alena(office, "Slip: lost, or one more")
+        open_alena(office, "Slip")
         assert "Which slip?" in office.press("Next", happened="lost")
         number = number_of(slip_key(lost.seed).public_key)
         office.fill(next(label for label in office.page.labels if label.startswith(number)))
@@ -139,7 +139,7 @@ def test_the_colleague_reads_whose_request_a_form_takes_back(clerk: Clerk) -> No
     colleague, lost = colleague_of(clerk), slips_of(clerk, "7a-01")[0].open()
     lost.ask("restrict", {"scope": "showing"})
     with unlocked_office(clerk.home) as office:
-        open_alena(office, "Slip: lost, or one more")
+        open_alena(office, "Slip")
         office.press("Next", happened="court")
         open_alena(office, "A form the family signed")
         office.press("Show what the family asked for")
@@ -158,7 +158,7 @@ def test_one_enters_it_and_another_confirms(clerk: Clerk) -> None:
     colleague = colleague_of(clerk)
     slips_of(clerk, "7a-01")[0].open()
     with unlocked_office(clerk.home) as office:
-        open_alena(office, "Slip: lost, or one more")
+        open_alena(office, "Slip")
         [slip] = re.findall("number ([0-9a-f]+)", office.press("Next", happened="pupil"))
         office.press("Yes")
         open_alena(office, "A form the family signed", "Have records erased")

@@ -174,7 +174,6 @@ def test_a_correction_keeps_the_fields_that_its_form_does_not_offer(
     say_what_is_wrong(office, "P1", "fields")
     fill_in(office, {"category": "leader"})
     office.press("Sign")
-    office.follow("All years")
     say_what_is_wrong(office, "4", "fields")
     fill_in(office, {"value": "5"})
     office.press("Sign")
@@ -274,7 +273,7 @@ def test_no_page_shows_a_pseudonym_or_a_hash(
     for path in ("classes", "signed"):
         office.get(path)
         pages.append(office.html)
-    for link in ("Olympiad or contest: VSOSH", "Enrolled twice", "Another class or name", "7а"):
+    for link in ("VSOSH", "Enrolled twice", "Another class or name", "7а"):
         open_pupil(office, TIHON)
         office.follow(next(label for label in office.page.links if link in label))
         pages.append(office.html)

@@ -6,6 +6,7 @@ import datetime
 from html.parser import HTMLParser
 from types import SimpleNamespace
 from typing import cast
+from unittest.mock import patch
 
 import pytest
 
@@ -52,14 +53,17 @@ def session_with(answer: object = None, unit: str = "school-1") -> Session:
     settings = SimpleNamespace(unit=unit)
     workspace = SimpleNamespace(settings=settings, record_schema=lambda: RECORD_SCHEMA)
     now = datetime.datetime(2026, 9, 1, tzinfo=datetime.UTC)
-    return cast(Session, SimpleNamespace(ask=lambda _: answer, workspace=workspace, now=lambda: now))
+    return cast(
+        Session, SimpleNamespace(ask=lambda _: answer, store=None, workspace=workspace, now=lambda: now)
+    )
 
 
 def sheets_with(text: str) -> list[PrintedSheet]:
     """Return a sheet of each sort, with this text in place of every foreign value."""
     pupil = Pupil(local_id=text, pseudonym=bytes(32), name=text)
     made = EnteredRequest(record=b"\1" * 32)
-    wish = wish_sheet(session_with(unit=text), pupil, [describe_request(erasure(text))], made)
+    with patch("cli.office.sheets.registration", return_value=Organisation(title=text)):
+        wish = wish_sheet(session_with(), pupil, [describe_request(erasure(text))], made)
     slip = Slip(pupil=pupil, seed=bytes(16), link=f"https://node/{text}#00", entered=made)
     return [wish, blank_form(pupil), slip_sheet(slip, TODAY)]
 

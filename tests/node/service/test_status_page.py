@@ -8,6 +8,8 @@ from pathlib import Path
 
 import pytest
 
+from ledger.governance import events
+from node.service.status_page import REASONS, StatusPage
 from pledger.look.style import source_hash
 from pledger.protocol.messages import Request
 from tests.support.forking_nodes import FIRST, OWNER, fork_by_restoring
@@ -24,6 +26,8 @@ class PageParser(HTMLParser):
     def handle_starttag(self, tag: str, attrs: list[tuple[str, str | None]]) -> None:
         self.tags.add(tag)
         assert not [name for name, _ in attrs if name.startswith("on") or name == "style"]
+        if tag in ("th", "td"):
+            self.text += "|"
         if tag not in ("meta", "link", "br"):
             self.open.append(tag)
 
@@ -34,15 +38,15 @@ class PageParser(HTMLParser):
         self.text += data
 
 
-def look(peer: Peer) -> tuple[str, str]:
+def look(peer: Peer, path: str = "/status/en") -> tuple[str, str]:
     """Return the text and the HTML of the page."""
-    answer = peer.net.run(peer.service.answer(Request(method="GET", path="/")))
+    answer = peer.net.run(peer.service.answer(Request(method="GET", path=path)))
     page, reader = answer.body.decode(), PageParser()
     reader.feed(page)
     assert answer.status == 200 and not reader.open and "script" not in reader.tags
     style = re.search(r"(?s)<style>(.*)</style>", page)
     assert style and source_hash(style[1]) in answer.headers["Content-Security-Policy"]
-    return reader.text, page
+    return " ".join(reader.text.split()), page
 
 
 def settled(net: Net) -> Peer:
@@ -51,20 +55,39 @@ def settled(net: Net) -> Peer:
     return net.peers["district"]
 
 
-def test_the_page_names_each_log_and_its_cosigners_in_both_languages(tmp_path: Path) -> None:
+def test_the_page_shows_each_log_with_its_months_and_cosigners_in_both_languages(tmp_path: Path) -> None:
     with net_of(tmp_path, "district", "sport", "centre") as net:
         peer = settled(net)
-        text, _ = look(peer)
-        assert "Узел ведомства district" in text and "The node of district" in text
-        assert text.count(f"pledger verify dossier.zip --ledger {peer.node.rosters.ledger_id.hex()}") == 2
-        assert text.count(f"pledger export --from {peer.agency.url}") == 2
-        for name in net.agencies:
-            assert f"test/{name}/1" in text
-        assert text.count("h: centre, district, sport") == 3
+        text, page = look(peer)
+        assert "All logs agree and are certified" in text and "<title>Public status – district" in page
+        assert "Все журналы совпадают и заверены" in look(peer, "/")[0]
+        assert f"pledger verify dossier.zip --ledger {peer.node.rosters.ledger_id.hex()}" in text
+        assert f"pledger export --from {peer.agency.url}" in text
+        assert page.count('class="is-good whole"') == 3 * 2
         size = peer.node.own.sequencer.state.size
         assert peer.submit(peer.agency.grant("clerk")) == 200
         net.wait(10)
-        assert re.search(rf"test/district/1{size + 1}{size + 1}", look(peer)[0])
+        assert re.search(rf"districtthis node ?\|{size + 1} ?\| ?\|all", look(peer)[0])
+        for days, months in ((0, [size + 1]), (366, [])):
+            hour = peer.node.own.sequencer.state.hour + 24 * days
+            page = StatusPage(peer.node).draw(hour, "en").decode()
+            counts = re.search('(?s)this node</span>.*?role="img" aria-label="([^"]*)', page)
+            assert counts and list(map(int, counts[1].split(", "))) == [0] * (12 - len(months)) + months
+
+
+def test_entries_without_a_quorum_are_not_called_certified(tmp_path: Path) -> None:
+    with net_of(tmp_path, "district", "sport", "centre") as net:
+        peer = settled(net)
+        net.stop("sport")
+        assert peer.submit(peer.agency.grant("clerk")) == 200
+        net.wait(10)
+        text, _ = look(peer)
+        assert "1 entry waits to be certified" in text and "all but 1" in text
+        assert "not the newest entries" in text
+
+
+def test_each_reason_for_a_repair_has_words() -> None:
+    assert REASONS.keys() == set(events.REASONS)
 
 
 @pytest.mark.slow
@@ -78,6 +101,6 @@ def test_a_fork_is_shown_to_everybody_with_its_evidence(tmp_path: Path) -> None:
         net.wait_for(lambda: other.node.replicas.forks.is_forked(FIRST), 120)
         net.wait(5)
         text, page = look(other)
-        assert text.count("two histories") == 1
+        assert "1 log has two histories, and is not repaired yet" in text
         [place] = re.findall(r'href="(/log/[^"]*)"', page)
         assert net.run(other.service.answer(Request(method="GET", path=place))).status == 200

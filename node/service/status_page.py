@@ -1,0 +1,203 @@
+"""Draws a node's public page: the agencies, who has cosigned whom, entries by month, and forks.
+
+The page uses only published logs, so it shows nothing that an auditor could not download.
+"""
+
+from __future__ import annotations
+
+import datetime
+import shlex
+from bisect import bisect_left
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
+from functools import cache, partial
+from itertools import pairwise
+from pathlib import Path
+
+from jinja2 import Template
+
+from ledger.days import day_number, day_of
+from ledger.governance.events import Reconcile, parse_governance
+from ledger.log.leaf import parse_leaf
+from ledger.origin import Origin, witness_key_name
+from ledger.sentence import Sentence
+from node import web
+from node.service.node import Node
+from node.store.log_state import BranchPrefix
+from pledger.i18n import Language, in_language
+from pledger.look.style import source_hash, style_sheet, templates
+
+GRID_AGENCIES_MAX = 8
+"""Most agencies that each get a column. With more, a row says how many have cosigned."""
+CHART_AGENCIES_MAX = 30
+"""Most agencies that get a chart of months. The first chart of a log reads some 200 leaves."""
+MONTHS = 12
+HEADERS = {
+    "Content-Security-Policy": f"default-src 'none'; style-src '{source_hash(style_sheet('status'))}'; "
+    "img-src data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
+    "Referrer-Policy": "no-referrer",
+    "X-Content-Type-Options": "nosniff",
+    "Cache-Control": "no-cache",
+}
+REASONS = {
+    "fork": Sentence("the log had two histories"),
+    "key_lost": Sentence("a key was lost"),
+    "key_stolen": Sentence("a key was stolen"),
+    "restored": Sentence("restored from a backup"),
+    "wrong_hour": Sentence("the node's clock was wrong"),
+    "invalid_tail": Sentence("the log ended with invalid entries"),
+    "root_changed": Sentence("the root key was changed"),
+}
+"""The reasons for a repair, in words."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Cosigned:
+    """An agency's last cosignature on a log."""
+
+    hour: int
+    is_current: bool
+    """Whether it covers all published entries."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class AgencyRow:
+    """An agency's log as the page shows it. The counts include what repairs have kept of earlier eras."""
+
+    entries: int
+    uncertified: int
+    months: Sequence[int]
+    """New entries in each of the last `MONTHS` months; empty if there are too many agencies."""
+    cosigned: Mapping[str, Cosigned]
+    is_forked: bool
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ShownFork:
+    """The proven fork of an era."""
+
+    origin: Origin
+    contested_from: int | None
+    evidence: int
+    """Number of files of evidence."""
+
+
+class StatusPage:
+    """Draws the page of a node, and remembers where the months begin in each log."""
+
+    def __init__(self, node: Node) -> None:
+        self._node = node
+        self._month_starts: dict[tuple[Origin, str, int], int] = {}
+
+    def draw(self, hour: int, language: Language) -> bytes:
+        """Return the HTML. ``hour`` is the hour of this node's clock, since 1970."""
+        node, roster = self._node, self._node.rosters[-1]
+        first_days = _first_days(day_of(hour // 24)) if len(roster.agencies) <= CHART_AGENCIES_MAX else []
+        states = {agency: node.replicas.state_of(agency) for agency in roster.agencies}
+        export = f"pledger export --from {shlex.quote(node.config.url)} -o dossier.zip"
+        page = _template().render(
+            say=partial(_say, language),
+            day=partial(_day_text, language),
+            number=partial(_number_text, language),
+            language=language,
+            hour=hour,
+            own=node.own.origin.agency,
+            quorum=roster.quorum,
+            titles={agency: title for version in node.rosters for agency, title in version.titles.items()},
+            rows={agency: state and self._row(state.origin, first_days) for agency, state in states.items()},
+            has_grid=len(roster.agencies) <= GRID_AGENCIES_MAX,
+            first_days=first_days,
+            forks=self._forks(),
+            repairs=self._repairs(),
+            reasons={code: in_language(text, language) for code, text in REASONS.items()},
+            ledger_id=node.rosters.ledger_id.hex(),
+            commands=f"{export}\npledger verify dossier.zip --ledger {node.rosters.ledger_id.hex()}",
+        )
+        return page.encode()
+
+    def _row(self, origin: Origin, first_days: Sequence[datetime.date]) -> AgencyRow:
+        node, size = self._node, self._published_size(origin)
+        parts = [
+            replace(part, size=min(size, part.size)) if part.origin == origin else part
+            for part in node.stores.histories.history(origin)
+        ]
+        before = [sum(self._entries_before(part, day) for part in parts) for day in first_days]
+        entries = sum(part.size for part in parts)
+        signed = node.replicas.certification.newest_of_witnesses(str(origin))
+        witnesses = ((name, witness_key_name(origin.ledger, name)) for name in node.rosters[-1].agencies)
+        return AgencyRow(
+            entries=entries,
+            uncertified=max(0, size - node.stores.leaves.certified_size(str(origin))),
+            months=[end - start for start, end in pairwise([*before, entries])],
+            cosigned={
+                name: Cosigned(hour=signed[key][1] // 3600, is_current=signed[key][0] >= size)
+                for name, key in (witnesses if signed else ())
+                if key in signed
+            },
+            is_forked=node.replicas.forks.is_forked(origin),
+        )
+
+    def _published_size(self, origin: Origin) -> int:
+        published = self._node.replicas.published.checkpoint(origin)
+        return 0 if published is None else published[1].size
+
+    def _entries_before(self, part: BranchPrefix, day: datetime.date) -> int:
+        """Return how many entries of a part of a log were received before a day. Hours never go back."""
+        key = (part.origin, part.branch, day_number(day))
+        if key in self._month_starts:
+            return min(self._month_starts[key], part.size)
+
+        def day_at(index: int) -> int:
+            return parse_leaf(self._node.stores.leaves.leaf(str(part.origin), index, part.branch)).day
+
+        if not part.size or day_at(part.size - 1) < day_number(day):
+            return part.size  # not remembered, because more entries of an earlier month may come
+        self._month_starts[key] = bisect_left(range(part.size), day_number(day), key=day_at)
+        return self._month_starts[key]
+
+    def _forks(self) -> list[ShownFork]:
+        forks = self._node.replicas.forks
+        return [
+            ShownFork(
+                origin=origin,
+                contested_from=forks.contested_from(origin),
+                evidence=len(forks.evidence.pieces(str(origin))),
+            )
+            for origin in self._node.replicas.logs()
+            if forks.is_forked(origin)
+        ]
+
+    def _repairs(self) -> list[tuple[Origin, Reconcile]]:
+        """Return each published era that a repair has opened, with the opening's record; the newest first."""
+        repairs = [
+            (origin, record)
+            for origin in self._node.replicas.logs()
+            if origin.era > 1 and self._published_size(origin)
+            for body in parse_leaf(self._node.stores.leaves.leaf(str(origin), 0)).entry.bodies
+            if isinstance(record := parse_governance(body), Reconcile)
+        ]
+        return sorted(repairs, key=lambda repair: repair[1].hour, reverse=True)
+
+
+def _first_days(today: datetime.date) -> list[datetime.date]:
+    """Return the first day of each of the last `MONTHS` months, this month last."""
+    months = range(today.year * 12 + today.month - MONTHS, today.year * 12 + today.month)
+    return [datetime.date(month // 12, month % 12 + 1, 1) for month in months]
+
+
+def _say(language: Language, sentence: str, /, *values: object, plural: str = "", **named: object) -> str:
+    return in_language(Sentence(sentence, *values, plural=plural, **named), language)
+
+
+def _day_text(language: Language, hour: int) -> str:
+    day = day_of(hour // 24)
+    return f"{day:%d.%m.%Y}" if language == "ru" else f"{day.day} {day:%b %Y}"
+
+
+def _number_text(language: Language, number: int) -> str:
+    return f"{number:,}".replace(",", "\N{NO-BREAK SPACE}" if language == "ru" else ",")
+
+
+@cache
+def _template() -> Template:
+    return templates(Path(web.__file__).parent, "status").get_template("status.html")
