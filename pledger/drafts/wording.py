@@ -11,6 +11,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
+from functools import lru_cache
 from itertools import pairwise
 from typing import Any, Literal, NamedTuple
 from unicodedata import combining, normalize
@@ -161,6 +162,7 @@ def _words(text: str) -> list[_Word]:
     return [_Word(typed, _stem(typed)) for typed in _WORD.findall(text)]
 
 
+@lru_cache(maxsize=8192)  # each check indexes the whole class register, in which many words repeat
 def _stem(word: str) -> str:
     """Return a word in small letters, without accents, apostrophes and the ending of its grammatical case."""
     bare = _RUSSIAN_ENDING.sub("", _POSSESSIVE.sub("", word.casefold().replace("ё", "е")))
