@@ -3,10 +3,10 @@
 Programs use only the names in ``__all__``, which docs/API.md describes. All modules below this package are
 internal, and change without notice::
 
-    import pledger
+    from pledger import Fact, Workspace
 
-    school = pledger.Workspace("~/.pledger", passphrase=passphrase)
-    school.append(pledger.Fact("p1", "subject_result", fields))
+    school = Workspace("~/.pledger", passphrase=passphrase)
+    school.append(Fact("p1", "subject_result", fields))
 
 A name is loaded when it is first used. Every command and every node imports this package, and most of them
 need none of these names.

@@ -33,6 +33,10 @@ class NoWorkspace(Undone):
     """
 
 
+class LostDatabase(NoWorkspace):
+    """A workspace has its key and its settings, but no database."""
+
+
 class Busy(LedgerError):
     """Another program holds the lock of the workspace. Nothing was signed, so the call can be repeated.
 
@@ -54,8 +58,7 @@ class DamagedWorkspace(StoreError):
         """Name the file, the damaged part, and the ways back."""
         super().__init__(
             "{path} is damaged, or from another staff key or version ({detail}). Put your "
-            "newest backup back: pledger staff restore FILE. Without a backup, make a new key and take "
-            "names and records from a colleague: pledger staff lost",
+            "newest backup back, or take names and records from a colleague",
             path,
             detail,
         )

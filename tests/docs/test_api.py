@@ -4,7 +4,10 @@ from __future__ import annotations
 
 import os
 import re
+import shlex
 import subprocess
+import sys
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
@@ -14,8 +17,7 @@ import pledger
 from cli.terminal import output
 from pledger.workspace.checks import DOUBTS
 from tests.docs.named_tests import ROOT
-from tests.support.agencies import Nodes
-from tests.support.programs import english_clerk
+from tests.support.agencies import free_ports
 
 PAGE = (ROOT / "docs" / "API.md").read_text("utf-8")
 
@@ -24,15 +26,35 @@ def blocks(language: str) -> list[str]:
     return re.findall(rf"(?ms)^```{language}\n(.*?)^```$", PAGE)
 
 
+@pytest.fixture
+def begun(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
+    """Type the page's first commands, with a free port, and let the node run."""
+    export, init, run = map(shlex.split, blocks("sh")[0].splitlines())
+    monkeypatch.setenv("HOME", str(tmp_path))
+    for name in ("PLEDGER_DIR", "PLEDGER_PASSPHRASE_FILE", "PLEDGER_ROOT_PASSPHRASE"):
+        monkeypatch.delenv(name, raising=False)
+    for name, value in (word.split("=") for word in export[1:]):
+        monkeypatch.setenv(name, os.path.expanduser(value))
+    url = f"http://127.0.0.1:{free_ports(1)[0]}"
+    subprocess.run(
+        [sys.executable, "-m", *init, "--url", url], cwd=tmp_path, stdin=subprocess.DEVNULL, check=True
+    )
+    with subprocess.Popen([sys.executable, "-um", *run[:-1]], cwd=tmp_path, stdout=subprocess.PIPE) as node:
+        try:
+            assert node.stdout is not None and any(b"is served at" in line for line in node.stdout)
+            yield
+        finally:
+            node.terminate()
+
+
 @pytest.mark.slow
-def test_the_code_of_the_page_runs(tmp_path: Path, nodes: Nodes, monkeypatch: pytest.MonkeyPatch) -> None:
-    clerk = english_clerk(tmp_path, nodes)
-    for name, value in clerk.environment().items():
-        monkeypatch.setenv(name, value)
+@pytest.mark.usefixtures("begun")
+def test_the_code_of_the_page_runs() -> None:
     names: dict[str, Any] = {}
     for block in blocks("python"):
         exec(block, names)
-    values = {"NODE": clerk.agency.url, "AGENCY": clerk.agency.name, "ENTRY": names["receipt"].entry}
+    receipt = names["receipt"]
+    values = {"NODE": names["school"].url, "AGENCY": receipt.origin.split("/")[1], "ENTRY": receipt.entry}
     [requests] = [block for block in blocks("sh") if block.startswith("curl")]
     script = requests.replace("curl ", "curl --fail ")
     done = subprocess.run(["sh", "-ec", script], env=os.environ | values, capture_output=True, check=True)

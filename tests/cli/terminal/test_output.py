@@ -24,7 +24,7 @@ from cli.terminal.output import judge_error, plain
 from cli.terminal.prompts import take_passphrase
 from ledger import errors
 from ledger.rules import violation
-from pledger.errors import CellProblem, ListMalformed, ListRefused, Undone, Usage
+from pledger.errors import Busy, CellProblem, ListMalformed, ListRefused, Undone, Usage
 from pledger.protocol.messages import ProblemAnswer, ProblemDocument, ReportedViolation, Unreachable
 from tests.support.advised_options import all_commands
 from tests.support.agencies import REPOSITORY
@@ -45,6 +45,7 @@ CODES: dict[str, tuple[BaseException, int]] = {
     "undecided": (errors.MissingData("not in hand"), 3),
     "a rule": (errors.Refused((violation("record.date", "future"),)), 4),
     "rows": (ListRefused([PROBLEM]), 4),
+    "locked": (Busy("another command works here"), 4),
     "conflict": (errors.Conflict("exists already"), 4),
     "answer 403": (answer(403), 4),
     "answer 409": (answer(409), 4),
