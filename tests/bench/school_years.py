@@ -29,7 +29,7 @@ from tests.support.memory_ledger import portfolio_of
 from tests.support.pupil_changes import at_work
 
 CLASS_SIZE = 30
-_CODES = [names[0].lstrip("~").replace(" ", "_") for names in curricula()["ru"]]
+_CODES = [names[0].lstrip("~") for names in curricula()["ru"]]
 SUBJECTS, _OTHER_SUBJECTS = _CODES[:10], _CODES[10:20]
 TERMS = ("q1", "q2", "q3", "q4")
 YEAR = int(school_year(datetime.date.today())[:4])

@@ -256,6 +256,14 @@ def test_nothing_is_recorded_under_a_second_number(computer: Computer, office: O
     assert "Enrolled twice: see 7a-01" in fill_in(office, AWARD)
 
 
+def test_a_doubtful_title_is_shown_before_the_signature_and_a_name_is_refused(office: OfficeClient) -> None:
+    new_record(office, TIHON, "contest_award")
+    assert "names are never recorded" in fill_in(office, AWARD | {"title": "Кубок Алёны Сказкиной"})
+    new_record(office, TIHON, "contest_award")
+    assert "«Paralympic» may tell of health" in fill_in(office, AWARD | {"title": "Paralympic swimming"})
+    assert "Recorded." in office.press("Sign")
+
+
 def test_without_a_network_a_change_waits_and_is_not_called_done(
     computer: Computer, office: OfficeClient, monkeypatch: pytest.MonkeyPatch
 ) -> None:
