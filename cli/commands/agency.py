@@ -152,7 +152,7 @@ def passphrase(
         if plan.is_root
         else "  next: make a backup"
         if is_stored
-        else "  next: write it into /etc/pledger/AGENCY.passphrase, restart the service, make a backup",
+        else "  next: write it into /var/lib/pledger/AGENCY.passphrase, restart the service, make a backup",
     )
 
 

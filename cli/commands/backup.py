@@ -35,7 +35,7 @@ from cli.terminal.options import (
 )
 from cli.terminal.prompts import check_wanted, take_passphrase
 from ledger.origin import Origin
-from node.admin.backup import SUFFIX, back_up, check_backup, warnings
+from node.admin.backup import KEEP, SUFFIX, back_up, check_backup, warnings
 from node.admin.keys import RootKey
 from node.admin.restore import (
     KEYS_LOST,
@@ -62,25 +62,38 @@ def _keys_option(*, is_required: bool = True) -> Callable[[Decorated], Decorated
 @directory_option
 @click.option("--to", "folder", required=True, type=FOLDER, help="The folder for backups, one file each.")
 @_keys_option()
+@click.option(
+    "--keep",
+    type=click.IntRange(min=1),
+    default=KEEP,
+    show_default=True,
+    help="How many backups stay in the folder, with the new one.",
+)
 @passphrase_option
-def backup_node(directory: Path, folder: Path, keys: Path, passphrase_file: Path | None) -> None:
+def backup_node(directory: Path, folder: Path, keys: Path, keep: int, passphrase_file: Path | None) -> None:
     """Back up a node, even while it runs, and update the copy of its keys.
 
     The file is encrypted, and opens only with the keys. 30 days after an erasure, older backups no longer
     open.
+
+    All data is checked first, and the file is read back. Only then are older backups deleted.
     """
     config, time = load_config(directory), now()
     if not folder.is_dir():
         raise Usage("{folder} is not a folder: is the disk for backups mounted?", folder)
     passphrase = node_passphrase(directory, passphrase_file)
     target = folder / f"{config.agency}-{time:%Y-%m-%d-%H%M%S}{SUFFIX}"
-    back_up(config, passphrase, target, keys, int(time.timestamp()))
+    done = back_up(config, passphrase, target, keys, int(time.timestamp()), keep=keep)
     size, remarks = target.stat().st_size, warnings(config, (folder, keys))
+    remarks += [
+        f"{directory / damage.name} is damaged or gone: its last copy stays" for damage in done.left_out
+    ]
+    removed = list(map(str, done.removed))
     output.show(
-        {"backup": str(target), "bytes": size, "keys": str(keys), "warnings": remarks},
-        f"wrote {target}: {size / 1e6:.1f} MB",
+        {"backup": str(target), "bytes": size, "keys": str(keys), "removed": removed, "warnings": remarks},
+        f"wrote {target}: {size / 1e6:.1f} MB, checked",
+        *(f"  deleted the older backup {path}" for path in removed),
         *(f"  warning: {remark}" for remark in remarks),
-        f"  check that it can be restored: pledger node restore {target} --keys {keys} --check",
     )
 
 
@@ -170,11 +183,12 @@ def _unpack(
 ) -> tuple[int, list[str]]:
     """Ask if an agency is in the directory, and unpack a backup; return its time and the lines to show."""
     plan = plan_restore(directory, now())
-    old = plan.renamed_to
-    if old is not None:
-        check_wanted(f"Rename {plan.directory} to {old.name}, and restore the backup in its place?", yes=yes)
+    if plan.replaced:
+        check_wanted(
+            f"Move the node's files in {plan.directory} to {plan.lost_name}, and restore the backup?", yes=yes
+        )
     made = apply_restore(plan, file, keys, passphrase, root)
-    renamed = [] if old is None else [f"  the old folder is now {old}"]
+    renamed = [_left_over_line(plan.lost_name)] if plan.replaced else []
     return made, [f"restored {plan.directory} as it was on {_time_text(made)} UTC", *renamed]
 
 
@@ -184,19 +198,25 @@ def _renew_keys(
     """Ask, then give a node new keys and a new era; return the era's name and the lines to show."""
     config = load_config(directory)
     plan = plan_renewal(config, root, now())
-    suffix = plan.suffix
-    question = f"Make new keys for {config.agency}? The old files in {directory} are renamed to ...{suffix}."
+    question = (
+        f"Make new keys for {config.agency}? The old files in {directory} are moved to {plan.lost_name}."
+    )
     check_wanted(question, yes=yes)
     passphrase = node_passphrase(directory, passphrase_file, is_new=True)
     is_whole = apply_renewal(plan, passphrase, now())
     origin = continue_log(config, KEYS_LOST, root, passphrase, now, is_whole=is_whole)
     return origin, [
-        f"{config.agency} has new keys; the old files in {directory} now end in {suffix}",
-        f"  write the new passphrase into /etc/pledger/{config.agency}.passphrase",
+        f"{config.agency} has new keys",
+        _left_over_line(plan.lost_name),
+        f"  if the passphrase is new, write it into {config.directory}.passphrase",
         "  the next backup replaces the copy of the old keys; older backups open only with that copy",
         "  once the node runs, grant each member of staff the rights again (pledger staff grant); then they "
         "open pledger office, which sends the contents again",
     ]
+
+
+def _left_over_line(lost_name: str) -> str:
+    return f"  no erasure reaches the old files in {lost_name}: the doctor says how to destroy them"
 
 
 def _check_backup(file: Path, keys: Path, passphrase: str) -> None:

@@ -53,11 +53,11 @@ from node.admin.eras import (
     preview_era,
     sign_opening,
 )
-from node.admin.keys import ROOT_KEY_FILE, ROTATED, RootKey, check_root_key
+from node.admin.keys import ROTATED, RootKey, check_root_key
 from node.directory.config import Config, load_config
 from node.directory.opening_file import card_of
 from node.reconcile import repair
-from node.service.node import NODE_KEY_FILE
+from node.service.folder import NODE_KEY_FILE, ROOT_KEY_FILE
 from pledger.base.files import PUBLIC_MODE, read_file, replace_file
 from pledger.errors import Usage
 from pledger.protocol.submission import format_entry_file

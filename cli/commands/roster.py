@@ -45,7 +45,8 @@ from ledger.records.record_types import Kind
 from ledger.tlog.note import NOTE_BYTES_MAX
 from node.admin.admission import cast_votes, look_at_votes
 from node.admin.agency import read_public_files
-from node.admin.keys import ROOT_KEY_FILE, make_recovery_key, read_recovery_key
+from node.admin.keys import make_recovery_key, read_recovery_key
+from node.admin.local_address import command_url
 from node.admin.roster_drafts import (
     DraftChanges,
     LogEndQuery,
@@ -67,6 +68,7 @@ from node.admin.roster_votes import (
 from node.directory.config import load_config
 from node.directory.networks import closed_peers
 from node.directory.rosters import load_rosters
+from node.service.folder import ROOT_KEY_FILE
 from pledger.base.files import PUBLIC_MODE, read_file, replace_file
 from pledger.base.keyfile import read_passphrase
 from pledger.errors import Usage
@@ -145,7 +147,9 @@ def draft(
     if is_next:
         config = load_config(directory)
         before = load_rosters(config)[0]
-        place = LogEndQuery(url=head_from or config.url, last_eras=_parse_eras(last_eras, before[-1]))
+        place = LogEndQuery(
+            url=head_from or command_url(config), last_eras=_parse_eras(last_eras, before[-1])
+        )
         roster = next_roster(before, changes, leaving, place)
         check_retention(before[-1], roster, may_shorten=may_shorten)
     elif leaving or head_from or last_eras:

@@ -11,19 +11,20 @@ from collections.abc import Callable, Iterable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from dataclasses import dataclass
+from itertools import chain
 from typing import TypeVar
 
 from ledger.days import day_number
 from ledger.errors import Conflict, LedgerError
 from ledger.governance.roster import RECOVERY_BELOW, Roster, check_successor, check_usable, members_of
 from node.admin.agency import PublicFile
+from node.admin.peer_addresses import peer_addresses
 from node.admin.roster_drafts import DraftChanges, LogEndQuery, next_roster
 from node.directory.ballot import Ballot, load_ballot, save_ballot, signed_lines
-from node.directory.config import FILE_NAME, Config, is_url, with_networks
+from node.directory.config import FILE_NAME, Config, with_networks
 from node.directory.networks import Network, closed_network
 from node.directory.rosters import check_following, load_rosters, save_roster
 from node.service.health import open_files
-from node.store.connect import is_begun
 from pledger.base.files import replace_file
 from pledger.client.http_client import HttpClient
 from pledger.errors import Usage
@@ -191,19 +192,8 @@ def _ask_other_nodes(config: Config, procedure: Callable[[], Procedure[Result | 
         return None
 
     with ThreadPoolExecutor(ASKED_AT_ONCE) as pool:
-        return [answer for answer in pool.map(ask, _other_addresses(config)) if answer is not None]
-
-
-def _other_addresses(config: Config) -> list[str]:
-    """Return the addresses of the other agencies' nodes: from the configuration, the cards and the roster."""
-    newest = load_rosters(config)[0][-1]
-    others = [name for name in newest.agencies if name != config.agency]
-    urls = {name: [newest.urls.get(name, "")] for name in others}
-    if is_begun(config.log_database):
-        with open_files(config) as files:
-            logs = files.cosignature_history.logs
-            for name in others:
-                if (eras := logs.eras(name)) and (card := logs.state(eras[-1]).authority.card):
-                    urls[name] = list(card.card.urls)
-    named = (url for name in others for url in (*config.peers.get(name, ()), *urls[name]))
-    return list(dict.fromkeys(filter(is_url, named)))
+        return [
+            answer
+            for answer in pool.map(ask, chain.from_iterable(peer_addresses(config).values()))
+            if answer is not None
+        ]

@@ -18,10 +18,11 @@ from ledger.governance.roster import check_url
 from ledger.json_reader import parse_json
 from ledger.origin import check_name
 from ledger.records.vocabulary import plain_digits
-from node.admin.keys import ROOT_KEY_FILE, make_keys, same_passphrase_error
+from node.admin.keys import make_keys, same_passphrase_error
 from node.api.listen_address import bind
 from node.directory.config import FILE_NAME, format_config, parse_config, with_networks
 from node.directory.networks import Network
+from node.service.folder import ROOT_KEY_FILE
 from pledger.base import keyfile, system
 from pledger.base.files import create_file, format_toml, make_folder, read_file
 from pledger.base.keyfile import ROOT, write_key_file

@@ -15,7 +15,7 @@ from ledger.crypto import SEED_BYTES, SigningKey
 from ledger.governance.events import Card
 from node.directory.config import Config
 from node.directory.rosters import load_rosters
-from node.service.node import NODE_KEY_FILE
+from node.service.folder import NODE_KEY_FILE, REGISTRAR_KEY_FILE
 from pledger.base import keyfile
 from pledger.base.files import make_folder
 from pledger.base.keyfile import (
@@ -35,8 +35,6 @@ from pledger.base.keyfile import (
 )
 from pledger.errors import Usage
 
-ROOT_KEY_FILE = "keys/root.key"
-REGISTRAR_KEY_FILE = "keys/registrar.key"
 NODE_SECRETS = ("log", "witness", "node", "system", "sealing", "master")
 REGISTRAR = "registrar"
 ROTATED = (*(name for name in NODE_SECRETS if name not in ("log", MASTER)), REGISTRAR)

@@ -18,13 +18,12 @@ from ledger import codec
 from ledger.crypto import SEED_BYTES, SigningKey
 from ledger.errors import Malformed
 from node.admin.agency import PUBLIC_FILE, AgencyPlan, write_agency
-from node.admin.keys import REGISTRAR_KEY_FILE, RootKey
+from node.admin.keys import RootKey
 from node.directory.config import FILE_NAME
 from node.directory.opening_file import OPENING_FILE
 from node.directory.rosters import ROSTER_DIRECTORY
 from node.directory.stored_passphrase import read_stored_passphrase, store_passphrase
-from node.service.health import SHEET_FILE
-from node.service.node import NODE_KEY_FILE
+from node.service.folder import NODE_KEY_FILE, REGISTRAR_KEY_FILE, SHEET_FILE
 from pledger.base import keyfile
 from pledger.base.files import make_folder, read_file, remove_files, replace_file
 from pledger.base.keyfile import RECOVERY, read_public_keys, write_key_file

@@ -15,7 +15,6 @@ from ledger.errors import Conflict, StoreError
 from ledger.governance.roster import Roster
 from pledger.base.files import PUBLIC_MODE, read_file, replace_file
 
-SIGNED_DRAFTS_FILE = "signed-drafts.txt"
 LIST_BYTES_MAX = 1024 * 1024
 """Longest list: some 7,000 drafts."""
 

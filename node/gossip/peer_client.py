@@ -65,7 +65,7 @@ class PeerClient:
                     )
                 except Unreachable as error:
                     failed.append(error)
-                    if isinstance(error, OtherAnswer):
+                    if isinstance(error, OtherAnswer) and not error.is_node_down:
                         others[url] = str(error)
             raise failed[0] if failed else Unreachable("no address of {agency} is known", agency)
         finally:

@@ -5,7 +5,8 @@ since. So the node writes each erasure into this journal first, then into both d
 how far it has followed the journal. When a node opens a restored database, the node first destroys the listed
 data again, and only then reads or serves anything (`node.store.records`).
 
-A line is ``record`` or ``misfiled`` with the hash of a record, or ``key`` with the number of a data key. The
+A line is ``record`` or ``misfiled`` with the hash of a record, or ``key`` with the number of a data key, and
+ends with its CRC-32: a flipped bit would spare an erased record, or destroy the key of another record. The
 hashes are salted and the numbers are random, so the journal tells nothing about a child.
 """
 
@@ -13,12 +14,13 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Iterable
+import zlib
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 from typing import NamedTuple
 
-from node.store.database import Database
+from node.store.database import Damaged, Database
 from pledger.base.files import disk_errors, open_to_append, sync_folders
 
 TABLES = (
@@ -26,8 +28,13 @@ TABLES = (
     "before BLOB NOT NULL)",
 )
 """Table for each database that follows the journal."""
-_LINE = re.compile(rb"(record|misfiled|key) ([0-9a-f]{64}|[0-9a-f]{16})\n")
-_BEFORE_BYTES = 80
+_LINE = re.compile(rb"(record|misfiled|key) ([0-9a-f]{64}|[0-9a-f]{16}) ([0-9a-f]{8})\n")
+_TORN_LINE = re.compile(
+    rb"([a-z]{0,8}|(record|misfiled) ([0-9a-f]{0,64}|[0-9a-f]{64} [0-9a-f]{0,7})"
+    rb"|key ([0-9a-f]{0,16}|[0-9a-f]{16} [0-9a-f]{0,7}))\0*\n?"
+)
+"""The start of a line, as a power cut leaves it. No erasure was carried out for such a line."""
+_BEFORE_BYTES = 96
 """Bytes before a mark that are compared, more than a line, to notice that a journal was replaced by
 another."""
 
@@ -70,15 +77,37 @@ class ErasureJournal:
         On return the lines are safe on disk.
         """
         word = "misfiled" if is_misfiled else "record"
-        lines = [f"{word} {record.hex()}\n" for record in records] + [
-            f"key {key:016x}\n" for key in data_keys
-        ]
+        texts = [f"{word} {record.hex()}" for record in records] + [f"key {key:016x}" for key in data_keys]
+        self._append([_line(text.encode()) for text in texts])
+
+    def add_missing(self, other: ErasureJournal) -> None:
+        """Add the undamaged lines that only another journal of the same node has."""
+        own = set(self._lines())
+        self._append([line for line in other._lines() if _is_whole(line) and line not in own])
+
+    def check(self, applied: JournalPosition | None) -> None:
+        """Raise `Damaged` if a line is damaged, or if the journal lacks what a database has ``applied``."""
+        for number, line in enumerate(self._lines(), 1):
+            if not (_is_whole(line.removesuffix(b"\n") + b"\n") or _TORN_LINE.fullmatch(line)):
+                raise Damaged("{path}: line {number} is damaged", self._path, number)
+        if applied is not None and self.position_at(applied.position) != applied:
+            raise Damaged("{path}: it lacks erasures that the node has carried out", self._path)
+
+    def _lines(self) -> Iterator[bytes]:
+        """Yield the lines of the journal, each with its end."""
+        with disk_errors(self._path):
+            if self._path.exists():
+                with self._path.open("rb") as file:
+                    yield from file
+
+    def _append(self, lines: list[bytes]) -> None:
+        """Add lines to the journal. On return they are safe on disk."""
         if not lines:
             return
         with open_to_append(self._path) as file, disk_errors(self._path):
             if file.tell() and self._read(file.tell() - 1) != b"\n":  # a power cut left half a line
                 file.write(b"\n")
-            file.write("".join(lines).encode())
+            file.write(b"".join(lines))
             file.flush()
             os.fsync(file.fileno())
         sync_folders([self._path])
@@ -100,8 +129,9 @@ class ErasureJournal:
             start, data = 0, self._read(0)
         new = data[len(mark.before) :] if mark is not None and is_same else data
         erased: dict[bytes, list[bytes]] = {b"record": [], b"misfiled": [], b"key": []}
-        for word, value in _LINE.findall(new):
-            erased[word].append(bytes.fromhex(value.decode()))
+        for line in _LINE.finditer(new):
+            if _is_whole(line[0]):
+                erased[line[1]].append(bytes.fromhex(line[2].decode()))
         return ErasureList(
             records=tuple(erased[b"record"]),
             misfiled=tuple(erased[b"misfiled"]),
@@ -118,6 +148,14 @@ class ErasureJournal:
             with self._path.open("rb") as file:
                 file.seek(start)
                 return file.read(count)
+
+
+def _line(text: bytes) -> bytes:
+    return b"%s %08x\n" % (text, zlib.crc32(text))
+
+
+def _is_whole(line: bytes) -> bool:
+    return line == _line(line.rpartition(b" ")[0])
 
 
 def applied_position(database: Database) -> JournalPosition | None:

@@ -14,7 +14,8 @@ Besides the rules of `node.store.database`:
   (`node.store.wrapping_keys`).
 
 Some clusters speak the PostgreSQL protocol, but lack some features. So this module uses no advisory locks,
-notifications, sequences, collations or trigger arguments, and changes no tables inside a transaction.
+notifications, sequences, collations or trigger arguments, and creates the tables of a new database outside a
+transaction. An upgrade is all or nothing only on a server that can change tables inside a transaction.
 """
 
 from __future__ import annotations
@@ -30,7 +31,7 @@ from psycopg import errors
 from psycopg.pq import TransactionStatus
 
 from ledger.errors import StoreError
-from node.store.database import PAGE_ROWS, Database, Parameters, Row, Schema, columns_by_table
+from node.store.database import PAGE_ROWS, Damaged, Database, Parameters, Row, Schema, columns_by_table
 
 Result = TypeVar("Result")
 
@@ -217,6 +218,18 @@ class PostgresDatabase(Database):
     def maintain(self) -> None:
         """Do nothing: the server does its own maintenance."""
 
+    def forget_pages(self) -> None:
+        """Do nothing: the cache belongs to the server."""
+
+    @property
+    def size_bytes(self) -> int:
+        """Size of all tables and indexes on the server, which is more than they need in a file."""
+        [(size,)] = self.rows(
+            "SELECT coalesce(sum(pg_total_relation_size(oid)), 0) FROM pg_class "
+            "WHERE relkind = 'r' AND pg_table_is_visible(oid) AND relname NOT LIKE 'pg_%'"
+        )
+        return int(size)
+
     def _begin(self) -> None:
         """Open a transaction, and lock the row in ``writer`` to keep other writers out."""
         self._run("BEGIN")
@@ -296,18 +309,22 @@ class PostgresDatabase(Database):
                 raise StoreError("{path}: a database of another program: check the path", self.path)
             for statement in _OWN_TABLES:
                 self._run_or_pass(statement, _MADE)
-        for schema in schemas:
-            self._migrate(schema)
+        self.migrate(schemas)
 
-    def _migrate(self, schema: Schema) -> None:
-        """Apply the missing steps of ``schema`` outside a transaction, then store the new version."""
-        if self._version(schema) == schema.version:
-            return
-        for statement in self._pending_statements(schema):
-            ignored = (*_MADE, *_NO_TRIGGERS) if statement.startswith("CREATE TRIGGER") else _MADE
-            self._run_or_pass(_translated(statement), ignored)
-        with self.transaction():
-            self._put_version(schema)
+    def migrate(self, schemas: Sequence[Schema]) -> None:
+        """Create the tables of a new database: each schema outside a transaction, then its version."""
+        for schema in self.outdated(schemas):
+            for statement in self._pending_statements(schema):
+                self._run_or_pass(_translated(statement), _passed_errors(statement))
+            with self.transaction():
+                self._put_version(schema)
+
+    def _apply(self, statement: str) -> None:
+        """Run a statement of a step inside a transaction, which goes on if the statement has run before."""
+        self._run("SAVEPOINT step")
+        self._run_or_pass(_translated(statement), _passed_errors(statement))
+        if self._connection.info.transaction_status == TransactionStatus.INERROR:
+            self._run("ROLLBACK TO SAVEPOINT step")
 
     def _run_or_pass(self, sql: str, known: tuple[type[psycopg.Error], ...]) -> None:
         """Run a statement outside a transaction, and ignore the errors in ``known``."""
@@ -336,7 +353,13 @@ class PostgresDatabase(Database):
         if self.is_lost:
             advice = "the connection ended: what was under way may be written or not; send it again"
         problem = str(error).partition("\n")[0]
-        raise StoreError("{path}: {problem}; {advice}", self.path, problem, advice) from error
+        kind = Damaged if isinstance(error, errors.DataCorrupted | errors.IndexCorrupted) else StoreError
+        raise kind("{path}: {problem}; {advice}", self.path, problem, advice) from error
+
+
+def _passed_errors(statement: str) -> tuple[type[psycopg.Error], ...]:
+    """Return the errors of a statement of a step after which the next statement runs."""
+    return (*_MADE, *_NO_TRIGGERS) if statement.startswith("CREATE TRIGGER") else _MADE
 
 
 @lru_cache(1024)

@@ -7,6 +7,8 @@ file has a random name, so that nobody can prepare a link that leads the content
 killed before the rename, the new file stays (``.<32 digits>.new``). No program reads this file, and anybody
 may delete it.
 
+`staged` is the way to replace a last good copy: write the new files, open them again, then rename them.
+
 Files that root writes get the owner of their folder, so that the node's own user can use them.
 
 An error of the operating system becomes a `StoreError` with the name of the file and advice.
@@ -19,8 +21,9 @@ import errno
 import hashlib
 import os
 import re
+import shutil
 import tomllib
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Generator, Iterable, Iterator, Mapping
 from pathlib import Path
 from secrets import token_hex
 from typing import Any, BinaryIO
@@ -133,6 +136,61 @@ def write_stream(path: Path, *, mode: int = PRIVATE_MODE) -> Iterator[BinaryIO]:
     with disk_errors(path), _new_content(path, mode) as stream:
         yield stream
     sync_folders([path])
+
+
+@contextlib.contextmanager
+def staged(folder: Path, name: str) -> Iterator[Path]:
+    """Yield an empty folder for new files; when the block ends, move them to the same places in ``folder``.
+
+    The block writes the files, and opens them again. If it raises, ``folder`` stays unchanged. The new folder
+    is ``.NAME.new`` inside ``folder``, which may be a mount point. What a killed process has left under this
+    ``name`` is deleted first, so only one process at a time may use a name.
+    """
+    stage, is_new = folder / f".{name}.new", not folder.exists()
+    make_folder(folder, mode=0o700)
+    with disk_errors(stage), contextlib.suppress(FileNotFoundError):
+        shutil.rmtree(stage)
+    try:
+        make_folder(stage, mode=0o700)
+        yield stage
+        files = [path for path in sorted(stage.rglob("*")) if path.is_file()]
+        move_files({path: folder / path.relative_to(stage) for path in files})
+    finally:
+        shutil.rmtree(stage, ignore_errors=True)
+        if is_new:
+            with contextlib.suppress(OSError):  # the folder has files now
+                system.remove_folder(folder)
+
+
+def move_files(targets: Mapping[Path, Path]) -> None:
+    """Rename each file to its target on the same disk. On return the new names are safe on disk."""
+    for source, target in targets.items():
+        make_folder(target.parent, mode=0o700)
+        with disk_errors(target):
+            system.move(source, target)
+    sync_folders(targets.values())
+
+
+def copy_file(source: Path, target: Path) -> None:
+    """Copy a file of any size, and create the folders of ``target``. On return the copy is safe on disk."""
+    make_folder(target.parent, mode=0o700)
+    with disk_errors(source), source.open("rb") as read, write_stream(target) as written:
+        shutil.copyfileobj(read, written)
+
+
+def read_backwards(path: Path, block_bytes: int) -> Generator[bytes, None, None]:
+    """Yield the blocks of a file from its end to its start, and cut each block off the file.
+
+    So a file can be turned into another file on a disk that has no room for both. Only the last block that
+    is yielded can be short.
+    """
+    with disk_errors(path), path.open("r+b") as file:
+        end = file.seek(0, os.SEEK_END)
+        while end:
+            start = file.seek(max(0, end - block_bytes))
+            block = file.read(end - start)
+            end = file.truncate(start)
+            yield block
 
 
 def open_to_append(path: Path) -> BinaryIO:

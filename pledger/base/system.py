@@ -55,6 +55,7 @@ CORES = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os
 _COUNTING = getattr(time, "CLOCK_BOOTTIME", getattr(time, "CLOCK_MONOTONIC", 0))
 """Clock that also counts while the machine sleeps. Linux's monotonic clock, which the event loop uses, does
 not."""
+_NOBODY = 65534
 _PR_SET_DUMPABLE = 4
 """Constant from ``linux/prctl.h``."""
 _CONNECTIONS = (Path("/proc/net/tcp"), Path("/proc/net/tcp6"))
@@ -123,6 +124,12 @@ def sync_folder(folder: Path) -> None:
         os.close(descriptor)
 
 
+def forget_cached(stream: BinaryIO) -> None:
+    """Let the next reads of a synced file come from the disk, where the system can do that."""
+    if sys.platform == "linux":
+        os.posix_fadvise(stream.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+
+
 def give_to_owner(made: Path | int, folder: Path) -> None:
     """Give a file or folder that root has created in ``folder`` to the owner of ``folder``.
 
@@ -132,6 +139,28 @@ def give_to_owner(made: Path | int, folder: Path) -> None:
         owner = folder.stat()
         with contextlib.suppress(PermissionError):  # a disk without owners, or one that refuses root
             os.chown(made, owner.st_uid, owner.st_gid)
+
+
+def give_to(path: Path, user: int, group: int) -> None:
+    """Change the owner of a file or folder, if this process is root."""
+    if sys.platform != "win32" and is_root():
+        os.chown(path, user, group)
+
+
+def is_root() -> bool:
+    """Return whether this process runs as root."""
+    return sys.platform != "win32" and os.geteuid() == 0
+
+
+def unprivileged_ids(folder: Path) -> tuple[int, int] | tuple[None, None]:
+    """Return user and group for a program that must not run as root; None if this process is not root.
+
+    These are the owners of ``folder``, with ``nobody`` in the place of root.
+    """
+    if not is_root():
+        return None, None
+    owner = folder.stat()
+    return owner.st_uid or _NOBODY, owner.st_gid or _NOBODY
 
 
 def owner_of(path: Path) -> int:

@@ -1,6 +1,6 @@
 """docs/OPERATOR.md and its Russian half as their reader follows them: every ``sh`` line run for real.
 
-The reader is the agency ``district``; two colleagues type the same at ``sport`` and ``centre`` where the
+The reader is the agency ``district``; colleagues type the same at their agencies where the
 document says "each agency", and a loss happens before the lines that mend it. ``systemctl`` starts a node in
 this process. What the lines print stands here, in `SAID`.
 """
@@ -15,9 +15,8 @@ from pathlib import Path
 
 import pytest
 
-from node.directory.stored_passphrase import store_passphrase
+from node.service.folder import sort_of
 from tests.support.agencies import (
-    PASSPHRASE,
     REPOSITORY,
     Agency,
     Nodes,
@@ -33,15 +32,19 @@ DOCUMENTS = {name: REPOSITORY / "docs" / f"OPERATOR{end}.md" for name, end in ((
 WALKS = ["en", pytest.param("ru", marks=pytest.mark.long)]
 """The halves are one walk, and one of them is taken each time."""
 LINES_MAX = 500
-ADDRESSES = {"district": "school", "sport": "sport", "centre": "centre", "lyceum": "lyceum"}
-COLLEAGUES = ("sport", "centre")
+ADDRESSES = {"district": "school", "sport": "sport", "centre": "centre", "exams": "exams", "lyceum": "lyceum"}
+COMMANDS_MAX = 30
+"""From the wheel to four agencies with HTTPS and backups."""
+OF_THE_SYSTEM = re.compile(r"apt |python3 |/opt/pledger/bin/pip ")
+"""What each agency types to get the program. `tests/test_dist.py` installs the wheel."""
+INSTALL = "/opt/pledger/bin/pledger node install district"
 OF_EACH = re.compile(r"pledger (admit LYCEUM_CODE|roster sign|roster post)")
 """What each agency types at its own node."""
-OF_NEWCOMERS = re.compile(r"(pledger join|systemctl enable) .*\bsport\b")
-"""What ``centre`` types like ``sport``."""
+OF_NEWCOMERS = re.compile(r"(pledger join|systemctl restart) .*\bsport\b")
+"""What the other colleagues type like ``sport``."""
 SAID = {
     "init": "region",
-    "admit SPORT_CODE": "district, centre, sport",
+    "admit SPORT_CODE": "district, centre, ",
     "node restore .* --check": "can be restored",
     "verify": "dossier.zip",
     "node restore .* --dir": "it goes on as region/district/",
@@ -76,6 +79,9 @@ class ManualReader:
     language: str
     nodes: Nodes
     agencies: dict[str, Agency]
+    colleagues: tuple[str, ...]
+    typed: list[str] = field(default_factory=list)
+    """All commands that anybody has typed."""
     known: dict[str, str] = field(default_factory=dict)
     losses: int = 0
 
@@ -83,11 +89,15 @@ class ManualReader:
         """Type a line, and let the colleagues type theirs."""
         if re.search(r"restore .*--dir", line):
             self.lose()
-        self.type(line)
-        for name in COLLEAGUES if OF_EACH.match(line) else ():
-            self.type(self.swapped(line, name))
         if OF_NEWCOMERS.match(line):
-            self.type(line.replace("sport", "centre"))
+            typed = [line.replace("sport", name) for name in self.colleagues]
+        elif OF_EACH.match(line) or OF_THE_SYSTEM.match(line) or line.startswith(INSTALL):
+            typed = [line, *(self.swapped(line, name) for name in self.colleagues)]
+        else:
+            typed = [line if "exams" in self.colleagues else line.replace(" EXAMS_CODE", "")]
+        self.typed += typed
+        for command in typed:
+            self.type(command)
 
     def lose(self) -> None:
         """Bring about what the next lines mend: a disk, the keys, everything."""
@@ -107,10 +117,20 @@ class ManualReader:
         return re.sub(rf"\b(school|{name})(?=\.example)", lambda hit: addresses[hit[1]], line)
 
     def type(self, line: str) -> None:
+        if OF_THE_SYSTEM.match(line):
+            return
+        if " node install " in line:
+            say(
+                *shlex.split(line.replace(" /etc/", f" {self.folder}/etc/"))[1:],
+                "--root",
+                self.folder,
+                "--yes",
+            )
+            return
         program, *words = shlex.split(self.filled(line))
         if program == "systemctl":
-            self.control(words[-2:] if "--now" in words else words[-1:], is_restart="restart" in words)
-            if len(self.nodes.served) > len(COLLEAGUES):  # else some are still to be started
+            self.control(words[-1:], is_restart="restart" in words)
+            if len(self.nodes.served) > len(self.colleagues):  # else some are still to be started
                 self.wait_for_rest()
         else:
             assert program == "pledger"
@@ -143,14 +163,14 @@ class ManualReader:
             self.known[f"{Path(words[-1]).name.upper()}_CODE"] = code[0]
 
     def control(self, units: list[str], *, is_restart: bool) -> None:
-        """Do what systemd does with the units of ``docs/systemd``."""
+        """Do what systemd does with the units of ``node/admin/systemd``."""
         for unit in units:
             kind, _, name = unit.partition("@")
             if kind == "pledger":
-                if is_restart:
+                if is_restart and any(node.agency.name == name for node in self.nodes.served):
                     self.stop(name)
                 self.nodes.serve(self.agencies[name])
-            elif not name.endswith(".timer"):
+            else:
                 copies = f"--to /var/backups/pledger/{name} --keys /media/apart/{name}"
                 self.type(f"pledger node backup --dir /var/lib/pledger/{name} {copies}")
 
@@ -189,29 +209,63 @@ class ManualReader:
         wait_for(is_at_rest, "all logs to be certified everywhere", 180)
 
 
+def new_reader(folder: Path, language: str, nodes: Nodes, colleagues: tuple[str, ...]) -> ManualReader:
+    """Return a reader at a server without pledger, below ``folder``."""
+    for name in ("media/stick", "desk"):
+        (folder / name).mkdir(parents=True)
+    made = {
+        name: Agency(None, name, folder / "var/lib/pledger" / name, port)  # type: ignore[arg-type]
+        for name, port in zip(ADDRESSES, free_ports(len(ADDRESSES)), strict=True)
+    }
+    return ManualReader(folder, language, nodes, made, colleagues)
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("language", WALKS)
 def test_it_does_what_it_says(
     language: str, tmp_path: Path, nodes: Nodes, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """One agency founds a ledger and admits two more, loses disk, keys and everything, a fourth joins."""
-    monkeypatch.chdir(tmp_path)
     for pause in ("REFILL_S", "LATE_S"):  # the test changes keys much more often than an agency does
         monkeypatch.setattr(f"node.witness.pinning.{pause}", 1.0)
-    for folder in ("media/stick", "var/lib/pledger", "var/backups/pledger/district"):
-        (tmp_path / folder).mkdir(parents=True)
-    home, ports = tmp_path / "var/lib/pledger", free_ports(len(ADDRESSES))
-    made = {
-        name: Agency(None, name, home / name, port)  # type: ignore[arg-type]
-        for name, port in zip(ADDRESSES, ports, strict=True)
-    }
-    for agency in made.values():  # as the installation does
-        store_passphrase(agency.directory, PASSPHRASE)
-    reader = ManualReader(tmp_path, language, nodes, made)
+    reader = new_reader(tmp_path, language, nodes, ("sport", "centre"))
+    monkeypatch.chdir(tmp_path / "desk")
+    say("node", "install", "lyceum", "--root", tmp_path, "--yes")
     for line in lines(language):
         reader.follow(line)
     reader.wait_for_rest()
     assert reader.losses == 3
+    assert files_of_no_sort(reader) == []
+
+
+@pytest.mark.slow
+def test_four_agencies_with_backups_take_at_most_thirty_commands(
+    tmp_path: Path, nodes: Nodes, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Nobody carries a file: each command names only the agency's own folder, and the stick of its root
+    key."""
+    reader = new_reader(tmp_path, "en", nodes, ("sport", "centre", "exams"))
+    monkeypatch.chdir(tmp_path / "desk")
+    for line in lines("en"):
+        reader.follow(line)
+        if len(nodes.served) == 4:
+            break
+    assert len(reader.typed) <= COMMANDS_MAX
+    assert all(f" {len(reader.typed)} " in path.read_text() for path in DOCUMENTS.values())
+    assert list((tmp_path / "desk").iterdir()) == [] and files_of_no_sort(reader) == []
+    assert all(len(set(re.findall(r"/(?:lib/pledger|stick)/(\w+)", line))) <= 1 for line in reader.typed)
+    unit = (tmp_path / "etc/systemd/system/pledger@.service").read_text()
+    assert re.search(r"(?m)^Wants=.*pledger-backup@%i.timer", unit)
+    for node in nodes.served:
+        reader.control([f"pledger-backup@{node.agency.name}"], is_restart=False)
+        assert ask("node", "doctor", "--dir", node.agency.directory)["healthy"]
+
+
+def files_of_no_sort(reader: ManualReader) -> list[str]:
+    """Return the files in the agencies' folders that `node.service.folder` does not know."""
+    files = [(path, agency) for agency in reader.agencies.values() for path in agency.directory.rglob("*")]
+    names = [path.relative_to(agency.directory).as_posix() for path, agency in files if path.is_file()]
+    return [name for name in names if sort_of(name) is None and not re.search(r"\.lost-|\.new\b", name)]
 
 
 def test_both_halves_are_one_walk_and_short_enough() -> None:

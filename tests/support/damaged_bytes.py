@@ -1,6 +1,7 @@
 """Damages bytes for tests of decoders: cuts them, lengthens them, and changes each byte."""
 
 from collections.abc import Callable, Iterator
+from pathlib import Path
 
 from ledger.errors import Malformed, VerificationError
 
@@ -43,3 +44,12 @@ def accepted(decode: Callable[[bytes], object], inputs: Iterator[bytes]) -> list
 def as_text(decode: Callable[[str], object]) -> Callable[[bytes], object]:
     """Adapt a decoder of text to bytes; bytes that are no UTF-8 arrive as lone surrogates."""
     return lambda data: decode(data.decode(errors="surrogateescape"))
+
+
+def flip_bit(path: Path, offset: int) -> None:
+    """Flip the lowest bit of a byte in a file, in place."""
+    with path.open("r+b") as file:
+        file.seek(offset)
+        byte = file.read(1)[0]
+        file.seek(offset)
+        file.write(bytes([byte ^ 1]))

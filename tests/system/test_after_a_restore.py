@@ -38,7 +38,7 @@ from tests.support.agencies import Agency, Nodes, ServedNode, wait_for
 from tests.support.clerks import RESULTS, Clerk, clerk_of, colleague_of, give_names, grant, stopped_node
 from tests.support.family_slips import HeldSlip, slips_of
 from tests.support.office_client import unlocked_office
-from tests.support.operator_commands import ask, back_up, founded
+from tests.support.operator_commands import ask, back_up, destroy_left_overs, founded
 from tests.support.postgres_server import PostgresServer
 from tests.support.pupil_changes import at_work
 
@@ -79,10 +79,11 @@ class District:
         return back_up(self.agency, self.agency.directory.with_name(name))
 
     def restore(self, command: tuple[object, ...]) -> None:
+        """Restore a backup after the loss of the disk, and so of the list of the newest erasures."""
         self.node.stop()
+        (self.agency.directory / "keys" / "erased.txt").unlink(missing_ok=True)
         ask(*command)
-        if not (root := self.agency.directory / "keys" / "root.key").exists():
-            shutil.copy(str(command[-2]), root)
+        destroy_left_overs(self.agency)
         self.serve()
 
     def enter(self, local_id: str, name: str, by: Clerk | None = None, **arguments: Any) -> EnteredRequest:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 import shutil
 import socket
 import ssl
@@ -13,13 +12,13 @@ from pathlib import Path
 
 import pytest
 
+from node.admin.install import web_configuration
 from node.web.page import PAGE_TYPE, page_at
 from pledger.protocol.messages import Request, Response
 from tests.node.api.test_server import http_server
-from tests.support.agencies import REPOSITORY, free_ports, wait_for
+from tests.support.agencies import free_ports, wait_for
 
 ASKER = "127.0.0.7"
-BLOCK = re.compile(r"^    server \{\n.*?^    \}\n", re.MULTILINE | re.DOTALL)
 AROUND = """
 daemon off;
 user root;
@@ -48,15 +47,9 @@ async def _who(request: Request) -> Response:
 
 
 def written(folder: Path, node_port: int, port: int) -> str:
-    """Return the document's own lines, with the ports and the certificate of this test."""
-    halves = [REPOSITORY / "docs" / name for name in ("OPERATOR.md", "OPERATOR.ru.md")]
-    blocks = [block for half in halves for block in BLOCK.findall(half.read_text())]
-    assert len(blocks) == 2 and blocks[0] == blocks[1], "in Russian and in English"
-    changes = {"443": str(port), "/etc/nginx/": f"{folder}/", "127.0.0.1:8700": f"127.0.0.1:{node_port}"}
-    for old, new in changes.items():
-        assert old in blocks[0]
-        blocks[0] = blocks[0].replace(old, new)
-    return AROUND.format(server=blocks[0])
+    """Return the lines that ``pledger node install`` prints, with the certificate of this test."""
+    server = web_configuration("nginx", f"https://school.example:{port}", f"127.0.0.1:{node_port}")
+    return AROUND.format(server=server.replace("/etc/letsencrypt/live/school.example", str(folder)))
 
 
 @contextmanager
@@ -65,7 +58,7 @@ def nginx(folder: Path, node_port: int) -> Iterator[int]:
     if shutil.which("nginx") is None or shutil.which("openssl") is None:
         pytest.skip("no nginx and openssl on PATH (Debian: apt install nginx-light openssl)")
     [port] = free_ports(1)
-    names = [f"{folder}/school.example.{end}" for end in ("key", "pem")]
+    names = [f"{folder}/{name}.pem" for name in ("privkey", "fullchain")]
     subject = ["-subj", "/CN=school.example", "-days", "1", "-keyout", names[0], "-out", names[1]]
     subprocess.run(
         ["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", *subject],

@@ -87,7 +87,11 @@ def test_backups_leave_it_out_and_warn_as_the_doctor_does(
     (tmp_path / "disk").mkdir()
     here = ("--dir", district.directory)
     backup = ask("node", "backup", *here, "--to", tmp_path / "disk", "--keys", tmp_path / "apart")
-    assert {path.name for path in (tmp_path / "apart").iterdir()} == {"data.key", "node.key", "registrar.key"}
+    assert {path.name for path in (tmp_path / "apart").rglob("*.key")} == {
+        "data.key",
+        "node.key",
+        "registrar.key",
+    }
     assert str(root) in backup["warnings"][0]
     assert f"warning: the root key is on this server: move {root}" in say("node", "doctor", *here, code=None)
     root.rename(tmp_path / name)

@@ -16,7 +16,7 @@ from node.admin import store_copy
 from node.admin.store_copy import copy_stores
 from node.api.listen_address import bind
 from node.directory.config import load_config
-from node.service.node import SCHEMAS
+from node.service.upgrade import SCHEMAS
 from node.store import postgres as postgres_module
 from node.store.connect import open_database
 from pledger.protocol.submission import Submission
@@ -70,7 +70,7 @@ def test_a_node_moves_to_a_server_and_back_with_all_it_had(agency: Agency, postg
     assert load_config(agency.directory).log_database == stores[0]
     assert [
         finding["state"] for finding in ask("node", "doctor", "--dir", agency.directory, code=3)["findings"]
-    ] == ["start"]
+    ] == ["left_over", "start"]
     append(agency, agency.enrol("boris"))
     assert held(agency) == [("anna", 3), ("boris", 3), ("vera", 0), ("log", 4)]
     for name in ("log.db", "keys.db"):

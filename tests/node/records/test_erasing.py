@@ -15,7 +15,7 @@ import pytest
 from ledger import crypto
 from ledger.errors import StoreError, VerificationError
 from ledger.records.record import Record, make_record
-from node.service.node import ERASURES_FILE, WRAPPING_KEYS_FILE
+from node.service.folder import ERASURES_FILE, WRAPPING_KEYS_FILE
 from node.store import records
 from node.store.datakeys import KEYS_PER_ROW, SLOT_BITS
 from node.store.losses import Losses
@@ -74,7 +74,7 @@ def opened_by(data: Path, keys: Path) -> Iterator[bytes]:
                 for opened in (*tried([key], bytes(24) + sealed), *tried([key], sealed)):
                     yield opened
                     if table == "record":
-                        body = records._split(opened)
+                        body = records.split_body(opened)
                         yield body.owner + body.shown
 
 

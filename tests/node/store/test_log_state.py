@@ -14,7 +14,7 @@ from ledger.log.state import head_of
 from ledger.tlog.merkle import leaf_hash
 from node.replicas.forks import Forks
 from node.replicas.replica import ERAS_MAX, ReplicaIndex
-from node.service.node import SCHEMAS
+from node.service.upgrade import SCHEMAS
 from node.store.log_state import StoredLogs
 from node.store.logs import LogStore, StoredLeaf
 from node.store.sqlite import SqliteDatabase

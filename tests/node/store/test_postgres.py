@@ -15,7 +15,7 @@ import pytest
 from psycopg.pq import TransactionStatus
 
 from ledger.errors import StoreError
-from node.service.node import KEY_SCHEMAS, SCHEMAS
+from node.service.upgrade import KEY_SCHEMAS, SCHEMAS
 from node.store import lease
 from node.store.connect import is_begun, open_database, open_read_only
 from node.store.database import Database, Schema

@@ -1,0 +1,266 @@
+"""Prepares a Linux server for a node: user, folders, passphrase file, systemd units and web server.
+
+`plan_install` lists only what is missing or differs, so a second run changes nothing. All paths lie below a
+root folder, which is ``/`` on a real server.
+"""
+
+from __future__ import annotations
+
+import subprocess
+import sysconfig
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
+from functools import partial
+from importlib import resources
+from pathlib import Path
+from urllib.parse import urlsplit
+
+from ledger.errors import StoreError
+from ledger.origin import check_name
+from node.directory.config import is_url
+from node.directory.stored_passphrase import stored_passphrase_path
+from node.service.folder import NODE_KEY_FILE
+from pledger.base import system
+from pledger.base.files import PUBLIC_MODE, copy_file, create_file, disk_errors, make_folder, replace_file
+from pledger.base.keyfile import check_new_passphrase, read_key_file
+from pledger.errors import Usage
+
+USER = "pledger"
+HOME = "var/lib/pledger"
+BACKUPS = "var/backups/pledger"
+KEY_COPIES = "media/apart"
+UNITS = "etc/systemd/system"
+_PROGRAM_IN_UNITS = "/opt/pledger/bin/pledger"
+
+WEB_SERVERS = {
+    "caddy": """\
+# Caddy gets and renews the certificate. Nobody may write down who opened a family's page: add no log.
+{{
+    log {{
+        exclude http.log.error
+    }}
+}}
+
+{url} {{
+    header Strict-Transport-Security max-age=31536000
+    request_body {{
+        max_size 12MiB
+    }}
+    encode gzip
+    reverse_proxy {listen}
+}}
+""",
+    "nginx": """\
+# Nobody may write down who opened a family's page: switch no log on.
+server {{
+    listen {port} ssl;
+    server_name {host};
+    ssl_certificate /etc/letsencrypt/live/{host}/fullchain.pem;
+    ssl_certificate_key /etc/letsencrypt/live/{host}/privkey.pem;
+    add_header Strict-Transport-Security max-age=31536000;
+    client_max_body_size 12m;
+    gzip on;
+    access_log off;
+    error_log /dev/null;
+
+    location / {{
+        proxy_pass http://{listen};
+        proxy_set_header X-Forwarded-For $remote_addr;
+    }}
+}}
+""",
+}
+"""The configuration of each web server that gives a node HTTPS."""
+
+
+@dataclass(frozen=True, slots=True)
+class Step:
+    """A change of the system: what it does, and the function that does it."""
+
+    text: str
+    apply: Callable[[], None]
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Server:
+    """The places of an agency's node on a server."""
+
+    root: Path
+    agency: str
+
+    @property
+    def is_real(self) -> bool:
+        """Whether this is the running system, and not a tree of folders."""
+        return self.root == Path("/")
+
+    @property
+    def directory(self) -> Path:
+        """The agency's directory."""
+        return self.root / HOME / self.agency
+
+    @property
+    def passphrase_file(self) -> Path:
+        """The file with the node's passphrase. Only root reads it, and systemd hands it to the node."""
+        return stored_passphrase_path(self.directory)
+
+
+def web_configuration(web_server: str, url: str, listen: str) -> str:
+    """Return the configuration by which a web server passes requests for ``url`` to the node at
+    ``listen``."""
+    if not (is_url(url) and url.startswith("https://")):
+        raise Usage("{url} is not an address such as https://school.example", url)
+    parts = urlsplit(url)
+    return WEB_SERVERS[web_server].format(
+        url=url.rstrip("/"), host=parts.hostname, port=parts.port or 443, listen=listen
+    )
+
+
+def plan_install(server: Server, ask_passphrase: Callable[[], str]) -> list[Step]:
+    """Return the steps that a server still needs, and change nothing.
+
+    ``ask_passphrase`` is called only if there is no passphrase file. Raise `Usage` if the steps cannot work.
+    """
+    check_name(server.agency, "agency")
+    program = Path(sysconfig.get_path("scripts")) / "pledger"
+    if server.is_real and not system.is_root():
+        raise Usage("only root can install a node: type the command with sudo")
+    if server.is_real and any(program.is_relative_to(home) for home in ("/home", "/root")):
+        raise Usage(
+            "a service may not run {program} in a home folder: install pledger in /opt/pledger", program
+        )
+    files = [
+        *_unit_steps(server, program),
+        *_link_steps(
+            server.root / UNITS / "multi-user.target.wants" / f"pledger@{server.agency}.service",
+            Path("/", UNITS, "pledger@.service"),
+        ),
+        *_link_steps(server.root / "usr/local/bin/pledger", program),
+    ]
+    if files and server.is_real and Path("/run/systemd/system").is_dir():
+        files.append(Step("let systemd read the units", partial(_run, "systemctl", "daemon-reload")))
+    return [*_user_steps(server), *_folder_steps(server), *_passphrase_steps(server, ask_passphrase), *files]
+
+
+def file_steps(path: Path, text: str, *, keep_old: bool = False) -> list[Step]:
+    """Return the step that gives a public file this text, if it has another; ``keep_old`` keeps the old
+    file."""
+    old = path.with_name(f"{path.name}.old")
+
+    def write() -> None:
+        """Write the file."""
+        if keep_old and path.exists():
+            copy_file(path, old)
+        make_folder(path.parent, mode=0o755)
+        replace_file(path, text.encode(), mode=PUBLIC_MODE)
+
+    with disk_errors(path):
+        if not path.exists():
+            return [Step(f"write {path}", write)]
+        if path.read_bytes() == text.encode():
+            return []
+    return [Step(f"replace {path}, and keep it as {old.name}" if keep_old else f"replace {path}", write)]
+
+
+def units(program: Path) -> dict[str, str]:
+    """Return the text of each systemd unit by its name. Each service ends with the same sandbox."""
+    texts = {
+        path.name: path.read_text("utf-8")
+        for path in resources.files("node.admin").joinpath("systemd").iterdir()
+    }
+    sandbox = texts.pop("sandbox.conf")
+    return {
+        name: text.replace(_PROGRAM_IN_UNITS, system.as_typed([str(program)]))
+        + (sandbox if name.endswith(".service") else "")
+        for name, text in sorted(texts.items())
+    }
+
+
+def _unit_steps(server: Server, program: Path) -> Iterator[Step]:
+    for name, text in units(program).items():
+        yield from file_steps(server.root / UNITS / name, text)
+
+
+def _link_steps(link: Path, target: Path) -> Iterator[Step]:
+    """Yield the step that makes a link, unless something has its name."""
+
+    def make() -> None:
+        """Make the link."""
+        make_folder(link.parent, mode=0o755)
+        with disk_errors(link):
+            link.symlink_to(target)
+
+    if not (link.is_symlink() or link.exists()):
+        yield Step(f"link {link} to {target}", make)
+
+
+def _user_steps(server: Server) -> Iterator[Step]:
+    """Yield the step that adds the service's user. Below another root folder, only root can do that."""
+
+    def add() -> None:
+        """Add the user, and its group."""
+        make_folder(server.root / "etc", mode=0o755)
+        for name in ("passwd", "group"):
+            if not (path := server.root / "etc" / name).exists():
+                replace_file(path, b"", mode=PUBLIC_MODE)
+        below = () if server.is_real else ("--prefix", str(server.root))
+        options = ("--system", "--user-group", "--home-dir", f"/{HOME}", "--shell", "/usr/sbin/nologin")
+        _run("useradd", *below, *options, USER)
+
+    if system.is_root() and _user_ids(server) is None:
+        yield Step(f"add the user {USER}", add)
+
+
+def _user_ids(server: Server) -> tuple[int, int] | None:
+    """Return the numbers of the service's user and its group; None if there is no such user."""
+    path = server.root / "etc/passwd"
+    with disk_errors(path):
+        lines = path.read_text("utf-8").splitlines() if path.exists() else []
+    users = (line.split(":") for line in lines)
+    return next(((int(user[2]), int(user[3])) for user in users if user[0] == USER), None)
+
+
+def _folder_steps(server: Server) -> Iterator[Step]:
+    """Yield the steps that make the node's folders, or give them to its user: a new disk belongs to root."""
+
+    def make(path: Path, mode: int) -> None:
+        """Make a folder of the service's user."""
+        make_folder(path, mode=mode)
+        if (ids := _user_ids(server)) is not None:
+            with disk_errors(path):
+                system.give_to(path, *ids)
+
+    ids = _user_ids(server)
+    private = [server.root / parent / server.agency for parent in (HOME, BACKUPS, KEY_COPIES)]
+    for path, mode in {server.root / HOME: 0o755, **dict.fromkeys(private, 0o700)}.items():
+        if not path.is_dir():
+            yield Step(f"make the folder {path}", partial(make, path, mode))
+        elif system.is_root() and (ids is None or system.owner_of(path) != ids[0]):
+            yield Step(f"give {path} to the user {USER}", partial(make, path, mode))
+
+
+def _passphrase_steps(server: Server, ask_passphrase: Callable[[], str]) -> Iterator[Step]:
+    """Yield the step that stores the passphrase. It has to open the node's keys, if there are any."""
+    path, key_file = server.passphrase_file, server.directory / NODE_KEY_FILE
+    if path.exists():
+        return
+    passphrase = ask_passphrase()
+    if key_file.exists():
+        read_key_file(key_file, passphrase)
+    else:
+        check_new_passphrase(passphrase)
+
+    def store() -> None:
+        """Write the file, which stays with root."""
+        create_file(path, f"{passphrase}\n".encode())
+        with disk_errors(path):
+            system.give_to(path, 0, 0)
+
+    yield Step(f"store the node's passphrase in {path}", store)
+
+
+def _run(*command: str) -> None:
+    """Run a program of the system; raise `StoreError` with its message if it fails."""
+    with disk_errors(Path(command[0])):
+        done = subprocess.run(command, capture_output=True, text=True, check=False)
+    if done.returncode:
+        raise StoreError("{path}: {problem}", command[0], done.stderr.strip())

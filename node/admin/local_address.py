@@ -1,0 +1,28 @@
+"""Chooses the address at which a command in an agency's directory asks the agency's own node."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+
+from ledger.errors import LedgerError
+from node.directory.config import Config
+from pledger.client.http_client import HttpClient
+from pledger.protocol.procedures import fetch_json
+
+ANSWER_S = 5.0
+"""Seconds to wait for the node's status. A healthy node answers in milliseconds. A node that needs longer is
+starting or hangs."""
+
+
+def command_url(config: Config) -> str:
+    """Return the address on which the node listens if it answers there, and else its public address.
+
+    A server behind NAT often cannot reach its own public address. The public address is for a command in
+    another container, and for a machine that stands by.
+    """
+    if config.local_url != config.url:
+        with suppress(LedgerError), HttpClient(config.local_url, ANSWER_S) as client:
+            status = client.run(fetch_json("/v1/status"))
+            if status.get("agency") == config.agency and status.get("cause") != "standby":
+                return config.local_url
+    return config.url

@@ -1,0 +1,82 @@
+"""Gives the doctor's findings to the program that ``notify`` in ``node.toml`` names, when they change.
+
+The program gets no shell, no environment of this process and so no passphrase, and never runs as root.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import re
+import subprocess
+from collections.abc import Sequence
+from hashlib import sha256
+from pathlib import Path
+
+from ledger.errors import LedgerError, StoreError
+from node.directory.config import load_config
+from node.service.health import HealthFinding
+from node.service.notes import NOTIFIED_FILE, NotifiedNote, read_note, write_note
+from pledger.base import system
+
+TIMEOUT_S = 60
+"""Seconds after which the program is ended, and counts as failed."""
+_ENVIRONMENT = {"PATH": "/usr/local/bin:/usr/bin:/bin:/usr/sbin", "LANG": "C.UTF-8"}
+_ERROR_CHARS_MAX = 300
+
+
+def notify(directory: Path, findings: Sequence[HealthFinding], text: str) -> bool:
+    """Send ``text`` to the program, unless it knows these findings; return whether it was sent.
+
+    A new program is always told, so that the operator sees it work. If the settings are damaged, the program
+    from the last time is told. Raise `StoreError` if the program fails; the next call tries again.
+    """
+    last = read_note(directory / NOTIFIED_FILE, NotifiedNote)
+    command = [] if last is None else last.command
+    with contextlib.suppress(LedgerError):
+        command = list(load_config(directory).notify)
+    new = NotifiedNote(command=command, findings=sorted(set(map(_identity, findings))))
+    if new == last or (last is None and not command):
+        return False
+    if command:
+        _run(command, text, directory)
+    write_note(directory / NOTIFIED_FILE, new)
+    return bool(command)
+
+
+def _identity(finding: HealthFinding) -> str:
+    """Return a hash that stays the same while only ages, sizes and times in a finding change."""
+    return sha256(f"{finding.state} {re.sub('[0-9]+', '', finding.detail)}".encode()).hexdigest()
+
+
+def _run(command: Sequence[str], text: str, directory: Path) -> None:
+    """Run the program with ``text`` on standard input, as the owner of ``directory`` if this is root."""
+    user, group = system.unprivileged_ids(directory)
+    try:
+        done = subprocess.run(
+            command,
+            input=text.encode(),
+            stdout=subprocess.DEVNULL,
+            stderr=subprocess.PIPE,
+            timeout=TIMEOUT_S,
+            cwd="/",
+            env=_ENVIRONMENT,
+            user=user,
+            group=group,
+            extra_groups=None if user is None else [],
+            check=False,
+        )
+    except subprocess.TimeoutExpired:
+        problem = f"timeout, {TIMEOUT_S} s"
+    except OSError as error:
+        problem = str(error.strerror)
+    else:
+        if not done.returncode:
+            return
+        problem = (
+            f"exit {done.returncode}: {done.stderr.decode(errors='replace').strip()[-_ERROR_CHARS_MAX:]}"
+        )
+    raise StoreError(
+        "nobody was notified, because {program} failed ({problem}): check notify in node.toml",
+        command[0],
+        problem,
+    )

@@ -1,0 +1,366 @@
+"""Lists the sorts of files in an agency's folder (`SORTS`), and finds the damaged files.
+
+Backup, restore, upgrade, the doctor and the tests' drill all go by this list. The drill fails if a folder has
+a file of no sort, so a new sort of file gets its check and its remedy here.
+
+Each backup refreshes *the copy*: a folder on another disk with the key files and the other small files.
+"""
+
+from __future__ import annotations
+
+import errno
+import filecmp
+import re
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
+from enum import Enum, auto
+from functools import lru_cache
+from pathlib import Path, PurePosixPath
+
+from ledger.crypto import verify_many
+from ledger.errors import LedgerError, Malformed, StoreError
+from ledger.governance.roster import ROSTER_BYTES_MAX, parse_roster, roster_hash, signing_text
+from ledger.json_reader import parse_json
+from ledger.records.entry import public_hash, records_root
+from ledger.verify.rosters import read_rosters
+from node.directory.ballot import signed_lines
+from node.directory.config import FILE_BYTES_MAX, FILE_NAME, parse_config
+from node.directory.opening_file import ERA_FILE, OPENING_FILE
+from node.directory.rosters import RIVALS_DIRECTORY, ROSTER_DIRECTORY
+from node.service import notes
+from node.store.database import Damaged, Database
+from node.store.datakeys import wrapping_number
+from node.store.erasures import ErasureJournal, JournalPosition, applied_position
+from node.store.sqlite import SqliteDatabase
+from node.store.wrapping_keys import newest_number
+from pledger.base.files import move_files, read_file
+from pledger.base.keyfile import ROOT, read_public_keys
+from pledger.protocol.submission import ENTRY_FILE_BYTES_MAX, parse_entry_file
+
+NODE_KEY_FILE = "keys/node.key"
+REGISTRAR_KEY_FILE = "keys/registrar.key"
+WRAPPING_KEYS_FILE = "keys/data.key"
+ERASURES_FILE = "keys/erased.txt"
+ROOT_KEY_FILE = "keys/root.key"
+SIGNED_DRAFTS_FILE = "signed-drafts.txt"
+SHEET_FILE = "passphrases.txt"
+"""The sheet that a new agency has to print, and then to delete."""
+BACKUP_LOCK_FILE = "backup.lock"
+"""Empty file in ``data`` that a running backup locks."""
+LOST = ".lost-"
+"""Part of the name of each folder to which a restore has moved old files."""
+
+Files = Mapping[str, Path]
+"""Files by their names in an agency's folder, such as ``keys/node.key``."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Facts:
+    """What the databases say about the files, as far as they could be read."""
+
+    wrapping_key: int = 0
+    """Number of the key that encrypts ``keys.db``."""
+    erasures: JournalPosition | None = None
+    """How much of the erasure journal the log's database has applied."""
+
+
+def facts_of(log: Database, keys: Database) -> Facts:
+    """Read the `Facts`. Call this before the files are read: a node changes the files first."""
+    return Facts(wrapping_key=wrapping_number(keys), erasures=applied_position(log))
+
+
+class Remedy(Enum):
+    """Where a damaged or lost file comes back from."""
+
+    COPY = auto()
+    BACKUP = auto()
+    STICK = auto()
+    NOT_NEEDED = auto()
+
+
+@dataclass(frozen=True, slots=True)
+class Sort:
+    """A sort of files, with its check and its remedy."""
+
+    pattern: str
+    """Matches the names in the folder. ``data`` stands for the folder that the settings name."""
+    remedy: Remedy
+    check: Callable[[str, Files, Facts], object] | None
+    """Raises a `LedgerError` if the named file is damaged. None where `node.service.health` has the check."""
+    state: str = "spare"
+    """The doctor's finding if the file is damaged, and the copy does not mend it."""
+    is_needed: bool = field(default=True, kw_only=True)
+    """Whether the node needs the file to start."""
+    is_optional: bool = field(default=False, kw_only=True)
+    """Whether an operator may delete the file."""
+
+
+def _check_settings(name: str, files: Files, _: Facts) -> None:
+    path = files[name]
+    parse_config(read_file(path, bytes_max=FILE_BYTES_MAX), path.parent, str(path))
+
+
+def _check_key_file(name: str, files: Files, _: Facts) -> None:
+    read_public_keys(files[name])
+
+
+def _check_wrapping_keys(name: str, files: Files, facts: Facts) -> None:
+    if newest_number(files[name]) < facts.wrapping_key:
+        raise Damaged("{path}: it lacks the key that opens keys.db", files[name])
+
+
+def _check_journal(name: str, files: Files, facts: Facts) -> None:
+    ErasureJournal(files[name]).check(facts.erasures)
+
+
+def _check_roster(name: str, files: Files, _: Facts) -> None:
+    """Raise `Damaged` unless the chain of signed rosters reaches the version of this file."""
+    source, version = _Source(files), int(PurePosixPath(name).stem)
+    if f"{ROSTER_DIRECTORY}/{version}.json" not in files:
+        return  # signatures are written first
+    first = source.read(f"{ROSTER_DIRECTORY}/1.json", bytes_max=ROSTER_BYTES_MAX) or b""
+    rosters, problems = read_rosters(source, roster_hash(first))
+    if len(rosters) < version and problems:
+        raise Damaged("{path}: {problem}", files[name], problems[0])
+
+
+def _check_votes(name: str, files: Files, _: Facts) -> None:
+    """Raise `Damaged` unless a draft or a rival roster has a valid vote in the note beside it."""
+    source, stem = _Source(files), name.rpartition(".")[0]
+    raw, votes = (source.read(f"{stem}.{end}", bytes_max=ROSTER_BYTES_MAX) for end in ("json", "note"))
+    if raw is None or votes is None:
+        return
+    with suppress(Malformed):
+        draft = parse_roster(raw)
+        before = source.read(f"{ROSTER_DIRECTORY}/{draft.version - 1}.json", bytes_max=ROSTER_BYTES_MAX)
+        if before is None or roster_hash(before) != draft.prev:
+            return  # a vote that is over, or a roster that its own check names
+        text, lines = signed_lines(parse_roster(before), votes)
+        if lines and text == signing_text(draft):
+            return
+    raise Damaged("{path}: it does not fit its signature", files[name])
+
+
+def _check_signed_drafts(name: str, files: Files, _: Facts) -> None:
+    if not re.fullmatch(
+        rb"([0-9a-f]{64} [0-9]+ [0-9a-f]{64}\n)+", read_file(files[name], bytes_max=FILE_BYTES_MAX)
+    ):
+        raise Damaged("{path} is damaged or gone", files[name])
+
+
+def _check_opening(name: str, files: Files, _: Facts) -> None:
+    """Raise a `LedgerError` unless the file has a public entry that fits its signature."""
+    entry = parse_entry_file(read_file(files[name], bytes_max=ENTRY_FILE_BYTES_MAX), str(files[name]))
+    root = records_root(sorted(set(map(public_hash, entry.bodies))))
+    if root != entry.header.records_root or not all(verify_many([entry.signed_message])):
+        raise Damaged("{path}: it does not fit its signature", files[name])
+
+
+def _check_json(name: str, files: Files, _: Facts) -> None:
+    parse_json(read_file(files[name], bytes_max=FILE_BYTES_MAX), str(files[name]))
+
+
+def _check_note(name: str, files: Files, _: Facts) -> None:
+    notes.check_note(files[name])
+
+
+def _check_outbox(name: str, files: Files, _: Facts) -> None:
+    with SqliteDatabase.open_read_only(files[name], ()) as database:
+        database.check_structure()
+        if not database.tables():
+            raise Damaged("{path}: it is empty", files[name])
+
+
+def _spare(pattern: str, check: Callable[[str, Files, Facts], object] | None) -> Sort:
+    return Sort(pattern, Remedy.NOT_NEEDED, check, is_needed=False, is_optional=True)
+
+
+SORTS = (
+    Sort(FILE_NAME, Remedy.COPY, _check_settings, "settings"),
+    # The secrets of log, witness, node, system and sealing, and the master key, under the passphrase.
+    Sort(NODE_KEY_FILE, Remedy.COPY, _check_key_file, "keys"),
+    Sort(REGISTRAR_KEY_FILE, Remedy.COPY, _check_key_file, "keys", is_needed=False),
+    Sort(WRAPPING_KEYS_FILE, Remedy.COPY, _check_wrapping_keys, "keys"),
+    Sort(ERASURES_FILE, Remedy.COPY, _check_journal, "keys"),
+    Sort(ROOT_KEY_FILE, Remedy.STICK, _check_key_file, "root_key", is_needed=False, is_optional=True),
+    Sort("keys/recovery.key", Remedy.STICK, _check_key_file, "root_key", is_needed=False, is_optional=True),
+    Sort(f"{ROSTER_DIRECTORY}/[0-9]*.json", Remedy.COPY, _check_roster, "roster"),
+    Sort(f"{ROSTER_DIRECTORY}/[0-9]*.note", Remedy.COPY, _check_roster, "roster"),
+    Sort(OPENING_FILE, Remedy.COPY, _check_opening, "roster"),
+    Sort(ERA_FILE, Remedy.COPY, _check_opening, "roster", is_optional=True),
+    Sort(SIGNED_DRAFTS_FILE, Remedy.COPY, _check_signed_drafts, is_needed=False),
+    Sort(f"{RIVALS_DIRECTORY}/[0-9]*.????", Remedy.COPY, _check_votes, is_needed=False, is_optional=True),
+    Sort("data/log.db", Remedy.BACKUP, None, "damaged"),
+    Sort("data/keys.db", Remedy.BACKUP, None, "damaged"),
+    Sort("data/*.db-???", Remedy.BACKUP, None, "damaged", is_optional=True),  # SQLite's side files
+    Sort("data/log.signed", Remedy.BACKUP, None, "restored"),  # the rollback guard
+    _spare("votes/draft.????", _check_votes),  # the other nodes have the votes too
+    _spare("agency.json", _check_json),
+    _spare("keys/*.signed", None),  # travels with a root key, and repeats the list of signed drafts
+    _spare(SHEET_FILE, None),
+    _spare("unfinished.json", None),  # until init or join has ended, as the next
+    _spare("join.request", None),
+    _spare("outbox/*/workspace.db", _check_outbox),  # the grants that the registrar has signed
+    _spare("outbox/*/.*.lock", None),
+    _spare(f"data/{BACKUP_LOCK_FILE}", None),
+    _spare(f"data/{notes.LAST_BACKUP_FILE}", _check_note),
+    _spare(f"data/{notes.FAILED_BACKUP_FILE}", _check_note),
+    _spare(f"data/{notes.SCRUB_FILE}", _check_note),
+    _spare(notes.NOTIFIED_FILE, _check_note),
+)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Damage:
+    """A file that is damaged or gone."""
+
+    name: str
+    path: Path
+    sort: Sort
+    error: LedgerError
+    copy: Path | None = None
+    """A copy that passes the file's check, and mends the damage."""
+
+
+@lru_cache(1024)
+def sort_of(name: str) -> Sort | None:
+    """Return the sort of the file with this name in an agency's folder; None for a foreign file."""
+    path = PurePosixPath("/", name)
+    return next((sort for sort in SORTS if path.match(f"/{sort.pattern}")), None)
+
+
+def is_needed(name: str) -> bool:
+    """Return whether the node needs the file with this name to start."""
+    return _sort(name).is_needed
+
+
+def files_in(directory: Path, data: Path | None = None) -> dict[str, Path]:
+    """Return the files of all sorts in an agency's folder, with those in its folder ``data`` if given."""
+    files = dict[str, Path]()
+    for sort in SORTS:
+        if not sort.pattern.startswith("data/"):
+            files |= {path.relative_to(directory).as_posix(): path for path in directory.glob(sort.pattern)}
+        elif data is not None:
+            files |= {f"data/{path.name}": path for path in data.glob(sort.pattern.removeprefix("data/"))}
+    return {name: path for name, path in sorted(files.items()) if _is_ours(name)}
+
+
+def _is_ours(name: str) -> bool:
+    """Return False for names such as ``roster/1 (copy).json``, which a pattern cannot exclude."""
+    return not name.startswith(f"{ROSTER_DIRECTORY}/") or PurePosixPath(name).stem.isdecimal()
+
+
+def copied(files: Files) -> dict[str, Path]:
+    """Return the files that belong into the copy. A root key never does, under any name."""
+    return {
+        name: path
+        for name, path in files.items()
+        if _sort(name).remedy is Remedy.COPY and not (name.endswith(".key") and _has_root_key(path))
+    }
+
+
+def _has_root_key(path: Path) -> bool:
+    with suppress(LedgerError):
+        return ROOT in read_public_keys(path).keys
+    return False
+
+
+def place_in_copy(copy: Path, name: str) -> Path:
+    """Return where the copy has a file. The key files are at its top."""
+    return copy / name.removeprefix("keys/")
+
+
+def files_in_copy(copy: Path) -> dict[str, Path]:
+    """Return the files in the copy, by their names in an agency's folder."""
+    keys = {
+        sort.pattern: place_in_copy(copy, sort.pattern) for sort in SORTS if sort.pattern.startswith("keys/")
+    }
+    return copied({name: path for name, path in (files_in(copy) | keys).items() if path.is_file()})
+
+
+def damaged_files(files: Files, facts: Facts) -> Iterator[Damage]:
+    """Yield the files that fail the check of their sort."""
+    for name, path in files.items():
+        if (error := _error_of(name, files, facts)) is not None:
+            yield Damage(name=name, path=path, sort=_sort(name), error=error)
+
+
+def find_damage(directory: Path, files: Files, copy: Files, facts: Facts) -> list[Damage]:
+    """Return the damaged ``files`` and those that only the ``copy`` has, each with the copy that mends it.
+
+    A file that only fails together with another, as a roster with its signatures, is not named if it equals
+    its copy. An erasure journal may be older than the database, because the node completes it.
+    """
+    expected = {*copy, *([ERASURES_FILE] if facts.erasures and facts.erasures.position else [])}
+    gone = [name for name in sorted(expected - files.keys()) if not _sort(name).is_optional]
+    found = [*damaged_files(files, facts), *(_gone(name, directory / name) for name in gone)]
+    mended = {**files, **{damage.name: copy[damage.name] for damage in found if damage.name in copy}}
+    named = []
+    for damage in found:
+        if damage.name not in copy or _error_of(damage.name, mended, replace(facts, erasures=None)):
+            named.append(damage)
+        elif damage.name in gone or not filecmp.cmp(damage.path, copy[damage.name], shallow=False):
+            named.append(replace(damage, copy=copy[damage.name]))
+    return named
+
+
+def set_aside(files: Files, directory: Path, lost_name: str) -> None:
+    """Move files into folders called ``lost_name``: those of ``data`` there, and the rest in ``directory``.
+
+    No folder is renamed, and no file leaves its folder's disk, because each folder may be a mount point.
+    """
+    move_files(
+        {
+            path: path.parent / lost_name / path.name
+            if name.startswith("data/")
+            else directory / lost_name / name
+            for name, path in files.items()
+        }
+    )
+
+
+def databases(files: Files) -> dict[str, Path]:
+    """Return the databases among ``files``, with their side files and the rollback guard."""
+    return {name: path for name, path in files.items() if _sort(name).remedy is Remedy.BACKUP}
+
+
+def lost_folders(directory: Path, data: Path) -> list[Path]:
+    """Return the folders with the old keys and databases that restores have left."""
+    return sorted({path for folder in (directory, data) for path in folder.glob(f"*{LOST}*")})
+
+
+def _gone(name: str, path: Path) -> Damage:
+    return Damage(name=name, path=path, sort=_sort(name), error=Damaged("{path} is not there", path))
+
+
+def _sort(name: str) -> Sort:
+    sort = sort_of(name)
+    assert sort is not None, name
+    return sort
+
+
+def _error_of(name: str, files: Files, facts: Facts) -> LedgerError | None:
+    """Return why a file fails its check, or None. A file that is locked or forbidden is not damaged."""
+    check = _sort(name).check
+    try:
+        if check is not None:
+            check(name, files, facts)
+    except LedgerError as error:
+        cause = error.__cause__ if type(error) is StoreError else None
+        return error if cause is None or getattr(cause, "errno", None) == errno.EIO else None
+    return None
+
+
+class _Source:
+    """Lets the verifier read rosters from `Files` (`ledger.log.layout.Source`)."""
+
+    def __init__(self, files: Files) -> None:
+        self._files = files
+
+    def read(self, path: str, offset: int = 0, *, bytes_max: int) -> bytes | None:
+        """Return a file's bytes from ``offset`` on, or None if there is no such file."""
+        return read_file(self._files[path], bytes_max=bytes_max)[offset:] if path in self._files else None
+
+    def names(self) -> None:
+        """Return None, because the verifier needs no list of rosters."""

@@ -1,0 +1,105 @@
+"""Reads and writes the small files in which a node notes its last backup, its scrubbing and its last alarm.
+
+A note is a line of JSON, and a line with the SHA-256 of the first line. No note has secrets of the node or
+personal data, and the node runs without any of them.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import json
+from dataclasses import asdict, dataclass, field
+from hashlib import sha256
+from pathlib import Path
+from typing import Any, TypeVar
+
+from ledger.errors import StoreError
+from node.store.database import Damaged
+from pledger.base.files import disk_errors, read_file, replace_file
+
+LAST_BACKUP_FILE = "last.backup"
+"""A `BackupNote` in ``data``. The date of the file is the time of the backup."""
+FAILED_BACKUP_FILE = "failed.backup"
+"""A `FailureNote` in ``data``, until a backup succeeds."""
+SCRUB_FILE = "scrub.note"
+"""A `ScrubNote` in ``data``."""
+NOTIFIED_FILE = "notified.note"
+"""A `NotifiedNote` beside ``node.toml``, so that it is found even if the settings are damaged."""
+NOTE_BYTES_MAX = 1024 * 1024
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class BackupNote:
+    """The absolute paths of the last good backup, and of the copy of the keys."""
+
+    file: str
+    keys: str
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class FailureNote:
+    """Why the last backup failed, and whether damaged databases were the reason."""
+
+    problem: str
+    is_damage: bool
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ScrubNote:
+    """How far the node has checked its databases. Times are seconds since 1970, or 0 for never."""
+
+    begun_s: int = 0
+    """Start of the newest round."""
+    checked_s: int = 0
+    """Start of the last round that was completed. All rows from before were checked since."""
+    table: str | None = None
+    """The table that is next; None between two rounds."""
+    after: str = "None"
+    """The last checked value in this table, as a Python literal."""
+    damage: dict[str, str] = field(default_factory=dict)
+    """The description of the first damage in each table."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class NotifiedNote:
+    """The program that was to be notified last, and the hashes of the findings that it knows."""
+
+    command: list[str]
+    findings: list[str]
+
+
+Note = TypeVar("Note", BackupNote, FailureNote, ScrubNote, NotifiedNote)
+
+
+def write_note(path: Path, note: Note) -> None:
+    """Replace a note. On return it is safe on disk."""
+    text = json.dumps(asdict(note)).encode()
+    replace_file(path, _with_checksum(text))
+
+
+def read_note(path: Path, form: type[Note]) -> Note | None:
+    """Return a note; None if it is missing, damaged, or of another version. `check_note` reports damage."""
+    with contextlib.suppress(StoreError, TypeError):
+        return form(**check_note(path))
+    return None
+
+
+def check_note(path: Path) -> dict[str, Any]:
+    """Return the members of a note; raise `Damaged` if its checksum is wrong."""
+    data = read_file(path, bytes_max=NOTE_BYTES_MAX)
+    text = data.partition(b"\n")[0]
+    if data != _with_checksum(text):
+        raise Damaged("{path}: its checksum is wrong", path)
+    members: dict[str, Any] = json.loads(text)
+    return members
+
+
+def last_backup_s(data: Path) -> int:
+    """Return the time of a node's last good backup (seconds since 1970), or 0 if there was none."""
+    path = data / LAST_BACKUP_FILE
+    with disk_errors(path):
+        return int(path.stat().st_mtime) if path.exists() else 0
+
+
+def _with_checksum(text: bytes) -> bytes:
+    return b"%s\n%s\n" % (text, sha256(text).hexdigest().encode())

@@ -1,0 +1,71 @@
+"""Lists all tables of a node, and brings the databases of an older version up to date: all, or nothing.
+
+An upgrade is committed only after this version has read the agency's files, and the data in the new tables.
+If it refuses any of them, the databases stay as they were, and the older version still starts.
+"""
+
+from __future__ import annotations
+
+import os
+
+from node.directory.config import Config
+from node.directory.rosters import load_rosters
+from node.records import awards, links, requests
+from node.service.folder import WRAPPING_KEYS_FILE, Facts, damaged_files, files_in
+from node.store import access_log, datakeys, lease, logs, losses, newest_entries, records
+from node.store import evidence as evidence_store
+from node.store.database import Database
+from node.store.log_state import StoredLogs
+from node.store.logs import LogStore
+from node.store.scrub import read_only_scrub
+from node.store.wrapping_keys import WrappingKeys
+from node.witness import witness
+
+SCHEMAS = (
+    logs.SCHEMA,
+    records.SCHEMA,
+    lease.SCHEMA,
+    requests.SCHEMA,
+    access_log.SCHEMA,
+    links.SCHEMA,
+    awards.SCHEMA,
+    witness.SCHEMA,
+    evidence_store.SCHEMA,
+    newest_entries.SCHEMA,
+    losses.SCHEMA,
+)
+"""All tables in the log's database."""
+KEY_SCHEMAS = (datakeys.SCHEMA, lease.SCHEMA)
+"""All tables in the database of the data keys."""
+
+
+def bring_up_to_date(config: Config, log: Database, keys: Database, master: bytes) -> None:
+    """Create or migrate the tables of both databases; raise a `LedgerError` if anything is refused."""
+    is_log_old, are_keys_old = log.outdated(SCHEMAS), keys.outdated(KEY_SCHEMAS)
+    if (is_log_old or (are_keys_old and keys.tables())) and _has_run(log):
+        with log.migrating(SCHEMAS), keys.migrating(KEY_SCHEMAS):
+            _check_everything(config, log, keys, master)
+    else:
+        log.migrate(SCHEMAS)
+        keys.migrate(KEY_SCHEMAS)
+
+
+def _has_run(log: Database) -> bool:
+    """Return whether a node has started on a log database, so that there is something to lose."""
+    return "key_store" in log.tables() and log.row("SELECT 1 FROM key_store") is not None
+
+
+def _check_everything(config: Config, log: Database, keys: Database, master: bytes) -> None:
+    """Read all files and a sample of each table, as the node will; raise the first error."""
+    facts = Facts(wrapping_key=datakeys.wrapping_number(keys))
+    for damage in damaged_files(files_in(config.directory), facts):
+        if damage.sort.is_needed:
+            raise damage.error
+    lease.read_signed_state(lease.signed_state_path(config.data / "log.db"))
+    wrapping = WrappingKeys(config.directory / WRAPPING_KEYS_FILE, master, os.urandom)
+    read_only_scrub(log, keys, wrapping).check_sample()
+    rosters, _ = load_rosters(config)
+    stored = StoredLogs(LogStore(log), rosters[0].hash, lambda: {roster.hash: roster for roster in rosters})
+    for agency in rosters[-1].agencies:
+        for era in stored.eras(agency)[-1:]:
+            stored.state(era)

@@ -1,0 +1,158 @@
+"""A node finds damage in its own databases, in small steps and across restarts, in files and on a server."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from node.admin.doctor import examine_directory
+from node.service import scrubbing
+from node.service.node import Node
+from node.service.notes import SCRUB_FILE, ScrubNote, read_note
+from node.service.scrubbing import HURRY_S, NOTE_S, ROUND_S, Scrubbing
+from node.store import scrub
+from node.store.database import Damaged
+from node.store.scrub import Scrub
+from node.store.sqlite import SqliteDatabase
+from tests.support.agencies import Agency, Nodes, found_agencies, mark, records_of, wait_for
+from tests.support.damaged_bytes import flip_bit
+from tests.support.staff_requests import NOW_MS, Person, take
+
+NOW_S = NOW_MS // 1000
+COMPARED = {
+    "leaf": ("leaf", "leaf_hash"),
+    "node": ("hash",),
+    "entry_place": ("prefix", "place"),
+    "checkpoint": ("size", "root", "note"),
+    "body_entry": ("entry_id", "padding_seed"),
+    "entry_by_id": ("prefix",),
+    "record": ("record_hash", "data_key", "sealed"),
+    "record_by_hash": ("prefix",),
+    "portfolio": ("pseudonym",),
+    "mark": ("record_hash",),
+    "scope": ("sealed",),
+    "summaries": ("sealed",),
+    "access_journal": ("sealed",),
+    "data_keys": ("sealed",),
+}
+"""Columns in which a flipped bit is found, by table."""
+
+
+def fill(agency: Agency) -> Node:
+    """Return a node with a class of 35 in more than 16 leaves, an erased record, and a record that was
+    read."""
+    node = agency.node()
+    pupils = [records_of(f"pupil {number}") for number in range(35)]
+    take(node, agency, agency.grant(), agency.entry([record for pupil in pupils for record in pupil]))
+    take(node, agency, *(agency.entry([mark("pupil 1", f"art{at}")], number=at + 1) for at in range(15)))
+    node.stores.bodies.erase([pupils[2][2].hash])
+    Person(agency, node, "clerk").read(pupils[3][2].hash)
+    return node
+
+
+@pytest.fixture
+def agency(tmp_path: Path) -> Agency:
+    return found_agencies(tmp_path)["district"]
+
+
+@pytest.fixture(params=["files", pytest.param("server", marks=pytest.mark.slow)])
+def node(request: pytest.FixtureRequest, agency: Agency) -> Iterator[Node]:
+    if request.param == "server":
+        request.getfixturevalue("postgres").keep(agency.directory)
+    with contextlib.closing(fill(agency)) as made:
+        yield made
+
+
+def flipped(value: bytes | int) -> bytes | int:
+    if isinstance(value, int):
+        return value ^ 1 << 20
+    return value[: len(value) // 2] + bytes([value[len(value) // 2] ^ 1]) + value[len(value) // 2 + 1 :]
+
+
+@contextlib.contextmanager
+def rotten(node: Node, table: str, column: str) -> Iterator[None]:
+    """Let the block see a flipped bit in the last value of a column."""
+    database = node.stores.keys_database if table == "data_keys" else node.stores.database
+    with contextlib.suppress(InterruptedError), database.transaction():
+        on = "" if isinstance(database, SqliteDatabase) else f" ON {table}"
+        database.write(f"DROP TRIGGER IF EXISTS {table}_never_update{on}")
+        value = [value for (value,) in database.rows(f"SELECT {column} FROM {table}") if value][-1]
+        database.write(f"UPDATE {table} SET {column} = ? WHERE {column} = ?", (flipped(value), value))
+        yield
+        raise InterruptedError
+
+
+def test_a_flipped_bit_is_found_in_each_column_that_can_be_compared(
+    node: Node, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(scrub, "STEP_ROWS", 50)
+    checks = Scrub(node.stores.database, node.stores.keys_database, node.stores.data_keys)
+    missed = []
+    for table, column in [(name, column) for name, columns in COMPARED.items() for column in columns]:
+        with rotten(node, table, column), contextlib.suppress(Damaged):
+            checks.check_all()
+            missed.append((table, column))
+    assert missed == []
+    checks.check_all()
+
+
+def note_of(node: Node) -> ScrubNote:
+    return read_note(node.config.data / SCRUB_FILE, ScrubNote) or ScrubNote()
+
+
+def test_a_node_that_restarts_again_and_again_still_reaches_its_last_record(
+    node: Node, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Each process lives for five steps. The finding ends with the first round that finds nothing."""
+    monkeypatch.setattr(scrub, "STEP_ROWS", 16)
+    now_s, starts = NOW_S, 0
+    with rotten(node, "record", "sealed"):
+        while not note_of(node).checked_s:
+            process, starts = Scrubbing(node.stores, node.config.data), starts + 1
+            assert starts < 100
+            for _ in range(5):
+                process.step(now_s := now_s + NOTE_S)
+    assert starts > 5 and "a record of entry 17" in note_of(node).damage["record"]
+    assert not process.step(NOW_S + ROUND_S - 1)
+    while process.step(now_s + ROUND_S):
+        pass
+    assert note_of(node).damage == {}
+
+
+def test_a_round_that_is_late_gets_more_of_the_thread(agency: Agency) -> None:
+    with contextlib.closing(agency.node()) as node:
+        process = Scrubbing(node.stores, node.config.data)
+        process.step(NOW_S)
+        assert [process.pause_s(0.01, NOW_S + age_s) for age_s in (0, HURRY_S + 1)] == [0.2, 0.01]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("what", ["leaf", "record", "page"])
+def test_a_running_node_finds_damage_on_its_disk_and_the_doctor_names_it(
+    agency: Agency, nodes: Nodes, monkeypatch: pytest.MonkeyPatch, what: str
+) -> None:
+    """The node has the undamaged pages in its cache."""
+    with contextlib.closing(fill(agency)) as node:
+        database = node.stores.database
+        [(leaf,)] = database.rows("SELECT leaf FROM leaf WHERE place & 255 = 5")
+        [(sealed,)] = database.rows("SELECT sealed FROM record ORDER BY place DESC LIMIT 1")
+        [(page,)] = database.rows("SELECT rootpage FROM sqlite_schema WHERE name = 'portfolio'")
+    data = agency.log_path.read_bytes()
+    offsets = {"leaf": data.index(leaf) + 99, "record": data.index(sealed) + 9, "page": (page - 1) * 4096}
+    for name, value in {"IDLE_S": 0.01, "ROUND_S": 0, "PAUSE_FACTOR": 1}.items():
+        monkeypatch.setattr(scrubbing, name, value)
+    monkeypatch.setattr(scrub, "SAMPLE_STEPS", 0)  # the doctor itself finds nothing
+
+    def note() -> ScrubNote:
+        return read_note(agency.config().data / SCRUB_FILE, ScrubNote) or ScrubNote()
+
+    nodes.serve(agency)
+    wait_for(lambda: note().checked_s, "a whole round")
+    assert note().damage == {}
+    flip_bit(agency.log_path, offsets[what])
+    wait_for(lambda: note().damage, "the damage")
+    findings = examine_directory(agency.directory, None, NOW_S).findings
+    assert any(finding.state == "damaged" and "log.db" in finding.detail for finding in findings)

@@ -1,0 +1,77 @@
+"""An upgrade of a real node changes both databases or neither, in files and on a server."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Iterator
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from ledger.errors import LedgerError
+from node.service import upgrade
+from node.store.database import Schema
+from tests.support.agencies import Agency, found_agencies, mark
+from tests.support.staff_requests import take
+
+
+@pytest.fixture(params=["files", pytest.param("server", marks=pytest.mark.slow)])
+def agency(request: pytest.FixtureRequest, tmp_path: Path) -> Agency:
+    made = found_agencies(tmp_path)["district"]
+    if request.param == "server":
+        request.getfixturevalue("postgres").keep(made.directory)
+    with contextlib.closing(made.node()) as node:
+        take(node, made, made.grant(), made.enrol("anna"))
+    return made
+
+
+def with_step(schemas: tuple[Schema, ...], *statements: str) -> tuple[Schema, ...]:
+    return (replace(schemas[0], steps=(*schemas[0].steps, statements)), *schemas[1:])
+
+
+@contextlib.contextmanager
+def newer_version(*key_statements: str) -> Iterator[None]:
+    """Let the block run a version that has a further step for each database."""
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(
+            upgrade, "SCHEMAS", with_step(upgrade.SCHEMAS, "CREATE TABLE new (id INTEGER PRIMARY KEY)")
+        )
+        step = ("ALTER TABLE data_keys ADD COLUMN note TEXT", *key_statements)
+        patch.setattr(upgrade, "KEY_SCHEMAS", with_step(upgrade.KEY_SCHEMAS, *step))
+        yield
+
+
+def has_its_records(agency: Agency) -> bool:
+    with contextlib.closing(agency.node()) as node:
+        return node.stores.bodies.state(mark("anna").hash) == "held" and node.own.waiting is None
+
+
+def test_an_upgrade_that_refuses_anything_changes_nothing(agency: Agency) -> None:
+    """After each refusal the older version starts. At last the upgrade succeeds."""
+    for name in ("keys/data.key", "keys/erased.txt", "data/log.signed", "era.entry"):
+        path = agency.directory / name
+        old = path.read_bytes() if path.exists() else None
+        path.write_bytes(b"in a format that the newer version does not know\n")
+        with newer_version(), pytest.raises(LedgerError, match=path.name):
+            agency.node()
+        path.unlink()
+        if old is not None:
+            path.write_bytes(old)
+        assert has_its_records(agency)
+    for statement in ("UPDATE nowhere SET id = 1", "UPDATE data_keys SET row_number = row_number + 1"):
+        with newer_version(statement), pytest.raises(LedgerError):
+            agency.node()
+        assert has_its_records(agency)
+    with newer_version():
+        assert has_its_records(agency)
+    with pytest.raises(LedgerError, match="newer pledger"):
+        agency.node()
+
+
+def test_a_key_database_that_is_too_old_stops_the_upgrade_of_the_log(agency: Agency) -> None:
+    with newer_version(), pytest.MonkeyPatch.context() as patch:
+        patch.setattr(upgrade, "KEY_SCHEMAS", (replace(upgrade.KEY_SCHEMAS[0], dropped=99),))
+        with pytest.raises(LedgerError, match="older pledger"):
+            agency.node()
+    assert has_its_records(agency)
