@@ -367,3 +367,22 @@ def test_headers_are_heard_through_a_proxy_that_writes_them_small() -> None:
             return await exchange(session, f"http://127.0.0.1:{port}", Request(method="GET", path="/"))
 
     assert asyncio.run(ask()).headers == {BODIES: BODIES_MISSING}
+
+
+@pytest.mark.parametrize("turns", range(5))
+def test_a_connection_that_arrives_while_the_server_stops_is_closed(turns: int) -> None:
+    """The server stops after each turn of the loop that lies between accepting and serving."""
+
+    async def stop_soon(listening: socket.socket, client: socket.socket) -> None:
+        runner = await server.start_server(server.make_application(Mock(), Mock()), listening)
+        client.connect(listening.getsockname())
+        for _ in range(turns):
+            await asyncio.sleep(0)
+        await runner.cleanup()
+
+    with socket.socket() as client:
+        asyncio.run(stop_soon(bind("127.0.0.1", 0), client))
+        gc.collect()  # a socket that nobody has closed is a warning, and so an error
+        client.settimeout(60)
+        with contextlib.suppress(ConnectionResetError):
+            assert client.recv(1) == b""
