@@ -193,7 +193,10 @@ def page_words(catalog: Catalog) -> bytes:
 
     def russian(english: str) -> str:
         known = catalog.get(english)
-        return str(known.string or english) if known is not None else ""
+        if known is None:
+            return ""
+        forms = known.string if known.pluralizable else [known.string]
+        return "~".join(forms) if all(forms) else english
 
     titles = {
         name: {word: russian(text) if text == word else [text, russian(text)] for word, text in words.items()}

@@ -132,7 +132,7 @@ def make_slips(
         if is_further:
             details = {"holder": holder, "scope": scope, "who": _who(pupil, seed)}
             entered = enter(session, pupil, "slip", key=key, slip_signature=signature, **details)
-        link = f"{url}{PAGE}#{seed.hex()}+{_encode_name(pupil.name)}"
+        link = f"{url}{PAGE}#{seed.hex()}+{encode_name(pupil.name)}"
         slips.append(Slip(pupil=pupil, seed=seed, link=link, entered=entered))
     return recording, slips
 
@@ -184,7 +184,7 @@ def _who(pupil: Pupil, seed: bytes) -> bytes:
     return name_hash(pupil.name, name_secret(seed))
 
 
-def _encode_name(name: str) -> str:
+def encode_name(name: str) -> str:
     """Return a pupil's name for a slip's link: UTF-8, encoded as base64url without padding."""
     return base64.urlsafe_b64encode(name.encode()).rstrip(b"=").decode()
 

@@ -10,10 +10,11 @@ import json
 import os
 import shutil
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager
 from pathlib import Path
 from typing import Any, TypeVar
 
+import axe_core_python
 import pytest
 from selenium import webdriver
 from selenium.common.exceptions import NoSuchElementException, StaleElementReferenceException
@@ -48,7 +49,7 @@ for (const item of document.querySelectorAll("body *")) {
   const [low, high] = [light(getComputedStyle(item).color), light(behind(item))].sort((a, b) => a - b);
   if ((high + 0.05) / (low + 0.05) < 4.5) faults.push("contrast: " + item.textContent);
 }
-for (const item of document.querySelectorAll("button, input, textarea, summary")) {
+for (const item of document.querySelectorAll("button, input:not(.unseen), textarea, summary")) {
   const {width, height} = item.getBoundingClientRect();
   if (!seen(item)) continue;
   if (Math.min(width, height) < 24) faults.push("small: " + item.outerHTML);
@@ -74,6 +75,11 @@ const [x, y] = [left + width / 2, top + height / 2];
 return element.contains(document.elementFromPoint(x, y)) && {x, y};
 """
 """Finds the point where the mouse hits an element, unless another element covers it."""
+AXE = (Path(axe_core_python.__file__).parent / "axe.min.js").read_text(encoding="utf-8")
+AXE_FAULTS = """
+return axe.run({resultTypes: ["violations"]}).then(({violations}) =>
+  violations.flatMap(({id, nodes}) => nodes.map(({html}) => id + ": " + html)));
+"""
 
 
 class Browser:
@@ -175,7 +181,7 @@ class Browser:
     @property
     def buttons(self) -> list[str]:
         """The texts of the page's buttons."""
-        return self.texts("#page button")
+        return self.texts("main button, .cover button")
 
     def texts(self, selector: str) -> list[str]:
         """Return the visible text of each element of a CSS selector."""
@@ -196,10 +202,36 @@ class Browser:
         self.wait(lambda: text in self.one(".error").text, text)
 
     def press(self, text: str, heading: str = "") -> None:
-        """Press a button, and wait for the page of this heading."""
+        """Press a button once the page is idle, and wait for the page of this heading."""
+        self.wait_idle()
         self.click("button", text)
         if heading:
             self.wait_heading(heading)
+
+    def press_row(self, start: str, heading: str = "") -> None:
+        """Press the first button whose first line is this text."""
+        self.wait_idle()
+        self.press(next(text for text in self.buttons if text.partition("\n")[0] == start), heading)
+
+    def wait_idle(self) -> None:
+        self.wait(lambda: not self.texts("[aria-busy]"), "the end of the page's work")
+
+    def wait_text(self, text: str) -> None:
+        self.wait(lambda: text in self.text, text)
+
+    def speaking(self, language: str) -> AbstractContextManager[None]:
+        """Let pages find this language as the browser's, for a while."""
+        return self.beforehand(f"Object.defineProperty(navigator, 'language', {{value: '{language}'}})")
+
+    def accessibility_faults(self) -> list[str]:
+        """Return what axe-core finds on the page, in light and in dark."""
+        self.run(AXE)
+        found = list[str]()
+        for scheme in ("dark", "light"):
+            features = [{"name": "prefers-color-scheme", "value": scheme}]
+            self.driver.execute_cdp_cmd("Emulation.setEmulatedMedia", {"features": features})
+            found += self.run(AXE_FAULTS)
+        return found
 
     def choose(self, label: str) -> None:
         """Choose an answer by its label."""

@@ -14,13 +14,14 @@ from tests.support.operator_commands import accept
 HOME, LOOKED = "Records of your child", "Who looked"
 DIGITS_ASKED = "Which 16 digits did you write on the slip?"
 WAYS = {
-    "Erase": ("Do not show, or erase", "Have records erased"),
-    "Say no": ("Do not show, or erase", "Show nothing outside the school, or record less"),
-    "Share": ("Show to others, or save", "Let one other office see some records"),
-    "Download": ("Show to others, or save", "Save everything as a file"),
+    "Erase": ("Hide or erase records", "Have records erased"),
+    "Say no": ("Hide or erase records", "Show nothing outside the school, or record less"),
+    "Share": ("Let one other office see some records",),
+    "Download": ("Save everything",),
     "New digits": (LOOKED, "New digits"),
 }
-"""The two steps from the first page to what a family can do."""
+"""The steps from the first page to what a family can do."""
+CLOSE = "Close the portfolio"
 
 
 def open_new(browser: Browser) -> None:
@@ -31,9 +32,24 @@ def open_new(browser: Browser) -> None:
 
 def begin(browser: Browser, what: str, heading: str) -> None:
     """Go from the first page to an action of `WAYS`."""
-    entry, step = WAYS[what]
-    browser.press(entry, entry)
+    *entries, step = WAYS[what]
+    for entry in entries:
+        browser.press(entry, entry)
     browser.press(step, heading)
+
+
+def open_subject(browser: Browser, subject: str) -> None:
+    """Go from the first page to the newest year's marks in a subject."""
+    browser.unfold()
+    browser.wait(lambda: subject in browser.buttons, subject)
+    browser.press(subject, subject)
+
+
+def checked(browser: Browser, address: str) -> str:
+    """Open a link, and return the page's heading after the check."""
+    browser.open(address)
+    browser.wait_idle()
+    return browser.heading
 
 
 def undo_all(browser: Browser) -> None:
@@ -65,7 +81,7 @@ def open_first(browser: Browser, address: str) -> str:
     open_new(browser)
     digits = write_down(browser)
     browser.press("Open the slip")
-    browser.wait(lambda: "Finish" in browser.buttons, "the first page")
+    browser.wait(lambda: CLOSE in browser.buttons, "the first page")
     return digits
 
 

@@ -91,7 +91,7 @@ def test_a_mother_s_objection_reaches_the_school_and_her_erasure_the_father(
     mother.open()
     assert "Алгебра" in browser.text and "5" in browser.one("table").text
     browser.press("Алгебра", "Алгебра")
-    mother.press("This is wrong", "What is wrong with this record?")
+    mother.press("Something here is wrong", "What is wrong with this record?")
     good = in_language(texts()["word"]["value"]["4"], mother.language)
     browser.choose(say("should be {value}", value=f"4 ({good})"))
     mother.press("Say that it is wrong", "It is marked as disputed")
@@ -116,7 +116,7 @@ def test_a_mother_s_objection_reaches_the_school_and_her_erasure_the_father(
     answer = say("disputed; the school answered on {day} that it is right", day=day)
     assert answer in browser.text
 
-    mother.press("Do not show, or erase", "Do not show, or erase")
+    mother.press("Hide or erase records", "Hide or erase records")
     mother.press("Have records erased", "What is to be erased?")
     browser.wait(lambda: browser.one("[name=choice]")).click()
     mother.press("Continue", "For which school year?")

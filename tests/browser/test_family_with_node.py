@@ -19,6 +19,7 @@ from tests.browser.family_steps import (
     HOME,
     begin,
     open_first,
+    open_subject,
     type_digits,
     undo_all,
     with_slip,
@@ -35,7 +36,7 @@ pytestmark = pytest.mark.slow
 
 def marks(browser: Browser) -> set[str]:
     """Return the states that are shown beside the records."""
-    return set(browser.texts(".mark"))
+    return set(browser.texts(".state"))
 
 
 def choose_first(browser: Browser, button: str, heading: str) -> None:
@@ -55,10 +56,9 @@ def address(nodes: Nodes, tmp_path: Path) -> str:
 @pytest.mark.usefixtures("has_curves")
 def test_a_family_opens_its_slip_sees_disputes_and_undoes(browser: Browser, address: str) -> None:
     digits = open_first(browser, address)
-    assert "school-1 · year of study 7" in browser.text
-    browser.press("Math", "Math")
-    browser.wait(lambda: "This is wrong" in browser.buttons)
-    browser.press("This is wrong", "What is wrong with this record?")
+    assert "Year 7" in browser.text and "Oakfield Community School" in browser.text
+    open_subject(browser, "math")
+    browser.press("Something here is wrong", "What is wrong with this record?")
     browser.choose("should be 4 (good)")
     browser.press("Say that it is wrong", "It is marked as disputed")
     browser.press("Back", HOME)
@@ -128,8 +128,8 @@ def test_after_a_restore_a_family_is_told_and_asks_again(
     browser.open(address)
     type_digits(browser, digits)
     assert "was restored on" in browser.text and "You can still say no" in browser.text
-    assert "Undo" in browser.buttons and "Math" not in browser.text
-    browser.press("What do you want to forbid?", "What do you want to forbid?")
+    assert "Undo" in browser.buttons and "math" not in browser.text
+    begin(browser, "Say no", "What do you want to forbid?")
     choose_first(browser, "Continue", "Forbid this?")
     browser.press("Forbid it", "It is forbidden")
     with at_work(clerk_of(agency, tmp_path / "clerk")) as session:

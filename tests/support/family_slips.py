@@ -48,9 +48,9 @@ class HeldSlip:
             )
             return client.run(ask_family(name, arguments or {}, asker))
 
-    def open(self) -> HeldSlip:
-        """Open the slip with new digits, and return the opened slip."""
-        printed, opened = slip_key(self.seed), replace(self, digits=draw_digits(os.urandom))
+    def open(self, digits: str = "") -> HeldSlip:
+        """Open the slip with these or with new digits, and return the opened slip."""
+        printed, opened = slip_key(self.seed), replace(self, digits=digits or draw_digits(os.urandom))
         own = family_key(self.seed, opened.digits)
         key_signature = own.sign(OPEN_DOMAIN + printed.public_key)
         assert not self.ask("open", {"key": own.public_key, "key_signature": key_signature}, printed)[

@@ -185,8 +185,8 @@ def test_a_copy_of_a_month_ago_opens_nothing_erased_with_todays_keys(erased: Sch
 
 
 def test_the_page_names_the_day_on_which_no_copy_opens() -> None:
-    page = resources.files("node.web").joinpath("family.js").read_text(encoding="utf-8")
-    assert f'"Gone from all backups by"), dayText(daysAfter(day, {GONE_AFTER_DAYS}))' in page
+    page = resources.files("node.web").joinpath("wishes.js").read_text(encoding="utf-8")
+    assert f'"Gone from all backups by"), isAlone && dayText(daysAfter(last, {GONE_AFTER_DAYS}))' in page
 
 
 def test_an_old_wrapping_key_is_refused_and_destroys_nothing(erased: School, tmp_path: Path) -> None:

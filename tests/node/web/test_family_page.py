@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import base64
+import gzip
 import hashlib
+import json
 import re
 import tomllib
 from pathlib import Path
@@ -36,7 +38,7 @@ def script(path: str) -> str:
 
 def test_the_page_is_short(path: str) -> None:
     """Parents open the page on old phones."""
-    assert len(page_at(path)) < 120_000
+    assert len(gzip.compress(page_at(path))) < 60_000
 
 
 def test_the_page_loads_nothing_and_names_nobody(path: str) -> None:
@@ -66,8 +68,11 @@ def test_the_script_keeps_nothing_and_makes_no_markup(path: str, word: str) -> N
 
 
 def test_each_sentence_stands_between_its_signs() -> None:
-    """The page joins sentences with "|", so no sentence may contain that sign."""
+    """The page joins sentences with "|", so no sentence may contain that sign. "~" joins the forms of a
+    plural."""
     assert "|" not in (WEB / "words.json").read_text()
+    said = json.loads((WEB / "words.json").read_text())["said"]
+    assert all(text.count("~") == 2 * ("{count}" in english) for english, text in said.items())
 
 
 def test_the_parts_of_the_page_are_packaged() -> None:

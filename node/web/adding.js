@@ -1,0 +1,91 @@
+// Takes a slip that is typed or pasted: the first slip, or a further slip of this child or of another child.
+
+const OTHER = "other";
+
+function slipFields(hint) {
+  const listed = agencies().filter(({urls}) => urls.length);
+  const options = [["", t("Choose")], ...listed.map(({urls, title}) => [urls[0] + "/", title])];
+  const address = field("node", t("Address"), t("As on the slip, for example https://school.example"), {type: "url"});
+  return [
+    field("slip", t("Digits of the slip"), hint, {rows: 3, class: "screen"}),
+    slips.length > 0 && field("agency", t("Whose slip is it?"), t("Needed only if you typed digits."), {}, options),
+    PAGE_URL ? el("details", {}, el("summary", {}, t("The slip names another address")), address) : address
+  ];
+}
+
+// Returns the slip in a form. `usualUrl` is its node if the form names none.
+function typedSlip({elements}, usualUrl, statements) {
+  const {secret, address, url} = typedSecret(elements.slip);
+  if (/\/check/i.test(address)) throw new Wrong(t("This is the link of a certificate, not a slip."), elements.slip);
+  const typed = url || typedIn(elements.node).trim() || usualUrl;
+  const [, scheme, host] = /^(https?:\/\/)?([^\s:\/?#]+(?::\d+)?)(?:[\/?#]\S*)?$/i.exec(typed) || [];
+  if (!typed && elements.agency) throw new Wrong(t("Choose the agency that is named on the slip."), elements.agency);
+  if (!host) throw new Wrong(t("Type the address that is printed on the slip."), elements.node);
+  const [name] = namesIn((/^[0-9a-f]{32}(?:\+|%2B)([\w-]*)/i.exec(behindHash(address)) || [])[1]);
+  return newSlip(secret, ((scheme || "https://") + host + "/").toLowerCase(), Object.assign({name}, statements));
+}
+
+function firstSlip() {
+  const take = async (form) => {
+    slips.splice(0, 1, await typedSlip(form, PAGE_URL));
+    await goToSlip(slips[0]);
+  };
+  return [
+    heading(t("What is printed on your slip?")),
+    paragraphs(t("The slip from the school has 8 groups of 6 digits, beside the QR code.")),
+    formOf(slipFields(t("With or without spaces. You can also paste the whole address.")), t("Continue"), take),
+    refusal()
+  ];
+}
+
+// The node that serves the page could read everything that is typed into it.
+function notHere() {
+  return [
+    heading(t("Start from the new slip")),
+    paragraphs(
+      t("This page comes from a school that your child has left. Open the slip of the present school, and add this slip there."),
+      t("Never the other way round: the earlier school's computer would learn where your child is.")
+    ),
+    back()
+  ];
+}
+
+function addSlip() {
+  if (slips[0].isFormer) return notHere();
+  const children = unique(slips.map(({child}) => child));
+  const whose = children.map((child) => [child, childName(child) || slipText(slipsOf(child)[0])]);
+  const take = async (form) => {
+    const slip = await typedSlip(form, form.elements.agency.value);
+    if (slips.some(({number}) => number === slip.number)) throw new Wrong(t("This slip is on the page already."), form.elements.slip);
+    const [child] = chosen(form, "child");
+    slip.child = child === OTHER ? Math.max(...children) + 1 : Number(child);
+    slip.isFormer = chosen(form, "goes")[0] === "no";
+    slips.push(slip);
+    writeAddress();
+    await (slip.isFormer ? showChild(slip.child) : goToSlip(slip));
+  };
+  const content = [
+    note("wait", t("Has your child left {school}? Then add nothing here: start from the slip of the present school.", {school: schoolOf(slips[0])})),
+    slipFields(t("With or without spaces. You can also paste the whole address.")),
+    choices("radio", t("Which child is it for?"), [...whose, [OTHER, t("Another child")]], "child"),
+    choices("radio", t("Does the child still go there?"), [["yes", t("Yes")], ["no", t("No, it is a former school or club")]], "goes"),
+    soft(t("The address of this page then has all these slips: keep it as a bookmark."))
+  ];
+  return question(t("Add a slip"), content, t("Add it"), take, t("Add nothing"), toHome);
+}
+
+// Returns the rows by which the family changes what it said about a slip that it added.
+function slipSettings(slip) {
+  const leave = () => {
+    slip.isFormer = true;
+    writeAddress();
+    return toHome();
+  };
+  const remove = () => {
+    slips.splice(slips.indexOf(slip), 1);
+    writeAddress();
+    return showChild(slipsOf(slip.child).length ? slip.child : slips[0].child);
+  };
+  const rows = [!slip.isFormer && row(t("The child no longer goes there"), leave), row(t("Take this slip off the page"), remove)];
+  return slip === slips[0] ? [] : rows;
+}

@@ -1,0 +1,34 @@
+// Saves files on the family's device: all records of a slip with their proofs, or one award for a wallet.
+
+function save(name, text) {
+  const address = URL.createObjectURL(new Blob([text], {type: "application/octet-stream"}));
+  el("a", {href: address, download: name}).click();
+  setTimeout(() => URL.revokeObjectURL(address), 60000);
+}
+
+function saySaved(more) {
+  done(() => [t("The file is saved"), t("You find it in your browser's downloads."), translated(more)]);
+}
+
+function download(slip) {
+  const saveAll = async () => {
+    await look(slip, {proofs: 1});
+    const text = JSON.stringify(slip.seen, (_, value) => (value instanceof Uint8Array ? hex(value) : value), 2);
+    save("records-" + slip.number + "-" + slip.seen.today + ".json", text);
+    saySaved(
+      slip.seen.inventory.length
+        ? n("The school's computer has signed it. If it ever hides a record from you, this file proves it.")
+        : n("The school's computer has not signed it this time. Save the file again in an hour.")
+    );
+  };
+  const content = paragraphs(
+    t("The file has all that this page shows, with proofs, in a form that people and programs can read (JSON). Anybody who gets the file can read it, so keep it private.")
+  );
+  return question(t("Save everything as a file?"), [soft(schoolOf(slip)), content], t("Save the file"), saveAll, t("Save nothing"), toHome);
+}
+
+async function saveAward(slip, {record}) {
+  const {file} = await ask(slip.node, slip.key, "award", {record, lang: language});
+  save("award-" + hex(record).slice(0, 8) + ".json", file);
+  saySaved(n("It does not say whose award it is."));
+}

@@ -1,0 +1,119 @@
+// Draws a page into the frame that all pages share, and says what went wrong.
+
+// Draws a page: {main, cover, footer, back, title, isWide}. `cover` stands in the band, and `back` leads to the first
+// page. `again` draws the same page anew, for another language.
+function draw({main, cover, footer, back, title, isWide}, again) {
+  const other = languageButton(again);
+  const top = el("div", {class: "row"}, back ? [back, wordmark()] : [wordmark(), other]);
+  replaceContent("header", el("div", {class: "in"}, cover && rosette(), top, cover && el("div", {class: "cover"}, cover)));
+  replaceContent("main", main);
+  replaceContent("footer", footer, back && el("p", {class: "screen"}, other));
+  document.documentElement.lang = language;
+  document.body.className = isWide ? "wide" : "";
+  document.title = (title || document.querySelector("h1").textContent) + " – pledger";
+}
+
+function replaceContent(selector, ...content) {
+  const place = document.querySelector(selector);
+  place.textContent = "";
+  place.append(...flat(content));
+}
+
+// The heading in the band.
+function coverHeading(text) {
+  return el("h1", {class: text.length > 24 && "long", tabindex: "-1"}, text);
+}
+
+function wordmark() {
+  const path = svg("path", {"fill-rule": "evenodd", d: WORDS.icons.wordmark});
+  return el("p", {class: "mark"}, svg("svg", {viewBox: "0 0 24 24", "aria-hidden": "true"}, path), "pledger");
+}
+
+function rosette() {
+  const petals = Array.from({length: 18}, (_, at) => svg("ellipse", {rx: 49, ry: 21, transform: `rotate(${10 * at})`}));
+  const middle = svg("path", {class: "paper", transform: "translate(-12 -11)", d: WORDS.icons.wordmark});
+  return svg("svg", {class: "rosette", viewBox: "-50 -50 100 100", "aria-hidden": "true"}, petals, middle);
+}
+
+// The button says the page again in the other language, with what was typed and chosen.
+function languageButton(again) {
+  const [code, name] = language === "ru" ? ["en", "English"] : ["ru", "Русский"];
+  const click = () => {
+    const inputs = document.querySelectorAll("input:not([type=file]), textarea, select");
+    language = code;
+    again();
+    inputs.forEach(({id, value, checked}) => Object.assign(document.getElementById(id) || {}, {value, checked}));
+    document.getElementById("language").focus();
+  };
+  return el("button", {type: "button", class: "link", id: "language", lang: code, click}, name);
+}
+
+// What was typed cannot be right. The page says so beside the field, which gets the focus.
+class Wrong extends Error {
+  constructor(text, place) {
+    super(text);
+    this.place = place;
+  }
+}
+
+const PROBLEMS = {
+  lost: n("No answer came from the school's computer. Check the connection to the internet, then try again."),
+  old_browser: n("This browser is too old for this page. Open it on a newer phone or a computer."),
+  busy: n("The school's computer is busy. Try again in a few minutes."),
+  undone: n("No answer came, and so far nothing was done. You can try again."),
+  ended: n("The school has ended this slip. If it is yours, ask there for a new one."),
+  stolen: n("This slip no longer works. It is not your fault: the school will give you a new one."),
+  "node.undecided": n("Try again in a few days."),
+  "node.unreadable": n("This slip does not allow that."),
+  "limit.requests": n(
+    "Nothing was done: this slip has too many shares and requests to erase. End or undo one of them first. You can still object and forbid."
+  ),
+  "limit.repeats": n("Nothing was added: this slip has said this too often. What you said before still holds."),
+  "limit.today": n(
+    "Nothing was done: this slip has made too many changes of this sort. Try again tomorrow. You can still object and forbid."
+  )
+};
+
+function problemText(problem) {
+  if (problem instanceof Wrong) return problem.message;
+  if (!(problem instanceof Problem)) return t("The browser reports an error: {error}", {error: String(problem)});
+  if (has(PROBLEMS, problem.code)) return translated(PROBLEMS[problem.code]);
+  return t("The school's computer gave a wrong answer. Try again later. If that does not help, tell the school.");
+}
+
+// Shows an error, or takes the last error away if `text` is "".
+function complain(text, place) {
+  const main = document.querySelector("main");
+  main.querySelectorAll(".error").forEach((error) => error.remove());
+  main.querySelectorAll("[aria-invalid]").forEach((input) => input.removeAttribute("aria-invalid"));
+  if (!text) return;
+  const error = el("p", {class: "error", id: "error", role: "alert", tabindex: "-1"}, text);
+  const near = (place && place.closest("fieldset, .field")) || main.querySelector("form > .buttons, h1 ~ .buttons");
+  if (near) near.before(error);
+  else main.prepend(error);
+  if (place) {
+    place.setAttribute("aria-invalid", "true");
+    place.setAttribute("aria-describedby", "error " + place.id + "-hint");
+  }
+  (place || error).focus();
+}
+
+// Does one piece of work at a time, and shows its error.
+async function busy(work) {
+  const main = document.querySelector("main");
+  if (main.hasAttribute("aria-busy")) return;
+  main.setAttribute("aria-busy", "true");
+  complain("");
+  const progress = document.getElementById("progress");
+  const slow = setTimeout(() => progress.append(t("One moment…")), 300);
+  try {
+    await work();
+  } catch (problem) {
+    if (!(problem instanceof Wrong || problem instanceof Problem)) console.error(problem);
+    complain(problemText(problem), problem.place);
+  } finally {
+    clearTimeout(slow);
+    progress.textContent = "";
+    main.removeAttribute("aria-busy");
+  }
+}

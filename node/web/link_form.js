@@ -1,0 +1,165 @@
+// Asks what a link is to show, for whom and how long, and draws the preview. `links.js` makes the link.
+
+const RECORDS_MAX = 256; // of one part, as at the node
+const UNFOLDED = 5; // choices of an organisation before "more"
+
+// What the family has entered. It outlasts the preview.
+function newDraft(ticked) {
+  return {ticked, label: "", until: "", names: {}};
+}
+
+function mayShow(slip, record) {
+  const kinds = slip.seen.sharing ? slip.seen.sharing.purposes.admission || [] : [];
+  return kinds.includes(record.kind) && record.state === "live" && !record.disputed && !record.is_hidden && !isShowingForbidden(slip);
+}
+
+// Marks are chosen by whole school years, so all marks of a year have the same name.
+function choiceName(slip, record) {
+  return slip.number + "-" + (isMark(record) ? record.period : hex(record.record));
+}
+
+function marksHeld(slip, period) {
+  return slip.seen.records.filter((record) => isMark(record) && record.state === "live" && record.period === period);
+}
+
+// Returns the slip at whose node the link is opened: that which served the page, unless it is a former school's.
+function firstSlipOfLink() {
+  const able = openSlipsOf(shownChild).filter((slip) => decides(slip) && !isShowingForbidden(slip));
+  const present = able.filter((slip) => !slip.isFormer);
+  return present.find(({node}) => node.url === PAGE_URL) || present[0] || able[0];
+}
+
+// Returns whether a reader's page would find a slip's node through the first slip's node.
+function canJoin(slip, first) {
+  const [own, firsts] = [slip.node.status, first.node.status];
+  return slip === first || (own.ledger_id === firsts.ledger_id && Boolean(nodeOfAgency(own.agency)));
+}
+
+// Returns the next eleven ends of a month. All links end on such days, so that no day tells which parts belong together.
+function lastDays(today) {
+  const [year, month] = daysAfter(today, 7).split("-").map(Number);
+  return Array.from({length: 11}, (_, ahead) => dayOf(Date.UTC(year, month + ahead, 0) / 3600000));
+}
+
+function linkForm(draft) {
+  const first = firstSlipOfLink();
+  if (!first) return share(openSlipsOf(shownChild).find(decides));
+  const days = lastDays(first.seen.today);
+  const read = () => {
+    const {elements} = form;
+    draft.ticked = Array.from(form.querySelectorAll(":checked[name=choice]"), (input) => input.value);
+    Object.assign(draft, {label: elements.label.value, until: elements.until.value});
+    form.querySelectorAll("[data-slip]").forEach((input) => (draft.names[input.dataset.slip] = input.value));
+  };
+  const withPlan = (work) => async () => {
+    chosen(form);
+    read();
+    await work(await planOf(draft, first));
+  };
+  const host = {agency: first.seen.about.registered_by, host: hostOf(first.node.url)};
+  const content = [
+    slipsOf(shownChild).map((slip) => choicesOf(slip, first, draft)),
+    field("label", t("Who is it for?"), t("Only you see this."), {type: "text", maxlength: 60, value: draft.label}),
+    field("until", t("It works until"), "", {}, days.map((day) => [day, dayText(day)])),
+    paragraphs(t("Anybody who has the link sees the child's name and these records. You can end it, but people may keep what they read.")),
+    soft(t("The link's address is {host}. So each reader learns that the child has records at {agency}.", host)),
+    el("p", {}, link(t("Preview what they will see"), withPlan((plan) => go(() => preview(plan)))))
+  ];
+  const form = formOf(content, t("Make the link"), withPlan(makeLink), button(t("Show nothing"), toHome));
+  form.addEventListener("change", read);
+  form.elements.until.value = draft.until || days[2];
+  form.querySelectorAll("[name=choice]").forEach((input) => (input.checked = draft.ticked.includes(input.value)));
+  form.querySelectorAll("details").forEach((details) => (details.open = Boolean(details.querySelector(":checked"))));
+  return {
+    title: t("Share or print"),
+    main: [heading(t("What do you want to show?")), form],
+    footer: paragraphs(t("The link also ends if your slip is cancelled, or when the child turns 18."))
+  };
+}
+
+function choicesOf(slip, first, draft) {
+  const warning = t("Moved for safety? Leave it out. Its agency would see the internet address of each reader.");
+  const former = slip.isFormer && row([t("A former school"), el("p", {class: "soft is-wait"}, warning)]);
+  const isOpen = openSlipsOf(slip.child).includes(slip);
+  const colour = isOpen && colouringOf(slip.child)(slip.seen.about);
+  const rows = [former, isOpen ? choiceRows(slip, first) : row(t("Fetch its records"), () => goToSlip(slip))];
+  const mayNeedName = isOpen && has(draft.names, slip.number);
+  const attributes = {type: "text", "data-slip": slip.number, value: draft.names[slip.number]};
+  return [
+    el("fieldset", {class: colour}, el("legend", {}, schoolOf(slip)), el("div", {class: "card list"}, rows)),
+    mayNeedName && field("name-" + slip.number, t("The child's name"), t("As on the slip. It is not sent to the school's computer."), attributes)
+  ];
+}
+
+function choiceRows(slip, first) {
+  if (!decides(slip)) return row(soft(t("This slip does not allow that.")));
+  if (isShowingForbidden(slip)) return row(soft(t("You have forbidden showing the records")));
+  if (!canJoin(slip, first)) return row(soft(t("Its records cannot join this link. Open its own slip to share them.")));
+  const records = slip.seen.records.filter((record) => mayShow(slip, record));
+  records.sort((one, other) => other.period.localeCompare(one.period) || isMark(other) - isMark(one));
+  const rows = grouped(records, (record) => choiceName(slip, record)).map(([name, some]) =>
+    choice("checkbox", "choice", name, isMark(some[0]) ? marksChoice(slip, some) : recordChoice(some[0]))
+  );
+  if (rows.length <= UNFOLDED + 1) return rows.length ? rows : row(soft(t("There is nothing to take along yet")));
+  const more = el("summary", {class: "item"}, el("div", {}, t("{size} more", {size: rows.length - UNFOLDED})));
+  return [rows.slice(0, UNFOLDED), el("details", {class: "list"}, more, rows.slice(UNFOLDED))];
+}
+
+function recordChoice(record) {
+  const about = flat([resultOf(record), record.fields.category, yearText(record.period)]).join(" · ");
+  return [record.fields.title || lineOf(record), el("span", {class: "soft"}, about)];
+}
+
+function marksChoice(slip, marks) {
+  const [{period}] = marks;
+  const held = marksHeld(slip, period).length;
+  const warning = t("Some marks are disputed or hidden. Readers will see “{marks}”.", {marks: marksCountText(marks.length, held)});
+  const about = marks.length < held ? el("span", {class: "soft is-wait"}, warning) : el("span", {class: "soft"}, studyYearText(levelIn(recordsOf(slip.child), period)));
+  return [t("Marks of {year}", {year: yearText(period)}), about];
+}
+
+// Returns what is to be made: {label, until, parts}. Each part is {slip, records, name, nameSecret}, the first link first.
+async function planOf(draft, first) {
+  const parts = [];
+  for (const slip of unique([first, ...openSlipsOf(shownChild)])) {
+    const records = slip.seen.records.filter((record) => mayShow(slip, record) && draft.ticked.includes(choiceName(slip, record)));
+    if (records.length > RECORDS_MAX) throw new Wrong(t("Too many records of {school}. Choose fewer years.", {school: schoolOf(slip)}));
+    if (records.length || slip === first) parts.push(Object.assign({slip, records}, await recordedName(slip, draft)));
+  }
+  if (parts.length > PARTS_MAX + 1) throw new Wrong(t("This does not fit into one link. Choose fewer organisations."));
+  return {label: draft.label.trim(), until: draft.until, parts};
+}
+
+// Finds the name that the slip's school recorded among the names on this page, or asks for it.
+async function recordedName(slip, draft) {
+  const nameSecret = (await sha256(joined(utf8("pledger/name-secret/v1\0"), slip.seed))).slice(0, 16);
+  const known = flat([draft.names[slip.number], slipsOf(slip.child).map(({name}) => name)]);
+  const names = known.map((name) => name.trim().replace(/\s+/g, " ").normalize("NFC"));
+  for (const name of unique([...names, ...names.map((name) => name.split(" ").reverse().join(" "))])) {
+    if ((await nameHash(name, nameSecret)) === slip.seen.who) {
+      slip.name = name;
+      writeAddress();
+      return {name, nameSecret};
+    }
+  }
+  const wasTyped = Boolean(draft.names[slip.number]);
+  draft.names[slip.number] = draft.names[slip.number] || "";
+  redraw();
+  const text = wasTyped ? t("The slip has another name. Type it exactly as it is printed there.") : t("Type the child's name as it is printed on this slip.");
+  throw new Wrong(text, document.getElementById("name-" + slip.number));
+}
+
+// Draws the reader's page from the records at hand, so that no node is asked and no opening is counted.
+function preview({parts}) {
+  const answerOf = ({slip, records, name}) => {
+    const year = (period) => ({period, level: levelIn(recordsOf(slip.child), period), held: marksHeld(slip, period).length, has_gaps: hasGaps(slip, period)});
+    const years = unique(records.filter(isMark).map(({period}) => period)).map(year);
+    return {name, records, years, about: slip.seen.about, today: slip.seen.today, missing: 0};
+  };
+  const page = certificate({parts: parts.map(answerOf), failures: [], checkedAt: new Date(), isPreview: true});
+  return Object.assign(page, {title: t("Preview what they will see"), back: link("‹ " + t("Back"), () => history.back())});
+}
+
+function hasGaps({seen}, period) {
+  return Number(seen.years_with_gaps.includes(period));
+}

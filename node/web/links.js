@@ -1,0 +1,150 @@
+// Makes links, lists them, hands them over and ends them.
+//
+// A link over several slips is an ordinary link at each slip's node. The first link has the list of the others, its
+// parts, sealed for the reader. It also has a note, sealed for the family: [label, secret, parts].
+
+async function makeLink({label, until, parts}) {
+  const [first, ...others] = parts.map((part) => Object.assign({secret: random(16)}, part));
+  const listed = others.map(({slip, secret}) => [slip.seen.agency, secret]);
+  const noted = others.map(({slip, secret}) => [slip.seen.agency, secret, slip.number]);
+  const sent = [];
+  try {
+    for (const part of [...others, first]) {
+      sent.push(part);
+      await (part === first ? sendLink(part, until, listed, [label, first.secret, noted]) : sendLink(part, until, null, []));
+    }
+  } catch (problem) {
+    sent.forEach(({slip, secret}) => endAt(slip, secret).catch(() => null)); // nobody has the secret of what stays
+    if (!(problem instanceof Problem)) throw problem;
+    throw new Wrong(t("No link was made.") + " " + schoolOf(sent.pop().slip) + ": " + problemText(problem));
+  }
+  await Promise.all(parts.map(({slip}) => look(slip).catch(() => null)));
+  const key = (await linkKey(first.secret)).publicKey;
+  const records = flat(parts.map((part) => part.records));
+  const made = {slip: first.slip, key, label, secret: first.secret, parts: noted, until, openings: 0};
+  const older = (await linksOfChild()).filter((link) => hex(link.key) !== hex(key));
+  goHome(() => [heading(t("Your link is ready")), linkCard(made, contentsText(records)), section(t("Your other links"), older.map(linkRow))]);
+}
+
+// Makes a link at one node. `listed` is null for a part.
+async function sendLink({slip, records, name, nameSecret, secret}, until, listed, note) {
+  const key = await linkKey(secret);
+  await ask(slip.node, slip.key, "link", {
+    key: key.publicKey,
+    sealed_name: await sealPadded("name", key, [nameSecret, name, listed || []]),
+    note: await sealPadded("note", slip.key, note),
+    records: joined(...records.map(({record}) => record)),
+    until: Date.parse(until) / 86400000,
+    is_part: listed ? 0 : 1
+  });
+}
+
+async function endAt(slip, secret) {
+  await ask(slip.node, slip.key, "end_link", {key: (await linkKey(secret)).publicKey});
+}
+
+// Returns a slip's links that still work, each with `slip` and what its note says: `label`, `secret` and `parts`.
+function linksOf(slip) {
+  const opened = async (link) => {
+    const [label, secret, parts] = link.by_school || link.is_part ? [] : await openPadded("note", slip.key, link.note);
+    return Object.assign({slip, label, secret, parts: parts || []}, link);
+  };
+  return Promise.all(slip.seen.links.map(opened));
+}
+
+// Returns the links of the child that is shown. A part is listed only if its first link is not.
+async function linksOfChild() {
+  const links = flat(await Promise.all(slipsOf(shownChild).filter((slip) => slip.seen).map(linksOf)));
+  const secrets = flat(links.map(({parts}) => parts.map(([, secret]) => secret)));
+  const covered = await Promise.all(secrets.map(async (secret) => hex((await linkKey(secret)).publicKey)));
+  return links.filter(({key}) => !covered.includes(hex(key)));
+}
+
+// Seals the notes of links to the key of the slip's new digits.
+async function sealNotesAgain(slip, links) {
+  for (const {key, label, secret, parts} of links.filter((link) => link.secret)) {
+    await ask(slip.node, slip.key, "link", {key, note: await sealPadded("note", slip.key, [label, secret, parts])});
+    slip.asked = "link";
+  }
+}
+
+async function visitLinks() {
+  await Promise.all(slipsOf(shownChild).filter((slip) => slip.seen).map((slip) => look(slip).catch(() => null)));
+  const links = await linksOfChild();
+  go(() => [heading(t("Your links and certificates")), links.length ? section("", links.map(linkRow)) : paragraphs(t("No link works at present."))]);
+}
+
+function linkTitle({label, by_school, is_part}) {
+  if (by_school) return t("Certificate from the school");
+  return is_part ? t("Part of a link that was made with another slip") : label || t("Link");
+}
+
+function linkFacts({slip, until, openings, is_part}) {
+  const opened = openings > 1 ? t("opened {count} times", {count: openings}) : openings ? t("opened once") : t("not opened yet");
+  return t("Until {day}", {day: dayText(until)}) + " · " + (is_part ? schoolOf(slip) : opened);
+}
+
+function linkRow(link) {
+  return row([el("b", {}, linkTitle(link)), soft(linkFacts(link))], async () => {
+    const records = await recordsIn(link);
+    const end = decides(link.slip) && buttons(button(t("End it"), to(confirmEnd, link)));
+    go(() => [heading(linkTitle(link)), linkCard(link, contentsText(records)), end]);
+  });
+}
+
+// Returns the records of a link and of its parts, as far as the page has them.
+async function recordsIn(link) {
+  const keys = await Promise.all(link.parts.map(async ([, secret]) => hex((await linkKey(secret)).publicKey)));
+  const all = flat(openSlipsOf(shownChild).map(({seen}) => seen.links)).filter(({key}) => keys.includes(hex(key)));
+  const names = flat([link, ...all].map(({records}) => records.map(hex)));
+  return recordsOf(shownChild).map(({record}) => record).filter((record) => names.includes(hex(record.record)));
+}
+
+function contentsText(records) {
+  const size = records.filter((record) => !isMark(record)).length;
+  const years = unique(records.filter(isMark).map(({period}) => yearText(period))).sort().join(", ");
+  return flat([size && t("Achievements: {size}.", {size}), years && t("Marks of {year}", {year: years}) + "."]).join(" ");
+}
+
+function linkCard(link, contents) {
+  const about = el("div", {}, el("b", {}, linkTitle(link)), soft(contents), soft(linkFacts(link)));
+  return el("div", {class: "card pad stack"}, about, link.secret && waysToSend(link.slip.node.url + "check#" + hex(link.secret)));
+}
+
+// The address is sent alone, without the child's name. Printing is left to /check, whose address has no slip in it.
+function waysToSend(url) {
+  const address = el("p", {class: "soft address"}, url.slice(0, -32), el("wbr", {}), url.slice(-32));
+  const send = () => navigator.share({url}).catch((error) => error.name === "AbortError" || copy());
+  const copy = () => {
+    getSelection().selectAllChildren(address);
+    if (!document.execCommand("copy")) throw new Wrong(t("The browser does not let the page copy. Copy the marked address yourself."));
+    copyButton.textContent = "";
+    copyButton.append(icon("tick"), t("Copied"));
+  };
+  const copyButton = button(t("Copy"), copy);
+  const printLink = el("a", {class: "button", href: url, target: "_blank", rel: "noopener noreferrer"}, icon("print"), t("Print"));
+  return [navigator.share && buttons(button([icon("share"), t("Send")], send, "main")), buttons(copyButton, printLink), address];
+}
+
+function confirmEnd(link) {
+  const text = n("Anybody who opens it will see that it can no longer be checked.");
+  return sure(link.slip, t("End it?"), [[t("What"), linkTitle(link)]], translated(text), t("End it"), async () => {
+    await ask(link.slip.node, link.slip.key, "end_link", {key: link.key});
+    const parts = await Promise.all(link.parts.map(endPart));
+    const stillWorks = (agency) =>
+      t("The part at {agency} may still work for people who opened the link before. Open that slip, and end the part under “Your links and certificates”.", {
+        agency: agencyTitle(agency)
+      });
+    done(() => [t("It has ended"), translated(text), flat(parts).map(stillWorks)]);
+  });
+}
+
+// Ends a part; returns its agency if that was not possible. A former school is not contacted for this.
+async function endPart([agency, secret, number]) {
+  const slip = slips.find((candidate) => candidate.number === number && candidate.seen);
+  if (!slip) return agency;
+  return endAt(slip, secret).then(
+    () => null,
+    (problem) => (/ended|stolen/.test(problem.code) ? null : agency)
+  );
+}

@@ -1,0 +1,74 @@
+// Moves between the family's pages. A page is a function that returns its content, or what `draw` takes. The browser's
+// Back leads to the page before.
+
+const visited = [];
+let current = 0;
+let shownChild = 0; // whose portfolio the first page shows
+
+function go(page) {
+  visited.length = current + 1;
+  visited.push(page);
+  current += 1;
+  history.pushState(current, "");
+  show();
+}
+
+// After a wish the way back leads to the first page, not to the question that was answered.
+function goHome(page) {
+  visited.fill(home);
+  go(page || home);
+}
+
+// Goes to a page about what stands now.
+async function visit(page) {
+  await refresh();
+  go(page);
+}
+
+// Returns a function that visits a page with these arguments.
+function to(page, ...values) {
+  return () => visit(() => page(...values));
+}
+
+function toHome() {
+  return visit(home);
+}
+
+function show() {
+  redraw();
+  window.scrollTo(0, 0);
+  document.querySelector("h1").focus();
+}
+
+function redraw() {
+  const content = visited[current]();
+  const page = Array.isArray(content) ? {main: el("div", {class: "stack"}, content)} : content;
+  const isInside = visited[current] !== home && slips.some((slip) => slip.seen);
+  const promise = t("Tell your 16 digits to nobody, not even the school. We never ask for passwords, passports or SMS codes.");
+  draw(Object.assign({footer: paragraphs(promise), back: isInside && link("‹ " + t("Portfolio"), toHome)}, page), redraw);
+}
+
+function back() {
+  return buttons(button(t("Back"), toHome));
+}
+
+// Goes to a page that says what was done. `said` returns its heading and its paragraphs.
+function done(said) {
+  goHome(() => {
+    const [title, ...texts] = said();
+    return [heading(title), paragraphs(texts), back()];
+  });
+}
+
+// Returns the page before a wish that is not small: what exactly will be asked, and of whom.
+function sure(slip, title, pairs, text, yes, answered) {
+  const where = slips.length > 1 ? [[t("Where"), schoolOf(slip)]] : [];
+  return question(title, [facts([...where, ...pairs]), paragraphs(text)], yes, answered, t("Leave it as it is"), toHome);
+}
+
+// Returns a row that leads to a page about one of these slips. If there are several, the family chooses first.
+function rowForOneOf(some, title, page) {
+  const choose = () => [heading(title), soft(t("Each organisation keeps its own records.")), section("", some.map(slipRow))];
+  const slipRow = (slip) => row(schoolOf(slip), to(page, slip));
+  return some.length > 0 && row(title, some.length > 1 ? to(choose) : to(page, some[0]));
+}

@@ -1,0 +1,86 @@
+// Says at the top of the first page what the family has to know or to decide, and what is new.
+
+// Returns the notices of a slip. They name the organisation if there are several.
+function notices(slip) {
+  const {seen, problem} = slip;
+  if (!seen) {
+    const isSilent = problem && !/waits|ended|stolen/.test(problem.code);
+    return isSilent && note("wait", t("{agency} did not answer, so its records are missing.", {agency: schoolOf(slip)}));
+  }
+  const whose = () => slips.length > 1 && el("strong", {}, schoolOf(slip));
+  const waits = t("For a few days nothing is shown here or to outsiders, and nothing is erased. You can still say no.");
+  return [restores(seen, whose), seen.waits ? note("wait", whose(), paragraphs(waits)) : [wishesToErase(slip, whose), shorterRetention(slip, whose)]];
+}
+
+// The node may have forgotten what the family said, and cannot know what that was.
+function restores(answer, whose = () => null) {
+  return (answer.restores || []).map(({on, since}) => {
+    const advice = since
+      ? t("Please repeat what you did here since {day}: it may be lost.", {day: dayText(since)})
+      : t("Please repeat what you did here before: it may be lost.");
+    return note("wait", whose(), paragraphs(t("The school's computer was restored on {day}.", {day: dayText(on)}), advice));
+  });
+}
+
+// Nothing that another parent wants erased is destroyed before this slip agrees.
+function wishesToErase(slip, whose) {
+  const {records, key} = slip.seen;
+  const standing = records.filter((wish) => wish.kind === "request" && wish.state === "live" && !wish.is_suspended);
+  const agreed = flat(standing.filter((wish) => wish.asked_by === key.slip).map(({fields}) => fields.kinds));
+  const waitsForUs = (wish) => {
+    const hidden = hiddenBy(slip, wish);
+    return hidden && !hidden.destroyed_on && !wish.fields.kinds.every((kind) => agreed.includes(kind));
+  };
+  return (decides(slip) ? standing.filter(waitsForUs) : []).map((wish) => {
+    const values = {who: capital(askerText(slip, wish.asked_by)), kinds: kindsText(wish.fields.kinds)};
+    const answers = buttons(button(t("Agree"), to(agree, slip, wish)), button(t("Keep them"), to(undo, slip, wish)));
+    return note("wait", whose(), paragraphs(t("{who} asks to erase: {kinds}. Nothing is destroyed without you.", values)), answers);
+  });
+}
+
+// The agencies will keep some records for a shorter time. The page says so while the family can still save them.
+function shorterRetention({seen}, whose) {
+  const lines = seen.shorter_retention.map(({kind, months_before, months_after, after}) =>
+    t("{kind}: the time of keeping is cut from {before} months to {now}. Older records are destroyed after {day}.", {
+      kind: titleOf("kind", kind),
+      before: months_before,
+      now: months_after,
+      day: dayText(after)
+    })
+  );
+  return lines.length > 0 && note("wait", whose(), paragraphs(lines, t("Save the records that you want to keep.")));
+}
+
+function news(open) {
+  return section("", open.map(newsOf), "news");
+}
+
+// Returns all since the last earlier day on which the slip was used. So something may be new twice, but is never missed.
+function newsOf(slip) {
+  const {visits, today, records, looks, key} = slip.seen;
+  const since = visits.map(dayOf).filter((day) => day < today).pop();
+  if (!since) return [];
+  const fresh = records.filter((record) => record.on >= since && record.state === "live" && record.asked_by !== key.slip);
+  const recent = looks.filter(({hour}) => dayOf(hour) >= since).sort((one, other) => other.hour - one.hour);
+  const newsRow = (title, text, pressed) => row([el("b", {}, title), soft(text)], pressed);
+  const ofKind = ([kind, some]) => {
+    const title = t("New: {what}", {what: titleOf("kind", kind)});
+    const text = some.length > 3 ? t("New records: {size}", {size: some.length}) : some.map((record) => newLine(slip, record)).join("; ");
+    return newsRow(title, text, to(() => [heading(title), section("", some.map((record) => recordRow(slip, record)))]));
+  };
+  return [
+    fresh.filter(({asked_by}) => asked_by).map((wish) => newsRow(capital(askerText(slip, wish.asked_by)), wishText(slip, wish))),
+    grouped(fresh.filter(({asked_by}) => !asked_by), ({kind}) => kind).map(ofKind),
+    grouped(recent, whoText).map(([who, [{hour, outcome}]]) =>
+      newsRow(t("Who looked") + ": " + who, hourText(hour) + ", " + titleOf("outcome", outcome), to(looked, slip))
+    )
+  ];
+}
+
+// Says in words what the school answered or corrected.
+function newLine(slip, record) {
+  const about = record.kind === "reply" && recordOf(slip, record.fields.target);
+  if (about) return t("{record}: the school says that it is right. If you disagree, ask to see the teacher's mark book.", {record: lineOf(about)});
+  const old = recordOf(slip, hex(record.replaces));
+  return old ? t("{record}: the school has corrected it. Before: {old}", {record: lineOf(record), old: lineOf(old)}) : lineOf(record);
+}

@@ -1,0 +1,241 @@
+// Opens a slip: says what became of it, asks for the family's 16 digits, or draws new digits.
+
+const OTHERS_MS = 2000; // how long the first page waits for the other slips' nodes before it is drawn without them
+
+// Goes to the page of a slip. Its node says what became of the slip, before any digits are drawn or asked for.
+async function goToSlip(slip) {
+  goHome(() => slipPage(slip));
+  await askState(slip);
+}
+
+async function askState(slip) {
+  const listed = loadLedger(PAGE_URL || slip.node.url).catch(() => null);
+  slip.state = await unlessRefused(ask(slip.node, slip.printedKey, "slip_state"), {state: "unknown"});
+  await listed;
+  const digits = slip.state.state === "opened" && digitsFor(slip);
+  if (digits && (await lookWith(slip, digits))) await enter(slip, digits);
+  else show();
+}
+
+// Returns the digits that the family has typed on this page, or "".
+function knownDigits() {
+  return flat(slips.map((slip) => slip.seen && slip.digits))[0] || "";
+}
+
+// Returns the digits that may be tried on a slip without a question, or "". The family has to agree once for each node,
+// and every time for a node outside the ledger, because anybody can write the page's address.
+function digitsFor(slip) {
+  const neighbour = slips.find((other) => other.seen && other.node.url === slip.node.url);
+  if (neighbour) return slip.hasSameDigits ? knownDigits() : neighbour.digits;
+  return slip.hasSameDigits && isAtKnownNode(slip) ? knownDigits() : "";
+}
+
+// Shows the portfolio of a slip that has just answered.
+async function enter(slip, digits) {
+  slip.hasSameDigits = slip !== slips[0] && digits === slips[0].digits;
+  writeAddress();
+  await showChild(slip.child);
+}
+
+// Shows a child's portfolio, with all slips that need no question. A former school is never among them.
+async function showChild(child) {
+  shownChild = child;
+  const others = slipsOf(child).filter((slip) => !slip.seen && !slip.isFormer && digitsFor(slip));
+  const answers = others.map(async (slip) => {
+    slip.problem = new Problem("waits");
+    try {
+      if (!(await lookWith(slip, digitsFor(slip)))) slip.problem = null;
+    } catch (problem) {
+      slip.problem = problem;
+    }
+    if (visited[current] === home) redraw();
+  });
+  await Promise.race([Promise.all(answers), new Promise((resolve) => setTimeout(resolve, OTHERS_MS))]);
+  const [first] = slipsOf(child);
+  if (slipsOf(child).some((slip) => slip.seen) || first.isFormer || first.problem || !isAtKnownNode(first)) goHome();
+  else await goToSlip(first);
+}
+
+function refusal() {
+  return soft(t("You need not do this. If you refuse, nothing changes at school: close the page."));
+}
+
+// Returns the band of a slip whose records are not shown yet.
+function slipCover(slip, title) {
+  const whose = unique(flat([slip.name !== title && slip.name, schoolOf(slip), slipText(slip)])).filter((text) => text !== title);
+  return [el("p", {class: "over"}, t("Portfolio")), coverHeading(title), soft(whose.join(" · "))];
+}
+
+function slipPage(slip) {
+  const [title, ...content] = slipStatus(slip);
+  const host = hostOf(slip.node.url);
+  const warning = t("This slip is at {host}, which is no agency of this ledger. Go on only if that address is printed on the slip.", {host});
+  const main = el("div", {class: "stack"}, !isAtKnownNode(slip) && PAGE_URL && note("wait", warning), content);
+  return {cover: slipCover(slip, title), main};
+}
+
+// Returns the heading and the content of a slip's page.
+function slipStatus(slip) {
+  const {state, on, until} = slip.state || {};
+  const day = dayText(on || until);
+  const said = (title, ...texts) => [title, paragraphs(texts)];
+  switch (state) {
+    case undefined:
+      return [slipText(slip), buttons(button(t("Continue"), () => askState(slip))), refusal()];
+    case "ready":
+      return [slip.name || slipText(slip), unopened(slip)];
+    case "opened":
+      return [t("Which 16 digits did you write on the slip?"), typeDigits(slip)];
+    case "restored":
+      return [t("The slip is not ready yet"), restores(slip.state), paragraphs(t("Try again in a few days."))];
+    case "waits":
+      return said(
+        t("The slip is not ready yet"),
+        t("Nothing is wrong with it. A second member of staff has to confirm it, by {day}.", {day}),
+        t("Open it tomorrow. You need not ask for a new one.")
+      );
+    case "ended":
+      return said(
+        t("This slip no longer works"),
+        t("The school ended it on {day}. The school office can tell you why, and what to do. The child's records are still there.", {day})
+      );
+    case "of_age":
+      return said(
+        t("Your child is eighteen"),
+        t("From eighteen, your child decides about the records, so your slip ended on {day}. Nothing was wrong with it.", {day}),
+        t("Is your child younger? Call the school.")
+      );
+    case "lapsed":
+      return said(t("This slip no longer works"), t("It could be opened until {day}. Ask the school for a new one.", {day}));
+    case "other_opened":
+      return said(
+        t("Another slip of this child was opened on {day}", {day}),
+        t("If it was not your family, tell the school today. It ends that slip and gives you a new one."),
+        t("If it was your family and you want a second slip, ask the school. Two members of staff make it.")
+      );
+    case "unknown":
+      return said(
+        t("The school does not know this slip"),
+        t("Compare the number with your slip: {number}. If it is the same, ask the school for a new slip.", {number: numberText(slip.number)})
+      );
+    default:
+      return said(t("This slip no longer works"), t("It is not your fault: the school will give you a new one."));
+  }
+}
+
+function unopened(slip) {
+  const takeNew = () => go(() => newDigits(slip));
+  const withKnown = [
+    paragraphs(t("The digits of your other slip open this one too: write them on it. If somebody else may know them, get new digits.")),
+    buttons(button(t("Open it with the same digits"), () => openWith(slip, knownDigits())), button(t("Take new digits"), takeNew))
+  ];
+  return [
+    paragraphs(
+      t("Nobody has opened this slip yet."),
+      t("You will see marks, awards, and who looked at them. You need a pen."),
+      t("Not your child? Do not open it: give the slip back to the school.")
+    ),
+    restores(slip.state),
+    knownDigits() ? withKnown : buttons(button(t("Open it"), takeNew)),
+    refusal()
+  ];
+}
+
+// Digits
+
+// No field with a secret is printed.
+function digitsField(label, hint) {
+  const input = field("digits", label, hint, {type: "password", inputmode: "numeric", class: "screen"});
+  const change = ({target}) => input.querySelector("input").setAttribute("type", target.checked ? "text" : "password");
+  return [input, el("label", {class: "tick"}, el("input", {type: "checkbox", id: "shown", change}), t("Show the digits"))];
+}
+
+function typedDigits({elements}) {
+  const digits = typedIn(elements.digits).replace(/\D/g, "");
+  if (digits.length !== DIGITS) throw new Wrong(t("There must be 16 digits. You typed {size}.", {size: digits.length}), elements.digits);
+  if (luhn(digits)) throw new Wrong(t("One digit differs from the slip. Compare them."), elements.digits);
+  return digits;
+}
+
+function typeDigits(slip) {
+  const {on, hour} = slip.state;
+  const clock = (at) => new Date(at * 3600000).toLocaleTimeString("en-GB", {hour: "2-digit", minute: "2-digit"});
+  const input = digitsField(t("Your 16 digits"), t("With or without spaces."));
+  const offer = knownDigits() && !digitsFor(slip) && [
+    paragraphs(t("Are they the digits of your other slip? The page uses them at {host} only if you say so.", {host: hostOf(slip.node.url)})),
+    buttons(button(t("Use the same digits"), () => withDigits(slip, knownDigits())))
+  ];
+  return [
+    offer,
+    formOf(input, t("Show the records"), (form) => withDigits(slip, typedDigits(form))),
+    el("h2", {}, t("No digits on the slip?")),
+    paragraphs(
+      t(
+        "It was opened on {day}, between {from} and {to}. If that was not your family, ring the school today: it ends this slip and gives you a new one.",
+        {day: dayText(on), from: clock(hour), to: clock(hour + 1)}
+      ),
+      t("If you lost the digits, ask the school for a new slip. Nobody there knows them.")
+    )
+  ];
+}
+
+async function withDigits(slip, digits) {
+  if (await lookWith(slip, digits)) return enter(slip, digits);
+  const [restore] = (slip.state.restores || []).slice(-1);
+  const texts = [
+    t("These digits do not belong to slip {number}. Compare both with your slip.", {number: numberText(slip.number)}),
+    restore && t("If you took new digits shortly before {day}, try the old ones.", {day: dayText(restore.on)})
+  ];
+  throw new Wrong(flat(texts).join(" "), document.getElementById("digits"));
+}
+
+function newDigits(slip) {
+  slip.drawn = slip.drawn || drawDigits();
+  const digits = el("p", {class: "digits"}, slip.drawn.match(/.{4}/g).map((group) => el("span", {}, group + " ")));
+  const notNow = () => {
+    slip.drawn = "";
+    go(home);
+  };
+  return [
+    heading(t("Write these 16 digits on your slip")),
+    el("div", {class: "secret screen"}, el("strong", {}, t("Tell these 16 digits to nobody")), digits),
+    paragraphs(
+      t("This is your key. Type it on this page only. Nobody else will ask for it: not the school, a teacher or an office. Anybody who asks is a fraud."),
+      slip.key ? t("Cross out the old digits: they stop working when you have typed the new digits.") : t("Do not send a photo of the slip."),
+      slip.key && slips.length > 1 && t("Your other slips keep their digits until you change them too.")
+    ),
+    buttons(button(t("I have written them down"), () => go(() => typeOnce(slip))), button(t("Not now"), notNow))
+  ];
+}
+
+function typeOnce(slip) {
+  const typed = (form) => {
+    const digits = typedDigits(form);
+    if (digits !== slip.drawn) throw new Wrong(t("The page showed different digits. Correct them on the slip too."), form.elements.digits);
+    return openWith(slip, digits);
+  };
+  return question(
+    t("Read the digits from your slip and type them"),
+    digitsField(t("The 16 digits that you wrote down"), t("This checks that you wrote them down correctly.")),
+    t("Open the slip"),
+    typed,
+    t("Show me the digits again"),
+    () => go(() => newDigits(slip))
+  );
+}
+
+// Replaces the key that is printed on the slip, or that of the digits before, by the key of these digits.
+async function openWith(slip, digits) {
+  const opener = slip.key || slip.printedKey;
+  const links = slip.seen ? await linksOf(slip) : [];
+  const key = await familyKey(slip.seed, digits);
+  const details = {key: key.publicKey, key_signature: await signatureOf(key, joined(utf8("pledger/open/v1\0"), opener.publicKey))};
+  const asked = once(slip, "open", () => ask(slip.node, opener, "open", details), () => lookWith(slip, digits));
+  const answer = await unlessRefused(asked, null);
+  if (!answer) throw new Wrong(t("The school does not know this slip, or it no longer works. Ask for a new one."));
+  const isOurs = !answer.opened && !answer.other_opened && (slip.digits === digits || (await lookWith(slip, digits)));
+  slip.drawn = "";
+  if (!isOurs) return goToSlip(slip); // somebody was faster
+  await enter(slip, digits);
+  return sealNotesAgain(slip, links);
+}

@@ -1,0 +1,155 @@
+// Draws the first page: one child's records from all slips, by school year, and who keeps them.
+
+const HIGHLIGHTS_MAX = 3;
+
+function home() {
+  const ofChild = slipsOf(shownChild);
+  if (!slips.some((slip) => slip.seen)) return start();
+  const records = recordsOf(shownChild);
+  const open = openSlipsOf(shownChild);
+  const colourOf = colouringOf(shownChild);
+  const achievements = records
+    .filter(({record}) => isAchievement(record) && record.state === "live")
+    .sort((one, other) => newestFirst(one.record, other.record));
+  const drawn = ({slip, record}) =>
+    achievementRow(record, {colour: colourOf(record.by), more: stateNotes(slip, record), pressed: to(recordPage, slip, record)});
+  const legend = el("p", {class: "soft after"}, icon("shield"), " ", t("Certified record, and who made it"));
+  const highlights = section(t("Highlights"), highlightsOf(achievements).map(drawn), "highlights");
+  return {
+    cover: portfolioCover(records, open),
+    main: [
+      el("div", {class: "stack"}, ofChild.map(notices), news(open)),
+      highlights,
+      highlights.length > 0 && legend,
+      open.length > 0 && yearByYear(records, achievements, drawn),
+      section(t("What the family asked for"), ofChild.filter((slip) => slip.seen).map(wishRows)),
+      section(t("Who keeps these records"), [ofChild.map((slip) => keeperRow(slip, colourOf)), row(t("Add a slip"), to(addSlip))]),
+      section(t("Your other children"), unique(slips.map(({child}) => child)).map(childRow)),
+      rights(ofChild.filter((slip) => slip.seen), open),
+      el("p", {class: "buttons after screen"}, button(t("Close the portfolio"), finish))
+    ]
+  };
+}
+
+function colouringOf(child) {
+  return colouring(flat([openSlipsOf(child).map(({seen}) => seen.about), recordsOf(child).map(({record}) => record.by)]));
+}
+
+function portfolioCover(records, open) {
+  const present = open.find((slip) => !slip.isFormer);
+  const [year] = flat(records.map(({record}) => record.period)).sort();
+  const facts = [present && studyYearText(present.seen.pupil.level), year && t("records since {year}", {year: year.slice(0, 4)})];
+  const toRights = () => document.getElementById("rights").focus();
+  return [
+    el("p", {class: "over"}, t("Portfolio")),
+    coverHeading(childName(shownChild) || t("Records of your child")),
+    soft(capital(flat(facts).join(" · "))),
+    el("div", {class: "actions screen"}, open.some(decides) && shareButton([]), link(t("Your rights"), toRights))
+  ];
+}
+
+function shareButton(ticked) {
+  return button([icon("share"), t("Share or print")], to(linkForm, newDraft(ticked)), "main");
+}
+
+// Returns each organisation's result of the widest level, and the newest among equals. No level counts as municipal.
+function highlightsOf(achievements) {
+  const width = ({record}) => Object.keys(LEVELS).indexOf(record.fields.level || "municipal");
+  const widestFirst = (one, other) => width(other) - width(one) || newestFirst(one.record, other.record);
+  const results = achievements.filter(({record}) => record.fields.result && !record.disputed && !record.is_hidden);
+  const best = grouped(results.sort(widestFirst), ({record}) => organisationKey(record.by)).map(([, [first]]) => first);
+  return best.slice(0, HIGHLIGHTS_MAX);
+}
+
+// Returns the child's year of study in a school year, as the first slip with an enrolment has it; 0 if none has.
+function levelIn(records, period) {
+  const found = records.find(({record}) => record.kind === "enrolment" && record.period === period && record.state === "live");
+  return found ? found.record.fields.class_level : 0;
+}
+
+function yearByYear(records, achievements, drawn) {
+  const marks = records.filter(({record}) => isMark(record));
+  const periods = unique([...achievements, ...marks].map(({record}) => record.period)).sort().reverse();
+  const year = (period, at) => {
+    const ofYear = (some) => some.filter(({record}) => record.period === period);
+    const level = studyYearText(levelIn(records, period));
+    const tables = grouped(ofYear(marks), ({slip}) => slip).map(([slip, ofSlip]) =>
+      foldedMarks(slip, ofSlip.map(({record}) => record), {isOpen: !at && !achievements.length, isNamed: marks.some((mark) => mark.slip !== slip)})
+    );
+    const title = level ? [level, " ", el("span", {class: "soft"}, yearText(period))] : yearText(period);
+    return el("li", {}, el("h3", {}, title), section("", [ofYear(achievements).map(drawn), tables]));
+  };
+  const years = periods.length ? el("ol", {class: "years"}, periods.map(year)) : paragraphs(t("No marks or awards are recorded yet."));
+  return [el("h2", {}, t("Year by year")), years];
+}
+
+// The table is made when it is opened, because an old phone takes seconds for hundreds of marks.
+function foldedMarks(slip, marks, {isOpen, isNamed}) {
+  const live = marks.filter(({state}) => state === "live");
+  const subjectHead = (subject, some) => [link(subject, to(subjectPage, slip, subject, some[0].period)), statesOfMarks(slip, some)];
+  const content = [el("b", {}, t("Marks")), isNamed && soft(schoolOf(slip)), statesOfMarks(slip, live)];
+  const summary = el("summary", {class: "item"}, disc("marks"), el("div", {}, content));
+  const fill = () => details.lastChild === summary && details.append(markTable(marks, subjectHead));
+  const details = el("details", {class: colouringOf(slip.child)(slip.seen.about), open: isOpen, toggle: fill}, summary);
+  if (isOpen) fill();
+  return details;
+}
+
+function statesOfMarks(slip, marks) {
+  const live = marks.filter(({state}) => state === "live");
+  return unique(flat((live.length ? live : marks).map((mark) => statesOf(slip, mark)))).map(stateNote);
+}
+
+// Organisations
+
+function keeperRow(slip, colourOf) {
+  const title = el("b", {}, schoolOf(slip));
+  if (slip.seen) {
+    const content = [title, soft(whereabouts(slip.seen.about, " · ")), slip.isFormer && soft(t("A former school"))];
+    return row(content, to(keeperPage, slip), {classes: colourOf(slip.seen.about), picture: disc("school")});
+  }
+  return row([title, soft(whyNotShown(slip))], () => goToSlip(slip), {picture: disc("school", true)});
+}
+
+function whyNotShown({isFormer, problem}) {
+  if (isFormer) return t("A former school. This page contacts it only if you press here.");
+  if (!problem) return t("Press here to open this slip.");
+  if (problem.code === "waits") return t("Waiting for its answer…");
+  return /ended|stolen/.test(problem.code) ? t("This slip no longer works") : t("It did not answer. Press here to try again.");
+}
+
+// Returns the page about one slip: its organisation, and the records that are neither marks nor achievements.
+function keeperPage(slip) {
+  const {about, pupil, records} = slip.seen;
+  const others = records.filter((record) => !isMark(record) && !(isAchievement(record) && record.state === "live"));
+  const ofKind = ([kind, some]) => section(titleOf("kind", kind), some.map((record) => recordRow(slip, record)));
+  const left = pupil.left_on && t("Left this school on {day}. This slip still works. The new school gives a slip of its own.", {day: dayText(pupil.left_on)});
+  return [
+    heading(schoolOf(slip)),
+    paragraphs(left),
+    facts([
+      [t("Town"), about.town],
+      [t("Telephone"), about.telephone],
+      [t("Registered by"), about.registered_by],
+      [t("Your slip"), numberText(slip.number)]
+    ]),
+    section("", [!slip.seen.waits && row(t("New digits"), to(newDigits, slip)), slipSettings(slip)]),
+    grouped(others, ({kind}) => kind).map(ofKind)
+  ];
+}
+
+function childRow(child) {
+  return child !== shownChild && row(childName(child) || slipText(slipsOf(child)[0]), () => showChild(child));
+}
+
+// A slip that only sees is not offered what it cannot ask for.
+function rights(seen, open) {
+  const rows = [
+    seen.length > 0 && row(t("Your links and certificates"), visitLinks),
+    rowForOneOf(open.filter(decides), t("Let one other office see some records"), share),
+    rowForOneOf(open, t("Who looked"), looked),
+    rowForOneOf(seen.filter(decides), t("Hide or erase records"), hideOrErase),
+    rowForOneOf(open, t("Save everything"), download)
+  ];
+  return el("div", {class: "screen"}, el("h2", {id: "rights", tabindex: "-1"}, t("Your rights")), section("", rows));
+}

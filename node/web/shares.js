@@ -1,0 +1,125 @@
+// Shows records to one office of another agency, and lists who looked at the records.
+
+const UNTOLD = n("somebody to whom another slip shows records");
+
+function isShowingForbidden({seen}) {
+  return seen.records.some(({fields, state}) => fields.scope === "showing" && state === "live");
+}
+
+function share(slip) {
+  if (!isShowingForbidden(slip)) return shareStep(slip, []);
+  return [heading(t("You have forbidden showing the records")), paragraphs(t("Undo that first, then you can share some of them.")), back()];
+}
+
+// Asks one question a page. `said` has the answers so far.
+function shareStep(slip, said) {
+  const {agencies: recipients, purposes} = slip.seen.sharing;
+  const named = (list, words) => words.map((word) => [word, titleOf(list, word)]);
+  const steps = [
+    () => [t("Who may see records?"), t("Recipient"), "radio", recipients.map((id) => [id, agencyTitle(id)])],
+    () => [t("What for?"), t("Purpose"), "radio", named("purpose", Object.keys(purposes))],
+    () => [t("Which records?"), t("Kinds of record"), "checkbox", named("kind", purposes[said[1]])],
+    () => [t("For how long?"), t("Until"), "radio", [30, 90, 365].map((days) => [days, t("{days} days", {days})])]
+  ];
+  const [title, legend, type, options] = steps[said.length]();
+  const advice = paragraphs(
+    t("Choose the office that asked you. If you share nothing, nothing changes."),
+    t("Holders of other slips see that you share, but not with whom. Nobody is told if you save a file.")
+  );
+  const list = choices(type, legend, options);
+  const content = said.length ? list : [advice, list, slip.seen.shares.map((earlier) => earlierShare(slip, earlier))];
+  const next = (form) => {
+    const all = [...said, chosen(form)];
+    const number = drawDigits(); // the same when the request is tried again
+    go(() => (all.length < steps.length ? shareStep(slip, all) : confirmShare(slip, all, number)));
+  };
+  return question(title, content, t("Continue"), next, t("Share nothing"), toHome);
+}
+
+function earlierShare(slip, {record, ended, keeping}) {
+  const {fields} = recordOf(slip, hex(record));
+  return facts([
+    [t("Shared with"), fields.recipient ? agencyTitle(fields.recipient) + ", " + titleOf("purpose", fields.purpose) : translated(UNTOLD)],
+    [t("Until"), dayText(ended || fields.valid_until)],
+    [t("Still has notes"), keeping.map(([role]) => titleOf("role", role)).join("; ")]
+  ]);
+}
+
+// Returns what a consent has of the number by which an office is shown records. Nobody can ask with this hash.
+async function shareOf({ledger_id, agency}, number) {
+  return hex(await sha256(await derived(number, utf8("pledger/share/v1\0"), unhex(ledger_id), utf8(agency))));
+}
+
+function confirmShare(slip, [[recipient], [purpose], kinds, [days]], number) {
+  const until = daysAfter(slip.seen.today, days);
+  const terms = [
+    [t("Recipient"), agencyTitle(recipient)],
+    [t("Purpose"), titleOf("purpose", purpose)],
+    [t("Kinds of record"), kindsText(kinds)],
+    [t("Until"), dayText(until)]
+  ];
+  const text = t("You see who looks and when, and can end it on the first page whenever you like.");
+  return sure(slip, t("Share this?"), terms, text, t("Share"), async () => {
+    const details = {recipient, purpose, kinds: kinds.sort(), until, lang: language, share: await shareOf(slip.node.status, number)};
+    details.text = hex(await sha256(encode([...terms, text])));
+    await act(slip, "allow", details);
+    goHome(() => numberToTell(slip, number, recipient));
+  });
+}
+
+// This number looks different from the family's own digits.
+function numberToTell(slip, number, recipient) {
+  const pairs = number.match(/../g);
+  const halves = [el("span", {}, pairs.slice(0, 4).join("-") + "-"), " ", el("span", {}, pairs.slice(4).join("-"))];
+  return [
+    heading(t("Give them this number")),
+    el("p", {class: "tell"}, el("strong", {}, t("For {recipient}", {recipient: agencyTitle(recipient)})), halves),
+    paragraphs(
+      t("They do not need your 16 digits from the slip. If they ask for those, hang up."),
+      t("Tell them too that the records are at “{agency}”.", {agency: slip.seen.about.registered_by}),
+      t("Write it down now: it is not shown again. Without it nobody sees anything.")
+    ),
+    back()
+  ];
+}
+
+// Who looked
+
+function whoText({role, about}) {
+  return flat([titleOf("role", role), about && (about.title || about.registered_by)]).join(", ") || translated(UNTOLD);
+}
+
+function looked(slip) {
+  const {looks, keys, key: own, visits} = slip.seen;
+  const hourly = (hour) => t("{hour}, within the hour", {hour: hourText(hour)});
+  const lookFacts = (access) => [
+    el("h2", {}, capital(whoText(access))),
+    facts([
+      [t("When"), hourly(access.hour)],
+      [t("What for"), titleOf("purpose", access.purpose)],
+      [t("What"), kindsText(access.kinds)],
+      [t("Answer"), titleOf("outcome", access.outcome)],
+      [t("Law"), valueText("act", access.act) || t("the family's consent")],
+      [t("Number"), numberText(access.number)]
+    ])
+  ];
+  const keyRow = (key) => {
+    const title = slipText(key) + (key.slip === own.slip ? " (" + t("this one") + ")" : "");
+    const state = [key.is_open ? t("opened") : t("not opened yet"), key.is_ended && t("ended by the school")];
+    return row([el("b", {}, title), soft(flat([titleOf("holder", key.holder), titleOf("scope", key.scope), state]).join(", "))]);
+  };
+  return [
+    heading(t("Who looked")),
+    soft(schoolOf(slip)),
+    paragraphs(
+      t("The school works with copies of its own records. This list does not show who looks at the copies."),
+      looks.length ? t("To ask why, give the school this number. The school has to answer.") : t("Nobody else has looked yet.")
+    ),
+    looks.slice().sort((one, other) => other.hour - one.hour).map(lookFacts),
+    section(t("Slips of the family"), keys.map(keyRow)),
+    soft(t("Anybody who has one of these slips and its digits sees this page too.")),
+    section(t("When this slip was used"), visits.map((hour) => row(hourly(hour))).reverse()),
+    paragraphs(t("If it was not you, somebody has seen your digits. Get new digits.")),
+    buttons(button(t("New digits"), to(newDigits, slip)))
+  ];
+}

@@ -1,0 +1,81 @@
+// Says what is missing from an opened link. The verdict is green only if nothing is.
+//
+// A *reading* is {parts, failures, ...}. `parts` are the nodes' answers to "shown", each with its checked `name`; the
+// first link comes first. `failures` are the parts that showed nothing, each {why, agency}.
+
+const FAILURES = {
+  silent: n("{agency} did not answer, so its records are missing."),
+  ended: n("The records at {agency} are no longer shown."),
+  refused: n("One part of the link was refused: {agency} does not confirm it."),
+  unknown: n("One part of the link was refused: it names an agency that cannot be checked from here.")
+};
+
+function marksOfYear(part, year) {
+  return part.records.filter((record) => isMark(record) && record.period === year.period);
+}
+
+// Returns each school year of marks in a reading, the newest first: {part, year, marks}.
+function yearsOf({parts}) {
+  const years = flat(parts.map((part) => part.years.map((year) => ({part, year, marks: marksOfYear(part, year)}))));
+  return years.sort((one, other) => other.year.period.localeCompare(one.year.period));
+}
+
+function organisationsOf({parts}) {
+  const all = flat(parts.map((part) => [part.years.length > 0 && part.about, part.records.map((record) => record.by)]));
+  return grouped(all, organisationKey).map(([, [first]]) => first);
+}
+
+function namesAgree({parts}) {
+  return parts.every(({name}) => isSameName(name, parts[0].name));
+}
+
+function marksCountText(shown, held) {
+  return t("{shown} of {count} marks", {shown, count: held});
+}
+
+// Returns what is missing, the gravest first: pairs of a verdict and a sentence.
+function shortcomings(reading) {
+  const {parts, failures} = reading;
+  const years = yearsOf(reading);
+  const unshown = years.reduce((sum, {year, marks}) => sum + year.held - marks.length, 0);
+  const ended = parts.reduce((sum, part) => sum + part.missing, 0);
+  const found = failures.map(({why, agency}) => [t("Only partly checked"), translated(FAILURES[why], {agency: agencyTitle(agency)})]);
+  if (!failures.length && !parts.some((part) => part.records.length)) {
+    found.push([t("No longer in force"), t("None of the chosen records can be shown any more.")]);
+  }
+  if (!namesAgree(reading)) {
+    const names = parts.map(({name, about}) => name + " (" + organisationTitle(about) + ")").join("; ");
+    found.push([t("Genuine, but the names differ"), t("The records are held under different names: {names}.", {names})]);
+  }
+  const fewer = unshown === 1 ? t("Genuine, but one mark is not shown") : t("Genuine, but {count} marks are not shown", {count: unshown});
+  for (const {year, marks} of years.filter(({year, marks}) => marks.length < year.held)) {
+    found.push([fewer, yearText(year.period) + ": " + marksCountText(marks.length, year.held) + "."]);
+  }
+  for (const {year} of years.filter(({year}) => year.has_gaps)) {
+    const text = t("{year}: the school may have given more marks than it holds.", {year: yearText(year.period)});
+    found.push([t("Genuine, but marks may be missing"), text]);
+  }
+  if (ended) {
+    found.push([t("Genuine, but not all of it is in force any more"), t("Chosen records that are no longer shown: {size}.", {size: ended})]);
+  }
+  return found;
+}
+
+// Draws the verdict for the screen, and for paper what is missing. Only a check can say "genuine", a paper cannot.
+function verdict(reading) {
+  const found = shortcomings(reading);
+  const missing = paragraphs(found.map(([, text]) => text));
+  const isCombined = reading.parts.length > 1;
+  const oneChild = isCombined && namesAgree(reading) && t("The names agree. That this is one child is the family's statement.");
+  const when = dateText(reading.checkedAt, {month: "short", hour: "2-digit", minute: "2-digit"});
+  const onScreen = note(
+    (found.length ? "wait" : "good") + " verdict screen",
+    el("strong", {}, found.length ? found[0][0] : t("These records are genuine")),
+    missing,
+    paragraphs(oneChild || (!found.length && t("They are held under this name.")), reading.isPreview ? t("This is a preview.") : t("Checked {when}.", {when})),
+    reading.failures.some(({why}) => why === "silent") && link(t("Try again"), reading.again)
+  );
+  onScreen.setAttribute("role", "status");
+  const onPaper = note("wait", el("strong", {}, t("Please note")), missing.map((text) => text.cloneNode(true)));
+  return [onScreen, el("div", {class: "paper"}, found.length > 0 && onPaper, soft(oneChild))];
+}

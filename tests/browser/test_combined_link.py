@@ -1,0 +1,348 @@
+"""One page over several slips, one link over several agencies, and its certificate, at real nodes."""
+
+from __future__ import annotations
+
+import datetime
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from ledger.records.slip import format_seed
+from ledger.sentence import Sentence
+from pledger.i18n import Language, in_language
+from tests.browser.chromium import Browser
+from tests.browser.county import ABOUT, DIGITS, NAME, SCAN, TITLES, County, CountySlip, running_county
+from tests.browser.family_steps import DIGITS_ASKED, checked, type_digits, write_down
+from tests.browser.firefox import open_firefox
+from tests.browser.printouts import printed, read_printout
+
+pytestmark = pytest.mark.slow
+
+PHONE = 360
+SCHOOL, CLUB, MUSIC, FORMER = (about.title for about in ABOUT.values())
+GREEN = "These records are genuine"
+
+
+@pytest.fixture(scope="module")
+def county(tmp_path_factory: pytest.TempPathFactory) -> Iterator[County]:
+    with running_county(tmp_path_factory.mktemp("county")) as running:
+        yield running
+
+
+@pytest.fixture
+def phone(browser: Browser) -> Browser:
+    browser.resize(PHONE)
+    return browser
+
+
+def bookmark(first: CountySlip, *others: CountySlip) -> str:
+    """Return the address of a page to which the family has added slips of the same child and digits."""
+    added = (f"{slip.address.partition('#')[2]}@{slip.url}/~0s" for slip in others)
+    return ",".join([f"{first.address}~0", *added])
+
+
+def enter(browser: Browser, first: CountySlip, *others: CountySlip) -> None:
+    browser.open(bookmark(first, *others))
+    type_digits(browser, DIGITS, first.name)
+    browser.wait(lambda: "Waiting for" not in browser.text)
+
+
+def tick_all(browser: Browser) -> None:
+    browser.unfold()
+    for box in browser.driver.find_elements("css selector", "[name=choice]"):
+        box.click()
+
+
+def make_link(browser: Browser, label: str) -> str:
+    """Go from the first page to a link with all records, and return its address."""
+    browser.press("Share or print", "What do you want to show?")
+    tick_all(browser)
+    browser.type("label", label)
+    browser.press("Make the link", "Your link is ready")
+    return browser.one(".address").text
+
+
+def verdict(browser: Browser, address: str) -> tuple[str, str]:
+    """Open a link; return the colour and the first line of its verdict."""
+    assert checked(browser, address) == NAME
+    colour = "green" if browser.texts(".verdict.good") else "amber" if browser.texts(".verdict.wait") else ""
+    return colour, browser.one(".verdict strong").text
+
+
+@pytest.mark.parametrize("language", ["en", "ru"])
+def test_three_slips_become_one_page_one_link_and_one_certificate(
+    phone: Browser, county: County, language: Language
+) -> None:
+    """The club's slip is added by its digits, and the music school's by its link. Each page passes axe."""
+
+    def say(sentence: str, **values: object) -> str:
+        return in_language(Sentence(sentence, **values), language)
+
+    def judge() -> None:
+        assert phone.accessibility_faults() == [] and phone.overflow() == 0, phone.heading
+
+    def add(slip: CountySlip, typed: str) -> None:
+        heard = len(county.heard[slip.agency])
+        phone.press(say("Add a slip"), say("Add a slip"))
+        phone.type("slip", typed)
+        if "#" not in typed:
+            phone.one("[name=agency]").send_keys(TITLES[slip.agency])
+        phone.choose(NAME)
+        phone.choose(say("Yes"))
+        phone.press(say("Add it"), say(DIGITS_ASKED))
+        assert not any("see" in request for request in county.heard[slip.agency][heard:]), (
+            "the page asks first"
+        )
+        phone.press(say("Use the same digits"), NAME)
+
+    school, club, music = (
+        county.slip("council"),
+        county.slip("sport"),
+        county.slip("music", "Fernleigh Nadia"),
+    )
+    with phone.speaking(language):
+        phone.open(school.address)
+        phone.wait_heading(say(DIGITS_ASKED))
+        phone.type("digits", DIGITS)
+        phone.press(say("Show the records"), NAME)
+        add(club, format_seed(club.seed))
+        add(music, f"Look: {music.address.replace('#', '%23')}.")
+        assert phone.texts(".highlights .result") == ["Gold, Best in School", "2nd place", "Distinction"]
+        assert all(title in phone.text for title in (SCHOOL, CLUB, MUSIC)) and "school-1" not in phone.text
+        judge()
+        phone.press(say("Share or print"), say("What do you want to show?"))
+        assert not phone.texts("[name=choice]:checked") and TITLES["council"] in phone.text
+        tick_all(phone)
+        judge()
+        phone.press(say("Preview what they will see"), NAME)
+        assert "Piano, Grade 7" in phone.text
+        phone.press(f"‹ {say('Back')}", say("What do you want to show?"))
+        phone.run("navigator.share = async (data) => { window.sent = data; }")
+        phone.press(say("Make the link"), say("Your link is ready"))
+        judge()
+        phone.press(say("Copy"))
+        phone.wait(lambda: say("Copied") in phone.buttons)
+        phone.press(say("Send"))
+        [address] = phone.wait(lambda: phone.run("return window.sent && Object.values(window.sent)"))
+        assert phone.one("a[target=_blank]").get_attribute("href") == address
+
+        assert verdict(phone, address) == ("green", say(GREEN))
+        assert say("The names agree. That this is one child is the family's statement.") in phone.text
+        judge()
+        paper = printed(phone)
+    assert (paper.sheets, paper.codes, paper.has_amber) == ([(210, 297)], [address], False)
+    expected = (
+        NAME,
+        SCHOOL,
+        CLUB,
+        MUSIC,
+        "The Duke of Edinburgh’s Award",
+        say("All {count} marks", count=36),
+    )
+    assert [text for text in expected if not paper.contains(text)] == []
+    assert not any(
+        paper.contains(text) for text in (say(GREEN), *(slip.seed.hex() for slip in (school, club, music)))
+    )
+    links = [link for slip in (school, club, music) for link in slip.ask("see")["links"]]
+    assert [link["openings"] for link in links] == [1, 0, 0]
+    [until] = {link["until"] for link in links}
+    assert (datetime.date.fromisoformat(until) + datetime.timedelta(days=1)).day == 1
+
+
+def test_a_link_is_sent_again_and_ended_everywhere_also_after_new_digits(
+    phone: Browser, county: County
+) -> None:
+    """The page names the part that it could not end."""
+    school, club, music = (county.slip(agency) for agency in ("council", "sport", "music"))
+    enter(phone, school, club, music)
+    address = make_link(phone, "Grandma")
+    phone.press("‹ Portfolio", NAME)
+    phone.press_row(SCHOOL, SCHOOL)
+    phone.press("New digits", "Write these 16 digits on your slip")
+    write_down(phone)
+    phone.press("Open the slip", NAME)
+    phone.press("Your links and certificates", "Your links and certificates")
+    assert len(phone.texts("main button")) == 1
+    phone.press_row("Grandma", "Grandma")
+    assert phone.one(".address").text == address
+    phone.press("End it", "End it?")
+    with county.stopped("music"):
+        phone.press("End it", "It has ended")
+    assert f"The part at {TITLES['music']} may still work" in phone.text and TITLES["sport"] not in phone.text
+    assert (len(club.ask("see")["links"]), len(music.ask("see")["links"])) == (0, 1)
+    assert checked(phone, address) == "No longer checkable"
+    assert phone.complaints(but=["ERR_CONNECTION_REFUSED"]) == []
+
+
+def test_a_former_school_hears_nothing_until_its_row_is_pressed_and_then_nothing_of_the_others(
+    phone: Browser, county: County
+) -> None:
+    """The child has fled, so the former school has no record of the leaving."""
+    school, former, heard = county.slip("council"), county.slip("northmoor"), county.heard["northmoor"]
+    enter(phone, school)
+    phone.press("Add a slip", "Add a slip")
+    phone.type("slip", former.address)
+    phone.choose(NAME)
+    phone.choose("No, it is a former school or club")
+    phone.press("Add it", NAME)
+    phone.open(phone.run("return location.href"))
+    type_digits(phone, DIGITS, NAME)
+    make_link(phone, "without")
+    phone.press("‹ Portfolio", NAME)
+    assert heard == []
+
+    phone.press_row(f"An organisation of {TITLES['northmoor']}", DIGITS_ASKED)
+    phone.press("Use the same digits", NAME)
+    assert "Star Reader" in phone.text
+    saved = phone.run("return location.href")
+    phone.press("Share or print", "What do you want to show?")
+    assert "Moved for safety? Leave it out." in phone.text
+    phone.press("Show nothing", NAME)
+    assert verdict(phone, make_link(phone, "with")) == ("green", GREEN) and FORMER in phone.text
+    told, size = " ".join(heard), len(heard)
+    others = [agency for agency in TITLES if agency != "northmoor"]
+    marks = [
+        NAME,
+        *(
+            text
+            for name in others
+            for text in (name, TITLES[name], ABOUT[name].title, county.nodes[name].url[7:])
+        ),
+    ]
+    assert (
+        [mark for mark in marks if mark in told] == []
+        and "Referer" not in told
+        and "'Origin': 'null'" in told
+    )
+
+    phone.open(saved)
+    type_digits(phone, DIGITS, NAME)
+    assert f"{FORMER}\nA former school." in phone.text and len(heard) == size, "no answer clears the mark"
+
+
+def test_each_missing_thing_turns_the_verdict_amber_on_screen_and_on_paper(
+    phone: Browser, county: County
+) -> None:
+    def assert_amber(address: str, title: str, sentence: str) -> None:
+        assert verdict(phone, address) == ("amber", title) and sentence in phone.one(".verdict").text
+        paper = printed(phone)
+        assert paper.has_amber and paper.contains(sentence) and "genuine" not in paper.text.lower()
+
+    school, music = county.slip("council"), county.slip("music")
+    address = school.check_address(music.part())
+    assert verdict(phone, address) == ("green", GREEN)
+    with county.stopped("music"):
+        assert_amber(address, "Only partly checked", f"{TITLES['music']} did not answer")
+        enter(phone, school, music)
+        assert "did not answer, so its records are missing" in phone.text and "Silver" in phone.text
+    cousin = school.check_address(county.slip("sport", "Nina Fernleigh").part())
+    assert_amber(cousin, "Genuine, but the names differ", f"Nina Fernleigh ({CLUB})")
+    school.ask("dispute", {"record": school.records("subject_result")[0], "reason": "wrong_fact"})
+    for link in (school.check_address(), address):  # made after the objection, and before
+        assert_amber(link, "Genuine, but one mark is not shown", "35 of 36 marks")
+    assert phone.accessibility_faults() == []
+    assert phone.complaints(but=["ERR_CONNECTION_REFUSED"]) == []
+
+
+def test_no_family_forges_a_part(phone: Browser, county: County) -> None:
+    school, club, music = (county.slip(agency) for agency in ("council", "sport", "music"))
+    for refused in (
+        ("elsewhere", club.part()[1]),
+        (club.url, club.part()[1]),
+        club.part(is_part=0),  # a namesake's certificate
+        ("music", club.part()[1]),
+    ):
+        assert verdict(phone, school.check_address(refused)) == ("amber", "Only partly checked")
+        assert "was refused" in phone.text and "2nd place" not in phone.text
+    nested = school.check_address(club.part(parts=[music.part()]))
+    assert verdict(phone, nested) == ("green", GREEN) and "Piano" not in phone.text
+    stranger, twice = county.slip("sport", "Anna Nadia Fernleigh"), club.part()
+    for forged in (
+        school.check_address(name="Another Child"),
+        school.check_address(stranger.part(name=NAME)),
+        school.check_address(stranger.part(name=NAME, salt_end=b"Anna ")),
+        school.check_address(twice, twice),
+    ):
+        assert checked(phone, forged) == "Not genuine" and "Silver" not in phone.text
+    assert phone.complaints(but=["403"]) == []
+
+
+def test_a_link_survives_messengers(phone: Browser, county: County) -> None:
+    club = county.slip("sport")
+    address = club.check_address()
+    page, _, secret = address.partition("#")
+    for mangled in (
+        f"{page}%23{secret}",
+        f"{address}.",
+        f"{address}&utm=chat",
+        f"{page}/#{secret}",
+        f"{page}?a=1#{secret}",
+    ):
+        assert checked(phone, mangled) == NAME, mangled
+    for typed in (f"See {address.upper()})", format_seed(bytes.fromhex(secret))):
+        phone.open(page)
+        phone.type("code", typed)
+        phone.press("Check", NAME)
+    phone.open(f"{county.nodes['council'].url}/check")
+    phone.type("code", address)
+    phone.press("Check", NAME)
+    phone.open(f"{club.address}&utm=chat".replace("#", "%23"))
+    phone.wait_heading(DIGITS_ASKED)
+    assert "%23" not in phone.run("return location.href")
+    phone.open(f"{club.url}/chek#{secret}")
+    assert phone.heading == "There is no page at this address" and phone.accessibility_faults() == []
+    with phone.speaking("de"):
+        assert verdict(phone, address) == ("green", GREEN)
+    assert phone.complaints(but=["404"]) == []
+
+
+def test_a_file_is_compared_with_the_scan_on_both_pages(
+    phone: Browser, county: County, tmp_path: Path
+) -> None:
+    def compare() -> None:
+        for content, said in (
+            (SCAN + b"!", "This is another file."),
+            (SCAN, "This is the file that was recorded."),
+        ):
+            path = tmp_path / f"{len(content)}.pdf"
+            path.write_bytes(content)
+            phone.one("[type=file]").send_keys(str(path))
+            phone.wait_text(said)
+
+    club = county.slip("sport")
+    enter(phone, club)
+    phone.press_row("2nd place", "2nd place")
+    compare()
+    assert phone.accessibility_faults() == []
+    checked(phone, club.check_address())
+    compare()
+
+
+def test_no_printout_has_the_secret_of_a_slip(phone: Browser, county: County, tmp_path: Path) -> None:
+    """Both browsers print the page's address in the margin. Firefox shortens it, so a part must not be
+    there."""
+    school, club = county.slip("council"), county.slip("sport")
+    address, link = bookmark(school, club), school.check_address(club.part())
+    enter(phone, school, club)
+    papers = [printed(phone)]
+    assert school.seed.hex() in phone.run("return location.href"), "the bookmark is back"
+    phone.press("Add a slip", "Add a slip")
+    phone.type("slip", club.address)
+    papers.append(printed(phone))
+    with open_firefox(tmp_path) as firefox:
+        firefox.open(address)
+        firefox.wait_text(DIGITS_ASKED)
+        firefox.run(f"digits.value = '{DIGITS}'; shown.click()")
+        papers.append(read_printout(firefox.print()))
+        firefox.run("document.forms[0].requestSubmit()")
+        firefox.wait_text("2nd place")
+        papers.append(read_printout(firefox.print()))
+        assert papers[-1].contains("/family") and papers[-1].contains(NAME), "Firefox has printed an address"
+        assert school.seed.hex() in firefox.run("location.href")
+        firefox.open(link)
+        firefox.wait_text(GREEN)
+        papers.append(read_printout(firefox.print()))
+    assert papers[-1].codes == [link]
+    secrets = [DIGITS, *(slip.seed.hex()[:8] for slip in (school, club))]
+    assert [secret for secret in secrets for paper in papers if paper.contains(secret)] == []
