@@ -147,7 +147,7 @@ def admit(
         for code in dict.fromkeys(map(parse_code, codes))
     ]
     if not is_staff and not isinstance(requests[0].applicant, NewStaff):
-        _admit_agencies(config, requests, _Voting(**voting), root_passphrase_file, yes=yes)
+        _admit_agencies(config, url, requests, _Voting(**voting), root_passphrase_file, yes=yes)
     elif any(voting.values()):
         raise Usage("--root-key, --network, -o and --overrule are for agencies, and not for staff")
     else:
@@ -164,7 +164,9 @@ def _admit_staff(
     yes: bool,
 ) -> None:
     """Show for which school the applicants ask, have that confirmed, and grant their keys."""
-    applicants = {admission.check_new_staff(config, request) for request in requests}
+    with output.progress() as progress:
+        authority = admission.own_authority(config, url, progress)
+    applicants = {admission.check_new_staff(config, request, authority) for request in requests}
     if len(applicants) > 1:
         raise Usage("these requests are for different schools: admit the staff of one school at a time")
     [applicant], agency, today = applicants, open_agency(config.directory, url), now().date()
@@ -230,6 +232,7 @@ def _rights_text(scope: Scope, until: datetime.date) -> str:
 
 def _admit_agencies(
     config: Config,
+    url: str,
     requests: Sequence[JoinRequest],
     voting: _Voting,
     root_passphrase_file: Path | None,
@@ -247,7 +250,10 @@ def _admit_agencies(
         check_wanted(say("Vote for version {version} of the roster?", draft.version), yes=yes)
         root = unlock_root_key(voting.root_key_file or config.directory / ROOT_KEY_FILE, root_passphrase_file)
         vote = vote_as_agency(draft, draft.ledger, config, root, may_overrule=voting.may_overrule)
-        show_ballot(admission.cast_votes(config, plan.ballot, [vote.signed_note]))
+        ballot = admission.cast_votes(config, plan.ballot, [vote.signed_note])
+        if ballot.is_carried:
+            admission.wait_for_roster(url, draft.version)
+        show_ballot(ballot)
     else:
         replace_file(voting.target, draft.raw, mode=PUBLIC_MODE)
         here = dir_words(config.directory)

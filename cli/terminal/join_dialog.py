@@ -62,8 +62,7 @@ def join_as_agency(invitation: Invitation | None, options: AgencyOptions, admiss
         raise Usage("give the invitation, which an agency of the ledger prints with pledger invite")
     else:
         ledger = joining.look_at_ledger(invitation)
-        peer_urls = [invitation.url, *ledger.rosters[-1].urls.values()]
-        plan = plan_new_agency(options, ledger.rosters[0].ledger, peer_urls)
+        plan = plan_new_agency(options, ledger.rosters[0].ledger, joining.peer_addresses(ledger))
         made = joining.begin_agency(plan, ledger, chosen_passphrases(options))
         output.remark(*key_lines(directory, [str(plan.root_key_file)]))
     config, unfinished = load_config(directory), setup.read_unfinished(directory)

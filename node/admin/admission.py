@@ -7,6 +7,7 @@ again, whatever the node has checked: the code that a person has typed is the on
 from __future__ import annotations
 
 import datetime
+import time
 from collections.abc import Callable, Iterable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
@@ -16,9 +17,12 @@ from typing import TypeVar
 
 from ledger.days import day_number
 from ledger.errors import Conflict, LedgerError
+from ledger.governance.authorization import Authority
 from ledger.governance.roster import RECOVERY_BELOW, Roster, check_successor, check_usable, members_of
+from ledger.log.layout import Progress, RosterPath, format_tree_path
 from node.admin.agency import PublicFile
 from node.admin.peer_addresses import peer_addresses
+from node.admin.grants import open_agency
 from node.admin.roster_drafts import DraftChanges, LogEndQuery, next_roster
 from node.directory.ballot import Ballot, load_ballot, save_ballot, signed_lines
 from node.directory.config import FILE_NAME, Config, with_networks
@@ -37,11 +41,16 @@ from pledger.protocol.join_request import (
     fetch_votes,
 )
 from pledger.protocol.messages import Procedure
+from pledger.protocol.procedures import fetch_file
+from pledger.workspace.public_log import authority_at
 from pledger.workspace.settings import check_unit
 
 ANSWER_S = 5.0
 """Seconds to wait for another agency's node. Without its answer, the own node collects its vote later."""
 ASKED_AT_ONCE = 16
+TAKE_UP_S = 10.0
+"""Seconds to wait for the own node, which looks into its directory every second."""
+LOOK_S = 0.1
 Result = TypeVar("Result")
 
 
@@ -66,7 +75,16 @@ def find_request(config: Config, url: str, code: str, today: datetime.date, *, i
     return request
 
 
-def check_new_staff(config: Config, request: JoinRequest) -> NewStaff:
+def own_authority(config: Config, url: str, progress: Progress) -> Authority:
+    """Return the keys in the agency's log: from its database, or from its node if the registrar works
+    elsewhere."""
+    if not is_begun(config.log_database):
+        return authority_at(url, open_agency(config.directory).target, progress)
+    with open_files(config) as files:
+        return files.state.authority
+
+
+def check_new_staff(config: Config, request: JoinRequest, authority: Authority) -> NewStaff:
     """Return the applicant of a request; raise unless it is new staff of this agency.
 
     Raises `Conflict` for a key that the log knows, so that a request gives rights only once.
@@ -77,8 +95,6 @@ def check_new_staff(config: Config, request: JoinRequest) -> NewStaff:
             "{code} is not the request of a member of staff of {agency}", request.check_code, config.agency
         )
     check_unit(applicant.unit)
-    with open_files(config) as files:
-        authority = files.state.authority
     if request.key in authority.grants or request.key in authority.revoked:
         raise Conflict(
             "the request {code} was used already: its key has been granted or revoked. To give a key other "
@@ -108,11 +124,13 @@ def plan_admission(config: Config, requests: Sequence[JoinRequest]) -> Admission
     recovery_keys = [request.key for request in requests if isinstance(request.applicant, RecoveryHolder)]
     if not public or len({file.agency for file in public}) + len(recovery_keys) != len(requests):
         raise Usage("give the check codes of staff, or of different agencies, but not both at once")
-    is_small = len(rosters[-1].agencies) + len(public) < RECOVERY_BELOW
-    if len(recovery_keys) > is_small:
+    needed = 1 if len(rosters[-1].agencies) + len(public) < RECOVERY_BELOW else 0
+    if len(recovery_keys) > needed:
         raise Usage(
             "only a ledger of two agencies takes a recovery key, and only one: leave out its check code"
         )
+    if list(rosters[-1].agencies) == [config.agency]:
+        public.append(_own_entry(config, rosters[-1]))
     changes = DraftChanges(
         public=public, record_schema=None, recovery_key=next(iter(recovery_keys), None), last_write_day=None
     )
@@ -154,10 +172,36 @@ def cast_votes(config: Config, ballot: Ballot, notes: Iterable[bytes]) -> Ballot
     return ballot
 
 
+def wait_for_roster(url: str, version: int) -> None:
+    """Wait a few seconds until the own node shows a roster version, so that a new invitation works at once.
+
+    A node that does not run takes the version up when it starts.
+    """
+    path, end = format_tree_path(RosterPath(version, is_note=False)), time.monotonic() + TAKE_UP_S
+    with suppress(LedgerError), HttpClient(url, ANSWER_S) as client:
+        while client.run(fetch_file(path)) is None and time.monotonic() < end:
+            time.sleep(LOOK_S)
+
+
 def open_networks(config: Config, networks: Sequence[Network]) -> None:
     """Write the private networks to which the node may connect into its configuration."""
     path = config.directory / FILE_NAME
     replace_file(path, with_networks(path.read_text(encoding="utf-8"), networks).encode())
+
+
+def _own_entry(config: Config, newest: Roster) -> PublicFile:
+    """Return the agency as the roster has it, but at its present address: a ledger often begins on loopback.
+
+    Only an agency that is alone can add this to a draft, because all voters must arrive at the same draft.
+    """
+    name = config.agency
+    return PublicFile(
+        ledger=newest.ledger,
+        agency=name,
+        title=newest.titles[name],
+        url=config.url,
+        root_key=newest.agencies[name],
+    )
 
 
 def _new_members(rosters: Sequence[Roster], requests: Sequence[JoinRequest]) -> Iterable[PublicFile]:

@@ -46,7 +46,8 @@ class PublicFile:
     ledger: str
     agency: str
     title: str
-    url: str
+    url: str | None
+    """None for an agency whose node has no address, because it exchanges folders."""
     root_key: bytes
 
 
@@ -179,7 +180,7 @@ def write_agency(plan: AgencyPlan, root: bytes, passphrase: str, root_passphrase
     return public
 
 
-def public_value(public: PublicFile) -> dict[str, str]:
+def public_value(public: PublicFile) -> dict[str, str | None]:
     """Return the JSON value of an agency's ``agency.json``."""
     return {
         "ledger": public.ledger,
@@ -207,16 +208,12 @@ def _read_public_file(path: Path) -> PublicFile:
             "ledger": str(ledger),
             "agency": str(agency),
             "title": str(title),
-            "url": str(url),
             "root_key": str(key),
+            **rest,
         }:
-            return PublicFile(
-                ledger=ledger,
-                agency=check_name(agency, "agency"),
-                title=title,
-                url=url,
-                root_key=_parse_key(key),
-            )
+            if isinstance(url := rest.get("url"), str | None):
+                name = check_name(agency, "agency")
+                return PublicFile(ledger=ledger, agency=name, title=title, url=url, root_key=_parse_key(key))
     raise Malformed("{path}: an agency.json must have ledger, agency, title, url and root_key", path)
 
 

@@ -38,6 +38,7 @@ from pledger.protocol.join_request import (
     sign_join_request,
 )
 from pledger.workspace.joining import REQUEST_FILE, current_request
+from pledger.workspace.receipts import read_cards
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -57,6 +58,18 @@ def look_at_ledger(invitation: Invitation, known: InvitedLedger | None = None) -
             return known
         files = invitation.copy_rosters(source)
     return InvitedLedger(invitation=invitation, rosters=invitation.read_rosters(files), files=files)
+
+
+def peer_addresses(ledger: InvitedLedger) -> list[str]:
+    """Return the present address of each node of a ledger. The roster may name addresses that were given
+    up."""
+    newest, url = ledger.rosters[-1], ledger.invitation.url
+    if len(newest.agencies) == 1:
+        return [url]
+    with HttpClient(url) as client:
+        cards = client.run(read_cards(ledger.rosters, ledger.invitation.ledger_id)).newest
+    on_cards = {name: card.urls[0] for name, card in cards.items() if card.urls}
+    return list({**newest.urls, **on_cards}.values())
 
 
 def begin_agency(plan: AgencyPlan, ledger: InvitedLedger, chosen: ChosenPassphrases) -> RootKey:

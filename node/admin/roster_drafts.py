@@ -67,7 +67,7 @@ class DraftChanges:
     @property
     def urls(self) -> dict[str, str]:
         """Agency to the address of its node, for the same agencies."""
-        return {file.agency: file.url for file in self.public}
+        return {file.agency: file.url for file in self.public if file.url}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

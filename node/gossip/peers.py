@@ -54,15 +54,15 @@ class Peers:
         return tuple(dict.fromkeys((self._config.url, *(card.urls if card else ()))))
 
     def addresses(self, agency: str) -> tuple[str, ...]:
-        """Return the addresses of an agency's node: from the configuration, then from its newest card.
+        """Return the addresses of an agency's node: from the configuration, its newest card, and the roster.
 
-        Until this node has a card of the agency, the roster gives the address.
+        The roster's address stays as the last resort. While a long log is copied, its card may be an old one.
         """
         replica = self._replicas.newest_replica(agency)
         card = replica.state.authority.card if replica else None
-        signed = card.card.urls if card else (self._rosters[-1].urls.get(agency),)
-        urls = (*self._config.peers.get(agency, ()), *signed)
-        return tuple(dict.fromkeys(url for url in urls if url and is_url(url)))
+        named = self._rosters[-1].urls.get(agency, "")
+        urls = (*self._config.peers.get(agency, ()), *(card.card.urls if card else ()), named)
+        return tuple(dict.fromkeys(filter(is_url, urls)))
 
     def node_key(self, agency: str) -> bytes | None:
         """Return the key with which an agency's node signs its requests.

@@ -21,7 +21,7 @@ from pledger.base.files import disk_errors
 from pledger.protocol.environment import Environment
 from pledger.protocol.join_request import fetch_votes
 
-LOOK_S = 0.5
+LOOK_S = 1.0
 """Seconds between two looks into the agency's directory."""
 PAUSE_MAX_S = 60.0
 """Longest pause between two rounds. Votes may take days, and the last voter's node asks at once."""

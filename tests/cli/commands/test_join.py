@@ -7,17 +7,22 @@ import shutil
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
+from unittest import mock
 
 import pytest
 
 from cli.terminal import join_dialog
+from ledger.errors import VerificationError
 from node.admin import admission, joining
 from node.directory.config import load_config
 from node.directory.rosters import load_rosters
+from pledger.dossier.sources import DirectorySource
 from pledger.protocol.invitation import parse_invitation
-from pledger.workspace.settings import open_workspace
+from pledger.workspace.settings import open_workspace, store_rosters
 from tests.support.agencies import Nodes, ServedNode, wait_for
 from tests.support.new_users import LAST_DAY, NewUser
+
+pytestmark = pytest.mark.slow
 
 RIGHTS = ("--role", "clerk", "--until", LAST_DAY, "--yes")
 WRONG_CODE = "7K2M-Q0ZD-41XB-N8RT-W5HE"
@@ -68,7 +73,7 @@ def three(founder: NewUser, nodes: Nodes) -> list[NewUser]:
     """Three agencies whose nodes run. The founder has admitted the other two at once."""
     (sport, first), (centre, second) = applicant(founder, "sport"), applicant(founder, "centre")
     assert founder.ask("admit", first, second, "--yes")["is_in_force"]
-    wait_for(lambda: version_at(nodes.served[0]) == 2, "the roster to take effect")
+    assert version_at(nodes.served[0]) == 2
     for user in (sport, centre):
         assert user.ask("join", "--yes")["is_admitted"]
         user.serve(nodes)
@@ -78,7 +83,7 @@ def three(founder: NewUser, nodes: Nodes) -> list[NewUser]:
 # Staff.
 
 
-def test_a_colleague_is_admitted_once(founder: NewUser, nodes: Nodes) -> None:
+def test_a_colleague_is_admitted_once(founder: NewUser) -> None:
     head = beside(founder, "head")
     code = head.ask("join", invitation_of(founder), "--school", "school-7")["check_code"]
     assert head.ask("join")["check_code"] == code
@@ -127,7 +132,31 @@ def test_a_false_invitation_makes_no_key(founder: NewUser, who: tuple[str, ...],
     assert not victim.files()
 
 
+def test_a_registrar_without_the_nodes_database_knows_a_used_request(
+    founder: NewUser, tmp_path: Path
+) -> None:
+    head, copy = beside(founder, "head"), tmp_path / "copy"
+    code = head.ask("join", invitation_of(founder), "--school", "school-7")["check_code"]
+    shutil.copytree(founder.directory, copy, ignore=shutil.ignore_patterns("data"))
+    founder.say("admit", code, *RIGHTS)
+    wait_for(lambda: head.ask("join")["is_admitted"], "the grant to be published")
+    assert "was used already" in founder.say("admit", code, *RIGHTS, "--dir", copy, code=4)
+
+
 # Agencies.
+
+
+def test_a_founder_that_has_moved_is_found_at_its_new_address(founder: NewUser, nodes: Nodes) -> None:
+    """The first roster and the first card name the address at which the ledger began."""
+    nodes.served[0].stop()
+    moved, settings = NewUser(founder.home), founder.directory / "node.toml"
+    settings.write_text(settings.read_text().replace(f":{founder.port}", f":{moved.port}"))
+    moved.serve(nodes)
+    (sport, code), notary = applicant(moved, "sport"), recovery_code(moved)
+    moved.say("admit", code, notary, "--yes")
+    sport.say("join", "--yes", "--recovery-code", notary)
+    node = sport.serve(nodes)
+    wait_for(lambda: all(log["certified_size"] for log in node.status()["logs"]), "both logs to be certified")
 
 
 def test_the_second_agency_hears_the_recovery_key_from_its_holder(founder: NewUser, nodes: Nodes) -> None:
@@ -143,7 +172,6 @@ def test_the_second_agency_hears_the_recovery_key_from_its_holder(founder: NewUs
     assert founder.files() == before
     said = founder.say("admit", code, own, "--yes")
     assert "sport joins" in said and "recovery_key: " in said
-    wait_for(lambda: version_at(nodes.served[0]) == 2, "the roster to take effect")
     before = sport.files()
     assert "add --recovery-code" in sport.say("join", "--yes", code=2)
     assert "do not join" in sport.say("join", "--yes", "--recovery-code", notary, code=1)
@@ -156,14 +184,13 @@ def test_the_second_agency_hears_the_recovery_key_from_its_holder(founder: NewUs
 
 
 def test_a_newcomer_refuses_the_founders_old_recovery_key(
-    founder: NewUser, nodes: Nodes, monkeypatch: pytest.MonkeyPatch
+    founder: NewUser, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The founder's program has no scruples, and an accomplice reads the old key's code out."""
     sport, code = applicant(founder, "sport")
     with monkeypatch.context() as patch:
         patch.setattr("node.admin.roster_drafts.check_recovery_handover", lambda *_: None)
         founder.say("admit", code, "--yes")
-    wait_for(lambda: version_at(nodes.served[0]) == 2, "the roster to take effect")
     monkeypatch.setattr(joining, "check_recovery_code", lambda *_: None)
     assert "need a new recovery key" in sport.say("join", "--yes", "--recovery-code", WRONG_CODE, code=2)
 
@@ -187,12 +214,11 @@ def test_join_waits_for_the_votes_and_goes_on_after_an_interruption(
     assert "is an agency already" in sport.say("join", "--agency", "sport", code=2)
 
 
-def test_an_id_that_went_to_another_key_is_not_joined(founder: NewUser, nodes: Nodes) -> None:
+def test_an_id_that_went_to_another_key_is_not_joined(founder: NewUser) -> None:
     (sport, _), (_, other) = applicant(founder, "sport"), applicant(founder, "centre")
     twin = beside(founder, "twin")
     code = twin.ask("join", invitation_of(founder), "--agency", "sport", "--url", twin.url)["check_code"]
     founder.say("admit", code, other, "--yes")
-    wait_for(lambda: version_at(nodes.served[0]) == 2, "the roster to take effect")
     assert "to another root key" in sport.say("join", "--yes", code=4)
     assert "was used" in founder.say("admit", code, "--yes", code=4)
 
@@ -212,7 +238,6 @@ def test_a_private_address_needs_the_operators_word(founder: NewUser) -> None:
     assert list(map(str, load_config(founder.directory).networks)) == ["10.1.2.0/24"]
 
 
-@pytest.mark.slow
 def test_the_nodes_collect_the_votes_and_an_offline_root_key_votes_too(
     three: list[NewUser], nodes: Nodes, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -231,7 +256,6 @@ def test_the_nodes_collect_the_votes_and_an_offline_root_key_votes_too(
     wait_for(lambda: [version_at(node) for node in nodes.served] == [3, 3, 3], "the roster to take effect")
 
 
-@pytest.mark.slow
 def test_a_root_key_signs_one_draft_of_a_version(three: list[NewUser], tmp_path: Path, nodes: Nodes) -> None:
     """The agency's directory remembers it for the second stick, and the stick for a restored directory."""
     (district, sport, _), keys = three, three[0].directory / "keys"
@@ -250,7 +274,6 @@ def test_a_root_key_signs_one_draft_of_a_version(three: list[NewUser], tmp_path:
     )
 
 
-@pytest.mark.slow
 def test_the_founders_second_version_2_is_refused_and_kept_as_evidence(
     founder: NewUser, nodes: Nodes, tmp_path: Path
 ) -> None:
@@ -263,14 +286,17 @@ def test_the_founders_second_version_2_is_refused_and_kept_as_evidence(
     )
     copy = tmp_path / "copy"
     shutil.copytree(founder.directory, copy, ignore=shutil.ignore_patterns("data"))
-    founder.say("admit", puppet, doll, "--yes", "--dir", copy)
+    with mock.patch.object(admission, "wait_for_roster"):  # no node runs from the copy
+        founder.say("admit", puppet, doll, "--yes", "--dir", copy)
     founder.say("admit", code, notary, "--yes")
     rival = (copy / "roster" / "2.json", "-o", tmp_path / "sig", "--overrule")
     assert "is in force" in founder.say("roster", "sign", *rival, code=4)
-    wait_for(lambda: version_at(nodes.served[0]) == 2, "the roster to take effect")
     sport.say("join", "--yes", "--recovery-code", notary)
     true = invitation_of(founder)
     founder.say("join")
+    workspace = open_workspace(founder.home / ".pledger")
+    with pytest.raises(VerificationError, match="fewer versions"):
+        store_rosters(workspace, DirectorySource(copy), 1)
     nodes.served[0].stop()
     shutil.copytree(copy / "roster", founder.directory / "roster", dirs_exist_ok=True)
     founder.serve(nodes)
