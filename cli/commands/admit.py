@@ -43,6 +43,7 @@ from node.admin.grants import (
     registered_about,
     scope_for,
 )
+from node.admin.local_address import command_url
 from node.admin.roster_votes import vote_as_agency
 from node.directory.config import Config, is_url, load_config
 from node.directory.networks import is_on_loopback
@@ -139,13 +140,11 @@ def admit(
     together with the outsider who holds the new recovery key.
     """
     voting = {name: typed.pop(name) for name in ("root_key_file", "networks", "target", "may_overrule")}
+    codes = list(dict.fromkeys(map(parse_code, codes)))
     config, rights = load_config(directory), _Rights(**typed)
-    url = url or config.url
+    url = url or command_url(config)
     is_staff = any(value is not None for value in typed.values())
-    requests = [
-        admission.find_request(config, url, code, now().date(), is_staff=is_staff)
-        for code in dict.fromkeys(map(parse_code, codes))
-    ]
+    requests = [admission.find_request(config, url, code, now().date(), is_staff=is_staff) for code in codes]
     if not is_staff and not isinstance(requests[0].applicant, NewStaff):
         _admit_agencies(config, url, requests, _Voting(**voting), root_passphrase_file, yes=yes)
     elif any(voting.values()):
@@ -180,7 +179,8 @@ def _admit_staff(
     )
     if known is None:
         output.remark(say("You have granted no key for {unit} before.", scope.unit))
-        names = ask_about(*names)
+        if rights.title is None:
+            names = ask_about(*names)
     scope = replace(scope, about=changed_about(known, *names))
     check_wanted(say("Grant these rights?"), _rights_text(scope, until), yes=yes)
     granted = []

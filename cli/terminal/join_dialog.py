@@ -62,7 +62,7 @@ def join_as_agency(invitation: Invitation | None, options: AgencyOptions, admiss
         raise Usage("give the invitation, which an agency of the ledger prints with pledger invite")
     else:
         ledger = joining.look_at_ledger(invitation)
-        plan = plan_new_agency(options, ledger.rosters[0].ledger, joining.peer_addresses(ledger))
+        plan = plan_new_agency(options, ledger.rosters[0].ledger, joining.node_urls(ledger))
         made = joining.begin_agency(plan, ledger, chosen_passphrases(options))
         output.remark(*key_lines(directory, [str(plan.root_key_file)]))
     config, unfinished = load_config(directory), setup.read_unfinished(directory)

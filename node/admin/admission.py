@@ -21,14 +21,15 @@ from ledger.governance.authorization import Authority
 from ledger.governance.roster import RECOVERY_BELOW, Roster, check_successor, check_usable, members_of
 from ledger.log.layout import Progress, RosterPath, format_tree_path
 from node.admin.agency import PublicFile
-from node.admin.peer_addresses import peer_addresses
 from node.admin.grants import open_agency
+from node.admin.peer_addresses import peer_addresses
 from node.admin.roster_drafts import DraftChanges, LogEndQuery, next_roster
 from node.directory.ballot import Ballot, load_ballot, save_ballot, signed_lines
 from node.directory.config import FILE_NAME, Config, with_networks
-from node.directory.networks import Network, closed_network
+from node.directory.networks import Network
 from node.directory.rosters import check_following, load_rosters, save_roster
 from node.service.health import open_files
+from node.store.connect import is_begun
 from pledger.base.files import replace_file
 from pledger.client.http_client import HttpClient
 from pledger.errors import Usage
@@ -229,15 +230,10 @@ def _ask_other_nodes(config: Config, procedure: Callable[[], Procedure[Result | 
     """Return the answers of the other agencies' nodes. Nodes that fail, or have nothing, are left out."""
 
     def ask(url: str) -> Result | None:
-        is_named = any(url in urls for urls in config.peers.values())
-        if is_named or closed_network(url, config.url, config.networks) is None:
-            with suppress(LedgerError), HttpClient(url, ANSWER_S) as client:
-                return client.run(procedure())
+        with suppress(LedgerError), HttpClient(url, ANSWER_S) as client:
+            return client.run(procedure())
         return None
 
+    urls = chain.from_iterable(peer_addresses(config).values())
     with ThreadPoolExecutor(ASKED_AT_ONCE) as pool:
-        return [
-            answer
-            for answer in pool.map(ask, chain.from_iterable(peer_addresses(config).values()))
-            if answer is not None
-        ]
+        return [answer for answer in pool.map(ask, urls) if answer is not None]

@@ -60,7 +60,7 @@ def look_at_ledger(invitation: Invitation, known: InvitedLedger | None = None) -
     return InvitedLedger(invitation=invitation, rosters=invitation.read_rosters(files), files=files)
 
 
-def peer_addresses(ledger: InvitedLedger) -> list[str]:
+def node_urls(ledger: InvitedLedger) -> list[str]:
     """Return the present address of each node of a ledger. The roster may name addresses that were given
     up."""
     newest, url = ledger.rosters[-1], ledger.invitation.url

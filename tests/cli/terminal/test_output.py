@@ -266,7 +266,7 @@ def test_every_command_has_help_with_an_example_json_and_exit_codes(path: str) -
 def test_pledger_alone_says_what_to_do_next(tmp_path: object) -> None:
     result = CliRunner().invoke(pledger, ["--home", str(tmp_path)])
     assert result.exit_code == 0
-    for typed in ("pledger demo", "pledger office", "pledger agency new", "pledger verify"):
+    for typed in ("pledger demo", "pledger office", "pledger init", "pledger verify"):
         assert typed in result.stdout
     listed = json.loads(CliRunner().invoke(pledger, ["--home", str(tmp_path), "--json"]).stdout)
     assert len(listed["next"]) == 4

@@ -230,7 +230,7 @@ def _as_toml(value: object) -> str:
 
 
 def test_a_folder_without_a_configuration_says_what_makes_one(tmp_path: Path) -> None:
-    with pytest.raises(Malformed, match="pledger agency new"):
+    with pytest.raises(Malformed, match="pledger init"):
         load_config(tmp_path)
 
 
