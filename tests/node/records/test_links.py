@@ -240,20 +240,21 @@ def test_a_year_in_which_the_family_forbade_marks_has_gaps(
     assert link.field("years")[0]["has_gaps"] == when_undone
 
 
-def test_an_objection_of_a_lost_slip_is_undone_with_another_slip(school: School) -> None:
+def test_an_objection_of_a_lost_slip_is_undone_with_another_slip(school: School, office: OfficeStaff) -> None:
     """The log takes the withdrawal too. A ban on showing outlasts the slip."""
     mother, father = two_parents(school)
     objection = mother.ask("dispute", record=ANNA[2].hash, reason="wrong_fact")
     ban = mother.ask("restrict", scope="showing")
     assert isinstance(objection, dict) and isinstance(ban, dict)
     assert father.ask("withdraw", record=objection["record"]) == "node.unreadable"
-    end_slip(school, key_record(school, mother))
+    for hours in range(1, 5):  # a record enters the log up to an hour after the record that it rests on
+        office.later(hours=hours)
+    end_slip(school, key_record(school, mother), father.now_ms)
     may_undo = {record["record"]: record["may_undo"] for record in father.see()["records"]}
     assert (may_undo[objection["record"]], may_undo[ban["record"]]) == (1, 0)
     assert isinstance(father.ask("withdraw", record=objection["record"]), dict)
     assert not any(record["disputed"] for record in father.see()["records"])
-    assert school.node.records.enter_journal(NOW_MS + HOUR_MS).kept_back == 0
-    assert school.node.records.enter_journal(NOW_MS + 2 * HOUR_MS).kept_back == 0
+    assert school.node.records.enter_journal(father.now_ms + HOUR_MS).kept_back == 0
 
 
 # Attacks.
