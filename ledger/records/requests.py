@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import datetime
 import hashlib
+import re
 from collections.abc import Iterator, Mapping, Sequence, Set
 from dataclasses import dataclass, field, replace
 from functools import cached_property
@@ -32,8 +33,8 @@ MS_PER_DAY = 86_400_000
 KEY_KIND = "family_key"
 PAPER = "paper"
 """Name of the request by which staff enter a form that the family signed."""
-SLIP_NUMBER_DIGITS = 8
-"""Hex digits of a slip's id that people read out and compare."""
+SLIP_NUMBER_DIGITS = 10
+"""Decimal digits of a slip's number, which people read out and compare."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -317,8 +318,11 @@ def named_slip(act: Record) -> str:
 
 
 def slip_number(slip: str) -> str:
-    """Shorten a slip's id to the number that is printed on the slip. The number decides nothing."""
-    return slip[:SLIP_NUMBER_DIGITS]
+    """Return the number that is printed on the slip with this id; "" for no id. The number decides nothing.
+
+    The number is the id's first four bytes in decimal, because parents read it out on the telephone.
+    """
+    return f"{int(slip[:8], 16):0{SLIP_NUMBER_DIGITS}}" if re.match("[0-9a-f]{8}", slip) else ""
 
 
 def number_of(printed_key: bytes) -> str:

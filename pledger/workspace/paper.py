@@ -144,7 +144,7 @@ def find_slip(session: Session, pupil: Pupil, number: str) -> str:
     if not number:
         return ""
     slips = (slip for slip in family_of(session, pupil)["slips"] if not slip["is_ended"])
-    ids = [str(slip["slip"]) for slip in slips if slip_number(slip["slip"]) == number.lower()]
+    ids = [str(slip["slip"]) for slip in slips if slip_number(slip["slip"]) == "".join(number.split())]
     if len(ids) != 1:
         raise Usage("this pupil has no slip {number} in force: compare the number, or leave it out", number)
     return ids[0]
