@@ -40,7 +40,7 @@ from cli.terminal.options import (
     "assignments",
     multiple=True,
     metavar="FIELD=VALUE",
-    help="What the file does not say: FIELD, FIELD:WORD for a word, FIELD:C for a column; may be repeated.",
+    help="An answer about the file; may be repeated. See above.",
 )
 @click.option("--reading", type=FILE, help="Read the file as --save-reading has written it, and ask nothing.")
 @click.option(
@@ -65,6 +65,11 @@ def import_command(home: Path, passphrase_file: Path | None, **typed: Any) -> No
     Pupils are found by their names or local ids in the class register. What is recorded already is left
     alone, so a file may be imported twice. Without a terminal, answers come from --set or --reading, and
     --yes must be given.
+
+    --set corrects any part of the reading. For the file: kind=enrolment, term=q1, or any other field. For a
+    sheet: header=4-5, first=6, last=30, names=B,C, marks=D-F, turned=yes, split=12, hidden=yes, table=-. For
+    a column, a row or a word: column:C=class, term:D=q2, line:12=-, pupil:12=7a-01, value:2+=2. Write 2!
+    before a place in the second sheet: term:2!=q3, column:2!C=-. The answer - leaves something out.
     """
     from cli.terminal import import_dialog, prompts
 

@@ -2,44 +2,54 @@
 
 from __future__ import annotations
 
-import contextlib
 import datetime
-import json
 import re
-from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from collections.abc import Iterator, Sequence, Set
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 from cli.terminal import output
 from cli.terminal.advice import cell_problem
-from cli.terminal.answer import Answer, Part, Table
+from cli.terminal.answer import Answer
+from cli.terminal.import_report import key_text, reading_parts, refusal_text
 from cli.terminal.options import (
     take_assignments,
 )
 from cli.terminal.plans import enrolment_parts, is_shown, plan_parts, refusal_parts, verdicts_value
 from cli.terminal.results import answer_of
+from ledger.sentence import Sentence
 from pledger.base.files import create_file, hash_file, read_file
 from pledger.errors import CellProblem, ListRefused, RowsLeftOut, Usage
-from pledger.i18n import headings, say, translated
-from pledger.imports.columns import VALUE
-from pledger.imports.questions import CLASS_LIST, MARKS, YES, Answers, UnsurePupil
-from pledger.imports.reader import read_bytes
+from pledger.i18n import say, translated
+from pledger.imports.grid import number_of
+from pledger.imports.questions import (
+    CLASS_LIST,
+    ROWS,
+    VALUE,
+    YES,
+    Answers,
+    Key,
+    Question,
+    SchoolData,
+    UnsurePupil,
+)
+from pledger.imports.reader import FileSheets, read_bytes
+from pledger.imports.saved import SavedReading, format_saved, headers_of, parse_saved, saved_reading
 from pledger.imports.subjects import NOTHING
 from pledger.imports.words import plain
-from pledger.spoken import spoken, value_text
 from pledger.workspace.enrolment import ShownNotice
 from pledger.workspace.file_import import ImportedFile, Preview, look_at, school_of, sign
-from pledger.workspace.import_memory import headers_of, read_import_memory
-from pledger.workspace.import_questions import answer_in_advance, answer_to, asked_of, listed, title_of
+from pledger.workspace.import_memory import read_import_memory
+from pledger.workspace.import_questions import answer_to, asked_of, listed, worded
 from pledger.workspace.precheck import refuse_plan
 from pledger.workspace.session import Session
 
-MARKS_SHOWN = 5
+ROWS_SHOWN = 5
 CHOICES_LISTED_MAX = 12
 """Most answers that a question lists without a terminal: all terms and scales, but not all subjects."""
 READING_BYTES_MAX = 256 * 1024
-_PLACE = re.compile(r"(?:[A-Z]{1,2}|[0-9]{1,5})(?:=.*)?")
-"""A column, a row, or a word in a column, as the keys of questions name them."""
+_PLACE = re.compile(r"(?:[^!]+!)?([A-Z]{1,3}[0-9]{0,7}|[0-9]{1,7})?(?::(.+))?")
+"""A table, a column, a row, a cell, or a word in a column, as the keys of answers name them."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -63,37 +73,42 @@ class ImportOptions:
     offline: bool
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class SavedReading:
-    """How a file was read: the hash of its headers, and all answers."""
-
-    headers: str = ""
-    answers: Answers = field(default_factory=dict)
-
-
 def import_file(session: Session, options: ImportOptions) -> None:
     """Read the file, ask for facts that the file does not state, and sign its records."""
-    saved = _read_saved(options.reading) if options.reading else SavedReading()
     file = ImportedFile(
         name=options.file.name,
         data=read_bytes(options.file),
-        sheet=options.sheet,
         encoding=options.encoding or "",
-        answers={**saved.answers, **_parse_answers(session, options.assignments)},
         notice=_notice(options),
     )
-    file, preview = _ask_until_answered(session, options, file)
-    if saved.headers and saved.headers != headers_of(preview.reading):
+    school = school_of(session, read_import_memory(session.store))
+    saved = _read_saved(options.reading) if options.reading else SavedReading()
+    if options.reading and saved.headers != headers_of(file.sheets(), school):
         raise Usage(
             "{file} has different headers from the file that {reading} was saved for: import it without "
             "--reading",
             options.file,
             options.reading,
         )
+    given = _parse_answers(options.assignments, file.sheets(), school)
+    file = file.with_answers({**saved.answers, **_only_sheet(options.sheet, file.sheets()), **given})
+    file, preview = _ask_until_answered(session, options, file)
+    _check_used(given, preview)
     output.remark(*preview.remarks)
     if options.save_reading:
-        _write_saved(options.save_reading, headers_of(preview.reading), file.answers)
+        saved = saved_reading(preview.reading, preview.headers, file.answers)
+        create_file(options.save_reading, format_saved(saved))
+        output.remark(say("{path}: how the file was read", options.save_reading))
     _sign_and_report(session, options, file, preview)
+
+
+def _check_used(given: Answers, preview: Preview) -> None:
+    """Raise `Usage` for an option that has changed nothing, unless an open question may be the cause."""
+    reading = preview.reading
+    unused = [key for key in given if key in reading.unused and given[key] and key[0] != "enrol"]
+    if unused and not reading.questions:
+        why = Sentence("nothing in this file needs or has this: leave the option out")
+        raise Usage("--set {refusal}", refusal_text(dict.fromkeys(unused, why), given))
 
 
 def _ask_until_answered(
@@ -103,74 +118,84 @@ def _ask_until_answered(
 
     Return the file with the answers, and its preview. Without a terminal nothing is asked.
     """
-    skipped = set[tuple[str, str]]()
+    is_asking = output.is_attended() and not (options.yes or options.reading)
+    skipped, typed = set[Key](), dict[Key, str]()
     while True:
         preview = look_at(
             session, file, offline=options.offline, dry_run=options.dry_run, again=options.again
         )
+        if refused := preview.reading.refused:
+            if not refused.keys() <= typed.keys():
+                raise Usage("--set {refusal}", refusal_text(refused, file.answers))
+            output.remark(refusal_text(refused, file.answers))
+            file = file.with_answers(dict.fromkeys(refused, ""))
+            continue
         if preview.reading.kind == CLASS_LIST and file.notice is None:
             raise Usage(
                 "{file} is a class list: the families must get a notice first. Add --notice-file FILE "
                 "--shown-on DATE",
                 options.file.name,
             )
-        kind = preview.school.kinds[preview.reading.kind or MARKS]
-        questions = asked_of(preview.reading, preview.school, session.now().date())
-        questions = [asked for asked in questions if asked.question.key not in skipped]
-        unsure = [rows for rows in preview.reading.unsure if rows.pupils and rows.key not in skipped]
-        children = (
-            [child for child in preview.enrolment.children if child.is_open] if preview.enrolment else []
-        )
-        if (
-            options.yes
-            or options.reading
-            or not output.is_attended()
-            or not (questions or unsure or children)
-        ):
+        typed = dict(_ask(preview, skipped)) if is_asking else {}
+        if not typed:
             return file, preview
-        answers = dict[tuple[str, str], str]()
-        if not skipped and not questions:
-            output.remark_parts(*_describe_reading(preview))
-        for asked in questions:
-            typed, fault = answer_to(asked, output.ask_choice(asked.text, asked.choices), kind)
-            if fault:
-                output.remark(fault)
-                continue
-            answers[asked.question.key] = typed
-            if not typed:
-                skipped.add(asked.question.key)
-        for child in children:
-            typed = output.ask_choice(
-                f"{child.row.cells['name']}: {child.text}", {YES: say("enrol"), NOTHING: say("do not enrol")}
-            )
-            answers["enrol", child.row.address] = typed or NOTHING
-        for rows in () if questions else unsure:
+        skipped.update(key for key, answer in typed.items() if not answer)
+        file = file.with_answers(typed)
+
+
+def _ask(preview: Preview, skipped: Set[Key]) -> Iterator[tuple[Key, str]]:
+    """Ask the questions that are not ``skipped``, and yield the answers. Pupils are asked about last."""
+    questions = [
+        asked for asked in asked_of(preview.reading, preview.school) if asked.question.key not in skipped
+    ]
+    if any(asked.question.field in ("kind", "names", "marks", "header", "column") for asked in questions):
+        output.remark_parts(*reading_parts(preview, with_records=False))
+    for asked in questions:
+        while True:
+            try:
+                typed = output.ask_choice(asked.text, asked.choices, is_open=asked.is_open)
+                yield asked.question.key, answer_to(asked, typed, preview.school)
+                break
+            except Usage as error:
+                output.remark(str(error))
+    for child in preview.enrolment.children if preview.enrolment and not questions else ():
+        if child.is_open:
+            choices = {YES: say("enrol"), NOTHING: say("do not enrol")}
+            answer = output.ask_choice(f"{child.row.cells['name']}: {child.text}", choices)
+            yield ("enrol", child.row.address), answer or NOTHING
+    for rows in () if questions else preview.reading.unsure:
+        if rows.pupils and rows.key not in skipped and not rows.is_later:
             choices = {pupil.local_id: f"{pupil.name}, {pupil.class_name}" for pupil in rows.pupils}
-            answers[rows.key] = output.ask_choice(
-                _pupil_question(rows), {**choices, NOTHING: say("none of them")}
-            )
-            skipped.add(rows.key)
-        file = file.with_answers(answers)
+            choices[NOTHING] = say("none of them")
+            yield rows.key, output.ask_choice(_pupil_question(rows), choices, is_open=True)
 
 
 def _sign_and_report(session: Session, options: ImportOptions, file: ImportedFile, preview: Preview) -> None:
     """Sign the records, or say why nothing is signed, and end the command."""
-    plan, open_problems = preview.plan, list(_open_problems(preview, session.now().date()))
+    plan, open_problems = preview.plan, list(_open_problems(preview, file.name))
     problems = [*open_problems, *(plan.problems if plan else ())]
-    parts = [*_describe_reading(preview), *(plan_parts(plan) if plan else ())]
+    parts = [
+        *reading_parts(preview, with_records=options.dry_run or not options.yes),
+        *(enrolment_parts(preview.enrolment) if preview.enrolment else ()),
+        *(plan_parts(plan) if plan else ()),
+    ]
     value = {
         "file": str(options.file),
         "kind": preview.reading.kind or None,
         "records": len(preview.enrolment.drafts if preview.enrolment else preview.reading.rows),
+        "account": preview.account.counts,
+        "rows_left_out": [
+            {"file": table.file, "rows": rows, "why": translated(why)}
+            for table in preview.account.tables
+            for why, rows in table.left_out.items()
+        ],
+        "values": {name: dict(counts) for name, counts in preview.values.items()},
         "left_out": [cell_problem(problem) for problem in problems],
         "node": verdicts_value(plan.foreseen) if plan and plan.foreseen else None,
     }
     if plan is None and not problems:
         why = say("The program found nothing to record in this file.")
-        advice = say(
-            "It looks for pupils with final marks, awards, days missed or a class. If they are in the file, "
-            "import it in pledger office: there you see how each column is understood, and can change that."
-        )
+        advice = say("If it has misread the file, correct that with --set: see pledger import --help.")
         output.show({**value, "exit_code": output.INCOMPLETE}, *parts, why, advice)
         output.finish(output.INCOMPLETE)
     if options.dry_run:
@@ -200,52 +225,12 @@ def _sign_and_report(session: Session, options: ImportOptions, file: ImportedFil
     output.show_answer(answer, **value)
 
 
-def _describe_reading(preview: Preview) -> Iterator[Part]:
-    """Yield the facts, the columns and the first records of the file, as the program understands them."""
-    reading = preview.reading
-    if reading.kind:
-        yield say("In the file: {kind}", title_of(reading.kind))
-    for fact in reading.facts:
-        yield f"{spoken('label', fact.field)}: {value_text(fact.field, fact.value, {})}"
-    for table in reading.tables:
-        if table.is_taken and table.main_columns:
-            rows = [
-                [
-                    table.grid.column_name(column.place),
-                    column.title,
-                    _column_meaning(column.field, column.says, column.why),
-                ]
-                for column in table.main_columns
-            ]
-            yield Table(columns=headings(["column", "header", "meaning"]), rows=rows, title=table.grid.sheet)
-    if preview.enrolment:
-        yield from enrolment_parts(preview.enrolment)
-    elif reading.rows:
-        names = [name for name in reading.rows[0].cells if name not in ("scale", "result_type")]
-        first_records = [
-            [row.cell, *(row.cells.get(name, "") for name in names)] for row in reading.rows[:MARKS_SHOWN]
-        ]
-        yield Table(columns=["", *(spoken("label", name) for name in names)], rows=first_records)
-        yield say("{count} record in all", len(reading.rows), plural="{count} records in all")
-
-
-def _column_meaning(name: str, says: Mapping[str, str], why: str) -> str:
-    """Return how the import uses a column, in words: its field, or why it is left out."""
-    if not name:
-        return say("not taken: {why}", translated(why)) if why else say("not taken")
-    if name != VALUE:
-        return spoken("label", name)
-    return ", ".join([spoken("label", name), *(value_text(field, text, {}) for field, text in says.items())])
-
-
-def _open_problems(preview: Preview, today: datetime.date) -> Iterator[CellProblem]:
+def _open_problems(preview: Preview, file: str) -> Iterator[CellProblem]:
     """Yield each open question as a problem, with the option that answers the question."""
     reading = preview.reading
-    file = reading.tables[0].grid.file if reading.tables else ""
-    for asked in asked_of(reading, preview.school, today):
+    for asked in asked_of(reading, preview.school):
         question = asked.question
-        about = question.about if "!" in question.about else question.word or question.about
-        name = f"{question.field}:{about}" if question.about else question.field
+        name = key_text(question.key)
         text = say('{question} Add --set "{name}=..."', asked.text, name)
         if 0 < len(asked.choices) <= CHOICES_LISTED_MAX:
             text = f"{text} ({listed(asked.choices)})"
@@ -255,7 +240,7 @@ def _open_problems(preview: Preview, today: datetime.date) -> Iterator[CellProbl
         text = say(
             '{question} Add --set "pupil:{about}=..." ({options})', _pupil_question(rows), rows.about, options
         )
-        yield CellProblem(file=file, row=rows.rows[0], column="name", value=rows.name, text=text)
+        yield CellProblem(file=rows.file, row=rows.rows[0], column="name", value=rows.name, text=text)
     for child in preview.enrolment.children if preview.enrolment else ():
         if child.is_open:
             text = say(
@@ -266,29 +251,61 @@ def _open_problems(preview: Preview, today: datetime.date) -> Iterator[CellProbl
 
 def _pupil_question(unsure: UnsurePupil) -> str:
     """Return the question that asks which pupil some rows mean, with row numbers, name and reason."""
-    rows = ", ".join(map(str, unsure.rows[:MARKS_SHOWN]))
-    if (more := len(unsure.rows) - MARKS_SHOWN) > 0:
+    rows = ", ".join(map(str, unsure.rows[:ROWS_SHOWN]))
+    if (more := len(unsure.rows) - ROWS_SHOWN) > 0:
         rows += " " + say("and {count} more", more)
     return f"{say('row {row}', rows)}: {unsure.name}. {translated(unsure.why)}"
 
 
-def _parse_answers(session: Session, assignments: Sequence[str]) -> Answers:
-    """Parse the ``--set FIELD=VALUE`` options into answers to the import's questions.
-
-    Without the number of a table, a column, row or pupil belongs to the first table.
-    """
-    if not assignments:
-        return {}
-    school = school_of(session, read_import_memory(session.store))
+def _parse_answers(assignments: Sequence[str], file: FileSheets, school: SchoolData) -> dict[Key, str]:
+    """Parse the ``--set FIELD=VALUE`` options into answers. Raises `Usage` for a wrong field or value."""
     answers = {}
-    for name, value in take_assignments(assignments).items():
+    for name, typed in take_assignments(assignments).items():
         field_name, _, about = name.partition(":")
-        if field_name != "enrol" and "!" not in about:
-            is_place = bool(_PLACE.fullmatch(about))
-            about = about if is_place else plain(about)
-            about = f"1!{about}" if is_place or (about and field_name == "pupil") else about
-        answers[field_name, about] = answer_in_advance(field_name, value, school, session.now().date())
+        question = Question(field_name, about if field_name == "enrol" else _about(field_name, about, file))
+        try:
+            answers[question.key] = answer_to(worded(question, None, school), typed, school)
+        except Usage as error:
+            raise Usage("--set {name}={text}: {why}", name, typed, str(error)) from None
     return answers
+
+
+def _about(name: str, typed: str, file: FileSheets) -> str:
+    """Return what an option is about. A place without a sheet is in the first, and a sheet may be named.
+
+    A bare ``7`` or ``A`` is a word of the file after ``value:`` and ``rows:``, or if no column has this name.
+    """
+    match = _PLACE.fullmatch(typed)
+    table, is_place, rest = typed.partition("!")
+    if is_place:
+        numbers = {sheet.name: str(number) for number, sheet in enumerate(file.sheets, 1)}
+        table = table if re.fullmatch(r"[0-9.]+", table) else numbers.get(table, table)
+    if not typed:
+        return ""
+    if match is None and (is_place or name == "pupil"):
+        return f"{table}!{plain(rest)}" if is_place else f"1!{plain(typed)}"
+    if match is None:
+        return plain(typed)
+    is_column = typed.isalpha() and number_of(typed) in file.sheets[0].columns
+    if not (is_place or match[2]) and (name in (VALUE, ROWS) or not (is_column or typed.isdecimal())):
+        return plain(typed)
+    word = f":{plain(match[2])}" if match[2] else ""
+    return f"{table if is_place else 1}!{match[1] or ''}{word}"
+
+
+def _only_sheet(name: str, file: FileSheets) -> Answers:
+    """Return the answers that leave out all sheets but the one with this name; none without a name."""
+    names = [sheet.name for sheet in file.sheets]
+    if name and name not in names:
+        raise Usage(
+            "{file} has no sheet {sheet}; its sheets are {sheets}", file.name, repr(name), ", ".join(names)
+        )
+    others = [number for number, other in enumerate(names, 1) if name and other != name]
+    return {("table", f"{number}!"): NOTHING for number in others} | (
+        {("table", f"{names.index(name) + 1}!"): YES}
+        if name and file.sheets[names.index(name)].is_hidden
+        else {}
+    )
 
 
 def _notice(options: ImportOptions) -> ShownNotice | None:
@@ -303,20 +320,7 @@ def _notice(options: ImportOptions) -> ShownNotice | None:
 
 
 def _read_saved(path: Path) -> SavedReading:
-    """Read the headers and answers that ``--save-reading`` wrote. Raises `Usage` for any other file."""
-    with contextlib.suppress(ValueError, RecursionError):
-        match json.loads(read_file(path, bytes_max=READING_BYTES_MAX)):
-            case {"headers": str(headers), "answers": list(answers)}:
-                saved_answers = {(str(name), str(about)): str(value) for name, about, value in answers}
-                return SavedReading(headers=headers, answers=saved_answers)
-    raise Usage("{path} does not say how to read the file: write it with --save-reading", path)
-
-
-def _write_saved(path: Path, headers: str, answers: Answers) -> None:
-    """Save the answers for other files with the same headers. Answers about pupils are left out."""
-    kept = [
-        [*key, value] for key, value in answers.items() if key[0] not in ("pupil", "enrol", "mark", "line")
-    ]
-    text = json.dumps({"headers": headers, "answers": kept}, ensure_ascii=False, indent=1)
-    create_file(path, f"{text}\n".encode())
-    output.remark(say("{path}: how the file was read", path))
+    """Read what ``--save-reading`` wrote. Raises `Usage` for any other file."""
+    if (saved := parse_saved(read_file(path, bytes_max=READING_BYTES_MAX))) is None:
+        raise Usage("{path} does not say how to read the file: write it with --save-reading", path)
+    return saved

@@ -76,6 +76,24 @@ _RUSSIAN = 0x19
 _PLAIN = re.compile(r"[\w=.:/\\+-]+")
 _QUOTE = re.compile("(['\u2018-\u201b])")
 """All characters that PowerShell reads as a single quote."""
+_JOB_EXTENDED_LIMITS, _JOB_LIMIT_PROCESS_MEMORY, _OWN_PROCESS = 9, 0x100, -1
+"""Constants of the Windows API, and the handle that means the calling process."""
+
+
+class _JobLimits(ctypes.Structure):
+    """The structure that Windows calls JOBOBJECT_EXTENDED_LIMIT_INFORMATION."""
+
+    _fields_ = (
+        ("times", ctypes.c_int64 * 2),
+        ("flags", ctypes.c_uint32),
+        ("working_set_bytes", ctypes.c_size_t * 2),
+        ("processes", ctypes.c_uint32),
+        ("affinity", ctypes.c_size_t),
+        ("priorities", ctypes.c_uint32 * 2),
+        ("io_counters", ctypes.c_uint64 * 6),
+        ("process_bytes", ctypes.c_size_t),
+        ("job_and_peak_bytes", ctypes.c_size_t * 3),
+    )
 
 
 @contextlib.contextmanager
@@ -217,6 +235,28 @@ def forbid_core_dumps() -> None:
             resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
         with contextlib.suppress(AttributeError, OSError):
             ctypes.CDLL(None).prctl(_PR_SET_DUMPABLE, 0, 0, 0, 0)
+
+
+def limit_own_memory(bytes_max: int) -> None:
+    """Make this process get a `MemoryError` when it asks for more memory. Raises `OSError` if that fails.
+
+    Linux limits the address space. On Windows the process enters a job object of its own, which limits the
+    committed memory. macOS has no such limit, and nothing changes there.
+    """
+    if sys.platform == "win32":
+        kernel = ctypes.windll.kernel32
+        kernel.CreateJobObjectW.restype = ctypes.c_void_p
+        job = ctypes.c_void_p(kernel.CreateJobObjectW(None, None))
+        limits = _JobLimits(flags=_JOB_LIMIT_PROCESS_MEMORY, process_bytes=bytes_max)
+        is_set = job and kernel.SetInformationJobObject(
+            job, _JOB_EXTENDED_LIMITS, ctypes.byref(limits), ctypes.sizeof(limits)
+        )
+        if not (is_set and kernel.AssignProcessToJobObject(job, ctypes.c_void_p(_OWN_PROCESS))):
+            raise ctypes.WinError()
+    elif sys.platform != "darwin":
+        _, hard = resource.getrlimit(resource.RLIMIT_AS)
+        allowed = bytes_max if hard == resource.RLIM_INFINITY else min(bytes_max, hard)
+        resource.setrlimit(resource.RLIMIT_AS, (allowed, allowed))
 
 
 def uptime_s() -> float:

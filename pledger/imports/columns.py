@@ -1,500 +1,509 @@
-"""Finds out which field each column of a table contains.
+"""Gives each column of a table a meaning, a question, or a reason why it is left out.
 
-The cells of a column decide first. The header decides where the cells are not clear. A column of marks is
-taken without a question only if every word of the header is known. A person is asked about unknown words, and
-about two columns with marks for the same fact. Each column that is left out has a reason (`Column.why`).
+A person's answer decides first, then a header that is known in all its words, then cells that can mean only
+one thing. A column that may have marks, and whose header is not understood, is asked about.
 """
 
 from __future__ import annotations
 
-import dataclasses
 import re
 from collections import Counter
-from collections.abc import Callable, Iterable, Mapping, Sequence
-from dataclasses import dataclass
-from functools import cached_property
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from itertools import pairwise
-from typing import Literal, NamedTuple
 
+from ledger.records.record_types import ACHIEVEMENTS
 from ledger.sentence import Sentence
-from pledger.drafts.names import PupilFinder, loose
+from pledger.drafts.names import loose
+from pledger.i18n import LANGUAGES, in_language
 from pledger.imports import words
-from pledger.imports.grid import Grid
-from pledger.imports.lines import NAME_FIELDS, NAME_PARTS, Block, Lines, is_name
+from pledger.imports.grid import Grid, numbers_of
+from pledger.imports.layout import HIDDEN, LEFT_OUT, STRUCK, Column, Lines
 from pledger.imports.marks import Scales, look_of_mark, mark_of
-from pledger.imports.subjects import NOTHING, Subjects
+from pledger.imports.questions import (
+    ATTENDANCE,
+    CLASS_LIST,
+    DAYS,
+    MARKS,
+    NAME_FIELDS,
+    ROWS,
+    SUBJECT,
+    VALUE,
+    Dialogue,
+    SchoolData,
+    meanings_of,
+)
+from pledger.imports.subjects import NOTHING
+from pledger.imports.titles import is_name
 from pledger.imports.words import field_called, plain
+from pledger.spoken import texts as spoken_texts
 
-VALUE = "value"
-"""The field that holds a mark."""
-WORDS_MAX = 12
-"""Most different texts in a column that sorts rows into groups, such as "final" and "preliminary"."""
+AWARDS = "achievement"
+"""Stands for the kind of a list of achievements, which only a person or a column can name."""
+SINGLE_DAY = Sentence("marks of single days")
+_UNUSED = Sentence("not needed for these records")
+_NOT_FINAL = Sentence("no final marks")
 _MOST = 0.7
 """Share of the cells that must fit a field for the column to be of this field."""
-_MARKS = 0.3
-"""Share of the cells that must be marks for a column to be a column of marks."""
-_OF_ALL = ("10", "20", "30", "40", "50", "60", "100")
-"""Numbers that are often the highest possible mark. A column that repeats such a number in every row has no
-marks."""
+_STATES_MAX = 12
+"""Most different texts in a column that sorts rows into groups, such as "final" and "preliminary"."""
+_ASKED_MAX = 12
+"""If more columns may have marks and none names a subject, a single question asks which of them have."""
 _COUNTERS = frozenset(["№", "№ п/п", "п/п", "№п/п", "n", "nr", "#", "no", "no."])
-_BY_CELLS = (
-    {*NAME_FIELDS, "class", "class_level", "letter"}
-    | {"subject_title", "term", "school_year", "date"}
-    | {"result"}
-)
-"""Fields that are recognized by the cells of a column. All other fields are recognized by the header alone.
-"""
-
-_DIGIT = re.compile(r"\d")
-
-LEFT_OUT = Sentence("left out by you")
-NO_HEADER = Sentence("no header")
-PERSONAL = Sentence("personal data, not imported")
-SINGLE_DAY = Sentence("marks of single days")
-SINGLE_TASK = Sentence("marks of single tasks")
-NOT_FINAL = Sentence("no final marks")
-NO_MARKS = Sentence("no marks")
-COUNTER = Sentence("row numbers")
-HIGHEST = Sentence("the highest possible mark")
+_SOURCES: Mapping[str, tuple[str, ...]] = {
+    "title": ("title", "programme", "award", "event", SUBJECT),
+    "result": ("bare_result", "award", "place", "result"),
+    "category": ("category", SUBJECT, "event"),
+    "date": ("last_day", "date"),
+}
+"""Fields of an achievement, to the contents of columns that can fill them, the best first."""
+_LOOKS: Mapping[str, Callable[[str], object]] = {
+    "class": re.compile(r"\d\d?\W{0,2}[^\W\d]{1,2}\W?").fullmatch,
+    "date": lambda text: words.days_in(text) or words.SLASHED_DAY.fullmatch(text),
+}
+"""Fields whose cells have a shape of their own."""
 
 
-@dataclass(slots=True, kw_only=True)
-class Column:
-    """A column of a table, below a header."""
-
-    place: int
-    header: tuple[str, ...]
-    """The texts of the header, from the top line down."""
-    field: str = ""
-    """The field that the cells contain: a field of a record, or a part of a name; "" if the column is left
-    out."""
-    says: dict[str, str] = dataclasses.field(default_factory=dict)
-    """Facts about the marks that the header states: subject, term, school year."""
-    why: str = ""
-    """Why the column is left out."""
-    asks: Literal["", "final", "subject"] = ""
-    """The question that a person must answer: are these the final marks, or which subject are they for?"""
-    word: str = ""
-    """The word of the header that may be a subject."""
-
-    @property
-    def title(self) -> str:
-        """The header as a single text."""
-        return " / ".join(self.header)
-
-    def take_marks(self, asks: Literal["", "final", "subject"] = "", word: str = "") -> None:
-        """Import this column's cells as marks. ``asks`` and ``word`` state a question to answer first."""
-        self.field, self.asks, self.word = VALUE, asks, word
-
-    def take_as(self, field: str) -> None:
-        """Import this column's cells as the values of a field."""
-        self.field, self.why = field, ""
-
-    def leave_out(self, why: str) -> None:
-        """Exclude the column from the import, for the reason ``why``."""
-        self.field, self.asks, self.why = "", "", why
+def kind_named(text: str) -> str:
+    """Return the kind of achievement that a cell names by its code or its title; "" if it names none."""
+    for kind in ACHIEVEMENTS:
+        titles = (in_language(spoken_texts()["title"][kind], language) for language in LANGUAGES)
+        if plain(text) in map(plain, (kind, *titles)):
+            return kind
+    return ""
 
 
-class _Candidate(NamedTuple):
-    """A column that may have final marks; ``rest`` holds the unknown words of its header."""
+class ColumnFinder:
+    """Finds what the columns of a table contain, and then what they mean for a kind of records."""
 
-    column: Column
-    rest: str
-    is_final: bool
-    fits_scale: bool = True
-    """False if only the header says that the column has marks: too many cells fit no grading scale."""
+    def __init__(self, grid: Grid, lines: Lines, school: SchoolData, dialogue: Dialogue) -> None:
+        """Read the headers and cells of all columns with values."""
+        self._grid, self._lines, self._school, self._dialogue = grid, lines, school, dialogue
+        self._scales = Scales(school.kinds[MARKS])
+        headers = self._headers()
+        self._columns = [
+            Column(place=place, header=headers[place], texts=self._texts_of(place)) for place in grid.columns
+        ]
+        self._contents = {column.place: self._content_of(column) for column in self._columns}
+        """For each column a key of `words.COLUMNS`, "kind", "bare_result", or ""."""
 
-    @property
-    def subject(self) -> str:
-        """The subject that the header names, or ""."""
-        return self.column.says.get("subject_title", "")
+    def likely_kinds(self, titles: str, facts: Collection[str]) -> list[str]:
+        """Return the kinds that the table may have; a person is asked unless there is exactly one.
 
-    @property
-    def term(self) -> str:
-        """The term that the header names, or ""."""
-        return self.column.says.get("term", "")
-
-    @property
-    def fact(self) -> tuple[str, str, str]:
-        """Subject, term and school year of the column's marks. Only one column may have all three."""
-        return self.subject, self.term, self.column.says.get("school_year", "")
-
-
-@dataclass(kw_only=True)
-class ColumnReader:
-    """Finds out which fields the columns below a header contain."""
-
-    grid: Grid
-    lines: Lines
-    block: Block
-    pupils: PupilFinder
-    subjects: Subjects
-    scales: Scales
-    used_scales: frozenset[str]
-    said: Mapping[int, Mapping[str, str]]
-    """Answers of a person, by the place of the column. ``column`` is a field, `VALUE` or `NOTHING`. Other
-    keys are the subject, term and school year of the marks."""
-
-    _texts: dict[int, Counter[str]] = dataclasses.field(default_factory=dict, repr=False)
-
-    @cached_property
-    def columns(self) -> list[Column]:
-        """The columns from left to right, each with its field or the reason to leave it out."""
-        columns = [Column(place=place, header=header) for place, header in enumerate(self._headers())]
-        for place, name in zip(self.lines.names, _name_fields(self.lines.names), strict=True):
-            called_field = field_called(columns[place].title)
-            columns[place].field = (
-                called_field if called_field in NAME_FIELDS and len(self.lines.names) > 1 else name
-            )
-        if self.lines.ids is not None:
-            columns[self.lines.ids].field = "local_id"
-        if self.lines.subject_column is not None:
-            columns[self.lines.subject_column].field = "subject_title"
-        for column in columns:
-            answer = self.chosen_field(column)
-            if answer == NOTHING:
-                column.field, column.why = "", LEFT_OUT
-            elif answer == VALUE:
-                column.field = ""
-            elif answer:
-                column.field = answer
-            elif not column.field:
-                self._classify(column)
-        return columns
-
-    def chosen_field(self, column: Column) -> str:
-        """Return the field that a person has chosen for a column, or ""."""
-        return self.said.get(column.place, {}).get("column", "")
-
-    def texts(self, column: Column) -> Counter[str]:
-        """Return the different texts of a column, with the number of cells for each text."""
-        if column.place not in self._texts:
-            rows, place = self.grid.rows, column.place
-            texts = self._texts[place] = Counter([rows[number][place] for number in self.block.rows])
-            del texts[""]
-        return self._texts[column.place]
-
-    def _headers(self) -> list[tuple[str, ...]]:
-        """Return for each column the texts of its header lines, from top to bottom and without repetitions.
-
-        If the file has lost the merged cells, a header text also applies to the empty cells to the right.
+        ``titles`` is the text above the table, and ``facts`` are the fields that it states.
         """
-        lines = [list(self.grid.filled[number]) for number in self.block.header]
-        if not self.grid.merged.intersection(self.block.header):
-            for line, below in pairwise(lines):
-                last = ""
-                for place, text in enumerate(line):
-                    last = text or last
-                    if not text and below[place] and place not in self.lines.names:
-                        line[place] = last
-        places = range(self.grid.width)
-        return [tuple(dict.fromkeys(line[place] for line in lines if line[place])) for place in places]
+        said = [self._said(column) for column in self._columns]
+        found = {*self._contents.values(), *said}
+        if not self._lines.who:
+            return []
+        if VALUE in said or self._dialogue.answer("marks", *self._grid.about):
+            return [MARKS]
+        marks = [column for column in self._columns if self._may_have_marks(column)]
+        has_terms = "term" in found or any(words.terms_in(column.title) for column in marks)
+        is_course = "programme" in found and found & {"hours", "last_day"}
+        is_protocol = "place" in found and words.EVENT.search(titles)
+        if found & {"kind", "bare_result"} or is_protocol or is_course:
+            named = (kind_named(text) for column in self._containing("kind") for text in column.texts)
+            return list(dict.fromkeys(named)) or [AWARDS]
+        if not has_terms and found & {"title", "award"} and not any(self._subject_of(mark) for mark in marks):
+            return [AWARDS]
+        if "place" in found and marks and not has_terms and not any(map(self._subject_of, marks)):
+            return [AWARDS, MARKS]
+        if len(found & set(DAYS)) > 1 and not any(self._is_clear(column) for column in marks):
+            headers = " ".join(column.title for column in self._columns)
+            return [] if words.LESSONS.search(f"{headers} {titles}") else [ATTENDANCE]
+        has_class = bool(found & {"class", "class_level"}) or "class" in facts
+        names = (self._lines.name_in(self._grid, row) for row in self._lines.rows)
+        is_known = "name" in facts or any(map(self._school.pupils.called, names))
+        if marks:
+            is_stranger_list = has_class and not is_known and "local_id" not in found
+            is_unclear = not any(map(self._is_clear, marks)) and not is_known
+            return [MARKS, CLASS_LIST] if is_stranger_list or is_unclear else [MARKS]
+        has_scores = any(self._why_no_marks(column) in (SINGLE_DAY, _NOT_FINAL) for column in self._scored())
+        return [CLASS_LIST] if has_class and not has_scores else []
 
-    # What the cells of a column contain
-
-    def _classify(self, column: Column) -> None:
-        """Set the field of a column from its header and cells, or the reason why the column is left out."""
-        texts, header = self.texts(column), plain(column.title)
-        if not texts:
-            column.why = Sentence("empty")
-        elif header in _COUNTERS or (not header and _counts_rows(texts)):
-            column.why = COUNTER
-        elif words.PERSONAL.search(header) and not self.subjects.find(header)[0]:
-            column.why = PERSONAL
-        elif self._is_about_day(column):
-            column.why = SINGLE_DAY
+    def columns(self, kind: str, facts: Collection[str]) -> list[Column]:
+        """Return the columns with their meanings for a kind. ``facts`` are fields that have another
+        source."""
+        meanings = meanings_of(self._school.kinds[kind])
+        for column in self._columns:
+            answer = self._said(column)
+            if answer and answer not in (*meanings, NOTHING):
+                about = self._grid.about_column(column.place)
+                self._dialogue.refuse("column", [about], Sentence("these records have no such field"))
+            elif answer == NOTHING:
+                column.leave_out(LEFT_OUT)
+            else:
+                column.take(self._lines.who.get(column.place) or answer)
+        if kind in ACHIEVEMENTS:
+            self._choose_sources(facts)
+        for column in self._open():
+            content = self._contents[column.place]
+            is_repeated = content != SUBJECT and any(other.meaning == content for other in self._columns)
+            is_mark = kind == MARKS and self._may_have_marks(column)
+            if content in meanings and not is_repeated and not is_mark and content not in NAME_FIELDS:
+                column.take(content)
+        if kind == MARKS:
+            self._choose_marks(SUBJECT in facts or bool(self._having(SUBJECT)))
         else:
-            column.field = self._field_of(texts, header)
-            if not column.field and _counts_rows(texts) and not _names_marks(header):
-                column.why = COUNTER
-            elif not column.field and not header and not any(look_of_mark(text) == "mark" for text in texts):
-                column.why = NO_HEADER
+            self._ask_about_similar(kind, facts)
+        self._choose_filters(kind)
+        for column in self._open():
+            column.leave_out(
+                self._why_unread(column) or (kind == MARKS and self._why_no_marks(column)) or _UNUSED
+            )
+        return self._columns
 
-    def _is_about_day(self, column: Column) -> bool:
-        """Return whether the header names a day or a month, and no term."""
-        if any(map(words.terms_in, (" ".join(column.header), *column.header))):
-            return False
-        return any(
-            words.MONTH.fullmatch(plain(text)) or words.days_in(text) or words.SINGLE_DAY.fullmatch(text)
-            for text in column.header
-        )
+    def without_meanings(self, why: str) -> list[Column]:
+        """Return the columns of a table that is left out for the reason ``why``, or else waits as a whole."""
+        for column in self._columns:
+            said = self._said(column)
+            if why or said == NOTHING:
+                column.leave_out(why or LEFT_OUT)
+            elif meaning := self._lines.who.get(column.place) or said:
+                column.take(meaning)
+            else:
+                column.wait()
+        return self._columns
 
-    def _field_of(self, texts: Counter[str], header: str) -> str:
-        """Return the field that the cells of a column contain; "" for marks and for unknown columns."""
-        called, size = field_called(header), texts.total()
+    def _said(self, column: Column) -> str:
+        return self._dialogue.answer("column", self._grid.about_column(column.place))
+
+    def _open(self) -> list[Column]:
+        return [column for column in self._columns if column.is_open]
+
+    def _having(self, meaning: str) -> list[Column]:
+        return [column for column in self._columns if column.meaning == meaning]
+
+    def _containing(self, content: str) -> list[Column]:
+        return [column for column in self._open() if self._contents[column.place] == content]
+
+    def _ask(self, column: Column, choices: Iterable[str]) -> None:
+        """Ask what a column has, unless a person has answered this for all such columns."""
+        answer = self._dialogue.answer("column", *self._grid.about)
+        if answer == NOTHING:
+            column.leave_out(LEFT_OUT)
+        elif answer in choices:
+            column.take(answer)
+        else:
+            column.wait()
+            self._dialogue.ask("column", self._grid.about_column(column.place), column.title, choices)
+
+    # What a column contains
+
+    def _texts_of(self, place: int) -> Counter[str]:
+        seen = self._grid.seen
+        texts = Counter([seen[row].get(place, "") for row in self._lines.rows])
+        del texts[""]
+        return texts
+
+    def _headers(self) -> dict[int, tuple[str, ...]]:
+        """Return the texts above each column, from top to bottom and without repetitions.
+
+        If the file has lost its merged cells, a text also applies to the empty cells to its right.
+        """
+        grid = self._grid
+        lines = [dict(grid.seen[row]) for row in self._lines.header]
+        for line, below in () if grid.sheet.merged.keys() & self._lines.header else pairwise(lines):
+            last = ""
+            for place in grid.columns:
+                last = "" if place in self._lines.who else line.get(place, last)
+                if place in below and last:
+                    line[place] = last
+        return {at: tuple(dict.fromkeys(line[at] for line in lines if at in line)) for at in grid.columns}
+
+    def _why_unread(self, column: Column) -> str:
+        """Return why a column is left out of any kind of list; else ""."""
+        texts, title = column.texts, column.title
+        if column.place in self._grid.sheet.hidden_columns:
+            return HIDDEN
+        if any(self._grid.oddity(row, column.place) == "struck" for row in self._lines.header):
+            return STRUCK
+        if not texts:
+            return Sentence("empty")
+        is_counting = len(texts) > 1 and [*texts] == [str(number + 1) for number in range(len(texts))]
+        if plain(title) in _COUNTERS or (is_counting and column.place < min(self._lines.who, default=0)):
+            return "" if field_called(title) else Sentence("row numbers")
+        is_personal = words.PERSONAL.search(title) and not (field_called(title) or self._subject_of(column))
+        return Sentence("personal data, not imported") if is_personal else ""
+
+    def _content_of(self, column: Column) -> str:
+        """Return what a column contains, by its whole header or else by its cells."""
+        if column.place in self._lines.who:
+            return self._lines.who[column.place]
+        if self._why_unread(column) or self._said(column):
+            return ""
+        called = field_called(column.title) or field_called(column.header[-1] if column.header else "")
 
         def most(fits: Callable[[str], object]) -> bool:
-            """Return whether most cells of the column pass the test ``fits``."""
-            return sum(count for text, count in texts.items() if fits(text)) >= _MOST * size
+            size, misfits = column.texts.total(), 0
+            for text, count in column.texts.items():
+                misfits += 0 if fits(text) else count
+                if misfits > (1 - _MOST) * size:
+                    return False
+            return True
 
-        if called == "result_type" and most(lambda text: words.meaning_of(called, text)):
-            return called
+        if called not in ("title", "category", "place") and not self._subject_of(column):
+            if most(kind_named):
+                return "kind"
+            if most(_is_bare_result):
+                return "bare_result"
         if most(lambda text: len(words.terms_in(text)) == 1 and not words.unknown_in(plain(text))):
-            return "term"
-        if most(words.years_in):
+            return called if called == "result_type" or most(mark_of) else "term"
+        if called == "term" and (len(column.texts) > _STATES_MAX or words.terms_in(column.title)):
+            return ""
+        if most(words.days_in) and called in ("term", "school_year", "hours"):
+            return "last_day"
+        if called in ("title", "programme", "award", "event", SUBJECT):
+            is_short = all(len(text) <= len("Miss") for text in column.texts)
+            is_salutation = is_short and plain(column.title) == "title"
+            return called if most(words.has_words) and not is_salutation else ""
+        if called:
+            return called
+        if most(lambda text: words.years_in(text) and not words.days_in(text)):
             return "school_year"
-        if most(words.days_in) and not words.NO_FINAL.search(header):
-            return "date"
-        if called == "date" and most(_DIGIT.search) and not words.NO_FINAL.search(header):
-            return called  # a person says which days are meant
-        if called == "class" and words.OTHER_CLASS.search(header):
-            return ""
-        if called == "class" and most(_is_short):
+        if most(lambda text: loose(text) in self._school.pupils.classes and not mark_of(text)):
             return "class"
-        if most(lambda text: loose(text) in self.pupils.classes and not text.isdecimal()):
-            return "class"  # a number alone may be a mark: a small school has one class 5
-        if called in ("class_level", "letter") and most(_is_short):
-            return called
-        if self.subjects.find(header)[0] and most(lambda text: look_of_mark(text) != "text"):
-            return ""
-        if most(
-            lambda text: self.subjects.find(text)[0] and not words.unknown_in(self.subjects.find(text)[1])
-        ):
-            return "subject_title"
-        if called == "subject_title" and most(lambda text: not text[0].isdecimal()):
-            return called
-        says_marks = words.terms_in(header) or words.MARK.search(header) or words.FINAL.search(header)
-        if called in ("term", "school_year") and not says_marks and len(texts) <= WORDS_MAX:
-            return called
-        return "" if called in _BY_CELLS or says_marks else called
+        return SUBJECT if most(lambda text: self._school.subjects.find(text) not in ("", NOTHING)) else ""
+
+    # Lists without marks
+
+    def _choose_sources(self, facts: Collection[str]) -> None:
+        """Give each field of an achievement the best of the columns that can fill it."""
+        for name, sources in _SOURCES.items():
+            found = [column for source in sources for column in self._containing(source)]
+            if name == "title":  # a subject is only the title of a course
+                is_course = bool(self._containing("hours"))
+                is_answered = self._dialogue.answers.keys() & {(name, about) for about in self._grid.about}
+                found = [
+                    column
+                    for column in found
+                    if self._contents[column.place] == name
+                    or (not is_answered and (is_course or self._contents[column.place] != SUBJECT))
+                ]
+            if name == "result":  # bare numbers may be points, places or marks
+                numbers = [column for column in found if self._contents[column.place] == name]
+                found = [column for column in found if column not in numbers or _has_words(column)]
+            if found and not self._having(name):
+                found[0].take(name)
+        for column in self._containing("result"):
+            self._contents[column.place] = ""
+
+    def _ask_about_similar(self, kind: str, facts: Collection[str]) -> None:
+        """Ask about columns whose cells or words suggest a field that the records need and lack."""
+        needed = {CLASS_LIST: ("class", "local_id"), ATTENDANCE: (*DAYS, "days_possible")}.get(
+            kind, ("title", "result", "date")
+        )
+        for name in needed:
+            if name in facts or self._having(name) or (name == "class" and self._having("class_level")):
+                continue
+            sources = {*_SOURCES.get(name, (name,)), *(("status",) if name == "result" else ())} - {SUBJECT}
+            for column in self._open():
+                is_alike = name in _LOOKS and all(map(_LOOKS[name], column.texts))
+                if (is_alike or sources & {*words.fields_in(column.title)}) and not self._why_unread(column):
+                    self._ask(column, [name])
+
+    def _choose_filters(self, kind: str) -> None:
+        """Choose the columns whose values say which rows count: a status, a role, or the sort of a mark."""
+        sorting = [
+            column
+            for column in self._open()
+            if 0 < len(column.texts) <= _STATES_MAX and _has_words(column) and not self._why_unread(column)
+        ]
+        for column in sorting:
+            is_role = any(field_called(text) == "name" for text in column.texts) and len(column.texts) > 1
+            is_status = "status" in words.fields_in(column.title) and (kind == MARKS or len(column.texts) > 1)
+            if is_status or (is_role and kind == CLASS_LIST):
+                column.take(ROWS)
+        if kind == MARKS and self._having(VALUE):
+            key = [column for column in self._columns if column.meaning not in ("", VALUE)]
+            facts = self._count_different(key)
+            best = max(sorting, key=lambda column: self._count_different([*key, column]), default=None)
+            if (
+                best
+                and SUBJECT not in self._lines.who.values()
+                and 0.9 * self._count_different([*key, best]) > facts
+            ):
+                best.take(ROWS)
+
+    def _count_different(self, columns: Sequence[Column]) -> int:
+        """Return the number of rows with a mark that differ in these columns."""
+        places, marks = [column.place for column in columns], {mark.place for mark in self._having(VALUE)}
+        rows = (self._grid.seen[row] for row in self._lines.rows)
+        return len({tuple(map(cells.get, places)) for cells in rows if not marks.isdisjoint(cells)})
 
     # Marks
 
-    def find_marks(self) -> None:
-        """Choose the columns with final marks, and read subject, term and year from their headers."""
-        candidates = [candidate for column in self.columns if (candidate := self._as_candidate(column))]
-        candidates = _without_raw_scores(candidates)
-        if any("task" in self.lines.above[number] for number in self.block.rows):
-            _leave_out(candidates, SINGLE_TASK)
+    def _own_header(self, column: Column) -> str:
+        """Return the header without the name of a teacher. "English Language" only looks like a name."""
+        subjects = self._school.subjects
+        lines = (re.sub(r"\((\S+ (?:\w\. ?){1,2})\)", "", line) for line in column.header)
+        return " / ".join(
+            line for line in lines if not (is_name(line) and "." in line) or subjects.find(line)
+        )
+
+    def _subject_of(self, column: Column) -> str:
+        said = self._dialogue.answer(SUBJECT, self._grid.about_column(column.place))
+        return said or self._school.subjects.find(self._own_header(column))
+
+    def _is_clear(self, column: Column) -> bool:
+        """Return whether every word in the header of a column of marks is known."""
+        header = self._own_header(column)
+        is_known = bool(header) and not words.has_words(words.unknown_in(plain(header)))
+        return bool(self._subject_of(column)) or (is_known and words.has_words(header))
+
+    def _scored(self) -> list[Column]:
+        """Return the columns without a known content whose cells look like marks."""
+        return [
+            column
+            for column in self._columns
+            if not self._contents[column.place] and not self._why_unread(column) and _has_marks(column)
+        ]
+
+    def _why_no_marks(self, column: Column) -> str:
+        """Return why a column has no final marks; "" if it may have them."""
+        header, texts = column.header, column.texts
+        if self._subject_of(column):
+            return LEFT_OUT if self._subject_of(column) == NOTHING else ""
+        is_day = any(
+            words.MONTH.pattern.fullmatch(re.sub(r" 20\d\d$", "", plain(line)))
+            or words.days_in(line)
+            or words.SINGLE_DAY.fullmatch(line)
+            for line in header
+        )
+        if is_day and not _terms_of(column):
+            return SINGLE_DAY
+        if words.NO_FINAL.search(column.title):
+            return _NOT_FINAL
+        if len(texts) == 1 and texts.total() > 4 and re.fullmatch("[1-6]0|100", next(iter(texts))):
+            return Sentence("the highest possible mark")
+        is_named = self._is_clear(column) and bool(words.MARK.search(column.title) or _terms_of(column))
+        is_own = all(map(self._school.own_mark, texts))
+        return "" if is_named or is_own or _has_marks(column) else Sentence("no marks")
+
+    def _may_have_marks(self, column: Column) -> bool:
+        if self._said(column) or self._why_unread(column) or self._why_no_marks(column):
+            return False
+        content = self._contents[column.place]
+        is_level = content == "class_level" and len(column.texts) > 1 and plain(column.title) == "grades"
+        return content in ("", "result") or is_level
+
+    def _choose_marks(self, has_subject: bool) -> None:
+        """Choose the columns with final marks. ``has_subject`` is set if a title or a column names it."""
+        answer = self._dialogue.answer("marks", *self._grid.about)
+        listed = [column for column in self._open() if column.place in numbers_of(answer)]
+        if answer and not listed and not self._having(VALUE):
+            self._dialogue.refuse("marks", self._grid.about, Sentence("this table has no values there"))
+        for column in listed:
+            column.take(VALUE)
+        chosen = self._having(VALUE)
+        found = [column for column in self._open() if self._may_have_marks(column)]
+        for column in (*chosen, *found):
+            column.facts.update(self._header_facts(column))
+        if answer:
+            _leave_out(found, LEFT_OUT)
             return
-        has_subject = any(column.field == "subject_title" for column in self.columns) or all(
-            "subject_title" in self.lines.above[number] for number in self.block.rows
-        )
-        confirmed = [candidate for candidate in candidates if self.chosen_field(candidate.column) == VALUE]
-        open_candidates = [candidate for candidate in candidates if candidate not in confirmed]
-        if not any(candidate.subject for candidate in candidates) and (
-            has_subject or any(mark.is_final or (mark.term and not mark.rest) for mark in candidates)
-        ):
-            self._find_final(open_candidates)
-        else:
-            self._find_subjects(open_candidates)
-        for candidate in confirmed:
-            candidate.column.take_marks()
-        _leave_out(
-            (rival for rival in open_candidates if confirmed and rival.column.asks == "final"), SINGLE_TASK
-        )
-
-    def _as_candidate(self, column: Column) -> _Candidate | None:
-        """Return the column with the subject and term in its header if it may have final marks, else None."""
-        answers = self.said.get(column.place, {})
-        is_said = answers.get("column") == VALUE
-        if column.field or (column.why and not is_said):
-            return None
-        if not column.header and self.block.header and not answers:
-            column.why = NO_HEADER
-            return None
-        texts = self.texts(column)
-        marks = Counter({text: count for text, count in texts.items() if mark_of(text)})
-        other_texts = sum(count for text, count in texts.items() if look_of_mark(text) == "text")
-        # "English Language" looks like the name of a teacher, but is a subject.
-        lines = [
-            _without_teacher(line)
-            for line in column.header
-            if not is_name(line) or not self.subjects.find(line)[1]
-        ]
-        header = plain(" / ".join(lines))
-        subject, rest = self.subjects.find(header)
-        terms = frozenset().union(*map(words.terms_in, (" ".join(column.header), *column.header)))
-        years = words.years_in(header)
-        header_facts = {
-            "subject_title": subject,
-            "term": _single_value(terms),
-            "school_year": _single_value(years),
-        }
-        column.says = {
-            name: value for name, value in (header_facts | {**answers}).items() if value and name != "column"
-        }
-        if named_by_hand := answers.get("subject_title"):
-            subject, rest = named_by_hand, ""
-        if is_said:
-            return _Candidate(column, "", True)
-        is_named, is_mostly_text = _names_marks(rest), marks.total() < _MARKS * (marks.total() + other_texts)
-        fits_scale = not is_mostly_text and bool(self.scales.possible(marks))
-        if not marks or (is_mostly_text and not is_named):
-            column.why = NO_MARKS
-        elif subject == NOTHING:
-            column.why = LEFT_OUT
-        elif words.NO_FINAL.search(rest):
-            column.why = NOT_FINAL
-        elif len(marks) == 1 and marks.total() > WORDS_MAX / 3 and next(iter(marks)) in _OF_ALL:
-            column.why = HIGHEST
-        elif not (fits_scale or is_named):
-            column.why = NO_MARKS
-        else:
-            return _Candidate(column, words.unknown_in(rest), bool(words.FINAL.search(rest)), fits_scale)
-        return None
-
-    def _find_final(self, found: Sequence[_Candidate]) -> None:
-        """In a table of a single subject, import only the columns that name a term or are called final."""
-        ways: tuple[Callable[[_Candidate], object], ...] = (
-            lambda candidate: candidate.term and not candidate.rest,
-            lambda candidate: candidate.is_final and not candidate.rest,
-            lambda candidate: candidate.is_final,
-            lambda candidate: candidate.column.header and not candidate.rest,
-            lambda candidate: True,
-        )
-        sure = next((taken for way in ways if (taken := list(filter(way, found)))), [])
-        others = [candidate for candidate in found if candidate not in sure]
-        yearly = [candidate for candidate in sure if candidate.term == "year"]
-        finals = [final for final in others if final.is_final and not final.rest and not final.term]
-        if (
-            yearly and finals and len(sure) > 1
-        ):  # marks before and after an exam: a person decides which mark is valid
-            for candidate in (*yearly, *finals):
-                candidate.column.says["term"] = "year"
-            sure += finals
-            others = [candidate for candidate in others if candidate not in finals]
-        self._import_as_marks(sure)
-        _leave_out(others, SINGLE_TASK)
-
-    def _import_as_marks(self, found: Sequence[_Candidate]) -> None:
-        """Import the columns as marks. Ask if two share subject and term, or a header is not understood."""
-        subjects = [column.place for column in self.columns if column.field == "subject_title"]
-        facts = [
-            (*candidate.fact, _place_if_after_subject(candidate.column.place, subjects))
-            for candidate in found
-        ]
-        count = Counter(facts)
-        for candidate, fact in zip(found, facts, strict=True):
-            is_alone = count[fact] == 1 or self._is_for_subgroup(candidate, found)
-            is_clear = is_alone and candidate.column.header and not candidate.rest
-            candidate.column.take_marks("" if is_clear else "final")
-
-    def _is_for_subgroup(self, candidate: _Candidate, found: Iterable[_Candidate]) -> bool:
-        """Return whether a column has the marks of a part of the class.
-
-        This is so if no pupil also has a mark in another column for the same subject and term.
-        """
-        rows, place = self.grid.rows, candidate.column.place
-        rivals = [rival.column.place for rival in found if rival.fact == candidate.fact]
-        return bool(candidate.subject) and not any(
-            rows[number][place] and rows[number][rival]
-            for number in self.block.rows
-            for rival in rivals
-            if rival != place
-        )
-
-    def _find_subjects(self, found: Sequence[_Candidate]) -> None:
-        """Choose a column of marks for each subject. Ask a person about a header without a known subject."""
-        clear = [candidate for candidate in found if candidate.subject and not candidate.rest]
-        self._take_subjects(clear)
-        known_facts = {candidate.fact[:2] for candidate in clear}
-        for candidate in found:
-            column = candidate.column
-            if candidate in clear:
+        clear = [column for column in found if self._is_clear(column)]
+        by_subject = any(SUBJECT in column.facts for column in (*chosen, *found))
+        is_bulk = self._dialogue.answer("column", *self._grid.about)
+        if len(found) - len(clear) > _ASKED_MAX and not (by_subject or chosen or is_bulk):
+            for column in found:
+                column.wait()
+            self._dialogue.ask("marks", self._grid.about[0], self._grid.sheet.name)
+            return
+        termed = [column for column in clear if "term" in column.facts or words.FINAL.search(column.title)]
+        if termed and not by_subject:
+            _leave_out((column for column in clear if column not in termed), _NOT_FINAL)
+        for column in found:
+            if not column.is_open:
                 continue
-            if candidate.subject and candidate.fact[:2] in known_facts:
-                column.leave_out(Sentence("beside the marks of {subject}", candidate.subject))
-            elif candidate.subject:
-                column.take_marks("final")
+            if column in clear and (SUBJECT in column.facts or not by_subject or has_subject):
+                self._take_or_ask(column, [other for other in (*chosen, *clear) if not other.why], chosen)
+            elif column in clear:
+                column.leave_out(_NOT_FINAL)  # a total of all subjects
             elif (
-                not clear and not candidate.rest and column.header
-            ):  # one question asks for the subject of the whole file
-                column.take_marks("final" if len(found) > 1 else "")
-            elif self.scales.likely(self.texts(column)):
-                column.take_marks("subject", _unknown_header_line(candidate))
+                has_subject and not by_subject and (termed or chosen) and not words.FINAL.search(column.title)
+            ):
+                column.leave_out(Sentence("marks of single tasks"))
+            elif column.header and not has_subject and (by_subject or not (clear or chosen)):
+                self._ask_for_subject(column)
             else:
-                column.leave_out(NO_MARKS)
+                self._ask(column, [VALUE])
+        if not self._having(VALUE) and not any(column.is_asked for column in found):
+            self._dialogue.ask("marks", self._grid.about[0], self._grid.sheet.name)
 
-    def _take_subjects(self, found: Sequence[_Candidate]) -> None:
-        """Import as marks the columns whose header names a subject.
+    def _ask_for_subject(self, column: Column) -> None:
+        """Ask which subject the unknown line of a header means, so that the answer holds in later files
+        too."""
+        unknown = [line for line in column.header if words.unknown_in(plain(line))]
+        word = unknown[0] if len(unknown) == 1 else column.title
+        if self._dialogue.answer("column", *self._grid.about) or self._school.subjects.find(word):
+            self._ask(column, [VALUE])
+        else:
+            column.wait()
+            self._dialogue.ask(SUBJECT, plain(word), word)
 
-        Of two columns for the same subject and term, choose the column with marks in a scale that the school
-        uses.
+    def _header_facts(self, column: Column) -> dict[str, str]:
+        years = words.years_in(column.title)
+        found = {SUBJECT: {self._subject_of(column)}, "term": _terms_of(column), "school_year": years}
+        return {
+            name: value for name, values in found.items() if len(values) == 1 for value in values if value
+        }
+
+    def _take_or_ask(self, column: Column, others: Sequence[Column], chosen: Sequence[Column]) -> None:
+        """Take a column with a known header, unless another column may have a pupil's mark for the same
+        fact."""
+        rivals = [other for other in others if other is not column and self._are_rivals(column, other)]
+        fitting = [rival for rival in (column, *rivals) if self._is_in_used_scale(rival)]
+        fitting = fitting or [rival for rival in (column, *rivals) if _has_marks(rival)]
+        if any(rival in chosen for rival in rivals) or (len(fitting) == 1 and fitting[0] is not column):
+            column.leave_out(Sentence("another column has these marks"))
+        elif rivals and len(fitting) != 1:
+            self._ask(column, [VALUE])
+        else:
+            column.take(VALUE)
+
+    def _are_rivals(self, column: Column, other: Column) -> bool:
+        """Return whether a pupil has marks in both columns, and nothing says that they are two facts.
+
+        A final mark without a term may be the year's mark after an examination.
         """
-        for candidate in found:
-            rivals = [rival for rival in found if rival.fact == candidate.fact]
-            if len(rivals) == 1 or self._is_for_subgroup(candidate, found):
-                candidate.column.take_marks()
-                continue
-            in_own_scale = [rival for rival in rivals if self._is_in_own_scale(rival.column)]
-            if len(in_own_scale) != 1:
-                candidate.column.take_marks("final")
-            elif candidate is in_own_scale[0]:
-                candidate.column.take_marks()
-            else:
-                candidate.column.leave_out(Sentence("beside the marks of {subject}", candidate.subject))
+        subjects = [subject.place for subject in self._having(SUBJECT)]
+        left, right = sorted((column.place, other.place))
+        if len(subjects) > 1 and any(left < place < right for place in subjects):
+            return False
+        one, two = ({"term": "year"} | own.facts for own in (column, other))
+        rows = (self._grid.sheet.rows[row] for row in self._lines.rows)
+        return one == two and any(left in cells and right in cells for cells in rows)
 
-    def _is_in_own_scale(self, column: Column) -> bool:
-        """Return whether the marks of a column are in a scale that the school uses."""
-        return not self.used_scales.isdisjoint(self.scales.likely(self.texts(column)))
+    def _is_in_used_scale(self, column: Column) -> bool:
+        if scale := self._dialogue.answer("scale", *self._grid.about_sheet):
+            return scale in self._scales.possible(column.texts)
+        return not self._school.scales.isdisjoint(self._scales.likely(column.texts))
 
 
-def _name_fields(places: Sequence[int]) -> Sequence[str]:
-    """Return the fields for the columns with names: the full name, or the parts of a name."""
-    return ("name",) if len(places) == 1 else NAME_PARTS[: len(places)]
+def _terms_of(column: Column) -> frozenset[str]:
+    return frozenset[str]().union(*map(words.terms_in, (" ".join(column.header), *column.header)))
 
 
-def _counts_rows(texts: Counter[str]) -> bool:
-    """Return whether the cells are 1, 2, 3 and so on, each equally often. Marks do not look like this."""
-    is_even = len(texts) > 1 and len(set(texts.values())) == 1
-    return is_even and [*texts] == [str(number) for number in range(1, len(texts) + 1)]
+def _has_words(column: Column) -> bool:
+    return any(re.search(r"[^\W\d_]{3}", text) for text in column.texts)
 
 
-def _names_marks(header: str) -> bool:
-    """Return whether a `plain` header says that the column has marks, and has no unknown word."""
-    return bool(words.MARK.search(header)) and not words.unknown_in(header)
+def _has_marks(column: Column) -> bool:
+    """Return whether at least a third of the cells are marks, of those that are no sign for a missing
+    mark."""
+    looks = Counter[str]()
+    for text, count in column.texts.items():
+        looks[look_of_mark(text)] += count
+    return 0 < 3 * looks["mark"] >= looks["mark"] + looks["text"]
 
 
-def _without_raw_scores(found: Sequence[_Candidate]) -> list[_Candidate]:
-    """Leave out each column that fits no scale, if a column that fits a scale can have the same marks."""
-    scores = [
-        candidate
-        for candidate in found
-        if not candidate.fits_scale
-        and any(
-            rival.fits_scale
-            and rival.subject in ("", candidate.subject)
-            and rival.term in ("", candidate.term)
-            for rival in found
-        )
-    ]
-    _leave_out(scores, NO_MARKS)
-    return [candidate for candidate in found if candidate not in scores]
+def _is_bare_result(text: str) -> bool:
+    """Return whether a text is a result and nothing else: ``Диплом II степени``, but no title of an award."""
+    rest = words.BESIDE_RESULT.without(words.RESULT.without(plain(text)))
+    return bool(words.RESULT.search(text)) and not words.has_words(rest)
 
 
-def _is_short(text: str) -> bool:
-    """Return whether a text has at most 12 characters."""
-    return len(text) <= 12
-
-
-def _without_teacher(header: str) -> str:
-    """Return a header without the name of a teacher in brackets."""
-    return re.sub(r"\(([^()]*)\)", lambda found: "" if is_name(found[1]) else found[0], header)
-
-
-def _single_value(values: Iterable[str]) -> str:
-    """Return the only item of ``values``; "" if there are none or several."""
-    values = list(values)
-    return values[0] if len(values) == 1 else ""
-
-
-def _place_if_after_subject(place: int, subject_places: Sequence[int]) -> int:
-    """Return the column number ``place`` if the table has several columns of subjects and such a column
-    stands directly to the left; else -1."""
-    return place if len(subject_places) > 1 and place - 1 in subject_places else -1
-
-
-def _leave_out(found: Iterable[_Candidate], why: str) -> None:
-    """Exclude the candidates' columns from the import, for the reason ``why``."""
-    for candidate in found:
-        candidate.column.leave_out(why)
-
-
-def _unknown_header_line(candidate: _Candidate) -> str:
-    """Return the first line of a column's header with unknown words; else the whole header."""
-    unknown = set(candidate.rest.split())
-    unknown_lines = [
-        line for line in candidate.column.header if unknown & set(words.unknown_in(plain(line)).split())
-    ]
-    return unknown_lines[0] if unknown_lines else candidate.column.title
+def _leave_out(columns: Iterable[Column], why: str) -> None:
+    for column in columns:
+        column.leave_out(why)

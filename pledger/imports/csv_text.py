@@ -1,6 +1,6 @@
 """Decodes the bytes of a text file and splits CSV text into rows of cells.
 
-A row that cannot be split has a fault, and splitting continues with the next row.
+A quotation mark that is not closed spoils only its own row.
 
 The encoding is UTF-8, UTF-16 (known by the byte order mark), or the encoding of a spreadsheet: windows-1251
 in Russia, windows-1250 and windows-1252 west of Russia. Any bytes can be decoded with a spreadsheet's
@@ -13,15 +13,15 @@ from __future__ import annotations
 import csv
 import io
 import re
-from collections.abc import Iterator, Mapping
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
-from itertools import count
-from types import MappingProxyType
-from typing import NamedTuple
+from itertools import islice
 
 from ledger.sentence import Sentence
-from pledger.drafts.cells import clean
 from pledger.errors import no_list
+from pledger.imports.sheet import Sheet
 
 ENCODINGS = (
     *("utf-8", "utf-16", "windows-1251", "windows-1250", "windows-1252", "koi8-r", "cp866", "mac-cyrillic"),
@@ -30,11 +30,15 @@ ENCODINGS = (
 
 _MARKS = ((b"\xef\xbb\xbf", "utf-8"), (b"\xff\xfe", "utf-16-le"), (b"\xfe\xff", "utf-16-be"))
 _RUSSIAN = "windows-1251"
+_FOREIGN_WORD = re.compile(r"[A-Za-z]*[^\x01-\x7f\xa0][^\x01-@\[-`{-\x7f\xa0]*")
+"""Matches a word with a character outside of ASCII."""
 _ODD = re.compile(
-    r"[^\x01-\x7fА-Яа-яЁё«»–—…№“”„°§\xa0’]|[а-яё][А-ЯЁ]|[»”…–—№][а-яё]|[A-Za-z][А-Яа-яЁё][A-Za-z]"
+    r"[^A-Za-zА-Яа-яЁёІіЇїЄєЎў«»–—…№“”„°§’]|^[а-яё][А-ЯЁ]{2}|[»”…–—№][а-яё]|[A-Za-z]{2}[А-яЁё]|[А-яЁё][a-z]"
 )
-"""Matches text that no Russian text contains: other signs (cp866), пРИВЕТ (koi8-r), —идоров (mac-cyrillic),
-Mьller (accents)."""
+"""Matches words that Russian texts hardly contain: other signs (cp866), пРИВЕТ (koi8-r), —идоров
+(mac-cyrillic), Mьller (accents)."""
+_ODD_MAX = 0.1
+"""Largest share of such words in a Russian text."""
 _WORD = re.compile("[А-Яа-яЁё]+[А-Яа-яЁё ]{0,30}")
 _CENTRAL, _WESTERN = "windows-1250", "windows-1252"
 _OF_CENTRAL = re.compile("[³¹£¯¥Ÿšž]")
@@ -101,7 +105,8 @@ def _decode_strictly(data: bytes, encoding: str, file: str) -> str:
 def _decode_by_guess(data: bytes, start: int, file: str) -> DecodedText:
     """Decode bytes that are not UTF-8 in the Russian, Western or Central European encoding that fits."""
     row, text, encoding, word = _row_of(data, start), data.decode(_RUSSIAN, errors="replace"), _RUSSIAN, _WORD
-    if _ODD.search(text):
+    words = set(_FOREIGN_WORD.findall(text))
+    if sum(_ODD.search(word) is not None for word in words) > _ODD_MAX * len(words):
         text = data.decode(_WESTERN, errors="replace")
         encoding, word = _CENTRAL if _OF_CENTRAL.search(text) else _WESTERN, _ACCENTED
         text = data.decode(encoding, errors="replace")
@@ -130,67 +135,71 @@ def _row_of(data: bytes, at: int) -> int:
     return len(_LINE_END.findall(data, 0, at)) + 1
 
 
-DELIMITERS = (";", ",", "\t")
-COLUMNS_MAX = 200
-"""Most columns in a row. A school journal has a column for each lesson of a year."""
-ROW_CHARS_MAX = 10_000
-"""Most characters in a row. Twenty columns of 40 characters have 800. A much longer row has lost its line
-ends or a quote."""
-
-_QUOTE = Sentence(
-    'a quotation mark is not closed, or text follows it: write "" for each quotation mark in a cell'
-)
-_SEPARATOR_LINE = re.compile(r"sep=([;,\t])(?:\r\n|\n|\r|$)", re.IGNORECASE)
+_DELIMITERS = ";,\t|"
+_SAMPLE_ROWS = 200
+"""Number of rows that are used to find the delimiter."""
+_SEPARATOR_LINE = re.compile(r"sep=([;,\t|])(?:\r\n|\n|\r|$)", re.IGNORECASE)
 """Matches the line ``sep=;`` that some spreadsheets write above the headers and do not show."""
+_AS_TEXT = re.compile(r'="([^"]*)"')
+"""Matches ``="001"``, by which programs keep spreadsheets from dropping the zeros."""
 
 
-class CsvLine(NamedTuple):
-    """A row of a file: number in the spreadsheet, cells, and faults.
+def read_csv(text: str) -> Sheet:
+    """Return the rows of a CSV text, split by the delimiter that fits most of the first rows."""
+    declared = _SEPARATOR_LINE.match(text)
+    lines = io.StringIO(text[declared.end() if declared else 0 :], newline="").readlines()
+    fits = {sign: _fit_of(lines, sign) for sign in (declared[1] if declared else _DELIMITERS)}
+    delimiter = max(fits, key=fits.__getitem__)
+    rows = list(_split(lines, delimiter, fits[delimiter][1]))
+    sheet = Sheet(sizes={row: len(cells) for row, (cells, _) in enumerate(rows, 1)})
+    for row, (cells, is_broken) in enumerate(rows, 1):
+        for column, cell in enumerate(cells, 1):
+            as_text = _AS_TEXT.fullmatch(cell) if cell.startswith("=") else None
+            sheet.put(
+                row, column, as_text[1] if as_text else cell, "quote" if is_broken and '"' in cell else ""
+            )
+    return sheet
 
-    ``fault`` says why the row could not be split. ``faults`` has the faults of single cells by their place,
-    counted from 0: in a workbook, for example, a cell can be a formula.
+
+def _fit_of(lines: Sequence[str], delimiter: str) -> tuple[float, int]:
+    """Return the share of the first rows that have the usual number of cells, and this number.
+
+    Rows with a single cell are never usual.
     """
+    rows = islice(_split(lines, delimiter, 0), _SAMPLE_ROWS)
+    sizes = Counter(len(cells) for cells, _ in rows if any(cells))
+    count, size = max(((count, size) for size, count in sizes.items() if size > 1), default=(0, 0))
+    return count / max(sizes.total(), 1), size
 
-    number: int
-    cells: list[str]
-    fault: str = ""
-    faults: Mapping[int, str] = MappingProxyType({})
 
+def _split(lines: Sequence[str], delimiter: str, usual: int) -> Iterator[tuple[list[str], bool]]:
+    """Yield the cells of each row, and whether a quote in it is wrong. Most rows have ``usual`` cells.
 
-def declared_delimiter(text: str) -> tuple[str, int]:
-    """Return the delimiter that a ``sep=`` line names, and the position where the list begins.
-
-    Without a ``sep=`` line return "" and 0.
+    A quoted cell may have several lines. If it takes in lines that are whole rows, its quote was not closed.
     """
-    match = _SEPARATOR_LINE.match(text)
-    return (match[1], match.end()) if match else ("", 0)
-
-
-def split_text(text: str, delimiter: str, start: int = 0) -> Iterator[CsvLine]:
-    """Yield the rows of a text, beginning at the character ``start``."""
-    lines = io.StringIO(text, newline="")
-    lines.seek(start)
-    reader = csv.reader(lines, delimiter=delimiter, strict=True)
-    cleaned = set[str]()
-    for number in count(1):
-        begin, is_split, fault = lines.tell(), True, ""
+    start = 0
+    while start < len(lines):
+        following = (lines[at] for at in range(start, len(lines)))
+        reader = csv.reader(following, delimiter=delimiter, strict=True)
         try:
             cells = next(reader)
-        except StopIteration:
-            return
+            whole = sum(line.count(delimiter) + 1 >= usual for line in lines[start : start + reader.line_num])
+            is_broken = usual > 1 and whole > 1 and any(_has_row(cell, delimiter, usual) for cell in cells)
         except csv.Error:
-            is_split, fault = False, _QUOTE
-            cells = text[begin : lines.tell()].splitlines()[:1]
-        is_long = lines.tell() - begin > ROW_CHARS_MAX
-        if is_long:
-            fault = Sentence(
-                "a row of more than {count} characters: is a line end or a quote missing?", ROW_CHARS_MAX
-            )
-        elif len(cells) > COLUMNS_MAX:
-            fault = Sentence("more than {count} cells", COLUMNS_MAX)
-        if not cleaned.issuperset(cells):  # thousands of cells repeat a few hundred texts
-            cells = [cell if cell in cleaned else clean(cell) for cell in cells]
-            cleaned.update(cells)
-        yield CsvLine(number, cells, fault)
-        if is_long and not is_split:
-            return  # the reader stopped inside a cell, so the next lines would not be rows
+            is_broken = True
+        yield (_split_alone(lines[start], delimiter, usual) if is_broken else cells), is_broken
+        start += 1 if is_broken else reader.line_num
+
+
+def _has_row(cell: str, delimiter: str, usual: int) -> bool:
+    """Return whether a cell has several lines, and as many delimiters as a row has."""
+    return len(cell.splitlines()) > 1 and cell.count(delimiter) + 1 >= usual
+
+
+def _split_alone(line: str, delimiter: str, usual: int) -> list[str]:
+    """Return the cells of a line with a wrong quote. That quote stays in the text of its cell."""
+    with suppress(csv.Error):
+        cells = next(csv.reader([line], delimiter=delimiter, escapechar="\\", strict=True))
+        if len(cells) == usual:
+            return cells
+    return [re.sub(r'^"(.*)"$', r"\1", cell.strip()) for cell in line.split(delimiter)]

@@ -17,11 +17,15 @@ from pledger.imports.words import NO_MARK, plain
 
 RUSSIAN = "ru5"
 """The only scale whose marks are also written in words."""
+PERCENT = "pt100"
 LETTERS = "letters"
 """The scale of a mark that is a letter. More scales may contain the letter, such as U in GCSE grades."""
-_NUMBER = re.compile(r"[0-9]{1,3}(?:[.,][0-9]+)?")
+_NUMBER = re.compile(r"[0-9]{1,3}(?:[.,][0-9]+)?(?: ?%)?")
 _LETTER = re.compile(r"[a-gu][+-]?|a\*")
-_IN_WORDS = re.compile(r"([2-5])?\W*(?:(отл\w*)|(хор\w*)|(удовл\w*|уд)|(неуд\w*))\W*")
+_IN_WORDS = re.compile(
+    r"([2-5])?\W*(?:(отл(?:ично)?)|(хор(?:ошо)?)|(уд(?:овл(?:етворительно)?)?)"
+    r"|(неуд(?:овл(?:етворительно)?)?))\W*"
+)
 _PASSED = {
     **dict.fromkeys(("зач", "зач.", "зачет", "зачтено", "pass", "passed"), "pass"),
     **dict.fromkeys(("незач", "незач.", "незачет", "не зачтено", "fail", "failed"), "fail"),
@@ -52,8 +56,8 @@ def mark_of(text: str) -> Mark | None:
     """Return the mark in a cell: 14.5 for ``14,50``, 4 for ``4 (хор)``; None if the cell is not a mark."""
     plain_text = plain(text)
     if _NUMBER.fullmatch(plain_text) and not re.match(r"0\d", plain_text):
-        whole, _, part = plain_text.replace(",", ".").partition(".")
-        return Mark(f"{whole}.{part.rstrip('0')}".rstrip("."))
+        whole, _, part = plain_text.rstrip("% ").replace(",", ".").partition(".")
+        return Mark(f"{whole}.{part.rstrip('0')}".rstrip("."), PERCENT if "%" in plain_text else "")
     if plain_text in _PASSED:
         return Mark(_PASSED[plain_text], "pass_fail")
     if _LETTER.fullmatch(plain_text):
@@ -116,6 +120,8 @@ class Scales:
 
     def likely(self, texts: Counter[str]) -> list[str]:
         """Return the `possible` scales without those for which the best mark in the column is too low."""
-        numbers = [float(mark.value) for text in texts if (mark := mark_of(text)) and not mark.scale]
+        numbers = [
+            float(mark.value) for text in texts if (mark := mark_of(text)) and mark.value[0].isdecimal()
+        ]
         best = max(numbers, default=0)
         return [scale for scale in self.possible(texts) if best > _LEAST_TOP.get(scale, -1)]

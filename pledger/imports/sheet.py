@@ -1,186 +1,128 @@
-"""Holds a sheet of a workbook as texts, within size limits, for every format of workbooks.
-
-A date becomes an ISO date in every number format, 5.0 becomes 5, and 7 in the format 000 becomes the 007 that
-people see. Cells without a clear text get a fault: formulas, errors, times, logical values, percentages.
-"""
+"""Holds a sheet of any format as the texts that a person sees in it. Rows and columns count from 1."""
 
 from __future__ import annotations
 
 import datetime
 import re
-from collections.abc import Iterable, Iterator, Sequence
-from contextlib import contextmanager
-from dataclasses import dataclass
-from typing import NamedTuple
+from bisect import bisect_left, bisect_right
+from dataclasses import dataclass, field
+from decimal import ROUND_HALF_UP, Decimal
+from functools import cache, lru_cache, reduce
+from typing import Literal, TypeAlias
 
-from ledger.sentence import Sentence
-from pledger.errors import ListMalformed, no_list
-from pledger.imports.csv_text import COLUMNS_MAX, CsvLine
+from pledger.drafts.cells import CELL_CHARS_MAX, clean
 
-SHEET_ROWS_MAX = 60_000
-"""Most rows of a sheet. A large school has fewer marks in a year."""
-CELL_CHARS_MAX = 32 * 1024 * 1024
-"""Most characters in all cells together. A repeated text counts each time."""
-NUMBER_BELOW = 10**15
-"""A spreadsheet keeps 15 digits and has replaced the last digits of longer numbers by zeros."""
-DAYS_BELOW = 10**6
-"""A larger count of days is not a date: it would be after the year 4637."""
+Oddity: TypeAlias = Literal["", "struck", "formula", "no_result", "error", "time", "long_number", "quote"]
+"""What the text of a cell does not show: all of it is struck out, it is a formula's stored result, the
+formula has no stored result, it is an error such as ``#N/A``, a time, a number that has lost digits, or the
+cell has a quotation mark that is not closed."""
+Shown: TypeAlias = tuple[str, Oddity]
+
 FIRST_DAYS = (datetime.date(1899, 12, 30), datetime.date(1904, 1, 1))
 """The days from which workbooks count dates. The later day applies if the workbook says so."""
+BUILT_IN_FORMATS = {
+    **dict.fromkeys((1, 3, 5, 6, 37, 38, 41, 42), "0"),
+    **dict.fromkeys((2, 4, 7, 8, 39, 40, 43, 44), "0.00"),
+    **dict.fromkeys((*range(14, 23), *range(27, 37), *range(45, 48), *range(50, 59)), "d"),
+    9: "0%",
+    10: "0.00%",
+}
+"""Number formats that workbooks name only by a number (ECMA-376, part 1, 18.8.30), as far as they matter."""
 
-_TIME = Sentence("the cell is formatted as a time: type the text, or format the column as text")
-_NO_FORMAT = re.compile(r'"[^"]*"|\\.|[_*].|\[(?![hms]+\])[^\]]*\]|;.*', re.DOTALL)
-"""Parts of a number format that do not change the number: texts, spaces, colours, and formats for other signs
-of the number."""
-_DATE_LETTERS = re.compile("[dmyhs]", re.IGNORECASE)
-_DATE_FORMATS = {str(code) for code in (*range(14, 23), *range(27, 37), *range(45, 48), *range(50, 59))}
-"""Numbers of built-in date formats, which every program knows."""
-_PERCENT_FORMATS = {"9", "10"}
+_NUMBER_BELOW = 10**15
+"""A spreadsheet keeps 15 digits and has replaced the last digits of longer numbers by zeros."""
+_DAYS_BELOW = 10**6
+"""A larger count of days is not a date: it would be after the year 4637."""
 _NO_DAY = 60
 """The day 29 February 1900 did not exist, but spreadsheets count it."""
+_LITERAL = re.compile(r'"([^"]*)"|\\(.)|[_*].|\[(?![hms]+\])[^\]]*\]', re.DOTALL)
+"""Parts of a number format that do not change the number: texts, spaces and colours."""
+_DIGITS = re.compile(r"([#0?][#0?, ]*)?(?:\.([#0?]+))?(%?)")
 
 
-class Merge(NamedTuple):
-    """A merged area: the first and last row from 1, the first and last column from 0."""
-
-    top: int
-    left: int
-    bottom: int
-    right: int
-
-
-class Value(NamedTuple):
-    """The text of a cell, and the fault of the cell ("" if there is none)."""
-
-    text: str
-    fault: str = ""
-
-    def of_formula(self) -> Value:
-        """Return a copy of the value with an error message that asks for the value instead of a formula."""
-        return Value(self.text, Sentence("a formula: write the value itself (copy it, paste it as a value)"))
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True)
 class Sheet:
-    """The rows of a sheet that are not empty, all with the same number of cells."""
+    """The cells of a sheet that are not empty, by row and column."""
 
-    lines: Sequence[CsvLine]
-    hidden_rows: int
-    merges: tuple[Merge, ...] = ()
+    name: str = ""
+    """The name on the tab; "" for a text file."""
+    rows: dict[int, dict[int, str]] = field(default_factory=dict)
+    merged: dict[int, dict[int, str]] = field(default_factory=dict)
+    """The text of a merged area, for each of its other cells."""
+    oddities: dict[int, dict[int, Oddity]] = field(default_factory=dict)
+    sizes: dict[int, int] = field(default_factory=dict)
+    """Number of cells in each row of a CSV file, with the empty cells."""
+    hidden_rows: set[int] = field(default_factory=set)
+    hidden_columns: set[int] = field(default_factory=set)
+    is_hidden: bool = False
 
+    @property
+    def columns(self) -> list[int]:
+        """The columns that have a cell."""
+        return sorted(set[int]().union(*self.rows.values()))
 
-class SheetCells:
-    """Collects the cells of a sheet in any order. Empty cells take no memory."""
+    def put(self, row: int, column: int, text: str, oddity: Oddity = "") -> None:
+        """Store a cell's text on a single line. Of a text that no field accepts, keep only the start."""
+        if text := _in_line(text):
+            self.rows.setdefault(row, {})[column] = text
+            if oddity:
+                self.oddities.setdefault(row, {})[column] = oddity
 
-    def __init__(self, file: str) -> None:
-        """Start an empty sheet. ``file`` is the workbook's name in errors."""
-        self._file, self._chars = file, 0
-        self._rows: dict[int, tuple[list[str], dict[int, Value]]] = {}
-        """For each row: its texts, and its values with a fault."""
-        self.hidden_rows: set[int] = set()
-        self.merges: list[Merge] = []
-
-    def put(self, row: int, place: int, value: Value) -> None:
-        """Put a value into a row (from 1) and a column (from 0).
-
-        Raises `ListMalformed` if the cell is outside the size of a list, or if the sheet has too many
-        characters.
-        """
-        if row > SHEET_ROWS_MAX or place >= COLUMNS_MAX:
-            outside = Sentence(
-                "a value in column {column} of this row, beyond the largest size of a list: delete it, or "
-                "cut the list into parts of {columns} columns and {rows} rows at most",
-                place + 1,
-                COLUMNS_MAX,
-                SHEET_ROWS_MAX,
-            )
-            raise no_list(self._file, outside, row=row)
-        cells, special = self._rows.setdefault(row, ([], {}))
-        cells += [""] * (place + 1 - len(cells))
-        cells[place] = value.text
-        special.pop(place, None)  # some programs write a cell twice, and the last value counts
-        if value.fault:
-            special[place] = value
-        self._chars += len(value.text)
-        if self._chars > CELL_CHARS_MAX:
-            text = Sentence(
-                "its cells hold over {cell_chars_max} million characters: is it a list?",
-                CELL_CHARS_MAX // 2**20,
-            )
-            raise no_list(self._file, text)
-
-    def sheet(self) -> Sheet:
-        """Return the sheet with all cells that were put here."""
-        width = max((len(cells) for cells, _ in self._rows.values()), default=0)
-        lines = []
-        for row, (cells, special) in sorted(self._rows.items()):
-            cells += [""] * (width - len(cells))
-            lines.append(CsvLine(row, cells, "", {place: value.fault for place, value in special.items()}))
-        hidden = len(self.hidden_rows & self._rows.keys())
-        return Sheet(lines=lines, hidden_rows=hidden, merges=tuple(self.merges))
+    def merge(self, areas: list[tuple[int, int, int, int]]) -> None:
+        """Note merged areas, each as top, left, bottom and right. All cells must be stored before."""
+        rows, columns = sorted(self.rows), self.columns
+        for top, left, bottom, right in areas:
+            text = self.rows.get(top, {}).get(left)
+            covered = columns[bisect_left(columns, left) : bisect_right(columns, right)]
+            for row in rows[bisect_left(rows, top) : bisect_right(rows, bottom)] if text else ():
+                self.merged.setdefault(row, {}).update(dict.fromkeys(covered, text or ""))
 
 
-@contextmanager
-def reporting_damage(file: str) -> Iterator[None]:
-    """Turn the exceptions of workbook readers into `ListMalformed`."""
-    try:
-        yield
-    except ListMalformed:
-        raise
-    except Exception as error:  # xlrd raises errors of any class, even AssertionError
-        raise no_list(
-            file, Sentence("a damaged or protected workbook ({problem}): save it again as XLSX", error)
-        ) from None
+@lru_cache(maxsize=4096)  # thousands of cells repeat a few hundred texts
+def _in_line(text: str) -> str:
+    return clean(" ".join(text.split())[: CELL_CHARS_MAX + 1])
 
 
-def no_sheet_error(file: str, name: str, names: Iterable[str]) -> ListMalformed:
-    """Return the error that a workbook has no sheet with this name."""
-    text = Sentence("has no sheet {sheet}; its sheets are {sheets}", repr(name), ", ".join(names))
-    return no_list(file, text)
+@cache
+def letters_of(column: int) -> str:
+    """Return the letters of a column: "A" for 1, "AB" for 28."""
+    before, last = divmod(column - 1, 26)
+    return (letters_of(before) if before > 0 else "") + chr(ord("A") + last)
 
 
-def shown_format(code: str) -> str:
-    """Return the part of a number format that decides between number, date and percentage."""
-    return _NO_FORMAT.sub("", code)
+@cache
+def column_of(letters: str) -> int:
+    """Return the number of a column: 28 for "AB"."""
+    return reduce(lambda number, letter: number * 26 + ord(letter) - ord("A") + 1, letters, 0)
 
 
-def boolean_value(is_yes: bool) -> Value:
-    """Return a spreadsheet's TRUE or FALSE as a cell value, with an error, because no field accepts it."""
-    text = Sentence("the cell contains TRUE or FALSE: type the word or number that you mean")
-    return Value("TRUE" if is_yes else "FALSE", text)
+def shown_number(number: float, code: str, first_day: datetime.date) -> Shown:
+    """Return a number as its format ``code`` shows it: 81 for 80.5 in the format 0, and 007 for 7 in 000.
 
-
-def error_value(text: str) -> Value:
-    """Return a spreadsheet's error such as ``#N/A`` as a cell value, with a request for the real value."""
-    return Value(text, Sentence("a spreadsheet error, {text}: write the value itself", text))
-
-
-def date_value(text: str) -> Value:
-    """Return the date of an ISO 8601 text, without the time."""
-    return Value(text.partition("T")[0])
-
-
-def number_value(number: float, form: str, first_day: datetime.date) -> Value:
-    """Return a number in the form that people see in the sheet.
-
-    ``form`` is the code of the number's format (`shown_format`), or the number of a built-in format.
+    A date becomes an ISO date in every format. Thousands are not separated.
     """
-    text = f"{number:.15g}"
-    if not abs(number) < NUMBER_BELOW:
-        return Value(
-            text,
-            Sentence(
-                "the number is too large for a spreadsheet: format the column as text, and type it again"
-            ),
-        )
-    if form in _DATE_FORMATS or _DATE_LETTERS.search(form):
-        if not 1 <= number < DAYS_BELOW:
-            return Value(text, _TIME)
+    general = f"{number:.15g}"
+    if not abs(number) < _NUMBER_BELOW:
+        return general, "long_number"
+    sections = code.split(";")
+    has_own_section = number == 0 and len(sections) > 2 and not re.search(r"\[[<>=]", code)
+    section = sections[2 if has_own_section else 0]
+    form = _LITERAL.sub("", section).strip()
+    if re.search("[dmyhs]", form, re.IGNORECASE) and form.lower() != "standard":
+        if not 1 <= number < _DAYS_BELOW:
+            return general, "time"
         days = int(number) + (number < _NO_DAY and first_day == FIRST_DAYS[0])
-        day = first_day + datetime.timedelta(days=days)
-        return Value(day.isoformat())
-    if form in _PERCENT_FORMATS or "%" in form:
-        return Value(
-            f"{number * 100:.15g}%", Sentence("the cell is formatted as a percentage: type only the number")
-        )
-    return Value(text.zfill(len(form)) if set(form) == {"0"} else text)
+        return (first_day + datetime.timedelta(days=days)).isoformat(), ""
+    literal = "".join(match[1] or match[2] or "" for match in _LITERAL.finditer(section))
+    if len(sections) > 1 and not form.strip("?-"):  # such a section hides the number, or shows a dash
+        return literal + form.strip("?"), ""
+    digits = _DIGITS.fullmatch(form)
+    if not form or digits is None:
+        return general, ""
+    whole, decimals, percent = digits[1] or "", digits[2] or "", digits[3]
+    exact = Decimal(general) * (100 if percent else 1)
+    rounded = exact.quantize(Decimal(10) ** -min(len(decimals), 10), ROUND_HALF_UP)
+    before, _, after = f"{rounded:f}".partition(".")
+    after = after.rstrip("0").ljust(decimals.count("0"), "0")
+    text = f"{before.zfill(whole.count('0'))}.{after}".rstrip(".") + percent
+    return (literal + text if section.startswith(('"', "\\")) else text + literal), ""

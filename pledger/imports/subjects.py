@@ -3,10 +3,11 @@ used."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+import re
+from collections.abc import Iterable, Iterator, Mapping
 
 from pledger.drafts.curricula import curricula
-from pledger.imports.words import plain
+from pledger.imports.words import plain, unknown_in
 
 NOTHING = "-"
 """The meaning of a word that is to be ignored."""
@@ -39,39 +40,31 @@ class Subjects:
         self._meanings = meanings
         self._known = known_words
         self._by_length = sorted((word for word in known_words if len(word) >= _ALONE), key=len, reverse=True)
-        self._found = dict[str, tuple[str, str]]()
+        self._found = dict[str, str]()
 
     def knowing(self, meanings: Mapping[str, str]) -> Subjects:
         """Return a copy that also recognises the words in ``meanings`` as subjects."""
         return Subjects({**self._meanings, **meanings}, self.used) if meanings else self
 
-    def find(self, text: str) -> tuple[str, str]:
-        """Return the subject that a text names in full ("" if there is none), and the rest of the text.
+    def find(self, text: str) -> str:
+        """Return the subject that a whole text names, or "". The subject may be `NOTHING`.
 
-        The longest name wins: ``Родной русский язык`` is not ``Русский язык``. The subject may be `NOTHING`.
+        Words about marks, terms and years may stand beside the name. Any other word or number may change the
+        subject: ``Татарская литература`` is not ``Литература``.
         """
-        plain_text = plain(text)
-        if plain_text not in self._found:
-            self._found[plain_text] = self._find(plain_text)
-        return self._found[plain_text]
+        said = plain(text)
+        if said not in self._found:
+            self._found[said] = self._known.get(said) or next(self._named_in(said), "")
+        return self._found[said]
 
-    def _find(self, said: str) -> tuple[str, str]:
-        """Search a subject: the whole text, then its parts between slashes, then the longest name inside the
-        text."""
-        if said in self._known:
-            return self._known[said], ""
-        for piece in said.split(" / "):
-            if piece in self._known:
-                return self._known[piece], said.replace(piece, " ", 1)
-        for word in self._by_length:
-            place = said.find(word)
-            if place >= 0 and not _touches(said, place, len(word)):
-                return self._known[word], f"{said[:place]} {said[place + len(word) :]}"
-        return "", said
+    def _named_in(self, said: str) -> Iterator[str]:
+        lines = [line for line in said.split(" / ") if line in self._known]
+        for name in (*lines, *self._inside(said)):
+            rest, count = re.subn(rf"(?<!\w){re.escape(name)}(?!\w)", " ", said, count=1)
+            is_ignored = self._known[name] == NOTHING and name in lines
+            if count and (is_ignored or not unknown_in(rest)):
+                yield self._known[name]
 
-
-def _touches(text: str, place: int, size: int) -> bool:
-    """Return whether a letter or digit stands directly before or after a part of a text."""
-    return any(
-        sign.isalnum() for sign in text[max(place - 1, 0) : place] + text[place + size : place + size + 1]
-    )
+    def _inside(self, text: str) -> list[str]:
+        said = plain(text)
+        return [name for name in self._by_length if name in said]

@@ -1,8 +1,8 @@
 """Knows the words of headers and titles: terms, school years, days, names of columns, signs for a missing
 mark.
 
-Only whole words count, and similar words do not match: a person is asked about each unknown word. The words
-are Russian, English, German and French, as school programs write them.
+Only whole words count, and a header counts only if all its words are known. The words only fill in a reading
+that a person could set alone, so an unknown word costs a question. Do not add words to mend a file.
 """
 
 from __future__ import annotations
@@ -10,7 +10,6 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 from functools import cached_property, lru_cache
-from operator import itemgetter
 
 _HUMP = re.compile(
     r"(?<=[a-zа-я])(?=[A-ZА-Я])|(?<=[a-z])(?=\d[A-Z])|(?<=\d)(?=[A-Z][a-z])|(?<=[a-z]{4})(?=\d)"
@@ -18,7 +17,7 @@ _HUMP = re.compile(
 
 
 _ACCENTS = str.maketrans(
-    "ё_áàâäãåąćčçďéèêëěęíìîïłñńňóòôöõøőřśšťúùûüůűýźżž", "е aaaaaaacccdeeeeeeiiiilnnnooooooorsstuuuuuuyzzz"
+    "=ё_áàâäãåąćčçďéèêëěęíìîïłñńňóòôöõøőřśšťúùûüůűýźżž", " е aaaaaaacccdeeeeeeiiiilnnnooooooorsstuuuuuuyzzz"
 )
 
 
@@ -76,7 +75,8 @@ def terms_in(text: str) -> frozenset[str]:
         if count <= _TERMS_OF_YEAR[letter]:
             terms.add(f"{letter}{count}")
     terms |= {("h" if code[0] == "s" else code[0]) + code[-1] for code in _CODE.findall(text)}
-    terms |= {{"au": "t1", "sp": "t2", "su": "t3"}[season[:2]] for season in _SEASON.findall(text)}
+    seasons = _SEASON.findall(text) if text != "sum" else ()
+    terms |= {{"au": "t1", "sp": "t2", "su": "t3"}[season[:2]] for season in seasons}
     if short := _SHORT.fullmatch(text):
         terms.add({"ч": "q", "т": "t", "п": "h"}[short[2]] + str(_ROMAN.get(short[1]) or short[1]))
     if _YEARLY.fullmatch(text) or (not terms and _OF_YEAR.search(text)):
@@ -127,178 +127,194 @@ def days_in(text: str) -> tuple[str, ...]:
     return tuple(days)
 
 
-MONTH = re.compile(
-    r"(?:январ|феврал|март|апрел|ма[йя]|июн|июл|август|сентябр|октябр|ноябр|декабр|january|february|march"
-    r"|april|may"
-    r"|june|july|august|september|october|november|december)\w*(?: 20\d\d)?"
-)
-"""The header of a column with marks of single days."""
+SLASHED_DAY = re.compile(r"(\d\d?)/(\d\d?)/(20\d\d)")
 SINGLE_DAY = re.compile(r"\d\d?\.\d\d")
+NUMBER = re.compile(r"(?<![\d.,])\d{1,4}(?![\d.,])")
 
 
-# Columns
+# Lists of words
+
+_INFLECTION = r"(?:(?:[аеиоуыюяйь]{1,2}|и?[аеиоыя](?:м|х|в|ми|го|му))(?:ся)?|e?[sn]|[aeo]|in|innen)?"
 
 
 class WordList:
-    """Words, separated by commas, that are searched as whole words; ``*`` stands for any ending."""
+    """Whole words, separated by commas. ``*`` stands for the ending of a case, a gender or a plural."""
 
     def __init__(self, words: str) -> None:
-        """Store the words. The pattern is compiled at its first use."""
-        self._words = words
+        """Store the words. The pattern is compiled at its first use, because all lists take 0.05 s."""
+        self.words = tuple(filter(None, (" ".join(word.split()) for word in words.split(","))))
 
     @cached_property
     def pattern(self) -> re.Pattern[str]:
-        """The pattern for any of the words. It is made at its first use, because all lists take 0.05 s."""
-        words = filter(None, (word.strip() for word in " ".join(self._words.split()).split(",")))
+        """The pattern for any of the words in a `plain` text."""
         shapes = "|".join(
-            re.escape(word).replace(r"\*", r"[^\W_]*").replace(r"\ ", r"[\W_]*")
-            for word in sorted(words, key=len, reverse=True)
+            re.escape(word).replace(r"\*", _INFLECTION).replace(r"\ ", r"[\W_]*")
+            for word in sorted(self.words, key=len, reverse=True)
         )
         return re.compile(rf"(?<![^\W_])(?:{shapes})(?![^\W_])")
 
-    def search(self, text: str) -> re.Match[str] | None:
-        """Return the first of the words in a text, or None."""
-        return self.pattern.search(text)
+    def search(self, text: str) -> str:
+        """Return the first of the words in a text, or ""."""
+        match = self.pattern.search(plain(text))
+        return match[0] if match else ""
 
+    def without(self, text: str) -> str:
+        """Return a `plain` text without the words."""
+        return self.pattern.sub(" ", text)
+
+
+MONTH = WordList(
+    """январ*, феврал*, март*, апрел*, май, мая, июн*, июл*, август*, сентябр*, октябр*, ноябр*, декабр*,
+    january, february, march, april, may, june, july, august, september, october, november, december"""
+)
+"""The header of a column with marks of single days."""
 
 COLUMNS: Mapping[str, WordList] = {
     name: WordList(words)
     for name, words in {
-        "surname": "фамилия, last name, lastname, surname, family name, familyname, nom de famille, nachname",
-        "first_name": "имя, first name, firstname, given name, givenname, forename, prenom, vorname",
-        "patronymic": "отчество, middle name, middlename",
+        "surname": "фамилия, last name, surname, family name, nom de famille, nachname",
+        "first_name": "имя, first name, given name, forename, prenom, vorname",
+        "patronymic": "отчество, middle name",
         "local_id": """local id, личный номер, личный код, личное дело, код ученика, код учащегося, student
             number, student num, other id, sourced id, student sourced id, sis user id, id number,
             admission number, upn, id""",
-        "name": """фио, ф и о, ученик*, учащ*, обучающ*, воспитанник, участник, фамилия имя*, фамилия и*,
-            список класса, ребен*, student*, pupil*, name, learner, lastfirst, eleve, nom, schuler*,
-            alumno*, jmeno, nazwisko i imie, leerling*""",
-        "subject_title": """предмет*, дисциплин*, код предмета, subject*, subject title, course name, course,
+        "name": """фио, ф и о, ученик*, учащ*, обучающ*, воспитанник*, участник*, фамилия имя, фамилия и
+            имя, фамилия имя отчество, фамилия и о, фамилия инициалы, список класса, ребенок, ребенка,
+            student*, pupil*, name, learner, last first, eleve, nom, schuler*, alumno, jmeno, nazwisko i
+            imie, leerling*""",
+        "subject_title": """предмет*, дисциплин*, код предмета, subject*, subject code, subject title, course,
             fach, matiere, line item sourced id""",
         "class": """класс, класс обучения, группа класс, class, homeroom, tutor group, reg, registration form,
             form, klasse*, klas, classe, trida, unidad""",
         "class_level": "параллель, класс уровень, year group, grade level, class level, grades",
         "letter": "литера, буква",
         "org_id": "код школы, код организации, org id, school id",
-        "school": """школа, оу, образовательная организация, наименование оу, полное наименование оо, school,
-            school name""",
-        "term": """четверть, период*, триместр, полугодие, отч период, четв, чтв, чет, трим, полуг, term, term
-            name, store code, marking period, reporting period, semester, trimestre, halbjahr, abschnitt""",
+        "school": """школа, оу, образовательная организация, полное наименование оо, school""",
+        "term": """четверть, период*, триместр, полугодие, отч период, четв, чтв, чет, трим, полуг, term,
+            store code, marking period, reporting period, semester, trimestre, halbjahr, abschnitt""",
         "school_year": "учебный год, уч год, год обучения, school year, academic year, schuljahr",
         "result_type": "вид оценки, вид отметки, result type",
         "scale": "шкала, scale",
-        "date": """дата*, date, datum, score date, окончен, дата окончания, завершен, дата завершения,
-            completed on, end date, completion date""",
-        "title": """мероприятие, конкурс, олимпиада, вид спорта, спорт, программа, программа обучения, курс,
-            наименование программы*, вид документа, event, contest, competition, sport, discipline, programme,
-            program, title""",
-        "result": """статус*, награда, диплом, степень*, тип диплома, результат участия, место, знак, значок,
-            award, status, place, rank, platz, badge""",
+        "status": "статус*, status",
+        "date": "дат*, date, datum, score date",
+        "last_day": """окончен, дата окончания, завершен, дата завершения, completed on, end date,
+            completion date, date completed""",
+        "title": """title, название, достижени*, мероприяти*, конкурс*, олимпиад*, соревновани*, проект*,
+            тема, вид документа, тип документа об образовании, contest, competition, achievement, project,
+            activity, qualification, certificate type""",
+        "programme": "программ*, программа обучения, курс, кружок, programme, program",
+        "event": "event, discipline, sport, вид спорта, спорт",
+        "award": "award*, prize, награда, приз, диплом, тип диплома, грамота",
+        "category": "category, section, категория, номинация, ступен*",
+        "place": "place, position, rank, platz, место",
+        "result": """result, outcome, medal, badge, результат*, результат участия, итог, степен*, медаль,
+            знак*, значок""",
         "level": "уровень, этап, level",
-        "stage": "ступень, уровень образования, stage",
+        "awarded_by": """awarded by, issued by, awarding, organiser, organizer, provider, организатор*,
+            исполнитель, центр, кем выдан*, кто выдал, кто наградил""",
         "hours": "часов, часы, кол во часов, количество часов, срок обучения часов, hours",
-        "awarded_by": "исполнитель, организатор, центр, provider, awarded by",
-        "document_no": """номер документа, № документа, номер диплома, приказ, номер приказа, № приказа,
-            certificate number, document no""",
+        "document_no": """document no, document number, certificate no, certificate number, order no, приказ,
+            номер документа, № документа, номер диплома, № диплома, номер приказа, № приказа""",
+        "stage": "уровень образования, stage",
+        "entry_type": "вид зачисления, способ зачисления, entry type",
         "days_possible": """учебных дней, дней в периоде, всего учебных дней, days possible, school days,
-            possible sessions, sessions possible""",
+            possible sessions, sessions possible, possible""",
         "missed": """пропущено дней, дней пропущено, всего пропущено дней, пропущено всего, пропуски всего,
             всего пропусков, дней, days absent, days missed, absences, total absences""",
         "present": "присутствовал*, посещено, посещено дней, дней посещено, present, days present, attended",
         "excused": """по уважительной, уваж, уважительные, по уважительной причине, пропуски уваж, excused,
-            authorised*, authorized*""",
+            authorised, authorized, authorised absence*""",
         "unexcused": """без уважительной, без причины, неуваж, неуважительные, без уважительной причины,
-            пропуски неуваж, unexcused, unauthorised, unauthorized""",
-        "entry_type": "вид зачисления, способ зачисления, entry type",
+            пропуски неуваж, unexcused, unauthorised, unauthorized, unauthorised absence*""",
     }.items()
 }
-"""Field to the headers of its column. If two fields match, the longer header wins, then the first field."""
-OTHER_CLASS = re.compile(r"участия|выступает|разряд")
-"""Headers that also contain "class", but mean the class for which a pupil takes part in a contest, or a
-sports grade."""
+"""What a column may contain, to the words of its header."""
 
 PERSONAL = WordList(
-    """пол, дата рождения, рожд*, телефон*, смс, адрес*, почт*, снилс, серия*, паспорт*, инн, гражданств*,
-    родител*, логин, пароль, сертификат, возраст, уин, активирован, населенный*, улиц*, дом, корпус,
-    квартира, тип документа, серия документа, учитель, педагог, классный руководитель, инвалид*, овз,
-    льгот*, национальн*, sex, gender, birth*, date of birth, dob, phone, mobile, sms, address, email, e
-    mail, parent*, guardian*, login*, username, password, age, pp eligible, ethnic*, ethnicity, sen,
-    fsm, eal, preferred*, teacher*, geburts*, benutzer, ne e le, geschlecht, sexo, telefono*, correo*,
-    direccion, dni*, fecha de nacimiento, primer tutor, segundo tutor"""
+    """пол, дата рождения, рожд, рождени*, телефон*, смс, адрес*, почт*, снилс, серия, паспорт*, инн,
+    гражданств*, родител*, логин, пароль, сертификат, возраст, уин, активирован, населенн*, улиц*, дом,
+    корпус, квартира, тип документа, учител*, педагог*, классный руководитель, инвалид*, овз, льгот*,
+    национальност*, sex, gender, birth, birthday, birthdate, dob, phone, mobile, sms, address, e mail,
+    parent*, guardian*, login*, username, password, age, pp eligible, ethnic, ethnicity, sen, fsm, eal,
+    preferred, teacher*, geburtsdatum, benutzer, ne e le, geschlecht, sexo, telefono*, correo*, direccion,
+    dni, fecha de nacimiento, primer tutor, segundo tutor"""
 )
-"""Headers of personal data that must not be read."""
-
+"""Words in headers of personal data that must not be read."""
 NO_FINAL = WordList(
-    """ср, средн*, средневзвеш*, взв, прогноз*, коммент*, замечани*, примечан*, прим, пропуск*, пропущ*,
-    посещ*, опозд*, болезн*, задани*, домашн*, дз, контрольн*, самостоят*, тест*, экз*, процент*,
-    максимум, вес, качество*, успеваемость, рейтинг, прививк*, питани*, поведение*, предыдущ*, вариант,
-    балл за*, дней, уваж, уважительн*, неуваж*, без уваж*, без причин*, дни, количество, кол во, число,
-    пятерок, четверок, троек, двоек, на 5, на 4, на 3, сор*, соч, место, предварит*, промежут*, пробн*,
-    срез*, диагност*, впр, average, avg, mean, attendance, effort, eff, att, attitude, current,
-    interim, progress, target, predicted, comment*, remark*, absen*, assignment*, quiz*, exam*,
-    unposted, points, weight, read only, previous, prior, days, denominator, obtainable, maximum, max
-    points, rank, place, platz, mock, expected, gpa, ects, credit*, class average, min, max,
-            median, gemiddelde, sr,
+    """ср, средн*, средневзвешенн*, взв, прогноз*, комментар*, замечани*, примечани*, прим, пропуск*,
+    пропущен*, посещаемост*, опоздани*, болезн*, задани*, домашн*, дз, контрольн*, самостоятельн*, тест*, экз,
+    экзамен*, процент*, максимум, вес, качеств*, успеваемость, рейтинг, прививк*, питани*, поведени*,
+    предыдущ*, вариант, балл за, дней, уваж, уважительн*, неуваж, без причин*, дни, количество, кол во, число,
+    пятерок, четверок, троек, двоек, на 5, на 4, на 3, сор, со р, соч, со ч, место, предварительн*,
+    промежуточн*, пробн*, срез*, диагностик*, впр, average, avg, mean, attendance, effort, eff, att, attitude,
+    current, interim, progress, target, predicted, comment*, remark*, absent, absence*, assignment*, quiz,
+    quizzes, exam*, unposted, points, weight, read only, previous, prior, days, denominator, obtainable,
+    maximum, rank, place, platz, mock, expected, gpa, ects, credit*, min, max, median, gemiddelde, sr,
     appreciation*, note de vie, com, bemerkung*"""
 )
 """Words in headers of columns whose numbers can look like marks but are not final marks."""
 FINAL = WordList(
-    """итог*, за период, годов*, оценка за период, отметка за период, final*, overall, total, report grade,
-    override, gesamtnote, zeugnisnote, endnote, note finale, moyenne generale, rapportcijfer*, баға"""
+    """итог*, итогов*, за период, годов*, final*, overall, total, report grade, override, gesamtnote,
+    zeugnisnote, endnote, note finale, moyenne generale, rapportcijfer*, баға"""
 )
 """Words in headers of final marks."""
 MARK = WordList(
-    """оценк*, отметк*, балл*, аттестац*, результат*, grade*, mark*, score*, percent*, pct, result*, value,
+    """оценк*, отметк*, балл*, аттестаци*, результат*, grade*, mark*, score*, percent, pct, result*, value,
     note, noten"""
 )
 FILLER = WordList(
-    """четверть, четверти, период*, наименование*, за, по, и, предмет*, по предметам, учебные периоды, учебный
-    период, оценок, отметок, группа, гр, подгруппа, язык*, год, subject, subjects, term, period, the,
-    of, real, percentage, grading, student, course, group"""
+    """четверть, четверти, период*, наименовани*, за, по, и, предмет*, учебные периоды, учебный период,
+    оценок, отметок, группа, гр, подгруппа, язык*, год, subject*, term, period, the, of, real, percentage,
+    grading, student, course, group"""
 )
 """Words that do not change the meaning of a header."""
 _NO_WORD = re.compile(r"[\W\d_]+")
 
 
 def unknown_in(header: str) -> str:
-    """Return the words of a header that the program does not know. ``header`` is `plain`, without the
-    subject."""
+    """Return the words and numbers of a `plain` header that say nothing about marks, terms and years."""
     header = header.replace(" / ", " ")
     for pattern in (_TERM, _CODE, _SEASON, _YEARS, FINAL.pattern, MARK.pattern, FILLER.pattern):
         header = pattern.sub(" ", header)
-    if _SHORT.fullmatch(" ".join(header.replace("/", " ").split())):
-        return ""
-    return " ".join(_NO_WORD.sub(" ", header).split())
+    header = " ".join(re.sub(r"[^\w+#]+", " ", header).split())
+    return "" if _SHORT.fullmatch(header) else header
+
+
+def has_words(text: str) -> bool:
+    """Return whether a text has a letter."""
+    return not _NO_WORD.fullmatch(f"{text} ")
+
+
+@lru_cache(maxsize=8192)
+def fields_in(header: str) -> tuple[str, ...]:
+    """Return the keys of `COLUMNS` that have a word in a header, the one with the longest words first."""
+    found = {name: len(word) for name, words in COLUMNS.items() if (word := words.search(header))}
+    return tuple(sorted(found, key=lambda name: (name == "name", -found[name])))
 
 
 @lru_cache(maxsize=8192)
 def field_called(header: str) -> str:
-    """Return the field that a header names; "" if the header names no field."""
-    plain_header = plain(header)
-    if not plain_header or len(plain_header) > HEADER_CHARS_MAX:
-        return ""
-    matches = (
-        (len(match[0]), name) for name, words in COLUMNS.items() if (match := words.search(plain_header))
-    )
-    return max(matches, key=itemgetter(0), default=(0, ""))[1]
+    """Return the key of `COLUMNS` that a whole header names, or "".
+
+    Words for the pupil may stand beside it, as in ``Student ID``.
+    """
+    found = fields_in(header)
+    is_full_name = {"surname", "first_name"} <= set(found)
+    for name in ("name",) if is_full_name else found:
+        rest = plain(header)
+        for known in (name, "name", *(("surname", "first_name", "patronymic") if is_full_name else ())):
+            rest = COLUMNS[known].without(rest)
+        if not has_words(FILLER.without(rest)):
+            return name
+    return ""
 
 
-HEADER_CHARS_MAX = 80
-"""Most characters of a header. A longer text is a sentence."""
+def is_total(text: str) -> bool:
+    """Return whether a text consists of words about marks, as ``Средний балл`` does."""
+    rest = COLUMNS["class"].without(NO_FINAL.without(plain(text)))
+    return has_words(text) and not has_words(unknown_in(rest))
 
 
-# Rows
-
-TOTAL = re.compile(
-    r"(?:итого?|всего|сумма|средн|ср\.|качество|успеваемость|успевает|на «|отличник|хорошист|неуспевающ"
-    r"|директор|учитель"
-    r"|классный рук|кл\. ?рук|исполнитель|главный судья|судья|секретарь|председатель|подпись|дата|зам"
-    r"|примечани"
-    r"|максимальн|обученность|соу|степень обученн|не аттестован|условн|расшифров|составил|отч[её]т|выгруж"
-    r"|кол(?:ичество|-во)"
-    r"|mean|average|(?:group |class )?total|sum|count|points\b|class average|moyenne|durchschnitt)"
-)
-"""Begins a row that belongs to no pupil, unless the row names a pupil of the school."""
 NO_MARK = re.compile(
     r"|н|нб|н/б|н/я|б|у|уп|п|о|оп|н/а|на|осв(?:об)?\.?|x|х|ex|n/a|na|abs\.?|disp\.?"
     r"|n\.? ?not|zw\.?|nkl\.?|nt|nn|в/к|-+|–|—|\.|exc|inc|absent"
@@ -306,67 +322,69 @@ NO_MARK = re.compile(
     r"|dns|dnf|dsq|отсутствовала?|освобожден[ао]?|не ?аттестован[ао]?|н/?атт\.?|зв\.?"
 )
 """Texts that stand in place of a missing mark."""
-GONE = re.compile(
-    r"(?<!\w)(?:выбыл|отчисл|отмен|переведен|withdrawn|left school|leaver|inactive|cancel|to ?be ?deleted"
-    r"|deleted|void|trasladad|anulad|abgemeldet"
-    r"|не стартовал|не явил|н/я(?!\w)|did not start|dns(?!\w))\w*"
+GONE = WordList(
+    """выбыл*, отчислен*, отменен*, переведен*, withdrawn, left school, leaver, inactive, cancelled,
+    to be deleted, deleted, void, trasladad*, anulad*, abgemeldet, не стартовал*, не явил*, не явилась, н/я,
+    did not start, dns"""
 )
 """Words that say that the pupil has left, or that the row is no longer valid."""
-NOT_FINAL = re.compile(
-    r"(?<!\w)(?:предварит|прогноз|промежут|текущ|пробн|срез|диагност|контрольн|впр(?!\w)|мониторинг"
-    r"|тестирован|mock|predicted"
-    r"|interim|expected|progress grade|zwischen)\w*"
+NOT_FINAL = WordList(
+    """предварительн*, прогноз*, промежуточн*, текущ*, пробн*, срез*, диагностик*, диагностическ*, контрольн*,
+    впр, мониторинг*, тестировани*, mock, predicted, interim, expected, progress grade, zwischenzeugnis"""
 )
 """Words in a title that say that the marks may not be the final marks of a term."""
-EVENT = re.compile(
-    r"этап|первенств|соревнован|олимпиад|конкурс|турнир|чемпионат|contest|olympiad|championship"
+EVENT = WordList(
+    """этап*, первенств*, соревновани*, олимпиад*, конкурс*, турнир*, чемпионат*, кросс, забег*, эстафет*,
+    спартакиад*, протокол*, contest, olympiad, championship*, race, cup, meet"""
 )
-"""Words in a title that also says the level of the event."""
-LESSONS = re.compile(r"урок|lesson|period absen|час")
+"""Words in the title of a list of awards."""
+LESSONS = WordList("урок*, lesson*, period absence*, час*")
 """Words that say that absences are counted in lessons. Records count days."""
-SESSIONS = re.compile(r"session|half[- ]day")
+SESSIONS = WordList("session*, half day*")
 """Words that say that attendance is counted in half days, as in England."""
-SPORT = re.compile(
-    r"первенств|соревнован|кросс|забег|эстафет|спартакиад|турнир|чемпионат|протокол|race|championship|cup"
-    r"|meet"
-)
 TASK = WordList("assignment name, points possible, due date, score type, название задания, срок сдачи")
 """Words above a table that say that its marks are for a single task."""
+RESULT = WordList(
+    """победител*, призер*, лауреат*, дипломант*, гран при, участник*, участие, похвальн*, золот*, серебрян*,
+    серебро, бронз*, бронзов*, степен*, место, winner, prizewinner, runner up, participant, finalist, gold,
+    silver, bronze"""
+)
+BESIDE_RESULT = WordList(
+    "диплом, грамота, сертификат, знак, медаль, абсолютн*, i, ii, iii, е, й, award, medal, badge, certificate"
+)
 
-NUMBER = re.compile(r"(?<![\d.,])\d{1,4}(?![\d.,])")
-
-# Words for fields with a fixed list of values
-
-
-def _compile_meanings(**patterns: str) -> tuple[tuple[re.Pattern[str], str], ...]:
-    """Return pairs of a compiled pattern and its value. A pattern matches only at the start of a word."""
-    return tuple((re.compile(rf"(?<!\w)(?:{pattern})"), value) for value, pattern in patterns.items())
-
-
-MEANINGS: Mapping[str, tuple[tuple[re.Pattern[str], str], ...]] = {
-    "level": _compile_meanings(
-        international=r"международн|international",
-        interregional=r"межрегиональн|межзональн|inter-? ?regional",
-        school=r"школьн(?!ик)|первенств\w* школы|школы|school(?!s)",
-        municipal=r"муниципальн|районн|городск|окружн|municipal|district|town|local",
-        regional=r"региональн|област|краев|республиканск|regional|county",
-        national=r"заключительн|всероссийск\w*(?: этап|$)|федеральн|national",
-    ),
-    "entry_type": _compile_meanings(
-        new=r"нов|впервые|new",
-        transfer=r"перев[её]д|из другой|transfer",
-        next_year=r"следующ|переш|next year",
-    ),
-    "result_type": _compile_meanings(
-        exam_ege="егэ|exam ege", exam_oge="огэ|exam oge", term="term|четверт|период", year="year|годов|итог"
-    ),
+_MEANINGS: Mapping[str, Mapping[str, WordList]] = {
+    "level": {
+        "international": WordList("международн*, international"),
+        "interregional": WordList("межрегиональн*, межзональн*, inter regional"),
+        "school": WordList("школьн*, первенств* школы, school"),
+        "municipal": WordList("муниципальн*, районн*, городск*, окружн*, municipal, district, town, local"),
+        "regional": WordList("региональн*, областн*, краев*, республиканск*, regional, county"),
+        "national": WordList("заключительн*, всероссийский, федеральн*, national"),
+    },
+    "entry_type": {
+        "new": WordList("нов*, впервые, new"),
+        "transfer": WordList("перевод, переведен*, из другой школы, transfer"),
+        "next_year": WordList("следующий класс, перешел, перешла, next year"),
+    },
+    "result_type": {
+        "exam_ege": WordList("егэ"),
+        "exam_oge": WordList("огэ"),
+        "term": WordList("четверт*, четвертн*, период*"),
+        "year": WordList("годов*, итог*, итогов*"),
+    },
 }
-"""Field to pairs of a pattern and the value that it means. A pattern matches at the beginning of a word. The
-first match counts."""
+"""Field with a fixed list of values, to the words for each value."""
 
 
-@lru_cache(maxsize=8192)
+def meanings_in(field: str, text: str) -> list[str]:
+    """Return the values of a field that have a word in a text."""
+    return [value for value, words in _MEANINGS.get(field, {}).items() if words.search(text)]
+
+
 def meaning_of(field: str, text: str) -> str:
-    """Return the value that a text means for a field with a fixed list of values; "" if there is none."""
-    plain_text = plain(text)
-    return next((value for pattern, value in MEANINGS.get(field, ()) if pattern.search(plain_text)), "")
+    """Return the value of a field that a whole cell names, such as ``школьный этап``; else ""."""
+    for value in meanings_in(field, text):
+        if not has_words(COLUMNS[field].without(_MEANINGS[field][value].without(plain(text)))):
+            return value
+    return ""

@@ -6,16 +6,22 @@ The file is read again after each answer. A `Preview` contains exactly the recor
 from __future__ import annotations
 
 import hashlib
+from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from datetime import date
+from functools import cache, cached_property
 
 from ledger.records.record_types import school_year
+from ledger.sentence import Sentence
 from pledger.drafts.names import KnownPupil, PupilFinder
 from pledger.drafts.rows import draft_rows
+from pledger.imports.account import Account, account_of
+from pledger.imports.layout import LEFT_OUT
 from pledger.imports.questions import CLASS_LIST, YES, Answers, SchoolData
-from pledger.imports.reader import parse_sheets
+from pledger.imports.reader import FileSheets, read_sheets
 from pledger.imports.reading import Reading, read_file
+from pledger.imports.saved import headers_of
 from pledger.imports.subjects import Subjects
 from pledger.workspace.checks import PUPIL_LEFT
 from pledger.workspace.enrolment import Enrolment, ShownNotice, read_enrolment, record_enrolment
@@ -34,12 +40,21 @@ class ImportedFile:
     name: str
     data: bytes = field(repr=False)
     encoding: str = ""
-    sheet: str = ""
     answers: Answers = field(default_factory=dict)
     notice: ShownNotice | None = None
     """The notice for the families, if the file is a class list."""
     is_anew: bool = False
     """Whether remembered answers about the columns are ignored."""
+    _read: dict[tuple[bytes, str, str], FileSheets] = field(default_factory=dict, repr=False, compare=False)
+    """The sheets that were read last. Copies with further answers share them, and start no child process."""
+
+    def sheets(self) -> FileSheets:
+        """Return the sheets of the file. Raises `ListMalformed` if the file cannot be read."""
+        key = self.data, self.name, self.encoding
+        if key not in self._read:
+            self._read.clear()
+            self._read[key] = read_sheets(*key)
+        return self._read[key]
 
     def with_answers(self, said: Answers) -> ImportedFile:
         """Return the file with further answers. An empty answer removes an earlier answer."""
@@ -47,18 +62,44 @@ class ImportedFile:
         return replace(self, answers={key: value for key, value in answers.items() if value})
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@dataclass(frozen=True, kw_only=True)
 class Preview:
     """The records from a file before they are signed, and the verdicts of the node."""
 
     reading: Reading
     school: SchoolData
     remarks: Sequence[str]
+    headers: str
+    """The digest of the file's headers (`headers_of`)."""
     plan: ListPlan | None = None
     """The records to sign; None while questions are open and nothing can be signed."""
     enrolment: Enrolment | None = None
     is_remembered: bool = False
     """Whether the columns were read with the answers about an earlier file."""
+
+    @cached_property
+    def account(self) -> Account:
+        """What becomes of each row of the file."""
+        problems = [*self.plan.problems, *self.plan.skipped] if self.plan else []
+        asked = list[tuple[str, str]]()
+        for child in self.enrolment.children if self.enrolment else ():
+            if child.is_open:
+                asked.append((child.row.file, child.row.cell))
+            elif not child.is_chosen and child.state != "wrong":
+                why = Sentence("enrolled already") if child.state == "here" else LEFT_OUT
+                problems.append(child.row.problem("name", why))
+        return account_of(self.reading.tables, problems, asked)
+
+    @cached_property
+    def values(self) -> dict[str, Counter[str]]:
+        """Each field of the records that will be signed, with its values and how often each occurs."""
+        values = dict[str, Counter[str]]()
+        for draft in self.plan.drafts if self.plan else ():
+            for name, value in draft.fields.items():
+                if name not in values:
+                    values[name] = Counter()
+                values[name][str(value)] += 1
+        return values
 
     @property
     def is_whole(self) -> bool:
@@ -76,15 +117,18 @@ def look_at(
     first. With ``again`` the file may restore withdrawn facts. Raises `ListMalformed` if the file cannot be
     read.
     """
-    sources = parse_sheets(file.data, file.name, encoding=file.encoding, sheet=file.sheet)
-    remembered = read_import_memory(session.store)
-    school = school_of(session, remembered)
-    reading = read_file(sources, school, file.answers)
-    column_answers = {} if file.is_anew else remembered.answers(reading)
-    if column_answers:
-        reading = read_file(sources, school, {**column_answers, **file.answers})
-    remarks = [remark for source in sources for remark in source.remarks]
-    preview = Preview(reading=reading, school=school, remarks=remarks, is_remembered=bool(column_answers))
+    sheets, remembered = file.sheets(), read_import_memory(session.store)
+    school = replace(school_of(session, remembered), notice_day=file.notice.shown_on if file.notice else None)
+    headers = headers_of(sheets, school)
+    earlier = {} if file.is_anew else remembered.answers(headers)
+    reading = read_file(sheets, school, {**earlier, **file.answers})
+    if reading.refused.keys() - file.answers.keys():
+        earlier, reading = {}, read_file(sheets, school, file.answers)
+    preview = Preview(
+        reading=reading, school=school, remarks=sheets.remarks, headers=headers, is_remembered=bool(earlier)
+    )
+    if reading.refused:
+        return preview
     if reading.kind == CLASS_LIST:
         if file.notice is None:
             return preview
@@ -112,16 +156,20 @@ def look_at(
 
 
 def sign(session: Session, file: ImportedFile, preview: Preview, *, offline: bool = False) -> Recording:
-    """Sign and send the records of a preview, and remember the answers for later files."""
+    """Sign and send the records of a preview, and remember the answers for later files.
+
+    Raises `ListRefused`, and signs nothing, unless every row and column of the file is accounted for.
+    """
     assert preview.plan is not None
+    preview.account.check()
     if preview.enrolment:
         recording = record_enrolment(session, preview.enrolment, preview.plan, offline=offline)
     else:
         recording = record_plan(session, preview.plan, offline=offline)
     if not recording.is_refused:
         remembered = read_import_memory(session.store)
-        after = (remembered.without(preview.reading) if file.is_anew else remembered).after(
-            preview.reading, file.answers
+        after = (remembered.without(preview.headers) if file.is_anew else remembered).after(
+            preview.reading, preview.headers, file.answers
         )
         write_import_memory(session.store, after)
     return recording
@@ -134,14 +182,16 @@ def school_of(session: Session, remembered: ImportMemory) -> SchoolData:
         [_as_known_pupil(pupil) for pupil in pupils if not pupil.alias_of],
         {pupil.local_id: pupil.alias_of for pupil in pupils if pupil.alias_of},
     )
-    settings = session.workspace.settings
+    settings, lists = session.workspace.settings, read_lists(session.store)
     return SchoolData(
         pupils=finder,
         subjects=Subjects(
             remembered.words.get("subject_title", {}),
-            read_lists(session.store).subjects,
+            lists.subjects,
         ),
         kinds=session.record_schema.kinds,
+        today=session.now().date(),
+        own_mark=cache(lists.own_mark),
         scales=frozenset(remembered.used.get("scale", ())),
         unit=settings.unit,
         is_issuer=settings.is_issuer,

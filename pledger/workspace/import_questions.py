@@ -1,13 +1,13 @@
-"""Puts the questions about an imported file into words, and lists the possible answers.
+"""Puts the questions about an imported file into words, and checks the answers.
 
-No answer is preselected.
+The same function words an open question, a form that changes the reading, and an option of the command. So
+whatever the program can guess, a person can set. No answer is preselected.
 """
 
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from datetime import date
 from typing import Literal, TypeAlias
 
 from ledger.records.line import line_problem
@@ -17,31 +17,50 @@ from pledger.drafts.curricula import curricula
 from pledger.drafts.values import value_of
 from pledger.errors import Usage
 from pledger.i18n import current, say, translated
-from pledger.imports.columns import VALUE
-from pledger.imports.marks import Scales
+from pledger.imports.grid import numbers_of
 from pledger.imports.questions import (
     CLASS_LIST,
-    EMPTY,
-    MARKS,
-    RESULTS,
+    DAYS,
+    EACH,
+    KINDS,
+    LATER,
+    ROWS,
+    SUBJECT,
+    VALUE,
     YES,
     Question,
-    ReadingContext,
     SchoolData,
+    meanings_of,
 )
 from pledger.imports.reading import Reading
+from pledger.imports.records import parse_cell
 from pledger.imports.subjects import NOTHING
 from pledger.spoken import spoken, texts
 
 Sort: TypeAlias = Literal["select", "date", "number", "text"]
 YEARS = 3
-"""Number of school years to choose from."""
-OWN_WORD = "="
-"""The answer "this word is a subject of its own"."""
-_YES_OR_NO = ("column", "rows", "final", "table")
-"""Questions with the answers yes and no."""
-_OF_FILE: Mapping[str, Sentence] = {
-    "subject_title": Sentence("Which subject is it?"),
+"""Number of school years that are offered."""
+_YES_OR_NO: Mapping[str, Sentence] = {
+    "table": Sentence("Does this table count?"),
+    "line": Sentence("Is this the row of a pupil?"),
+    ROWS: Sentence("Do these rows count?"),
+    "formulas": Sentence("Some cells are formulas. Do the results that the file shows count?"),
+    "short": Sentence("Some rows have fewer cells than the others. Do they only lack their last cells?"),
+    "repeat": Sentence("Does an empty cell mean the same as the cell above it?"),
+    "hidden": Sentence("Do hidden rows count?"),
+    "turned": Sentence("Is each pupil a column, and not a row?"),
+    "enrol": Sentence("Is this child to be enrolled?"),
+}
+_PLACES: Mapping[str, Sentence] = {
+    "header": Sentence("Which rows are the header? For example 4-5, or - if there is none."),
+    "first": Sentence("Which row has the first pupil?"),
+    "last": Sentence("Which row has the last pupil?"),
+    "names": Sentence("Which columns have the pupils' names? For example B,C."),
+    "marks": Sentence("Which columns have the final marks? For example D-F."),
+    "split": Sentence("At which rows or columns do further tables begin? Type - if there are none."),
+}
+_OTHERS: Mapping[str, Sentence] = {
+    SUBJECT: Sentence("Which subject is it?"),
     "title": Sentence("What is its title, as the diploma or certificate has it?"),
     "counted_in": Sentence("In what is attendance counted in this file?"),
     "school_year": Sentence("Which school year is it?"),
@@ -53,7 +72,12 @@ _OF_FILE: Mapping[str, Sentence] = {
     "days_possible": Sentence("How many school days did the term have?"),
     "kind": Sentence("What is in this file?"),
     "school": Sentence("Which of these is your school?"),
+    "column": Sentence("What is in it?"),
+    "pupil": Sentence("Who is it?"),
+    VALUE: Sentence("Which mark is it? Type - for none."),
 }
+_TYPED_TOO = (SUBJECT, "school_year", "class", "school")
+"""Fields with a list of likely answers, which also accept any other value."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -64,15 +88,19 @@ class AskedQuestion:
     text: str
     sort: Sort = "select"
     choices: Mapping[str, str] = field(default_factory=dict)
-    """Value of each possible answer to the text that people see."""
+    """Value of each answer that is offered to the text that people see."""
     proposed: Sequence[str] = ()
-    """Values that were typed for earlier files."""
+    """Likely texts, if the answer is typed."""
+
+    @property
+    def is_open(self) -> bool:
+        """Whether an answer may be typed that is not among the choices."""
+        return not self.choices or self.question.field in _TYPED_TOO
 
 
-def asked_of(reading: Reading, school: SchoolData, today: date) -> list[AskedQuestion]:
+def asked_of(reading: Reading, school: SchoolData) -> list[AskedQuestion]:
     """Return all open questions about an imported file, in words and with the possible answers."""
-    kind = school.kinds[reading.kind or MARKS]
-    return [_word_question(question, reading, school, kind, today) for question in reading.questions]
+    return [worded(question, reading, school) for question in reading.questions]
 
 
 def title_of(kind: str) -> str:
@@ -80,44 +108,77 @@ def title_of(kind: str) -> str:
     return say("A class list") if kind == CLASS_LIST else spoken("title", kind)
 
 
-def answer_to(asked: AskedQuestion, typed: str, kind: Kind) -> tuple[str, str]:
-    """Check a typed answer to an import question; return it as a value, and an error message.
+def meaning_title(meaning: str) -> str:
+    """Return the meaning of a column in words."""
+    special = {ROWS: say("Which rows count"), "kind": say("Kind of record")}
+    return special.get(meaning) or spoken("label", meaning)
 
-    The message is empty for a valid answer.
+
+def facts_of(kind: Kind) -> list[str]:
+    """Return the fields that a person can set for a table of this kind."""
+    more = ["class"] if kind.name == CLASS_LIST else []
+    fields = (name for name in kind.fields if name not in ("org_id", VALUE, "evidence_hash"))
+    return [*more, *fields]
+
+
+def worded(question: Question, reading: Reading | None, school: SchoolData) -> AskedQuestion:
+    """Put a question into the user's language. Without a ``reading``, answers for any kind are offered.
+
+    Raises `Usage` if no question has this field.
     """
-    question, name = asked.question, asked.question.field
-    if asked.sort == "select":
-        fault = "" if typed in asked.choices else say("choose one of the answers")
-        return (question.word if typed == OWN_WORD else typed), fault
-    value, fault = value_of(typed, kind.schema["properties"].get(name, {}))
-    faults = [text for field, text in check_fields(kind, {name: value}) if field.startswith(name)]
-    problem = fault or next(iter(faults), "")
-    return str(value), translated(problem) if name in kind.fields else ""
+    name = question.field
+    kinds = [school.kinds[kind] for kind in KINDS if kind in school.kinds]
+    kinds = [kind for kind in kinds if reading and kind.name == reading.kind] + kinds
+    part = next((kind.schema["properties"][name] for kind in kinds if name in kind.fields), None)
+    if part is None and name not in (*_YES_OR_NO, *_PLACES, *_OTHERS, *DAYS, "mark", "name"):
+        raise Usage("a list has no field {name}", name)
+    choices = _choices(question, kinds[:1] if reading and reading.kind else kinds, school) or {
+        word: translated(texts()["word"].get(name, {}).get(word, word))
+        for word in dict.fromkeys((*question.choices, *part["enum"]) if part and "enum" in part else ())
+    }
+    if choices and part is not None:
+        is_file = not question.about and reading is not None and len(reading.tables) > 1
+        choices |= {EACH: say("it differs from sheet to sheet")} if is_file else {}
+        choices |= {NOTHING: say("do not import it")} if question.about or name == SUBJECT else {}
+    typed: Sort = "text"
+    if part and part.get("format") == "date":
+        typed = "date"
+    elif part and part.get("type") == "integer":
+        typed = "number"
+    return AskedQuestion(
+        question=question,
+        text=_text_of(question, reading, school),
+        sort="select" if choices else typed,
+        choices=choices,
+        proposed=question.choices or school.used.get(name, ()),
+    )
 
 
-def answer_in_advance(name: str, text: str, school: SchoolData, today: date) -> str:
-    """Return the value that ``--set name=text`` means. The text is read like a typed answer or a cell.
-
-    Raise `Usage` if the field has a fixed list of values, and the text means none of the values.
-    """
-    if name in _YES_OR_NO:
-        choices = _yes_no_choices(name)
-        return _chosen(text, choices) or _chosen(text, dict(zip(choices, (YES, "no"), strict=True))) or text
-    kinds = [kind for kind in RESULTS if kind in school.kinds and name in school.kinds[kind].fields]
-    values = [
-        ReadingContext(school=school, answers={}, kind=kind).parse_cell(name, text, "") for kind in kinds
-    ]
-    choices = fact_choices(name, MARKS, school, today) if name == "kind" else {}
-    for kind in kinds:
-        if "enum" in school.kinds[kind].schema["properties"][name]:
-            choices |= fact_choices(name, kind, school, today)
-    if text in ("", NOTHING) and name != "kind":
-        return text
-    if not choices:
-        return next(filter(None, values), text)
-    if value := _chosen(text, choices) or next((value for value in values if value in choices), ""):
-        return value
-    raise Usage("--set {name}={text}: choose one of {choices}", name, text, listed(choices))
+def answer_to(asked: AskedQuestion, typed: str, school: SchoolData) -> str:
+    """Return the answer that a typed text means. It is read like a cell. Raises `Usage` if it means none."""
+    name, choices = asked.question.field, asked.choices
+    synonyms = {"no": NOTHING, YES: VALUE if name == "column" else YES}
+    for value, title in choices.items():
+        if (
+            typed.casefold() in (value.casefold(), title.casefold())
+            or synonyms.get(typed.casefold()) == value
+        ):
+            return value
+    kinds = [kind for kind in KINDS if kind in school.kinds and name in school.kinds[kind].fields]
+    if not typed or (typed in (NOTHING, EACH) and name != "kind") or (name, typed) == ("pupil", LATER):
+        return typed
+    if name in _PLACES and not numbers_of(typed):
+        raise Usage("give the numbers of rows or the letters of columns, such as 4-5 or B,C")
+    value = (kinds and parse_cell(name, typed, school.kinds[kinds[0]], school)) or typed
+    if not asked.is_open and value not in choices and name != "pupil":
+        raise Usage("choose one of {choices}", listed(choices))
+    if kinds and name != VALUE:
+        kind = school.kinds[kinds[0]]
+        parsed, fault = value_of(value, kind.schema["properties"][name])
+        faults = (text for path, text in check_fields(kind, {name: parsed}) if path.startswith(name))
+        if problem := fault or next(faults, ""):
+            raise Usage(problem)
+    return value
 
 
 def listed(choices: Mapping[str, str]) -> str:
@@ -125,114 +186,62 @@ def listed(choices: Mapping[str, str]) -> str:
     return "; ".join(value if value == title else f"{value}: {title}" for value, title in choices.items())
 
 
-def _chosen(text: str, choices: Mapping[str, str]) -> str:
-    """Return the choice that has ``text`` as value or as title, in any letter case; else ""."""
-    fitting = (
-        value for value, title in choices.items() if text.casefold() in (value.casefold(), title.casefold())
-    )
-    return next(fitting, "")
-
-
-def _yes_no_choices(name: str) -> dict[str, str]:
-    """Return the answers to a question of `_YES_OR_NO`."""
-    return {VALUE if name == "column" else YES: say("yes"), NOTHING: say("no")}
-
-
-def _word_question(
-    question: Question, reading: Reading, school: SchoolData, kind: Kind, today: date
-) -> AskedQuestion:
-    """Put an open question about an imported file into the user's language, with the answers to choose
-    from."""
-    name = question.field
-    if name == "mark":
-        text = say(
-            "{name} has two marks for one subject and term. Which is right?", _name(school, question.word)
-        )
-        marks = {choice: choice.replace("=", ": ") for choice in question.choices}
-        return AskedQuestion(question=question, text=text, choices={**marks, NOTHING: say("no")})
-    if name in _YES_OR_NO:
-        return AskedQuestion(question=question, text=_yes_no_text(question), choices=_yes_no_choices(name))
-    choices = _choices(question, school, kind, today)
-    if name == VALUE or (choices and (question.about or name == "subject_title")):
-        choices = {**choices, NOTHING: say("do not import it")}
-    part = kind.schema["properties"].get(name, {})
-    typed: Sort = "number" if part.get("type") == "integer" else "text"
-    if part.get("format") == "date":
-        typed = "date"
-    return AskedQuestion(
-        question=question,
-        text=_value_question_text(question, reading),
-        sort="select" if choices else typed,
-        choices=choices,
-        proposed=school.used.get(name, ()),
-    )
-
-
-def _column(question: Question) -> str:
-    place = question.about.partition("!")[2]
-    if question.word:
-        return say("column {column} «{word}»", place, question.word)
-    return say("column {column}", place)
-
-
-def _yes_no_text(question: Question) -> str:
-    if question.field == "column":
-        return say("Does {column} have the final marks?", _column(question))
-    if question.field == "rows":
-        return say("Do the rows with «{word}» count?", question.word)
-    if question.field == "final":
-        return say("The title says «{word}». Are these the final marks all the same?", question.word)
-    return say("Do the marks of the sheet «{word}» count?", question.word)
-
-
-def _value_question_text(question: Question, reading: Reading) -> str:
+def _text_of(question: Question, reading: Reading | None, school: SchoolData) -> str:
+    """Return the words of a question, with the sheet, column, row or word that it is about."""
     name, word = question.field, question.word
-    table, mark, place = question.about.partition("!")
-    if question.about == EMPTY:
-        return say("What does an empty cell mean in «{field}»?", word or spoken("label", name))
-    if place:
-        return say("{column}: {question}", _column(question), translated(_OF_FILE[name]))
-    if mark:
-        sheet = reading.tables[int(table) - 1].grid.sheet or table
-        return say("Sheet «{sheet}»: {question}", sheet, translated(_OF_FILE[name]))
-    if word and name == "subject_title":
+    key, is_place, place = question.about.partition("!")
+    if name == "mark":
+        pupil = school.pupils.by_id.get(word)
+        return say(
+            "{name} has two marks for one subject and term. Which is right?", pupil.name if pupil else word
+        )
+    if name == ROWS and word:
+        return say("Do the rows with «{word}» count?", word)
+    if name == SUBJECT and word and not is_place:
         return say("Which subject is «{word}»?", word)
-    if question.about:
-        return say("What does «{word}» mean?", word)
-    general = Sentence("What is the {field} for all records?", spoken("label", name))
-    return translated(_OF_FILE.get(name, general))
+    text = translated(_YES_OR_NO.get(name) or _PLACES.get(name) or _OTHERS.get(name, ""))
+    text = text or f"{meaning_title(name)}?"
+    if name == "table" and question.choices:
+        text = say("The title says «{word}». Does the table count all the same?", question.choices[0])
+    grids = {table.layout.grid.key: table.layout.grid for table in reading.tables} if reading else {}
+    where = list[str]()
+    if key in grids and is_place and len(grids) > 1:
+        where.append(say("Sheet «{sheet}»", grids[key].sheet.name or key))
+    if place:
+        where.append(say("row {row}", place) if place.isdecimal() else say("column {column}", place))
+    if word and (place or not is_place or name in ("header", "short")):
+        where.append(f"«{word}»")
+    return f"{' '.join(where)}: {text}" if where else text
 
 
-def _choices(question: Question, school: SchoolData, kind: Kind, today: date) -> dict[str, str]:
-    """Return the answers offered for a question about an import, as value to label; none if the answer must
-    be typed."""
-    name = question.field
-    if name == "subject_title":
-        return subject_choices(question.word, school)
+def _choices(question: Question, kinds: Sequence[Kind], school: SchoolData) -> dict[str, str]:
+    """Return the answers to offer, as value to label, unless the record schema lists them."""
+    name, likely = question.field, question.choices
+    if name in _YES_OR_NO:
+        return {YES: say("yes"), NOTHING: say("no")}
+    if name == SUBJECT:
+        return subject_choices("" if "!" in question.about else question.word, school)
     if name == "kind":
-        return {kind: title_of(kind) for kind in question.choices or RESULTS if kind in school.kinds}
+        return {kind: title_of(kind) for kind in (*likely, *KINDS) if kind in school.kinds}
+    if name == "column":
+        meanings = (meaning for kind in kinds for meaning in meanings_of(kind))
+        return {NOTHING: say("do not import it")} | {one: meaning_title(one) for one in (*likely, *meanings)}
     if name == "school_year":
-        first = int(school_year(today)[:4])
+        first = int(school_year(school.today)[:4])
         return {year: year for ago in range(YEARS) if (year := f"{first - ago}/{first - ago + 1}")}
     if name == "class":
         return {name: name for name in sorted(school.pupils.classes.values())}
-    if name == "school":
-        return {choice: choice for choice in question.choices}
-    if name == VALUE:
-        return {mark: mark for scale in sorted(school.scales) for mark in Scales(kind).marks(scale)}
-    words = question.choices or kind.schema["properties"].get(name, {}).get("enum", ())
-    titles = texts()["word"].get(name, {})
-    return {word: translated(titles.get(word, word)) for word in words}
-
-
-def fact_choices(name: str, kind_name: str, school: SchoolData, today: date) -> dict[str, str]:
-    """Return the values that a person can choose for a field of the whole file."""
-    kind = school.kinds[kind_name]
-    return _choices(Question(name), school, kind, today)
+    if name == "pupil":
+        pupils = sorted(school.pupils.pupils, key=lambda pupil: (pupil.class_name, pupil.name))
+        titles = {one.local_id: f"{one.class_name} {one.name} · {one.local_id}" for one in pupils}
+        return titles | {NOTHING: say("none of them")}
+    if name in ("school", "mark") and likely:
+        return {one: one.replace("=", ": ") for one in likely} | {NOTHING: say("none of them")}
+    return {}
 
 
 def subject_choices(word: str, school: SchoolData) -> dict[str, str]:
-    """Return the subjects that a person can choose for a word. Subjects of the school come first."""
+    """Return the subjects that are offered for a word. Subjects of the school come first."""
     used = school.subjects.used
     spoken_here = [
         language
@@ -242,11 +251,5 @@ def subject_choices(word: str, school: SchoolData) -> dict[str, str]:
     own_first = sorted(curricula(), key=lambda language: language != current())
     languages = spoken_here if word or used else own_first
     further = (names[0] for language in languages for names in curricula()[language])
-    own_subject = {OWN_WORD: say("a separate subject: {word}", word)} if not line_problem(word) else {}
+    own_subject = {word: say("a separate subject: {word}", word)} if not line_problem(word) else {}
     return {**own_subject, **{name: name for name in used}, **{name: name for name in further}}
-
-
-def _name(school: SchoolData, local_id: str) -> str:
-    """Return the name of a pupil, or the local id if the pupil is unknown."""
-    known = school.pupils.by_id.get(local_id)
-    return known.name if known else local_id

@@ -8,7 +8,7 @@ from click.testing import CliRunner
 
 from cli.office.answers import PageRequest
 from cli.terminal.options import ADDRESS, HEX32, ISO_DATE, LOG_PLACE, command
-from pledger.imports.reader import parse_sheets
+from pledger.imports.reader import read_sheets
 from tests.support.clerks import RESULTS, ROSTER, Clerk
 from tests.support.list_files import book
 
@@ -43,7 +43,7 @@ def test_the_office_converts_digits_except_in_a_passphrase() -> None:
 
 def test_a_sheet_is_found_by_its_name() -> None:
     data = book([["local_id"]], lambda made: setattr(made.active, "title", on_keyboard("7а")))
-    assert parse_sheets(data, "classes.xlsx", sheet="7а")[0].sheet == "7а"
+    assert "7а" in [sheet.name for sheet in read_sheets(data, "classes.xlsx").sheets]
 
 
 @pytest.mark.parametrize("keyboard", KEYBOARDS)

@@ -8,6 +8,7 @@ from typing import Any
 
 import pytest
 
+from pledger.imports.records import RecordMaker
 from tests.support.clerks import NOTICE_2026, Computer
 from tests.support.list_files import book
 from tests.support.pupil_changes import move_up
@@ -55,14 +56,16 @@ def test_a_thousand_errors_do_not_fill_the_terminal(computer: Computer) -> None:
     assert len(imported(computer, text, code=4)["left_out"]) == 1000
 
 
-def test_a_file_without_anything_for_the_ledger_says_so(computer: Computer) -> None:
-    """These files have single tasks, codes in place of pupils, or only strangers."""
-    nothing = "The program found nothing to record in this file"
-    for name in ("gibbon-markbook.xlsx", "google-classroom.csv", "vpr-protocol.xlsx"):
-        assert nothing in computer.type("import", LISTS / name, "--yes", "--offline", code=3).output
-    strangers = computer.file("marks.csv", "Ученик;Оценка\nНикто;9\nНекто;8\n")
-    for words in ((), ("--set", "kind=subject_result")):
-        assert nothing in computer.type("import", strangers, *words, code=3).output
+def test_a_file_that_is_not_understood_is_no_dead_end(computer: Computer) -> None:
+    """These files have single tasks, or codes in place of pupils. The kind is asked, and then the columns."""
+    for name, then in (("gibbon-markbook.xlsx", "marks"), ("vpr-protocol.xlsx", "names")):
+        words = ("import", LISTS / name, "--yes", "--offline")
+        for answers, field in (((), "kind"), (["--set=kind=subject_result"], then)):
+            assert field in {
+                problem["column"] for problem in computer.ask(*words, *answers, code=4)["left_out"]
+            }
+    empty = computer.file("marks.csv", "Ученик;Оценка\nСказкина Алёна;н\n")
+    assert "found nothing to record" in computer.type("import", empty, code=3).output
     assert computer.marks() == []
 
 
@@ -83,11 +86,73 @@ def test_a_saved_reading_reads_the_next_file_and_names_no_pupil(computer: Comput
     text = JOURNAL.replace("Небывалов Тихон;4", "Чужой Прохор;4")
     saved = computer.folder / "journal.json"
     imported(computer, text, *FACTS, "--set=pupil:3=-", "--save-reading", saved)
-    assert "Чужой" not in saved.read_text() and len(json.loads(saved.read_text())["answers"]) == 3
+    assert (
+        "Чужой" not in saved.read_text()
+        and ["column", "1!B", "value"] in json.loads(saved.read_text())["answers"]
+    )
     assert imported(computer, JOURNAL, "--reading", saved)["waiting"] == 1
     other = imported(computer, JOURNAL.replace("Ученик", "Кто"), "--reading", saved, code=2)
     assert "different headers" in other["text"]
     imported(computer, JOURNAL, "--reading", computer.file("none.json", "[]"), code=2)
+
+
+def test_the_account_and_every_value_are_shown_before_the_question(computer: Computer) -> None:
+    """The type of the mark is a default, and is shown too."""
+    path = computer.file("list.csv", f"{JOURNAL}Придумов Елисей;н\nСредний балл;4,3\n")
+    shown = computer.type("import", path, "--offline", *FACTS, "--set=pupil:5=-", answer="n\n", code=2).stderr
+    before = shown.partition("[y/N]")[0]
+    assert "6 rows: 3 taken, 3 left out" in before and "row 6: outside of the pupils' rows" in before
+    assert "Type of mark: " in before and "Mark: 4 ×2; 5 ×1" in before and "Выдумкина Варвара 7а" in before
+
+
+def test_a_row_that_the_program_loses_stops_the_signing(
+    computer: Computer, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    read_row = RecordMaker._read_row
+    monkeypatch.setattr(RecordMaker, "_read_row", lambda self, row: row == 3 or read_row(self, row))
+    assert "lost track of a row" in json.dumps(imported(computer, JOURNAL, *FACTS, code=4))
+    assert computer.marks() == []
+
+
+@pytest.mark.parametrize(
+    ("option", "why"),
+    [
+        ("colour=red", "no field colour"),
+        ("term=q9", "choose one of"),
+        ("header=40", "no values there"),
+        ("column:B=hours", "no such field"),
+        ("column:Z=-", "nothing in this file"),
+        ("hours=12", "nothing in this file"),
+        ("term:2!=q2", "nothing in this file"),
+        ("pupil:2=nobody", "no pupil has this local id"),
+    ],
+)
+def test_an_answer_that_cannot_hold_is_refused_with_the_reason(
+    computer: Computer, option: str, why: str
+) -> None:
+    assert (
+        why
+        in imported(computer, JOURNAL, *FACTS, "--set=kind=subject_result", "--set", option, code=2)["text"]
+    )
+    assert computer.marks() == []
+
+
+def test_an_answer_wins_against_a_header_and_is_refused_against_a_column(computer: Computer) -> None:
+    assert "says something else" in imported(computer, HEAD + GOOD + MORE, "--set=term=q3", code=2)["text"]
+    imported(computer, JOURNAL, *FACTS, "--set=term=year", "--set=result_type=exam_oge")
+    assert {mark[1:] for mark in computer.marks("term", "result_type")} == {("year", "exam_oge")}
+
+
+def test_options_alone_read_a_file_without_a_known_word(computer: Computer) -> None:
+    text = "Бряк;Шмяк;Хрю;Му\n4;Алёна;Сказкина;2+\n5;Тихон;Небывалов;3\nСказкина Алёна;;;5\n"
+    layout = "kind=subject_result header=1 last=3 names=C,B marks=D value:2+=2 term=q1"
+    options = [f"--set={answer}" for answer in (*layout.split(), "subject_title=Татарская литература")]
+    value = imported(computer, text, *options, *FACTS[1:])
+    assert value["account"] == {"rows": 4, "taken": 2, "asked": 0, "left_out": 2}
+    assert computer.marks("subject_title", "value") == [
+        ("7a-01", "Татарская литература", "2"),
+        ("7a-02", "Татарская литература", "3"),
+    ]
 
 
 # Finding the pupil of a row
@@ -115,7 +180,7 @@ def test_a_row_s_class_is_compared_with_the_class_in_the_row_s_school_year(compu
     text = "ФИО;Класс;Учебный год;Предмет;Период;Итоговая оценка\n"
     text += "".join(f"Лунина Майя;{row}\n" for row in (*rows, *wrong))
     value = imported(computer, text, "--set=scale=ru5", "--skip-bad", code=3)
-    assert {problem["row"] for problem in value["left_out"]} == {4}
+    assert {problem["row"] for problem in value["left_out"]} == {4, 5}
     assert computer.marks("school_year", "term", "value") == [
         ("x1", "2025/2026", "q1", "5"),
         ("x1", "2026/2027", "q1", "4"),
@@ -147,6 +212,20 @@ def test_a_class_list_is_enrolled_once_and_only_with_a_notice(
         value = new_computer.ask("import", LISTS / name, *NOTICE_2026, "--yes", "--offline")
         assert value["enrolled"] == enrolled
     assert [pupil.class_name for pupil in new_computer.register().pupils.values()] == classes
+
+
+def test_a_newcomer_in_december_has_not_moved_up(new_computer: Computer) -> None:
+    text, notice = "ФИО;Класс\nДроздова Ника;8б\n", ("--notice-hash", "ab" * 32, "--shown-on", "2024-12-14")
+    [problem] = imported(new_computer, text, *notice, code=4)["left_out"]
+    assert problem["column"] == "entry_type"
+    values = imported(new_computer, text, *notice, "--set=entry_type=transfer")["values"]
+    assert (values["entry_type"], values["date"]) == ({"transfer": 1}, {"2024-12-14": 1})
+
+
+def test_the_second_of_two_namesakes_is_asked_about(new_computer: Computer) -> None:
+    words = ("import", LISTS / "b13-namesakes.csv", *NOTICE_2026, "--yes", "--offline")
+    assert new_computer.ask(*words, code=4)["account"] == {"rows": 5, "taken": 3, "asked": 1, "left_out": 1}
+    assert new_computer.ask(*words, "--set=enrol:A4=yes")["enrolled"] == 4
 
 
 # Files

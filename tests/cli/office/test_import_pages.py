@@ -150,8 +150,8 @@ def test_an_older_page_signs_what_it_shows(computer: Computer, office: OfficeCli
     """The term was changed in a second tab, and the first tab is signed."""
     read(office, "Выдумкина Варвара;5\n")
     first = office.html, office.url
-    office.press("about fact term")
-    office.press("Change it", value="q2")
+    office.press("about fact term 1!")
+    office.press("Change it", term="q2")
     office.html, office.url = first
     office.press("Sign 1 mark")
     assert computer.marks("term", "value") == [("7a-03", "q1", "5")]
@@ -192,6 +192,24 @@ def test_a_text_can_be_read_in_another_encoding(office: OfficeClient) -> None:
     data = "Ученик;Отметка\nСказкина Алёна;5\n".encode("koi8-r")
     assert "cannot be read" in choose(office, "marks.csv", data)
     assert "Сказкина Алёна" in office.press("Read it again", encoding="koi8-r")
+
+
+def test_any_part_of_the_reading_can_be_set_on_the_page(computer: Computer, office: OfficeClient) -> None:
+    """No word is known. An answer that cannot hold is refused, and a subject and a mark are typed."""
+    choose(
+        office, "marks.csv", "Бряк;Му\nСказкина Алёна;2+\nТиша Небывалов;3\nВыдумкина Варвара;5\n".encode()
+    )
+    office.press("about table 1!")
+    assert "this table has no values there" in office.press("Change it", header="9")
+    office.press("about table 1!")
+    facts = {"term": "q1", "school_year": "2026/2027", "scale": "ru5", "subject_title-own": "Чувашский язык"}
+    office.press("Change it", marks="B", last="3", **facts)
+    answer(office, {"«2+»: Which mark is it? Type - for none.": "2"})
+    office.press("about row 1!3")
+    text = office.press("Change it", pupil="7a-02")
+    assert "4 rows: 2 taken, 2 left out" in text and "Subject: Чувашский язык" in text
+    office.press("Sign 2 marks")
+    assert computer.marks("value") == [("7a-01", "2"), ("7a-02", "3")]
 
 
 # Class lists

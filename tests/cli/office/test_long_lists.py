@@ -52,7 +52,7 @@ def test_a_whole_class_is_enrolled_gets_marks_and_moves_up(
     assert f"{size} pupils are enrolled." in office.press(ENROL)
     assert names_in(computer, "3в") == names(size)
     text = read(office, "".join(f"{name};5\n" for name in names(size)))
-    assert f"Show {size - 25} more rows" in text and names(size)[-1] not in text
+    assert f"Show {size - 25} more rows" in text and f"about row 1!{size + 1}" not in office.html
     assert names(size)[-1] in office.press("all")
     assert f"{size} records are now in the ledger." in office.press(f"Sign {size} marks")
     text = open_class(office, "3в")
@@ -139,12 +139,6 @@ def test_all_unknown_names_are_shown_and_counted(office: OfficeClient, size: int
     text = read(office, "".join(f"{name};5\n" for name in ["Сказкина Алёна", *names(size)]))
     assert f"{size} names are not in the class register" in text
     assert all(name in text for name in names(size))
-
-
-@sizes
-def test_a_refused_file_says_how_many_problems_are_not_shown(office: OfficeClient, size: int) -> None:
-    text = choose(office, "marks.csv", ("Ученик;Отметка\n" + '"Сказкина"x;5\n' * size).encode())
-    assert text.count("\nrow ") == 20 and f"and {size - 20} more" in text
 
 
 @sizes

@@ -10,7 +10,7 @@ import pytest
 
 from pledger.drafts.rows import SimilarIds
 from pledger.i18n import say
-from pledger.imports.reader import parse_sheets
+from pledger.imports.reader import read_sheets
 from tests.support.list_files import WRITER, book, judge
 
 ALIKE = (
@@ -102,8 +102,8 @@ def test_a_row_with_a_changed_id_gives_a_question_and_no_record(cell: Any) -> No
     rows = [["local_id", "school_year", "term", "subject_title", "scale", "value", "result_type"]]
     rows += [[local_id, "2026/2027", "q1", "Алгебра", "ru5", "5", "term"] for local_id in ("7a-01", cell)]
     found = judge(
-        parse_sheets(book(rows), "list.xlsx")[0],
+        read_sheets(book(rows), "list.xlsx"),
         writer=replace(WRITER, pseudonyms={"7a-01": bytes(16), "007": bytes(16)}),
     )
     assert [draft.local_id for draft in found.records] == ["7a-01"]
-    assert [unsure.rows for unsure in found.reading.unsure] == [(3,)]
+    assert [unsure.rows for unsure in found.reading.unsure] == [[3]]

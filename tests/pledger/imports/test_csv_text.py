@@ -12,20 +12,19 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from pledger.drafts.cells import CELL_CHARS_MAX, clean, is_formula
-from pledger.errors import ListMalformed
-from pledger.imports.reader import parse_sheets
-
-
-def cells(text: str) -> list[list[str]]:
-    """Return the cells of a CSV text."""
-    return [line.cells for line in parse_sheets(text.encode(), "list.csv")[0].lines]
+from pledger.imports.reader import read_sheets
+from tests.support.list_files import cells_of
 
 
 @pytest.mark.parametrize("delimiter", [";", ",", "\t"])
 @given(
     rows=st.lists(
         st.lists(
-            st.text(st.characters(exclude_categories=("Cs", "Cc")), min_size=1, max_size=20),
+            st.text(
+                st.characters(exclude_categories=("Cs", "Cc"), exclude_characters="="),
+                min_size=1,
+                max_size=20,
+            ),
             min_size=3,
             max_size=3,
         ),
@@ -37,21 +36,23 @@ def test_the_output_of_python_s_csv_writer_is_read_back(delimiter: str, rows: li
     rows = [["local_id", "term", "value"], *rows]
     stream = io.StringIO()
     csv.writer(stream, delimiter=delimiter, quoting=csv.QUOTE_ALL).writerows(rows)
-    assert cells(stream.getvalue()) == [[clean(cell) for cell in row] for row in rows]
+    cleaned = [[clean(" ".join(cell.split())) for cell in row] for row in rows]
+    assert cells_of(stream.getvalue()) == [row for row in cleaned if any(row)]
 
 
-def test_a_quote_that_never_closes_hides_no_rows() -> None:
-    """The row with the quote is named."""
-    with pytest.raises(ListMalformed) as raised:
-        cells('local_id;value\na;5\nb;"5\n' + "c;5\n" * 50_000)
-    [problem] = raised.value.problems
-    assert (problem.row, "a quote missing" in problem.text) == (3, True)
+@pytest.mark.parametrize("last", ["d;3", 'd;3"', 'd;"3"'])
+def test_a_quote_that_is_not_closed_spoils_only_its_own_row(last: str) -> None:
+    """A later quote may seem to close it."""
+    text = 'name;value\na;5\nb;"5\n' + "c;4\n" * 35 + last
+    [sheet] = read_sheets(text.encode(), "list.csv").sheets
+    assert cells_of(text)[:-1] == [["name", "value"], ["a", "5"], ["b", '"5'], *[["c", "4"]] * 35]
+    assert (len(sheet.rows), sheet.oddities) == (39, {3: {2: "quote"}})
 
 
 def test_rows_are_counted_as_a_spreadsheet_counts_them() -> None:
     """A line end within quotes begins no row."""
-    lines = parse_sheets(b'name;value\n"a\nb";5\nc;4\n', "list.csv")[0].lines
-    assert [(line.number, line.cells[1]) for line in lines] == [(1, "value"), (2, "5"), (3, "4")]
+    [sheet] = read_sheets(b'name;value\n"a\nb";5\nc;4\n', "list.csv").sheets
+    assert {row: cells[2] for row, cells in sheet.rows.items()} == {1: "value", 2: "5", 3: "4"}
 
 
 def test_a_text_of_accents_without_end_is_never_brought_into_one_form(
@@ -66,7 +67,7 @@ def test_a_text_of_accents_without_end_is_never_brought_into_one_form(
 
     monkeypatch.setattr("pledger.drafts.cells.normalize", normalize)
     accents = "a" + "\u0301\u0323" * 4_000
-    assert cells(f"name;value\n{accents};5\n")[1] == [accents, "5"]
+    assert cells_of(f"name;value\n{accents};5\n")[1] == [accents[: CELL_CHARS_MAX + 1], "5"]
     assert max(lengths) <= CELL_CHARS_MAX
     assert clean("и\u0306") == "й"
 

@@ -9,17 +9,13 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from pledger.errors import ListMalformed
-from pledger.imports.reader import parse_sheets
-from tests.support.list_files import judge
+from pledger.imports.reader import read_sheets
+from tests.support.list_files import cells_of, judge
 
 HEAD = "<tr><td>ФИО</td><td>Алгебра</td><td>Физика</td></tr>"
 ROW = "<tr><td>Сказкина Алёна</td><td>4</td><td>5</td></tr>"
 TABLE = f"<table>{HEAD}{ROW}</table>"
 CELLS = [["ФИО", "Алгебра", "Физика"], ["Сказкина Алёна", "4", "5"]]
-
-
-def cells(page: str) -> list[list[str]]:
-    return [line.cells for line in parse_sheets(page.encode(), "list.xls")[0].lines]
 
 
 @pytest.mark.parametrize(
@@ -34,12 +30,12 @@ def cells(page: str) -> list[list[str]]:
     ],
 )
 def test_the_table_is_found_after_any_start(start: str) -> None:
-    assert cells(start + TABLE) == CELLS
+    assert cells_of(start + TABLE) == CELLS
 
 
 def test_a_long_picture_hides_no_row() -> None:
     """libxml2 has a limit of 10 million characters."""
-    assert cells(f"<html><img src='{'A' * 11_000_000}'>{TABLE}") == CELLS
+    assert cells_of(f"<html><img src='{'A' * 11_000_000}'>{TABLE}") == CELLS
 
 
 @pytest.mark.parametrize(
@@ -48,30 +44,30 @@ def test_a_long_picture_hides_no_row() -> None:
 )
 def test_an_attribute_moves_no_mark_into_another_column(attribute: str) -> None:
     page = f"<p>Итоговые отметки за 1 четверть 2026/2027</p>{TABLE}".replace("<td>4", f"<td {attribute}>4")
-    judged = judge(parse_sheets(f"<html>{page}".encode(), "list.xls"), {("scale", ""): "ru5"})
+    judged = judge(read_sheets(f"<html>{page}".encode(), "list.xls"), {("scale", ""): "ru5"})
     marks = [(draft.fields["subject_title"], draft.fields["value"]) for draft in judged.records]
     assert marks == [("Алгебра", "4"), ("Физика", "5")]
 
 
 @pytest.mark.parametrize("width", ["2", '" 2"', '"2px"'])
 def test_a_width_is_read_as_browsers_read_it(width: str) -> None:
-    assert cells(f"<table><tr><td colspan={width}>a<td>b") == [["a", "", "b"]]
+    assert cells_of(f"<table><tr><td colspan={width}>a<td>b") == [["a", "", "b"]]
+
+
+def test_what_a_browser_hides_or_strikes_out_is_not_read() -> None:
+    hidden = '<td style="display: none">2</td><td><span style="text-decoration:line-through">7</span>4'
+    page = TABLE.replace("<td>4", hidden).replace("</table>", "<tr hidden><td>x</td></tr></table>")
+    assert cells_of(page)[:2] == CELLS
+    assert read_sheets(page.encode(), "list.xls").sheets[0].hidden_rows == {3}
 
 
 def test_an_entity_is_decoded_once() -> None:
-    assert cells("<table><tr><td>O&#39;Neill &amp;lt;") == [["O'Neill &lt;"]]
+    assert cells_of("<table><tr><td>O&#39;Neill &amp;lt;") == [["O'Neill &lt;"]]
 
 
 @pytest.mark.parametrize("count", [35, 1000])
 def test_tags_that_stay_open_lose_no_row(count: int) -> None:
-    assert cells("<table>" + "<tr><td><font>a<td><b>4" * count) == [["a", "4"]] * count
-
-
-def test_a_page_of_endless_open_tags_is_refused() -> None:
-    """The time would grow with the square of the length."""
-    with pytest.raises(ListMalformed) as error:
-        cells("<html>" + "<b>" * 12_000 + "</i>" * 12_000 + TABLE)
-    assert "not closed" in error.value.problems[0].text
+    assert cells_of("<table>" + "<tr><td><font>a<td><b>4" * count) == [["a", "4"]] * count
 
 
 PIECES = st.sampled_from(
@@ -85,4 +81,4 @@ PIECES = st.sampled_from(
 @given(st.lists(PIECES | st.text(max_size=3)))
 def test_no_page_gives_a_traceback(pieces: list[str]) -> None:
     with suppress(ListMalformed):
-        cells("<html>" + "".join(pieces))
+        cells_of("<html>" + "".join(pieces))

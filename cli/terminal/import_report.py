@@ -1,0 +1,120 @@
+"""Puts the reading of an imported file into words, for the terminal and for the office's page."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from itertools import groupby
+
+from cli.terminal.answer import Part, Table
+from pledger.i18n import headings, say, translated
+from pledger.imports.account import Account
+from pledger.imports.grid import number_of
+from pledger.imports.layout import Column, Layout
+from pledger.imports.questions import Key
+from pledger.spoken import spoken, value_text
+from pledger.workspace.file_import import Preview
+from pledger.workspace.import_questions import meaning_title, title_of
+
+_UNSHOWN = ("org_id", "text_hash", "lang", "channel")
+"""Fields that neither the file nor an answer can change."""
+
+
+def reading_parts(preview: Preview, *, with_records: bool) -> Iterator[Part]:
+    """Yield the kind, the layout of each table, the account of the rows, and the values to sign."""
+    reading = preview.reading
+    if reading.kind:
+        yield say("In the file: {kind}", title_of(reading.kind))
+    for layout in (table.layout for table in reading.tables):
+        if len(reading.tables) > 1:
+            yield f"{layout.grid.about[0]} {layout.grid.sheet.name}"
+        if layout.why:
+            yield say("not taken: {why}", translated(layout.why))
+            continue
+        yield rows_text(layout)
+        for name, fact in layout.facts.items():
+            yield f"{spoken('label', name)}: {value_text(name, fact.value, {})} ({translated(fact.source)})"
+        rows = [[layout.grid.column_name(one.place), one.title, column_text(one)] for one in layout.columns]
+        yield Table(columns=headings(["column", "header", "meaning"]), rows=rows)
+    yield translated(preview.account.summary)
+    yield from (f"  {line}" for line in left_out_lines(preview.account))
+    if preview.values:
+        yield say("To be signed:")
+        yield from (f"  {line}" for line in value_lines(preview))
+        yield from [records_table(preview)] if with_records else []
+
+
+def rows_text(layout: Layout) -> str:
+    """Return where the header and the pupils of a table are."""
+    grid, lines = layout.grid, layout.lines
+    ends = dict.fromkeys(map(grid.row_name, [*lines.rows[:1], *lines.rows[-1:]]))
+    header = ", ".join(map(grid.row_name, lines.header))
+    return say("Header: {header}. Pupils: {rows}.", header or "–", "–".join(ends) or "–")
+
+
+def column_text(column: Column) -> str:
+    """Return how the import uses a column: its meaning and facts, or why it is left out."""
+    if not column.meaning:
+        return say("asked about") if column.is_asked else say("not taken: {why}", translated(column.why))
+    facts = (value_text(name, text, {}) for name, text in column.facts.items())
+    return ", ".join([meaning_title(column.meaning), *facts])
+
+
+def left_out_lines(account: Account) -> Iterator[str]:
+    """Yield a line for each reason why rows or cells are left out, with all of them."""
+    for table in account.tables:
+        where = f"{table.file}: " if len(account.tables) > 1 else ""
+        for why, rows in table.left_out.items():
+            yield f"{where}{say('row {row}', _ranges(rows))}: {translated(why)}"
+        for why, cells in table.cells_left_out.items():
+            yield f"{where}{', '.join(cells)}: {translated(why)}"
+
+
+def value_lines(preview: Preview) -> Iterator[str]:
+    """Yield a line for each field that will be signed, with all its values, also those that are defaults."""
+    for name, counts in preview.values.items():
+        if name not in _UNSHOWN:
+            texts = (
+                value_text(name, value, {}) + (f" ×{count}" if len(counts) > 1 else "")
+                for value, count in sorted(counts.items())
+            )
+            yield f"{spoken('label', name)}: {'; '.join(texts)}"
+
+
+def records_table(preview: Preview) -> Table:
+    """Return each record that will be signed, with its cell, its pupil, and the fields that differ."""
+    drafts = [draft for draft in (preview.plan.drafts if preview.plan else ()) if draft.kind != "notice"]
+    names = [
+        name for name, counts in preview.values.items() if len(counts) > 1 or counts.total() < len(drafts)
+    ]
+    pupils = {pupil.local_id: f"{pupil.name} {pupil.class_name}" for pupil in preview.school.pupils.pupils}
+    for child in preview.enrolment.chosen if preview.enrolment else ():
+        pupils[child.pupil.local_id] = f"{child.pupil.name} {child.row.cells['class']}"
+    rows = [
+        [
+            draft.cell,
+            draft.local_id,
+            pupils.get(draft.local_id, ""),
+            *(value_text(name, draft.fields.get(name, ""), {}) for name in names),
+        ]
+        for draft in drafts
+    ]
+    return Table(columns=["", *(spoken("label", name) for name in ("local_id", "name", *names))], rows=rows)
+
+
+def key_text(key: Key) -> str:
+    """Return the key of an answer as the option ``--set`` has it."""
+    return ":".join(filter(None, key))
+
+
+def refusal_text(refused: Mapping[Key, str], answers: Mapping[Key, str]) -> str:
+    """Return the answers that cannot hold, each with the reason."""
+    return "; ".join(f"{key_text(key)}={answers[key]}: {translated(why)}" for key, why in refused.items())
+
+
+def _ranges(names: Sequence[str]) -> str:
+    """Return names of rows with neighbours joined: ``1–3, 7``."""
+    runs = (
+        [name for _, name in run]
+        for _, run in groupby(enumerate(names), key=lambda pair: number_of(pair[1]) - pair[0])
+    )
+    return ", ".join("–".join(dict.fromkeys([run[0], run[-1]])) for run in runs)

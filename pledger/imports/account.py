@@ -1,0 +1,115 @@
+"""Counts what becomes of the rows and columns of a file: each is taken, asked about, or left out."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence, Set
+from dataclasses import dataclass
+
+from ledger.sentence import Sentence, joined
+from pledger.errors import CellProblem, ListRefused
+from pledger.imports.records import TableReading
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class TableAccount:
+    """The rows of a table that have values, by their names in the sheet."""
+
+    file: str
+    size: int
+    """Number of rows with values. It is counted in the sheet, and not from the reading."""
+    taken: Sequence[str]
+    asked: Sequence[str]
+    left_out: Mapping[str, Sequence[str]]
+    """Reason to the rows that are left out for it."""
+    cells_left_out: Mapping[str, Sequence[str]]
+    """Reason to single cells with marks in rows that are taken."""
+    is_complete: bool
+    """Whether every row and every column has exactly one fate."""
+
+
+@dataclass(frozen=True, slots=True)
+class Account:
+    """The account of all tables of a file."""
+
+    tables: Sequence[TableAccount]
+
+    @property
+    def counts(self) -> dict[str, int]:
+        """The numbers of all ``rows``, and of those that are ``taken``, ``asked`` about and ``left_out``."""
+        return {
+            "rows": sum(table.size for table in self.tables),
+            "taken": sum(len(table.taken) for table in self.tables),
+            "asked": sum(len(table.asked) for table in self.tables),
+            "left_out": sum(len(rows) for table in self.tables for rows in table.left_out.values()),
+        }
+
+    @property
+    def summary(self) -> Sentence:
+        """The sum in words: "34 rows: 32 taken, 2 left out"."""
+        counts = self.counts
+        parts = [
+            Sentence("{taken} taken", counts["taken"]),
+            *([Sentence("{asked} asked about", counts["asked"])] if counts["asked"] else []),
+            Sentence("{left} left out", counts["left_out"]),
+        ]
+        return joined(
+            ": ", [Sentence("{count} row", counts["rows"], plural="{count} rows"), joined(", ", parts)]
+        )
+
+    def check(self) -> None:
+        """Raise `ListRefused` unless every row and column is accounted for. That would be a fault of ours."""
+        text = Sentence(
+            "the program has lost track of a row or column, so nothing is signed: please report this"
+        )
+        if wrong := [table for table in self.tables if not table.is_complete]:
+            raise ListRefused([CellProblem(file=table.file, text=text) for table in wrong])
+
+
+def account_of(
+    tables: Sequence[TableReading],
+    problems: Iterable[CellProblem] = (),
+    asked: Iterable[tuple[str, str]] = (),
+) -> Account:
+    """Return the account of a file. A record that has one of the ``problems`` is left out.
+
+    ``asked`` has file and cell of further records that wait for an answer.
+    """
+    waiting = set(asked)
+    wrong = {problem.where: problem.text for problem in problems}
+    return Account([_table_account(table, wrong, waiting) for table in tables])
+
+
+def _table_account(
+    table: TableReading, wrong: Mapping[tuple[str, str], str], waiting: Set[tuple[str, str]]
+) -> TableAccount:
+    grid = table.layout.grid
+    asked = table.asked | {
+        row for row, (first, *_) in table.records.items() if (first.file, first.cell) in waiting
+    }
+    reasons, taken, cells = dict(table.left_out), list[int](), dict[str, list[str]]()
+    for row, records in table.records.items():
+        faults = {record.cell: wrong.get((record.file, record.cell), "") for record in records}
+        if row not in asked and all(faults.values()):
+            reasons[row] = next(iter(faults.values()))
+            continue
+        taken += [] if row in asked else [row]
+        for cell in filter(faults.get, faults):
+            cells.setdefault(faults[cell], []).append(cell)
+    for (row, place), why in table.notes.items():
+        if row not in reasons:
+            cells.setdefault(why, []).append(grid.place_of(row, place)[1])
+    left_out = dict[str, list[str]]()
+    for row, why in sorted(reasons.items()):
+        left_out.setdefault(why, []).append(grid.row_name(row))
+    columns = [column.place for column in table.layout.columns if not column.is_open]
+    return TableAccount(
+        file=grid.file,
+        size=len(grid.rows),
+        taken=[grid.row_name(row) for row in taken],
+        asked=[grid.row_name(row) for row in sorted(asked)],
+        left_out=left_out,
+        cells_left_out=cells,
+        is_complete=sorted([*taken, *asked, *reasons]) == grid.rows
+        and columns == grid.columns
+        and all(reasons.values()),
+    )
