@@ -1,8 +1,9 @@
 """``pledger demo``: shows all functions once, with real nodes and the normal commands.
 
-Three agencies found a ledger and record the sample lists. One node is restored from a backup and forks its
-log. The other nodes notice the fork, and the agency repairs the log. A family decides about its records. An
-auditor verifies a dossier and finds a changed byte. ``commands.txt`` lists the commands.
+An agency founds a ledger and admits two more. They record the sample lists. One node is restored from a
+backup and forks its log. The other nodes notice the fork, and the agency repairs the log. A family decides
+about its records. An auditor verifies a dossier and finds a changed byte. ``commands.txt`` lists the
+commands.
 """
 
 from __future__ import annotations
@@ -21,6 +22,8 @@ import socket
 import subprocess
 import sys
 import tempfile
+import textwrap
+import threading
 import time
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import asdict, dataclass, field
@@ -31,13 +34,18 @@ from typing import Any, NamedTuple
 import click
 
 from cli.office.access import FILE, address_in
+from cli.samples import pupil as sample
 from cli.terminal import output
 from cli.terminal.answer import Table
-from cli.terminal.options import FOLDER, command
+from cli.terminal.browser import show_in_browser
+from cli.terminal.options import FOLDER, command, now
 from cli.terminal.prompts import open_session
 from ledger.errors import StoreError
 from ledger.records.requests import PAPER
+from ledger.records.slip import draw_digits
 from ledger.records.vocabulary import About
+from node.admin.founding import end_of_school_year
+from pledger import Workspace
 from pledger.base import keyfile, system
 from pledger.base.files import create_file, open_to_append
 from pledger.base.system import PASSPHRASE_FILE_VARIABLE, ROOT_PASSPHRASE_VARIABLE
@@ -56,6 +64,7 @@ WAIT_TIMEOUT_S = 120
 POLL_S = 0.05
 SAMPLES = Path(__file__).parents[1] / "samples"
 AGENCIES = ("district", "sport", "centre")
+NOTICE = b"What is recorded about your child, why, and how to say no.\n"
 AWARD = "contest_award"
 """The kind of record that the family decides about."""
 
@@ -207,6 +216,10 @@ class DemoRun:
 
         self.wait(f"the nodes of {', '.join(agencies)}", lambda: all(map(takes_entries, agencies)))
 
+    def passphrase(self) -> str:
+        """Return the passphrase of all clerks."""
+        return (self.directory / "passphrase").read_text("utf-8").strip()
+
     def status(self, agency: str) -> dict[str, Any]:
         """Return the status of a node. Raises `Unreachable` if the node does not answer."""
         with HttpClient(self.urls[agency]) as client:
@@ -250,7 +263,9 @@ class DemoRun:
 @command("demo", "pledger demo", "pledger demo --record-schema russia --dir /tmp/demo --json")
 @click.option("--dir", "directory", type=FOLDER, help="A new directory for all files of the demo.")
 @click.option(
-    "--keep-running", is_flag=True, help="Leave the nodes running until Ctrl-C, and open a school office."
+    "--keep-running",
+    is_flag=True,
+    help="Leave the nodes running until Ctrl-C, and open a pupil's portfolio and a school office.",
 )
 @click.option(
     "--record-schema",
@@ -270,27 +285,30 @@ def demo(directory: Path | None, keep_running: bool, country_name: str | None) -
     os.environ[f"{ROOT_PASSPHRASE_VARIABLE}_FILE"] = str(target / "root-passphrase")
     # The passphrase lies beside the root keys, so slow hashing would protect nothing.
     keyfile.OFFLINE = keyfile.COST_MIN
+    is_attended = output.is_attended()
     sys.stdin = io.StringIO()  # no command waits for an answer
     signal.signal(signal.SIGTERM, signal.default_int_handler)  # like Ctrl-C, so that the nodes end too
     country = COUNTRIES[country_name] if country_name else {"ru": RUSSIA, "en": ENGLAND}[current()]
     run = DemoRun(directory=target, country=country, urls=dict(zip(AGENCIES, _free_urls(), strict=True)))
     with contextlib.chdir(target):
         try:
-            _demonstrate(run, keep_running=keep_running)
+            _demonstrate(run, keep_running=keep_running, is_attended=is_attended)
         finally:
             run.stop(*run.processes)
 
 
-def _demonstrate(run: DemoRun, *, keep_running: bool) -> None:
+def _demonstrate(run: DemoRun, *, keep_running: bool, is_attended: bool) -> None:
     """Run the whole demonstration (found, import, fork and repair, erase, verify), and print the result."""
     ledger_id = _found_ledger(run)
-    run.start_nodes(*run.urls)
     for agency, url in run.urls.items():
         run.tell(f"the node of {agency} runs at {url} (process {run.processes[agency].pid})")
-    records = sum(_record_lists(run, ledger_id, agency) for agency in AGENCIES)
-    fork = _fork_and_repair(run, ledger_id)
+    records = sum(_record_lists(run, agency) for agency in AGENCIES)
+    records += _record_five_years(run)
+    portfolio = _open_portfolio(run)
+    fork = _fork_and_repair(run)
+    records += 1  # the award that was appended before the fork
     page = _let_family_decide(run)
-    changed = _verify(run, ledger_id)
+    logs, changed = _verify(run, ledger_id)
     nodes = [run.status(agency) for agency in AGENCIES]
     value = {
         "ledger_id": ledger_id,
@@ -300,9 +318,11 @@ def _demonstrate(run: DemoRun, *, keep_running: bool) -> None:
             for node, url in zip(nodes, run.urls.values(), strict=True)
         ],
         "node_dirs": [str(run.directory / agency) for agency in AGENCIES],
-        "records": records + 1,  # the command append has recorded one more
+        "records": records,
         "level": "certified",
         "fork": fork,
+        "logs": logs,
+        "portfolio": portfolio,
         "family": page,
         "private": _privacy_expectations(run.country),
         "office": _open_office(run) if keep_running else None,
@@ -310,6 +330,8 @@ def _demonstrate(run: DemoRun, *, keep_running: bool) -> None:
     }
     _show_result(run, value, changed)
     if keep_running:
+        if is_attended:  # in a thread, because a browser may block until it is closed
+            threading.Thread(target=show_in_browser, args=[portfolio["url"]], daemon=True).start()
         run.wait("Ctrl-C", lambda: False, timeout_s=math.inf)
 
 
@@ -322,26 +344,31 @@ def _free_urls() -> list[str]:
 
 
 def _found_ledger(run: DemoRun) -> str:
-    """Create the demonstration's agencies, and sign the first list of them (roster). Return the ledger id."""
-    for agency, school in run.country.schools.items():
-        run.tell(f"make agency {agency} ({school.agency_title})")
-        title = shlex.quote(school.agency_title)
-        run.pledger(
-            f"agency new {agency} --title {title} --ledger demo --url {run.urls[agency]} --dir {agency}"
-        )
-    public = " ".join(f"{agency}/agency.json" for agency in AGENCIES)
-    drafted = run.pledger(f"roster draft {public} --record-schema {run.country.name} -o roster.json")
-    ledger_id = str(drafted["ledger_id"])
-    for agency in AGENCIES:
-        run.pledger(f"roster sign roster.json --dir {agency} -o {agency}.sig")
-    signatures = " ".join(f"{agency}.sig" for agency in AGENCIES)
-    for agency in AGENCIES:
-        peers = " ".join(f"--peer {name}={url}" for name, url in run.urls.items() if name != agency)
-        run.pledger(f"roster finish roster.json {signatures} {peers} --dir {agency}")
-    create_file(run.directory / "ledger-id", f"{ledger_id}\n".encode())
-    create_file(run.directory / "notice.txt", b"What is recorded about your child, why, and how to say no.\n")
-    run.tell(f"founded ledger demo: id {ledger_id}")
-    return ledger_id
+    """Let the district found a ledger and admit the other two agencies; start all nodes. Return the ledger
+    id."""
+
+    def settings(agency: str) -> str:
+        """Return the options that make an agency."""
+        title = shlex.quote(run.country.schools[agency].agency_title)
+        return f"--agency {agency} --agency-title {title} --url {run.urls[agency]} --dir {agency}"
+
+    founder, *others = AGENCIES
+    founded = run.pledger(
+        f"init {settings(founder)} --ledger demo --record-schema {run.country.name} --no-school"
+    )
+    run.tell(f"{founder} founded the ledger: id {founded['ledger_id']}")
+    run.start_nodes(founder)
+    codes = [
+        run.pledger(f"join {founded['invitation']} {settings(agency)}")["check_code"] for agency in others
+    ]
+    run.pledger(f"admit {shlex.join(codes)} --yes --dir {founder}")
+    for agency in others:
+        run.pledger(f"join --yes --dir {agency}")
+        run.tell(f"{agency} was admitted by its check code")
+    run.start_nodes(*others)
+    create_file(run.directory / "ledger-id", f"{founded['ledger_id']}\n".encode())
+    create_file(run.directory / "notice.txt", NOTICE)
+    return str(founded["ledger_id"])
 
 
 def _make_clerk(run: DemoRun, agency: str, home: str) -> None:
@@ -349,14 +376,14 @@ def _make_clerk(run: DemoRun, agency: str, home: str) -> None:
     code = run.country.schools[agency].unit
     unit = f"--school {code}" if agency == "district" else f"--issuer {code}"
     invitation = run.pledger(f"invite --dir {agency}")["invitation"]
-    workspace = run.pledger(f"join {invitation} {unit} --home {home}")
-    terms = f"--role clerk {unit} --kinds all --from 2026-09-01 --until 2027-08-31"
+    check_code = shlex.quote(run.pledger(f"join {invitation} {unit} --home {home}")["check_code"])
+    terms = f"--role clerk --until {end_of_school_year(now().date())}"
     about = asdict(run.country.schools[agency].about)
     names = " ".join(f"--{option} {shlex.quote(text)}" for option, text in about.items())
-    run.pledger(f"staff grant {workspace['key']} {terms} {names} --agency-dir {agency}")
+    run.pledger(f"admit {check_code} {terms} {names} --yes --dir {agency}")
 
 
-def _record_lists(run: DemoRun, ledger_id: str, agency: str) -> int:
+def _record_lists(run: DemoRun, agency: str) -> int:
     """Let a clerk enrol a class and import lists. Return the number of new records."""
     home = f"{agency}-clerk"
     _make_clerk(run, agency, home)
@@ -371,6 +398,26 @@ def _record_lists(run: DemoRun, ledger_id: str, agency: str) -> int:
         records += imported["recorded"]
         run.tell(f"{agency}: imported {imported['recorded']} of {imported['kind']} from {Path(path).name}")
     return records
+
+
+def _record_five_years(run: DemoRun) -> int:
+    """Let the three clerks record the sample pupil's years, as a school's program would; return the
+    number."""
+    pupil, passphrase = sample.read_pupil(run.country.folder), run.passphrase()
+    schools = {agency: Workspace(f"{agency}-clerk", passphrase=passphrase) for agency in AGENCIES}
+    records = sum(sample.record_years(school, pupil, agency, NOTICE) for agency, school in schools.items())
+    run.tell(f"school, club and music school recorded five years of one pupil from Python: {records} records")
+    return records
+
+
+def _open_portfolio(run: DemoRun) -> dict[str, str]:
+    """Let the sample pupil's family open its three slips. Return the address of its page, and its digits."""
+    digits, slips = draw_digits(os.urandom), []
+    for agency in AGENCIES:
+        with contextlib.redirect_stderr(io.StringIO()), open_session(Path(f"{agency}-clerk"), None) as clerk:
+            slips.append(sample.open_slip(clerk, digits))
+    run.tell("her family opened its three slips")
+    return {"url": sample.address_of(slips), "digits": " ".join(textwrap.wrap(digits, 4))}
 
 
 def _wait_until_certified(run: DemoRun, at_least: Mapping[str, int]) -> dict[str, int]:
@@ -395,7 +442,7 @@ def _wait_until_certified(run: DemoRun, at_least: Mapping[str, int]) -> dict[str
     return sizes
 
 
-def _fork_and_repair(run: DemoRun, ledger_id: str) -> dict[str, Any]:
+def _fork_and_repair(run: DemoRun) -> dict[str, Any]:
     """Give a log two histories by running its node from an old backup, then repair the log. Return figures.
 
     A second clerk signs in the second history. A key that signs in both histories could not record anything
@@ -444,8 +491,8 @@ def _fork_and_repair(run: DemoRun, ledger_id: str) -> dict[str, Any]:
 
 
 def _let_family_decide(run: DemoRun) -> str:
-    """Let a family show its awards to another agency, end this, and erase the awards. Return the address of
-    its page.
+    """Let a family show its awards to another agency, end this, and ask to erase the awards. Return the
+    address of its page.
 
     The family signs paper forms, and two clerks enter the forms. The second clerk's key was granted in the
     history that was closed, and the grant is also valid in the repaired log.
@@ -480,21 +527,21 @@ def _let_family_decide(run: DemoRun) -> str:
         enter_form("erase", kinds=[AWARD], period="")
     run.tell(
         f"the family of {run.country.pupil} let centre see {len(shared_records)} records, "
-        "ended that, and had them erased"
+        "ended that, and asked to have them erased"
     )
     _wait_until_certified(run, {"district": size + 1})
     return slip.link
 
 
-def _verify(run: DemoRun, ledger_id: str) -> str:
-    """Export and verify a dossier of all logs. Return the verifier's message about a changed byte."""
+def _verify(run: DemoRun, ledger_id: str) -> tuple[dict[str, int], str]:
+    """Export and verify a dossier. Return the size of each log, and the message about a changed byte."""
     sources = " ".join(f"--from {url}" for url in run.urls.values())
     dossier = run.directory / "dossier.zip"
     run.pledger(f"export {sources} --ledger {ledger_id} -o dossier.zip")
     run.tell(f"exported {dossier} ({dossier.stat().st_size} bytes)")
     report = run.pledger(f"verify dossier.zip --ledger {ledger_id} --level certified")
-    entries, records = report["entries"], report["records"]
-    run.tell(f"verified offline at level certified: {entries} entries, {records} records committed to")
+    logs = {log["origin"]: log["size"] for log in report["logs"]}
+    run.tell(f"verified offline at level certified: {report['entries']} entries in {len(logs)} logs")
     data = bytearray(dossier.read_bytes())
     place = data.index(b"log/district/1/tile/entries/000") + 2000
     data[place] ^= 1
@@ -503,7 +550,7 @@ def _verify(run: DemoRun, ledger_id: str) -> str:
     problem = report["problems"][0]
     text = f"{problem['code']} in {problem['log']} at index {problem['index']}: {problem['text']}"
     run.tell(f"byte {place} flipped in a copy: {report['verdict']}: {text}")
-    return text
+    return logs, text
 
 
 def _privacy_expectations(country: Country) -> dict[str, Any]:
@@ -539,26 +586,30 @@ def _show_result(run: DemoRun, value: Mapping[str, Any], changed: str) -> None:
     )  # the name that works in this shell
     folder = shlex.quote(str(run.directory))
     with_passphrase = f"PLEDGER_PASSPHRASE_FILE={folder}/passphrase {pledger}"
-    passphrase = (run.directory / "passphrase").read_text("utf-8").strip()
-    table = [[agency["origin"], agency["url"], agency["size"]] for agency in value["agencies"]]
+    school, portfolio = run.country.schools["district"].about.title, value["portfolio"]
     running = [
         "The nodes keep running; Ctrl-C ends them.",
-        f"The office of {run.country.schools['district'].unit}, passphrase {passphrase}: {value['office']}",
+        "",
+        f"A pupil's portfolio; the family's digits are {portfolio['digits']}:",
+        f"  {portfolio['url']}",
+        f"The office of {school}; the passphrase is {run.passphrase()}:",
+        f"  {value['office']}",
         f"A list to import there: {run.country.folder / run.country.spare_sample}",
-        f"The page of a family of that school: {value['family']}",
+        "A slip that nobody has opened yet:",
+        f"  {value['family']}",
     ]
     stopped = [
-        f"  {pledger} demo --keep-running        (with a school office and a family's page in your browser)",
+        f"  {pledger} demo --keep-running        (opens a pupil's portfolio and a school office)",
     ]
     output.show(
         value,
         "",
         f"Three agencies recorded {value['records']} records in {value['seconds']} s, "
         "and nobody had to trust anybody.",
-        Table(columns=["log", "node", "entries"], rows=table),
-        f"One node was restored and forked: {fork['evidence_bytes']} bytes proved its fork, and no entry "
-        f"was lost: {fork['entries_before']} on both branches, {fork['entries_after']} in the repaired log.",
-        "A family showed its awards to another agency, ended that, and had them erased.",
+        Table(columns=["log", "entries"], rows=list(value["logs"].items())),
+        f"One node was restored and forked: {fork['evidence_bytes']} bytes proved its fork. "
+        "It went on in a new log, and no entry was lost.",
+        "A family showed its awards to another agency, ended that, and asked to have them erased.",
         f"One flipped byte was named: {changed}",
         f"Everything is in {run.directory}: dossier.zip, ledger-id, commands.txt, a directory per agency.",
         "Try next:",

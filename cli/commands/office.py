@@ -2,18 +2,15 @@
 
 from __future__ import annotations
 
-import webbrowser
 from pathlib import Path
 
 import click
 
 from cli.office.run import run_office
 from cli.terminal import output
+from cli.terminal.browser import show_in_browser
 from cli.terminal.options import command, home_option, now
 from pledger.i18n import say
-
-TEXT_BROWSERS = ("www-browser", "links", "elinks", "lynx", "w3m")
-"""Text browsers that `webbrowser` starts if there are no windows. They would block the terminal."""
 
 
 @command("office", "pledger office", "pledger office --no-browser")
@@ -28,19 +25,10 @@ def office_command(no_browser: bool, home: Path) -> None:
 
     def show(address: str) -> None:
         """Open the address in the browser, or print it if no browser is wanted or found."""
-        if no_browser or not _open_window(address):
+        if no_browser or not show_in_browser(address):
             output.remark(say("Open this address in the browser; it works once: {address}", address))
 
     run_office(home, now, show)
-
-
-def _open_window(address: str) -> bool:
-    """Open an address in the user's browser. Return False if there is no browser with windows."""
-    try:
-        browser = webbrowser.get()
-    except webbrowser.Error:
-        return False
-    return Path(browser.name).name not in TEXT_BROWSERS and browser.open(address)
 
 
 COMMANDS = [office_command]

@@ -39,7 +39,7 @@ from pledger.protocol.submission import BATCH_MAX, BATCH_PATH, ENTRIES_PATH, for
 from tests.bench import filled
 from tests.bench.measuring import Measurement, Size
 from tests.node.records.test_links import OF_FAMILY, LinkReader, terms
-from tests.support.agencies import Agency, Nodes, found_agencies, mark, records_of, wait_for
+from tests.support.agencies import Agency, Nodes, found_agencies, is_certified, mark, records_of, wait_for
 from tests.support.memory_ledger import HOUR, seed
 from tests.support.school import ANNA, SHARED, Parent, School, opened
 from tests.support.staff_requests import HOUR_MS, NOW_MS, Person
@@ -134,7 +134,7 @@ def works(scratch: Path, size: Size) -> Iterator[Measurement]:
     try:
         with watch.watching():
             district, _ = (nodes.serve(agencies[name], is_vouched=True) for name in AGENCIES)
-            wait_for(lambda: _is_certified(district.status()), "the other node's copy", deadline_s=300)
+            wait_for(lambda: is_certified(district.status()), "the other node's copy", deadline_s=300)
             asyncio.run(_flood(agencies["district"], agencies["sport"], FLOOD_S[size]))
     finally:
         nodes.end()
@@ -153,10 +153,6 @@ def works(scratch: Path, size: Size) -> Iterator[Measurement]:
             at_least=False,
             rounds=1,
         )
-
-
-def _is_certified(status: dict[str, Any]) -> bool:
-    return all(log["certified_size"] == log["size"] for log in status["logs"])
 
 
 @dataclass

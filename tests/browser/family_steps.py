@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import datetime
+from collections.abc import Mapping
 
 from ledger.records.record_types import school_year
 from ledger.records.slip import slip_key
@@ -65,6 +66,15 @@ def type_digits(browser: Browser, digits: str, heading: str = HOME) -> None:
     browser.wait_heading(DIGITS_ASKED)
     browser.type("digits", digits)
     browser.press("Show the records", heading)
+
+
+def open_portfolio(browser: Browser, portfolio: Mapping[str, str], name: str) -> None:
+    """Open the portfolio that the demonstration names, and wait for all of its nodes."""
+    browser.open(portfolio["url"])
+    browser.wait(lambda: browser.driver.find_elements("name", "digits"), "the field for the digits")
+    browser.type("digits", portfolio["digits"])
+    browser.press(browser.buttons[0], name)
+    browser.wait(lambda: not browser.run("return slips.some((slip) => !slip.seen)"), "all nodes")
 
 
 def write_down(browser: Browser) -> str:

@@ -1,10 +1,11 @@
-"""``make pictures``: the office's pages as docs/pictures shows them, from a real node and browser.
+"""``make pictures``: the pages that docs/pictures shows, from real nodes and a real browser.
 
 ``python -m tests.browser.pictures FOLDER ru 320`` draws all pages elsewhere, to look at a change.
 """
 
 from __future__ import annotations
 
+import os
 import re
 import sys
 import tempfile
@@ -13,16 +14,22 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
-from cli.commands.demo import ENGLAND, RUSSIA, Country
+from cli.commands.demo import AGENCIES, ENGLAND, NOTICE, RUSSIA, Country
+from cli.samples import pupil as sample_pupil
 from ledger.records.record_types import default_schema_json
+from ledger.records.slip import draw_digits
 from pledger.i18n import LANGUAGES
 from pledger.workspace.registration import refresh_registration
+from tests.browser.chromium import Browser
+from tests.browser.family_steps import open_portfolio
 from tests.browser.office_window import OfficeWindow, every_page, open_window
-from tests.support.agencies import REPOSITORY, Nodes, found_agencies
+from tests.support.agencies import REPOSITORY, Nodes, found_agencies, is_certified, wait_for
 from tests.support.clerks import Clerk, at_work, clerk_of, grant
+from tests.support.programs import program_of
 
 PICTURES = REPOSITORY / "docs" / "pictures"
 HEIGHT_MAX = 1400
+PORTFOLIO_WIDTH, PORTFOLIO_HEIGHT = 760, 1080
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -121,14 +128,14 @@ def office(folder: Path, language: str, width: int) -> Iterator[OfficeWindow]:
         nodes.end()
 
 
-def draw(window: OfficeWindow, path: Path, width: int) -> None:
+def draw(browser: Browser, path: Path, width: int, height_max: int = HEIGHT_MAX) -> None:
     """Save the open page whole."""
-    driver = window.browser.driver
-    height = min(int(window.browser.run("return document.documentElement.scrollHeight")), HEIGHT_MAX)
+    driver = browser.driver
+    height = min(int(browser.run("return document.documentElement.scrollHeight")), height_max)
     size = {"width": width, "height": height, "deviceScaleFactor": 1, "mobile": False}
     driver.execute_cdp_cmd("Emulation.setDeviceMetricsOverride", size)
     assert driver.save_screenshot(str(path))
-    window.browser.resize(width)
+    browser.resize(width)
 
 
 def pictures(folder: Path, language: str, pixels: int, *, all_pages: bool) -> None:
@@ -137,14 +144,40 @@ def pictures(folder: Path, language: str, pixels: int, *, all_pages: bool) -> No
     with tempfile.TemporaryDirectory() as scratch, office(Path(scratch), language, pixels) as window:
         browser, marks = window.browser, LISTS[language]
         window.choose_file("marks.csv", marks.text)
-        draw(window, folder / f"import-{language}.png", pixels)
+        draw(browser, folder / f"import-{language}.png", pixels)
         window.go(lambda: browser.one("button.main").click())
         browser.type("typed", marks.names[0].split()[0])
         window.go(lambda: browser.one(".find button").click())
-        draw(window, folder / f"pupil-{language}.png", pixels)
+        draw(browser, folder / f"pupil-{language}.png", pixels)
         for path in every_page(window) if all_pages else ():
             name = re.sub(r"\W+", "-", path).strip("-")
-            draw(window, folder / f"page-{name}-{language}.png", pixels)
+            draw(browser, folder / f"page-{name}-{language}.png", pixels)
+
+
+def portfolio_picture(folder: Path, language: str) -> None:
+    """Draw the portfolio of the demonstration's pupil, at three nodes that were never restored."""
+    country, nodes, browser = LISTS[language].country, Nodes(), Browser(language)
+    pupil, digits, slips = sample_pupil.read_pupil(country.folder), draw_digits(os.urandom), []
+    titles = {name: school.agency_title for name, school in country.schools.items()}
+    try:
+        agencies = found_agencies(
+            folder, AGENCIES, record_schema=default_schema_json(country.name), titles=titles
+        )
+        served = [nodes.serve(agency, is_vouched=True) for agency in agencies.values()]
+        for name, agency in agencies.items():
+            clerk = clerk_of(agency, folder / f"{name}-clerk")
+            grant(agency, "clerk", about=country.schools[name].about)
+            sample_pupil.record_years(program_of(clerk), pupil, name, NOTICE)
+            with at_work(clerk) as session:
+                slips.append(sample_pupil.open_slip(session, digits))
+        wait_for(lambda: all(is_certified(node.status()) for node in served), "the cosignatures")
+        browser.resize(PORTFOLIO_WIDTH)
+        browser.driver.execute_cdp_cmd("Emulation.setScrollbarsHidden", {"hidden": True})
+        open_portfolio(browser, {"url": sample_pupil.address_of(slips), "digits": digits}, pupil["name"])
+        draw(browser, PICTURES / f"portfolio-{language}.png", PORTFOLIO_WIDTH, PORTFOLIO_HEIGHT)
+    finally:
+        browser.quit()
+        nodes.end()
 
 
 def main(*words: str) -> None:
@@ -155,6 +188,8 @@ def main(*words: str) -> None:
         return
     for language in LANGUAGES:
         pictures(PICTURES, language, 1000, all_pages=False)
+    with tempfile.TemporaryDirectory() as scratch:
+        portfolio_picture(Path(scratch), "en")
 
 
 if __name__ == "__main__":

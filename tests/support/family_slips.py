@@ -12,7 +12,7 @@ from cli.terminal.options import now
 from ledger.crypto import SigningKey
 from ledger.json_reader import Json
 from ledger.records.family import OPEN_DOMAIN
-from ledger.records.slip import draw_digits, slip_key
+from ledger.records.slip import draw_digits, family_key, slip_key
 from pledger.client.http_client import HttpClient
 from pledger.protocol.procedures import fetch_json
 from pledger.protocol.signed_request import Asker
@@ -20,7 +20,7 @@ from pledger.workspace.paper import consent_text
 from pledger.workspace.sharing import SharingTerms
 from pledger.workspace.slips import make_slips
 from tests.support.clerks import Clerk
-from tests.support.family_client import ask_family, family_key
+from tests.support.family_client import ask_family
 from tests.support.pupil_changes import at_work
 
 

@@ -15,7 +15,10 @@ from typing import Any
 
 import pytest
 
+from cli.commands.demo import AGENCIES, RUSSIA
+from cli.samples.pupil import read_pupil
 from tests.browser.chromium import Browser
+from tests.browser.family_steps import open_portfolio
 from tests.browser.test_family_with_node import open_first
 from tests.support.agencies import Nodes, found_agencies
 from tests.support.canaries import found_in
@@ -90,6 +93,20 @@ def look_as_family(address: str) -> dict[str, str]:
         browser.quit()
 
 
+def read_portfolio(portfolio: dict[str, str]) -> str:
+    """Open the sample pupil's portfolio in a browser; return what it says, "" without a browser."""
+    try:
+        browser = Browser()
+    except pytest.skip.Exception:
+        return ""
+    try:
+        open_portfolio(browser, portfolio, read_pupil(SAMPLES)["name"])
+        browser.unfold()
+        return browser.text
+    finally:
+        browser.quit()
+
+
 @pytest.fixture(scope="module")
 def demo(tmp_path_factory: pytest.TempPathFactory) -> dict[str, Any]:
     """What one demonstration answered, and what its visitors met until it was stopped by Ctrl-C."""
@@ -102,7 +119,7 @@ def demo(tmp_path_factory: pytest.TempPathFactory) -> dict[str, Any]:
             urls = [one["url"] for one in answer["agencies"]]
             sizes = [ask("node", "status", "--url", url)["size"] for url in urls]
             report = ask("verify", urls[0], "--ledger", answer["ledger_id"])
-            family = look_as_family(answer["family"])
+            family, years = look_as_family(answer["family"]), read_portfolio(answer["portfolio"])
             with closing(OfficeClient(address=answer["office"])) as office:
                 today = office.press("Open", passphrase=(directory / "passphrase").read_text().strip())
                 signed = record_on_page(office)
@@ -110,7 +127,7 @@ def demo(tmp_path_factory: pytest.TempPathFactory) -> dict[str, Any]:
         finally:  # a demo that is kept running would be waited for until it ends
             process.send_signal(signal.SIGINT)
             code = process.wait(DEADLINE_S)
-    met = {"today": today, "signed": signed, "recorded": recorded, "page": family}
+    met = {"today": today, "signed": signed, "recorded": recorded, "page": family, "years": years}
     return answer | met | {"dir": str(directory), "kept": (sizes, report["verdict"], code)}
 
 
@@ -152,6 +169,7 @@ def test_the_dossier_verifies_and_names_each_log(demo: dict[str, Any]) -> None:
     shown = {one["origin"]: one["size"] for one in demo["agencies"]}
     assert shown.items() <= {log["origin"]: log["size"] for log in report["logs"]}.items()
     assert shown.items() <= {log["origin"]: log["certified_size"] for log in report["logs"]}.items()
+    assert demo["logs"] == {log["origin"]: log["size"] for log in report["logs"]}
     assert sum(report["bodies"].values()) == report["records"] >= demo["records"]
 
 
@@ -191,6 +209,15 @@ def test_a_family_sees_what_was_decided(demo: dict[str, Any]) -> None:
     secrets = {"digits": page["digits"].replace(" ", ""), "slip": seed}
     files = [path for path in Path(demo["dir"]).rglob("*") if path.is_file()]
     assert files and not any(found_in(path.read_bytes(), secrets) for path in files)
+
+
+def test_its_pupil_has_five_years_from_three_organisations_on_one_page(demo: dict[str, Any]) -> None:
+    if not demo["years"]:
+        pytest.skip("no chromium (Debian: apt install chromium chromium-driver)")
+    titles = [achievement["title"] for agency in AGENCIES for achievement in read_pupil(SAMPLES)[agency]]
+    schools = [school.about.title for school in RUSSIA.schools.values()]
+    years = [f"20{year}/{year + 1}" for year in range(22, 27)]
+    assert [text for text in (*titles, *schools, *years) if text not in demo["years"]] == []
 
 
 def test_no_name_or_number_stands_in_any_file(demo: dict[str, Any]) -> None:

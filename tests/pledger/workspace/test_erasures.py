@@ -16,7 +16,7 @@ from ledger.errors import StoreError
 from ledger.records.erasure import DAYS_HIDDEN, ErasureProof
 from ledger.records.family import DAYS_TO_ERASE
 from ledger.records.requests import PAPER
-from ledger.records.slip import slip_key
+from ledger.records.slip import family_key, slip_key
 from node.records.erasure_proofs import ErasureProofs
 from node.records.read import RecordAccess
 from node.records.requests import RequestRouter
@@ -28,7 +28,6 @@ from pledger.workspace.session import erasures_of
 from pledger.workspace.slips import make_slips
 from tests.support.agencies import Nodes
 from tests.support.clerks import Clerk, clerk_of, exchange, grant, live_records, stopped_node
-from tests.support.family_client import family_key
 from tests.support.family_slips import HeldSlip, slips_of
 from tests.support.lying_node import lying_node
 from tests.support.moved_clock import MovedClock

@@ -1,0 +1,1 @@
+"""Sample lists for the demonstration, and a pupil with five school years."""

@@ -1,0 +1,89 @@
+"""Records the five school years in a sample file ``pupil.toml``, and opens the pupil's slips as her family
+would."""
+
+from __future__ import annotations
+
+import datetime
+import tomllib
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+from ledger.crypto import SigningKey
+from ledger.records.family import OPEN_DOMAIN
+from ledger.records.slip import family_key, slip_key
+from pledger import Fact, Newcomer, Notice, Workspace
+from pledger.protocol.messages import Procedure
+from pledger.protocol.signed_request import Asker, OfFamily, send_signed, sign_as
+from pledger.workspace.session import Session
+from pledger.workspace.slips import Slip, confirm_printed, make_slips
+
+LOCAL_ID = "p1"
+FIRST_YEAR, YEARS = 2022, 5
+
+
+def read_pupil(folder: Path) -> dict[str, Any]:
+    """Return the sample pupil of a country."""
+    return tomllib.loads((folder / "pupil.toml").read_text("utf-8"))
+
+
+def record_years(school: Workspace, pupil: Mapping[str, Any], agency: str, notice_text: bytes) -> int:
+    """Enrol the pupil at the school of an agency, and record her years there; return the number of
+    records."""
+    first_day = datetime.date(FIRST_YEAR, 9, 1)
+    this_year = first_day.replace(year=FIRST_YEAR + YEARS - 1)
+    newcomer = Newcomer(LOCAL_ID, pupil["name"], pupil["class"], since=this_year, how="next_year")
+    results = [school.enrol(newcomer, notice=Notice(notice_text, shown_on=first_day))]
+    results.append(school.append(*_earlier_enrolments(pupil)))
+    achievements = (Fact(LOCAL_ID, fields.pop("kind"), fields) for fields in map(dict, pupil[agency]))
+    marks = _marks(pupil["marks"]) if agency == pupil["marks"]["agency"] else ()
+    results.append(school.append(*achievements, *marks))
+    return sum(len(result.records) for result in results)
+
+
+def _earlier_enrolments(pupil: Mapping[str, Any]) -> Iterator[Fact]:
+    for year, fields in enumerate(pupil["earlier_classes"], FIRST_YEAR):
+        how = "next_year" if year > FIRST_YEAR else "new"
+        yield Fact(LOCAL_ID, "enrolment", fields | {"date": f"{year}-09-01", "entry_type": how})
+
+
+def _marks(table: Mapping[str, Any]) -> Iterator[Fact]:
+    """Yield the marks of a table that has a word for each year, and in the word a digit for each term."""
+    for subject, years in table["subjects"].items():
+        for year, digits in enumerate(years.split(), FIRST_YEAR):
+            for term, value in zip(table["terms"], digits, strict=False):  # the last year has just begun
+                fields = {
+                    "school_year": f"{year}/{year + 1}",
+                    "term": term,
+                    "result_type": "year" if term == "year" else "term",
+                    "subject_title": subject,
+                    "scale": table["scale"],
+                    "value": value,
+                }
+                yield Fact(LOCAL_ID, "subject_result", fields)
+
+
+def open_slip(clerk: Session, digits: str) -> Slip:
+    """Make the pupil's slip at the clerk's school, and open it with the family's digits."""
+    pupil = clerk.known_pupil(LOCAL_ID)
+    _, [slip] = make_slips(clerk, [pupil], holder="guardian", scope="full", with_further=False)
+    confirm_printed(clerk, [slip.number])
+    clerk.ask(partial(_ask_to_open, slip_key(slip.seed), family_key(slip.seed, digits)))
+    return slip
+
+
+def _ask_to_open(printed: SigningKey, own: SigningKey, clerk: Asker) -> Procedure[dict[str, Any]]:
+    """Send the request that the family's page sends, to the clerk's node."""
+    family = replace(clerk, signer=printed)
+    arguments = {"key": own.public_key, "key_signature": own.sign(OPEN_DOMAIN + printed.public_key)}
+    return send_signed(sign_as(OfFamily(name="open", arguments=arguments), family), family)
+
+
+def address_of(slips: Sequence[Slip]) -> str:
+    """Return the address of a family's page with these slips of one child, as ``node/web/slips.js`` writes
+    it."""
+    first, *others = (slip.link for slip in slips)
+    added = (f"{secret}@{url}/~0s" for url, _, secret in (link.partition("/family#") for link in others))
+    return ",".join([f"{first}~0", *added])

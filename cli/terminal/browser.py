@@ -1,0 +1,18 @@
+"""Opens an address in the user's browser."""
+
+from __future__ import annotations
+
+import webbrowser
+from pathlib import Path
+
+TEXT_BROWSERS = ("www-browser", "links", "elinks", "lynx", "w3m")
+"""Text browsers that `webbrowser` starts if there are no windows. They would block the terminal."""
+
+
+def show_in_browser(address: str) -> bool:
+    """Open an address in the user's browser. Return False if there is no browser with windows."""
+    try:
+        browser = webbrowser.get()
+    except webbrowser.Error:
+        return False
+    return Path(browser.name).name not in TEXT_BROWSERS and browser.open(address)
