@@ -9,6 +9,7 @@ from __future__ import annotations
 import re
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from functools import cache
 from itertools import pairwise
 
 from ledger.records.record_types import ACHIEVEMENTS
@@ -65,11 +66,17 @@ _LOOKS: Mapping[str, Callable[[str], object]] = {
 
 def kind_named(text: str) -> str:
     """Return the kind of achievement that a cell names by its code or its title; "" if it names none."""
-    for kind in ACHIEVEMENTS:
-        titles = (in_language(spoken_texts()["title"][kind], language) for language in LANGUAGES)
-        if plain(text) in map(plain, (kind, *titles)):
-            return kind
-    return ""
+    return _kinds_by_name().get(plain(text), "") if text else ""
+
+
+@cache
+def _kinds_by_name() -> dict[str, str]:
+    titles = spoken_texts()["title"]
+    return {
+        plain(name): kind
+        for kind in ACHIEVEMENTS
+        for name in (kind, *(in_language(titles[kind], language) for language in LANGUAGES))
+    }
 
 
 class ColumnFinder:

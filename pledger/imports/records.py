@@ -11,6 +11,7 @@ from collections import Counter
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from datetime import date
+from functools import lru_cache
 
 from ledger.records.record_types import ACHIEVEMENTS, OWN_SCALE, Kind
 from ledger.sentence import Sentence
@@ -93,6 +94,11 @@ class _Waiting(Exception):
 
 class _LeftOut(Exception):
     """The row or cell gives no record. The argument is the reason."""
+
+
+@lru_cache(maxsize=8192)
+def _says_void(text: str, *, is_mark: bool) -> bool:
+    return bool(words.GONE.search(text) or (is_mark and words.NOT_FINAL.search(text)))
 
 
 def parse_cell(name: str, text: str, kind: Kind, school: SchoolData) -> str:
@@ -221,7 +227,7 @@ class RecordMaker:
         """Return whether a cell that is not imported says that its row may not count."""
         if column.meaning or column.why == LEFT_OUT:
             return False
-        return bool(words.GONE.search(text) or (self._kind.name == MARKS and words.NOT_FINAL.search(text)))
+        return _says_void(text, is_mark=self._kind.name == MARKS)
 
     def _with_pupils(self, rows: list[int]) -> list[int]:
         """Return the rows whose pupil is certain, and note the others."""

@@ -116,11 +116,13 @@ def read_titles(
     gaps = _gaps(grid, lines, school)
     stated_in = {start: _facts_of(grid, titles, school, dialogue) for start, titles in gaps.items()}
     varying = set[str]().union(*list(stated_in.values())[1:])
-    top = [grid.texts(row) for row in next(iter(gaps.values()), ())]
+    top = {tuple(grid.texts(row)) for row in next(iter(gaps.values()), ())}
     by_start = dict[int, dict[str, Fact]]()
     for start, titles in gaps.items():
         if by_start:
-            is_new = any(grid.texts(row) not in top and _may_be_subject(grid, row, school) for row in titles)
+            is_new = any(
+                tuple(grid.texts(row)) not in top and _may_be_subject(grid, row, school) for row in titles
+            )
             ended = {"name", *varying, *((SUBJECT,) if is_new else ())}
             ended |= {"class"} if is_new and not stated_in[start] else set()
             facts = {name: fact for name, fact in facts.items() if name not in ended}
