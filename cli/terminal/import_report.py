@@ -74,7 +74,7 @@ def value_lines(preview: Preview) -> Iterator[str]:
     for name, counts in preview.values.items():
         if name not in _UNSHOWN:
             texts = (
-                value_text(name, value, {}) + (f" ×{count}" if len(counts) > 1 else "")
+                value_text(name, value, {}) + (f" x{count}" if len(counts) > 1 else "")
                 for value, count in sorted(counts.items())
             )
             yield f"{spoken('label', name)}: {'; '.join(texts)}"
