@@ -18,7 +18,7 @@ import pytest
 from cli.commands.demo import AGENCIES, RUSSIA
 from cli.samples.pupil import read_pupil
 from tests.browser.chromium import Browser
-from tests.browser.family_steps import open_portfolio
+from tests.browser.family_steps import CLOSE, open_portfolio
 from tests.browser.test_family_with_node import open_first
 from tests.support.agencies import Nodes, found_agencies
 from tests.support.canaries import found_in
@@ -28,6 +28,7 @@ from tests.support.operator_commands import ask
 pytestmark = pytest.mark.slow
 
 DEADLINE_S = 150
+SCHOOL = RUSSIA.schools["district"].about.title
 SAMPLES = Path(__file__).parents[3] / "cli" / "samples"
 
 
@@ -81,12 +82,10 @@ def look_as_family(address: str) -> dict[str, str]:
     try:
         digits = open_first(browser, address)
         home = browser.text
-        browser.press(
-            next(one for one in browser.buttons if one.startswith("Other records")), "Other records"
-        )
+        browser.press_row(SCHOOL, SCHOOL)
         records = browser.text
-        browser.press("Back")
-        browser.wait(lambda: "Finish" in browser.buttons)
+        browser.press("‹ Portfolio")
+        browser.wait(lambda: CLOSE in browser.buttons)
         browser.press("Who looked", "Who looked")
         return {"digits": digits, "home": home, "records": records, "looks": browser.text}
     finally:
@@ -152,7 +151,7 @@ def test_kept_nodes_answer_until_they_are_stopped(demo: dict[str, Any]) -> None:
 
 def test_it_ends_with_an_office_to_click_through(demo: dict[str, Any]) -> None:
     """The demonstration's class is in it, at the nodes that are kept running."""
-    assert "school-7" in demo["today"] and "everything is sent" in demo["today"]
+    assert SCHOOL in demo["today"] and "everything is sent" in demo["today"]
 
 
 def test_its_office_and_workspaces_record_lists_afterwards(demo: dict[str, Any]) -> None:
@@ -200,11 +199,13 @@ def test_a_family_sees_what_was_decided(demo: dict[str, Any]) -> None:
     if not page:
         pytest.skip("no chromium (Debian: apt install chromium chromium-driver)")
     # Both awards, and the wish to erase them. The form no longer speaks for the slip, which was opened.
+    assert "Nothing is destroyed without you." in page["home"], page["home"]
     assert page["home"].count("hidden; destroyed only if you agree") == 3, page["home"]
     assert page["records"].count("to have something erased") == private["erasures"] == 1
     assert page["records"].count("Withdrawal of a consent") == private["withdrawals"] == 1
     assert page["looks"].splitlines().count("Answer") == private["accesses"] > 0, page["looks"]
-    assert "centre" not in page["looks"], "another parent may have signed the form that shared the awards"
+    recipient = RUSSIA.schools["centre"].agency_title
+    assert recipient not in page["looks"], "another parent may have signed the form that shared the awards"
     seed = demo["family"].partition("#")[2].partition("+")[0]
     secrets = {"digits": page["digits"].replace(" ", ""), "slip": seed}
     files = [path for path in Path(demo["dir"]).rglob("*") if path.is_file()]
