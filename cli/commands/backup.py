@@ -106,7 +106,12 @@ def backup_node(directory: Path, folder: Path, keys: Path, keep: int, passphrase
 )
 @click.argument("file", type=EXISTING_FILE, required=False, metavar="[FILE]")
 @_keys_option(is_required=False)
-@click.option("--dir", "directory", type=FOLDER, help="The folder of the agency.")
+@click.option(
+    "--dir",
+    "directory",
+    type=FOLDER,
+    help="The folder of the agency. With --check, only its stored passphrase is used.",
+)
 @click.option(
     "--check",
     "is_check",
@@ -138,14 +143,14 @@ def restore_node(
     Without FILE the node gets new keys and a new passphrase, its log comes back from the other agencies, and
     staff send the contents again. With --check the command only tests whether a backup would work.
     """
-    if (directory is None) != is_check:
+    if directory is None and not is_check:
         raise Usage("give either --check, or the folder with --dir")
     if (file is None) != (keys is None):
         raise Usage("a backup opens only with the copy of its keys: give FILE and --keys, or neither")
-    if directory is None:
+    if is_check or directory is None:
         if file is None or keys is None:
             raise Usage("--check is for a backup: give FILE and --keys")
-        _check_backup(file, keys, take_passphrase(passphrase_file, NODE_KEYS))
+        _check_backup(file, keys, directory, passphrase_file)
         return
     check_stopped(directory)
     root = None if root_key is None else unlock_root_key(root_key, root_passphrase_file)
@@ -219,8 +224,13 @@ def _left_over_line(lost_name: str) -> str:
     return f"  no erasure reaches the old files in {lost_name}: the doctor says how to destroy them"
 
 
-def _check_backup(file: Path, keys: Path, passphrase: str) -> None:
-    """Verify a backup, and show whether it can be restored."""
+def _check_backup(file: Path, keys: Path, directory: Path | None, passphrase_file: Path | None) -> None:
+    """Verify a backup, and show whether it can be restored. ``directory`` only gives its stored
+    passphrase."""
+    if directory is None:
+        passphrase = take_passphrase(passphrase_file, NODE_KEYS)
+    else:
+        passphrase = node_passphrase(directory, passphrase_file)
     with output.progress() as step:
         found = check_backup(file, keys, passphrase, step)
     held, missing = found.records["held"], found.records["missing"]

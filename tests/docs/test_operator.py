@@ -47,7 +47,7 @@ SAID = {
     "admit SPORT_CODE": "district, centre, ",
     "node restore .* --check": "can be restored",
     "verify": "dossier.zip",
-    "node restore .* --dir": "it goes on as region/district/",
+    "node restore .* --root-key": "it goes on as region/district/",
     "agency card": "drafted card",
     "agency sign": "signed card",
     "agency post": "sequenced at index",
@@ -87,7 +87,7 @@ class ManualReader:
 
     def follow(self, line: str) -> None:
         """Type a line, and let the colleagues type theirs."""
-        if re.search(r"restore .*--dir", line):
+        if re.search(r"restore .*--root-key", line):
             self.lose()
         if OF_NEWCOMERS.match(line):
             typed = [line.replace("sport", name) for name in self.colleagues]
