@@ -29,8 +29,8 @@ from ledger.records.entry import RECORDS_MAX, PrivateBodies, records_root
 from ledger.records.record import parse_record
 from ledger.sentence import Sentence
 from ledger.tlog import merkle
-from ledger.tlog.checkpoint import open_checkpoint
-from ledger.tlog.note import verifier_of
+from ledger.tlog.checkpoint import open_checkpoint, parse_checkpoint
+from ledger.tlog.note import parse_note, verifier_of
 from node.directory.opening_file import card_of
 from node.store import logs, lost_keys, records
 from node.store.database import Damaged, Database, batches, prefix_of
@@ -174,12 +174,17 @@ class Scrub:
         return True
 
     def _check_checkpoints(self, rows: Rows) -> None:
-        """Compare checkpoints with the stored tree, and verify the log's signature on them."""
+        """Compare checkpoints with the stored tree, and on main branches verify the log's signature.
+
+        The first leaf of another branch may be anything. A forger must not be able to stop backups with it.
+        """
         for row in rows:
             if row["size"]:
                 origin, name = self._branch(row["branch"])
-                card = card_of(parse_leaf(self._store.leaf(origin, 0, name)).entry)
-                signed, _ = open_checkpoint(row["note"], verifier_of(origin, card.log_key))
+                if name == logs.MAIN:
+                    card = card_of(parse_leaf(self._store.leaf(origin, 0)).entry)
+                    open_checkpoint(row["note"], verifier_of(origin, card.log_key))
+                signed = parse_checkpoint(parse_note(row["note"]).text)
                 root = merkle.root_at(self._store.reader(origin, name), row["size"])
                 if not (signed.size, signed.root) == (row["size"], row["root"]) == (row["size"], root):
                     raise _damage(self._database, Sentence("the checkpoint of {log}", origin))
@@ -274,7 +279,8 @@ class Scrub:
         if self._keys is None or row["data_key"] is None or not row["sealed"]:
             return None
         key = self._keys.key(row["data_key"])
-        if key is KeyAbsence.MISSING and not self._is_known_as_lost(row["data_key"]):
+        is_record = "record_hash" in row  # the node does not note the lost keys of other rows
+        if key is KeyAbsence.MISSING and is_record and not self._is_known_as_lost(row["data_key"]):
             raise damage()
         if isinstance(key, KeyAbsence):
             return None
