@@ -43,7 +43,9 @@ function notHere() {
   return [
     heading(t("Start from the new slip")),
     paragraphs(
-      t("This page comes from a school that your child has left. Open the slip of the present school, and add this slip there."),
+      t(
+        "This page comes from a school that your child has left. Open the slip of the present school, and add this slip there."
+      ),
       t("Never the other way round: the earlier school's computer would learn where your child is.")
     ),
     back()
@@ -56,7 +58,8 @@ function addSlip() {
   const whose = children.map((child) => [child, childName(child) || slipText(slipsOf(child)[0])]);
   const take = async (form) => {
     const slip = await typedSlip(form, form.elements.agency.value);
-    if (slips.some(({number}) => number === slip.number)) throw new Wrong(t("This slip is on the page already."), form.elements.slip);
+    if (slips.some(({number}) => number === slip.number))
+      throw new Wrong(t("This slip is on the page already."), form.elements.slip);
     const [child] = chosen(form, "child");
     slip.child = child === OTHER ? Math.max(...children) + 1 : Number(child);
     slip.isFormer = chosen(form, "goes")[0] === "no";
@@ -65,10 +68,23 @@ function addSlip() {
     await (slip.isFormer ? showChild(slip.child) : goToSlip(slip));
   };
   const content = [
-    note("wait", t("Has your child left {school}? Then add nothing here: start from the slip of the present school.", {school: schoolOf(slips[0])})),
+    note(
+      "wait",
+      t("Has your child left {school}? Then add nothing here: start from the slip of the present school.", {
+        school: schoolOf(slips[0])
+      })
+    ),
     slipFields(t("With or without spaces. You can also paste the whole address.")),
     choices("radio", t("Which child is it for?"), [...whose, [OTHER, t("Another child")]], "child"),
-    choices("radio", t("Does the child still go there?"), [["yes", t("Yes")], ["no", t("No, it is a former school or club")]], "goes"),
+    choices(
+      "radio",
+      t("Does the child still go there?"),
+      [
+        ["yes", t("Yes")],
+        ["no", t("No, it is a former school or club")]
+      ],
+      "goes"
+    ),
     soft(t("The address of this page then has all these slips: keep it as a bookmark."))
   ];
   return question(t("Add a slip"), content, t("Add it"), take, t("Add nothing"), toHome);
@@ -86,6 +102,9 @@ function slipSettings(slip) {
     writeAddress();
     return showChild(slipsOf(slip.child).length ? slip.child : slips[0].child);
   };
-  const rows = [!slip.isFormer && row(t("The child no longer goes there"), leave), row(t("Take this slip off the page"), remove)];
+  const rows = [
+    !slip.isFormer && row(t("The child no longer goes there"), leave),
+    row(t("Take this slip off the page"), remove)
+  ];
   return slip === slips[0] ? [] : rows;
 }

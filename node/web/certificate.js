@@ -9,10 +9,18 @@ function certificate(reading, extra = {}) {
   const achievements = flat(reading.parts.map((part) => part.records.filter(isAchievement))).sort(newestFirst);
   const drawn = (record) => {
     const {evidence_hash} = record.fields;
-    return achievementRow(record, {colour: colourOf(record.by), isFull: true, more: evidence_hash && scanComparison(evidence_hash)});
+    return achievementRow(record, {
+      colour: colourOf(record.by),
+      isFull: true,
+      more: evidence_hash && scanComparison(evidence_hash)
+    });
   };
   const marks = yearsOf(reading).map(yearOfMarks);
-  const authors = () => section(t("Who recorded this"), organisations.map((organisation) => authorRow(organisation, colourOf)));
+  const authors = () =>
+    section(
+      t("Who recorded this"),
+      organisations.map((organisation) => authorRow(organisation, colourOf))
+    );
   const left = section(t("Achievements"), achievements.map(drawn));
   const columns = left.length ? [[left], [marks]] : [[marks], []];
   // On paper the organisations fill the shorter column, so that one sheet is enough more often.
@@ -34,7 +42,11 @@ function certificate(reading, extra = {}) {
     ],
     main: [
       verdict(reading),
-      el("div", {class: "columns"}, columns.map((content) => el("section", {}, content))),
+      el(
+        "div",
+        {class: "columns"},
+        columns.map((content) => el("section", {}, content))
+      ),
       issuer && signatureLines()
     ],
     footer: extra.footer
@@ -43,7 +55,10 @@ function certificate(reading, extra = {}) {
 
 // Estimates how many lines the tables of marks take, with their headings.
 function linesOfMarks(reading) {
-  return yearsOf(reading).reduce((sum, {marks}) => sum + 7 + unique(marks.map(({fields}) => fields.subject_title)).length, 0);
+  return yearsOf(reading).reduce(
+    (sum, {marks}) => sum + 7 + unique(marks.map(({fields}) => fields.subject_title)).length,
+    0
+  );
 }
 
 function issuedText(issuer) {
@@ -75,7 +90,11 @@ function yearOfMarks({year, marks}) {
     el("h2", {}, t("Marks"), " ", el("small", {}, flat([studyYearText(year.level), yearText(year.period)]).join(", "))),
     countOfMarks(marks.length, year),
     marks.length > 0 && [
-      el("div", {class: "card after"}, markTable(marks, (subject) => subject, gap)),
+      el(
+        "div",
+        {class: "card after"},
+        markTable(marks, (subject) => subject, gap)
+      ),
       el("p", {class: "soft after"}, authors, ". ", scales, terms)
     ]
   ];

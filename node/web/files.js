@@ -22,9 +22,18 @@ function download(slip) {
     );
   };
   const content = paragraphs(
-    t("The file has all that this page shows, with proofs, in a form that people and programs can read (JSON). Anybody who gets the file can read it, so keep it private.")
+    t(
+      "The file has all that this page shows, with proofs, in a form that people and programs can read (JSON). Anybody who gets the file can read it, so keep it private."
+    )
   );
-  return question(t("Save everything as a file?"), [soft(schoolOf(slip)), content], t("Save the file"), saveAll, t("Save nothing"), toHome);
+  return question(
+    t("Save everything as a file?"),
+    [soft(schoolOf(slip)), content],
+    t("Save the file"),
+    saveAll,
+    t("Save nothing"),
+    toHome
+  );
 }
 
 async function saveAward(slip, {record}) {

@@ -5,7 +5,10 @@
 function draw({main, cover, footer, back, title, isWide}, again) {
   const other = languageButton(again);
   const top = el("div", {class: "row"}, back ? [back, wordmark()] : [wordmark(), other]);
-  replaceContent("header", el("div", {class: "in"}, cover && rosette(), top, cover && el("div", {class: "cover"}, cover)));
+  replaceContent(
+    "header",
+    el("div", {class: "in"}, cover && rosette(), top, cover && el("div", {class: "cover"}, cover))
+  );
   replaceContent("main", main);
   replaceContent("footer", footer, back && el("p", {class: "screen"}, other));
   document.documentElement.lang = language;

@@ -10,7 +10,13 @@ function newDraft(ticked) {
 
 function mayShow(slip, record) {
   const kinds = slip.seen.sharing ? slip.seen.sharing.purposes.admission || [] : [];
-  return kinds.includes(record.kind) && record.state === "live" && !record.disputed && !record.is_hidden && !isShowingForbidden(slip);
+  return (
+    kinds.includes(record.kind) &&
+    record.state === "live" &&
+    !record.disputed &&
+    !record.is_hidden &&
+    !isShowingForbidden(slip)
+  );
 }
 
 // Marks are chosen by whole school years, so all marks of a year have the same name.
@@ -60,10 +66,27 @@ function linkForm(draft) {
   const content = [
     slipsOf(shownChild).map((slip) => choicesOf(slip, first, draft)),
     field("label", t("Who is it for?"), t("Only you see this."), {type: "text", maxlength: 60, value: draft.label}),
-    field("until", t("It works until"), "", {}, days.map((day) => [day, dayText(day)])),
-    paragraphs(t("Anybody who has the link sees the child's name and these records. You can end it, but people may keep what they read.")),
+    field(
+      "until",
+      t("It works until"),
+      "",
+      {},
+      days.map((day) => [day, dayText(day)])
+    ),
+    paragraphs(
+      t(
+        "Anybody who has the link sees the child's name and these records. You can end it, but people may keep what they read."
+      )
+    ),
     soft(t("The link's address is {host}. So each reader learns that the child has records at {agency}.", host)),
-    el("p", {}, link(t("Preview what they will see"), withPlan((plan) => go(() => preview(plan)))))
+    el(
+      "p",
+      {},
+      link(
+        t("Preview what they will see"),
+        withPlan((plan) => go(() => preview(plan)))
+      )
+    )
   ];
   const form = formOf(content, t("Make the link"), withPlan(makeLink), button(t("Show nothing"), toHome));
   form.addEventListener("change", read);
@@ -87,7 +110,13 @@ function choicesOf(slip, first, draft) {
   const attributes = {type: "text", "data-slip": slip.number, value: draft.names[slip.number]};
   return [
     el("fieldset", {class: colour}, el("legend", {}, schoolOf(slip)), el("div", {class: "card list"}, rows)),
-    mayNeedName && field("name-" + slip.number, t("The child's name"), t("As on the slip. It is not sent to the school's computer."), attributes)
+    mayNeedName &&
+      field(
+        "name-" + slip.number,
+        t("The child's name"),
+        t("As on the slip. It is not sent to the school's computer."),
+        attributes
+      )
   ];
 }
 
@@ -113,8 +142,13 @@ function recordChoice(record) {
 function marksChoice(slip, marks) {
   const [{period}] = marks;
   const held = marksHeld(slip, period).length;
-  const warning = t("Some marks are disputed or hidden. Readers will see “{marks}”.", {marks: marksCountText(marks.length, held)});
-  const about = marks.length < held ? el("span", {class: "soft is-wait"}, warning) : el("span", {class: "soft"}, studyYearText(levelIn(recordsOf(slip.child), period)));
+  const warning = t("Some marks are disputed or hidden. Readers will see “{marks}”.", {
+    marks: marksCountText(marks.length, held)
+  });
+  const about =
+    marks.length < held
+      ? el("span", {class: "soft is-wait"}, warning)
+      : el("span", {class: "soft"}, studyYearText(levelIn(recordsOf(slip.child), period)));
   return [t("Marks of {year}", {year: yearText(period)}), about];
 }
 
@@ -122,8 +156,11 @@ function marksChoice(slip, marks) {
 async function planOf(draft, first) {
   const parts = [];
   for (const slip of unique([first, ...openSlipsOf(shownChild)])) {
-    const records = slip.seen.records.filter((record) => mayShow(slip, record) && draft.ticked.includes(choiceName(slip, record)));
-    if (records.length > RECORDS_MAX) throw new Wrong(t("Too many records of {school}. Choose fewer years.", {school: schoolOf(slip)}));
+    const records = slip.seen.records.filter(
+      (record) => mayShow(slip, record) && draft.ticked.includes(choiceName(slip, record))
+    );
+    if (records.length > RECORDS_MAX)
+      throw new Wrong(t("Too many records of {school}. Choose fewer years.", {school: schoolOf(slip)}));
     if (records.length || slip === first) parts.push(Object.assign({slip, records}, await recordedName(slip, draft)));
   }
   if (parts.length > PARTS_MAX + 1) throw new Wrong(t("This does not fit into one link. Choose fewer organisations."));
@@ -145,19 +182,29 @@ async function recordedName(slip, draft) {
   const wasTyped = Boolean(draft.names[slip.number]);
   draft.names[slip.number] = draft.names[slip.number] || "";
   redraw();
-  const text = wasTyped ? t("The slip has another name. Type it exactly as it is printed there.") : t("Type the child's name as it is printed on this slip.");
+  const text = wasTyped
+    ? t("The slip has another name. Type it exactly as it is printed there.")
+    : t("Type the child's name as it is printed on this slip.");
   throw new Wrong(text, document.getElementById("name-" + slip.number));
 }
 
 // Draws the reader's page from the records at hand, so that no node is asked and no opening is counted.
 function preview({parts}) {
   const answerOf = ({slip, records, name}) => {
-    const year = (period) => ({period, level: levelIn(recordsOf(slip.child), period), held: marksHeld(slip, period).length, has_gaps: hasGaps(slip, period)});
+    const year = (period) => ({
+      period,
+      level: levelIn(recordsOf(slip.child), period),
+      held: marksHeld(slip, period).length,
+      has_gaps: hasGaps(slip, period)
+    });
     const years = unique(records.filter(isMark).map(({period}) => period)).map(year);
     return {name, records, years, about: slip.seen.about, today: slip.seen.today, missing: 0};
   };
   const page = certificate({parts: parts.map(answerOf), failures: [], checkedAt: new Date(), isPreview: true});
-  return Object.assign(page, {title: t("Preview what they will see"), back: link("‹ " + t("Back"), () => history.back())});
+  return Object.assign(page, {
+    title: t("Preview what they will see"),
+    back: link("‹ " + t("Back"), () => history.back())
+  });
 }
 
 function hasGaps({seen}, period) {

@@ -11,7 +11,9 @@ async function makeLink({label, until, parts}) {
   try {
     for (const part of [...others, first]) {
       sent.push(part);
-      await (part === first ? sendLink(part, until, listed, [label, first.secret, noted]) : sendLink(part, until, null, []));
+      await (part === first
+        ? sendLink(part, until, listed, [label, first.secret, noted])
+        : sendLink(part, until, null, []));
     }
   } catch (problem) {
     sent.forEach(({slip, secret}) => endAt(slip, secret).catch(() => null)); // nobody has the secret of what stays
@@ -23,7 +25,11 @@ async function makeLink({label, until, parts}) {
   const records = flat(parts.map((part) => part.records));
   const made = {slip: first.slip, key, label, secret: first.secret, parts: noted, until, openings: 0};
   const older = (await linksOfChild()).filter((link) => hex(link.key) !== hex(key));
-  goHome(() => [heading(t("Your link is ready")), linkCard(made, contentsText(records)), section(t("Your other links"), older.map(linkRow))]);
+  goHome(() => [
+    heading(t("Your link is ready")),
+    linkCard(made, contentsText(records)),
+    section(t("Your other links"), older.map(linkRow))
+  ]);
 }
 
 // Makes a link at one node. `listed` is null for a part.
@@ -54,7 +60,13 @@ function linksOf(slip) {
 
 // Returns the links of the child that is shown. A part is listed only if its first link is not.
 async function linksOfChild() {
-  const links = flat(await Promise.all(slipsOf(shownChild).filter((slip) => slip.seen).map(linksOf)));
+  const links = flat(
+    await Promise.all(
+      slipsOf(shownChild)
+        .filter((slip) => slip.seen)
+        .map(linksOf)
+    )
+  );
   const secrets = flat(links.map(({parts}) => parts.map(([, secret]) => secret)));
   const covered = await Promise.all(secrets.map(async (secret) => hex((await linkKey(secret)).publicKey)));
   return links.filter(({key}) => !covered.includes(hex(key)));
@@ -69,9 +81,16 @@ async function sealNotesAgain(slip, links) {
 }
 
 async function visitLinks() {
-  await Promise.all(slipsOf(shownChild).filter((slip) => slip.seen).map((slip) => look(slip).catch(() => null)));
+  await Promise.all(
+    slipsOf(shownChild)
+      .filter((slip) => slip.seen)
+      .map((slip) => look(slip).catch(() => null))
+  );
   const links = await linksOfChild();
-  go(() => [heading(t("Your links and certificates")), links.length ? section("", links.map(linkRow)) : paragraphs(t("No link works at present."))]);
+  go(() => [
+    heading(t("Your links and certificates")),
+    links.length ? section("", links.map(linkRow)) : paragraphs(t("No link works at present."))
+  ]);
 }
 
 function linkTitle({label, by_school, is_part}) {
@@ -80,7 +99,8 @@ function linkTitle({label, by_school, is_part}) {
 }
 
 function linkFacts({slip, until, openings, is_part}) {
-  const opened = openings > 1 ? t("opened {count} times", {count: openings}) : openings ? t("opened once") : t("not opened yet");
+  const opened =
+    openings > 1 ? t("opened {count} times", {count: openings}) : openings ? t("opened once") : t("not opened yet");
   return t("Until {day}", {day: dayText(until)}) + " · " + (is_part ? schoolOf(slip) : opened);
 }
 
@@ -97,18 +117,29 @@ async function recordsIn(link) {
   const keys = await Promise.all(link.parts.map(async ([, secret]) => hex((await linkKey(secret)).publicKey)));
   const all = flat(openSlipsOf(shownChild).map(({seen}) => seen.links)).filter(({key}) => keys.includes(hex(key)));
   const names = flat([link, ...all].map(({records}) => records.map(hex)));
-  return recordsOf(shownChild).map(({record}) => record).filter((record) => names.includes(hex(record.record)));
+  return recordsOf(shownChild)
+    .map(({record}) => record)
+    .filter((record) => names.includes(hex(record.record)));
 }
 
 function contentsText(records) {
   const size = records.filter((record) => !isMark(record)).length;
-  const years = unique(records.filter(isMark).map(({period}) => yearText(period))).sort().join(", ");
-  return flat([size && t("Achievements: {size}.", {size}), years && t("Marks of {year}", {year: years}) + "."]).join(" ");
+  const years = unique(records.filter(isMark).map(({period}) => yearText(period)))
+    .sort()
+    .join(", ");
+  return flat([size && t("Achievements: {size}.", {size}), years && t("Marks of {year}", {year: years}) + "."]).join(
+    " "
+  );
 }
 
 function linkCard(link, contents) {
   const about = el("div", {}, el("b", {}, linkTitle(link)), soft(contents), soft(linkFacts(link)));
-  return el("div", {class: "card pad stack"}, about, link.secret && waysToSend(link.slip.node.url + "check#" + hex(link.secret)));
+  return el(
+    "div",
+    {class: "card pad stack"},
+    about,
+    link.secret && waysToSend(link.slip.node.url + "check#" + hex(link.secret))
+  );
 }
 
 // The address is sent alone, without the child's name. Printing is left to /check, whose address has no slip in it.
@@ -117,13 +148,23 @@ function waysToSend(url) {
   const send = () => navigator.share({url}).catch((error) => error.name === "AbortError" || copy());
   const copy = () => {
     getSelection().selectAllChildren(address);
-    if (!document.execCommand("copy")) throw new Wrong(t("The browser does not let the page copy. Copy the marked address yourself."));
+    if (!document.execCommand("copy"))
+      throw new Wrong(t("The browser does not let the page copy. Copy the marked address yourself."));
     copyButton.textContent = "";
     copyButton.append(icon("tick"), t("Copied"));
   };
   const copyButton = button(t("Copy"), copy);
-  const printLink = el("a", {class: "button", href: url, target: "_blank", rel: "noopener noreferrer"}, icon("print"), t("Print"));
-  return [navigator.share && buttons(button([icon("share"), t("Send")], send, "main")), buttons(copyButton, printLink), address];
+  const printLink = el(
+    "a",
+    {class: "button", href: url, target: "_blank", rel: "noopener noreferrer"},
+    icon("print"),
+    t("Print")
+  );
+  return [
+    navigator.share && buttons(button([icon("share"), t("Send")], send, "main")),
+    buttons(copyButton, printLink),
+    address
+  ];
 }
 
 function confirmEnd(link) {
@@ -132,9 +173,12 @@ function confirmEnd(link) {
     await ask(link.slip.node, link.slip.key, "end_link", {key: link.key});
     const parts = await Promise.all(link.parts.map(endPart));
     const stillWorks = (agency) =>
-      t("The part at {agency} may still work for people who opened the link before. Open that slip, and end the part under “Your links and certificates”.", {
-        agency: agencyTitle(agency)
-      });
+      t(
+        "The part at {agency} may still work for people who opened the link before. Open that slip, and end the part under “Your links and certificates”.",
+        {
+          agency: agencyTitle(agency)
+        }
+      );
     done(() => [t("It has ended"), translated(text), flat(parts).map(stillWorks)]);
   });
 }

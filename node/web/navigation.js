@@ -44,8 +44,13 @@ function redraw() {
   const content = visited[current]();
   const page = Array.isArray(content) ? {main: el("div", {class: "stack"}, content)} : content;
   const isInside = visited[current] !== home && slips.some((slip) => slip.seen);
-  const promise = t("Tell your 16 digits to nobody, not even the school. We never ask for passwords, passports or SMS codes.");
-  draw(Object.assign({footer: paragraphs(promise), back: isInside && link("‹ " + t("Portfolio"), toHome)}, page), redraw);
+  const promise = t(
+    "Tell your 16 digits to nobody, not even the school. We never ask for passwords, passports or SMS codes."
+  );
+  draw(
+    Object.assign({footer: paragraphs(promise), back: isInside && link("‹ " + t("Portfolio"), toHome)}, page),
+    redraw
+  );
 }
 
 function back() {
@@ -63,12 +68,23 @@ function done(said) {
 // Returns the page before a wish that is not small: what exactly will be asked, and of whom.
 function sure(slip, title, pairs, text, yes, answered) {
   const where = slips.length > 1 ? [[t("Where"), schoolOf(slip)]] : [];
-  return question(title, [facts([...where, ...pairs]), paragraphs(text)], yes, answered, t("Leave it as it is"), toHome);
+  return question(
+    title,
+    [facts([...where, ...pairs]), paragraphs(text)],
+    yes,
+    answered,
+    t("Leave it as it is"),
+    toHome
+  );
 }
 
 // Returns a row that leads to a page about one of these slips. If there are several, the family chooses first.
 function rowForOneOf(some, title, page) {
-  const choose = () => [heading(title), soft(t("Each organisation keeps its own records.")), section("", some.map(slipRow))];
+  const choose = () => [
+    heading(title),
+    soft(t("Each organisation keeps its own records.")),
+    section("", some.map(slipRow))
+  ];
   const slipRow = (slip) => row(schoolOf(slip), to(page, slip));
   return some.length > 0 && row(title, some.length > 1 ? to(choose) : to(page, some[0]));
 }

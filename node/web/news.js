@@ -5,11 +5,16 @@ function notices(slip) {
   const {seen, problem} = slip;
   if (!seen) {
     const isSilent = problem && !/waits|ended|stolen/.test(problem.code);
-    return isSilent && note("wait", t("{agency} did not answer, so its records are missing.", {agency: schoolOf(slip)}));
+    return (
+      isSilent && note("wait", t("{agency} did not answer, so its records are missing.", {agency: schoolOf(slip)}))
+    );
   }
   const whose = () => slips.length > 1 && el("strong", {}, schoolOf(slip));
   const waits = t("For a few days nothing is shown here or to outsiders, and nothing is erased. You can still say no.");
-  return [restores(seen, whose), seen.waits ? note("wait", whose(), paragraphs(waits)) : [wishesToErase(slip, whose), shorterRetention(slip, whose)]];
+  return [
+    restores(seen, whose),
+    seen.waits ? note("wait", whose(), paragraphs(waits)) : [wishesToErase(slip, whose), shorterRetention(slip, whose)]
+  ];
 }
 
 // The node may have forgotten what the family said, and cannot know what that was.
@@ -18,7 +23,11 @@ function restores(answer, whose = () => null) {
     const advice = since
       ? t("Please repeat what you did here since {day}: it may be lost.", {day: dayText(since)})
       : t("Please repeat what you did here before: it may be lost.");
-    return note("wait", whose(), paragraphs(t("The school's computer was restored on {day}.", {day: dayText(on)}), advice));
+    return note(
+      "wait",
+      whose(),
+      paragraphs(t("The school's computer was restored on {day}.", {day: dayText(on)}), advice)
+    );
   });
 }
 
@@ -34,7 +43,12 @@ function wishesToErase(slip, whose) {
   return (decides(slip) ? standing.filter(waitsForUs) : []).map((wish) => {
     const values = {who: capital(askerText(slip, wish.asked_by)), kinds: kindsText(wish.fields.kinds)};
     const answers = buttons(button(t("Agree"), to(agree, slip, wish)), button(t("Keep them"), to(undo, slip, wish)));
-    return note("wait", whose(), paragraphs(t("{who} asks to erase: {kinds}. Nothing is destroyed without you.", values)), answers);
+    return note(
+      "wait",
+      whose(),
+      paragraphs(t("{who} asks to erase: {kinds}. Nothing is destroyed without you.", values)),
+      answers
+    );
   });
 }
 
@@ -58,19 +72,42 @@ function news(open) {
 // Returns all since the last earlier day on which the slip was used. So something may be new twice, but is never missed.
 function newsOf(slip) {
   const {visits, today, records, looks, key} = slip.seen;
-  const since = visits.map(dayOf).filter((day) => day < today).pop();
+  const since = visits
+    .map(dayOf)
+    .filter((day) => day < today)
+    .pop();
   if (!since) return [];
-  const fresh = records.filter((record) => record.on >= since && record.state === "live" && record.asked_by !== key.slip);
+  const fresh = records.filter(
+    (record) => record.on >= since && record.state === "live" && record.asked_by !== key.slip
+  );
   const recent = looks.filter(({hour}) => dayOf(hour) >= since).sort((one, other) => other.hour - one.hour);
   const newsRow = (title, text, pressed) => row([el("b", {}, title), soft(text)], pressed);
   const ofKind = ([kind, some]) => {
     const title = t("New: {what}", {what: titleOf("kind", kind)});
-    const text = some.length > 3 ? t("New records: {size}", {size: some.length}) : some.map((record) => newLine(slip, record)).join("; ");
-    return newsRow(title, text, to(() => [heading(title), section("", some.map((record) => recordRow(slip, record)))]));
+    const text =
+      some.length > 3
+        ? t("New records: {size}", {size: some.length})
+        : some.map((record) => newLine(slip, record)).join("; ");
+    return newsRow(
+      title,
+      text,
+      to(() => [
+        heading(title),
+        section(
+          "",
+          some.map((record) => recordRow(slip, record))
+        )
+      ])
+    );
   };
   return [
-    fresh.filter(({asked_by}) => asked_by).map((wish) => newsRow(capital(askerText(slip, wish.asked_by)), wishText(slip, wish))),
-    grouped(fresh.filter(({asked_by}) => !asked_by), ({kind}) => kind).map(ofKind),
+    fresh
+      .filter(({asked_by}) => asked_by)
+      .map((wish) => newsRow(capital(askerText(slip, wish.asked_by)), wishText(slip, wish))),
+    grouped(
+      fresh.filter(({asked_by}) => !asked_by),
+      ({kind}) => kind
+    ).map(ofKind),
     grouped(recent, whoText).map(([who, [{hour, outcome}]]) =>
       newsRow(t("Who looked") + ": " + who, hourText(hour) + ", " + titleOf("outcome", outcome), to(looked, slip))
     )
@@ -80,7 +117,12 @@ function newsOf(slip) {
 // Says in words what the school answered or corrected.
 function newLine(slip, record) {
   const about = record.kind === "reply" && recordOf(slip, record.fields.target);
-  if (about) return t("{record}: the school says that it is right. If you disagree, ask to see the teacher's mark book.", {record: lineOf(about)});
+  if (about)
+    return t("{record}: the school says that it is right. If you disagree, ask to see the teacher's mark book.", {
+      record: lineOf(about)
+    });
   const old = recordOf(slip, hex(record.replaces));
-  return old ? t("{record}: the school has corrected it. Before: {old}", {record: lineOf(record), old: lineOf(old)}) : lineOf(record);
+  return old
+    ? t("{record}: the school has corrected it. Before: {old}", {record: lineOf(record), old: lineOf(old)})
+    : lineOf(record);
 }

@@ -126,7 +126,16 @@ async function ask(node, key, action, details = {}) {
 
 async function askOnce(node, key, action, details) {
   const {ledger_id, agency, sealing_key} = await statusOf(node);
-  const request = encode([1, unhex(ledger_id), agency, key.publicKey, random(16), Date.now() + node.clock, action, details]);
+  const request = encode([
+    1,
+    unhex(ledger_id),
+    agency,
+    key.publicKey,
+    random(16),
+    Date.now() + node.clock,
+    action,
+    details
+  ]);
   const signed = joined(utf8("pledger/request/v1\0"), request);
   const sealed = await seal("request", unhex(sealing_key), filled(request, await signatureOf(key, signed)));
   const post = {method: "POST", headers: {"Content-Type": "text/plain"}, body: sealed};

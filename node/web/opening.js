@@ -62,14 +62,19 @@ function refusal() {
 
 // Returns the band of a slip whose records are not shown yet.
 function slipCover(slip, title) {
-  const whose = unique(flat([slip.name !== title && slip.name, schoolOf(slip), slipText(slip)])).filter((text) => text !== title);
+  const whose = unique(flat([slip.name !== title && slip.name, schoolOf(slip), slipText(slip)])).filter(
+    (text) => text !== title
+  );
   return [el("p", {class: "over"}, t("Portfolio")), coverHeading(title), soft(whose.join(" · "))];
 }
 
 function slipPage(slip) {
   const [title, ...content] = slipStatus(slip);
   const host = hostOf(slip.node.url);
-  const warning = t("This slip is at {host}, which is no agency of this ledger. Go on only if that address is printed on the slip.", {host});
+  const warning = t(
+    "This slip is at {host}, which is no agency of this ledger. Go on only if that address is printed on the slip.",
+    {host}
+  );
   const main = el("div", {class: "stack"}, !isAtKnownNode(slip) && PAGE_URL && note("wait", warning), content);
   return {cover: slipCover(slip, title), main};
 }
@@ -97,16 +102,25 @@ function slipStatus(slip) {
     case "ended":
       return said(
         t("This slip no longer works"),
-        t("The school ended it on {day}. The school office can tell you why, and what to do. The child's records are still there.", {day})
+        t(
+          "The school ended it on {day}. The school office can tell you why, and what to do. The child's records are still there.",
+          {day}
+        )
       );
     case "of_age":
       return said(
         t("Your child is eighteen"),
-        t("From eighteen, your child decides about the records, so your slip ended on {day}. Nothing was wrong with it.", {day}),
+        t(
+          "From eighteen, your child decides about the records, so your slip ended on {day}. Nothing was wrong with it.",
+          {day}
+        ),
         t("Is your child younger? Call the school.")
       );
     case "lapsed":
-      return said(t("This slip no longer works"), t("It could be opened until {day}. Ask the school for a new one.", {day}));
+      return said(
+        t("This slip no longer works"),
+        t("It could be opened until {day}. Ask the school for a new one.", {day})
+      );
     case "other_opened":
       return said(
         t("Another slip of this child was opened on {day}", {day}),
@@ -116,7 +130,9 @@ function slipStatus(slip) {
     case "unknown":
       return said(
         t("The school does not know this slip"),
-        t("Compare the number with your slip: {number}. If it is the same, ask the school for a new slip.", {number: numberText(slip.number)})
+        t("Compare the number with your slip: {number}. If it is the same, ask the school for a new slip.", {
+          number: numberText(slip.number)
+        })
       );
     default:
       return said(t("This slip no longer works"), t("It is not your fault: the school will give you a new one."));
@@ -126,8 +142,15 @@ function slipStatus(slip) {
 function unopened(slip) {
   const takeNew = () => go(() => newDigits(slip));
   const withKnown = [
-    paragraphs(t("The digits of your other slip open this one too: write them on it. If somebody else may know them, get new digits.")),
-    buttons(button(t("Open it with the same digits"), () => openWith(slip, knownDigits())), button(t("Take new digits"), takeNew))
+    paragraphs(
+      t(
+        "The digits of your other slip open this one too: write them on it. If somebody else may know them, get new digits."
+      )
+    ),
+    buttons(
+      button(t("Open it with the same digits"), () => openWith(slip, knownDigits())),
+      button(t("Take new digits"), takeNew)
+    )
   ];
   return [
     paragraphs(
@@ -147,12 +170,16 @@ function unopened(slip) {
 function digitsField(label, hint) {
   const input = field("digits", label, hint, {type: "password", inputmode: "numeric", class: "screen"});
   const change = ({target}) => input.querySelector("input").setAttribute("type", target.checked ? "text" : "password");
-  return [input, el("label", {class: "tick"}, el("input", {type: "checkbox", id: "shown", change}), t("Show the digits"))];
+  return [
+    input,
+    el("label", {class: "tick"}, el("input", {type: "checkbox", id: "shown", change}), t("Show the digits"))
+  ];
 }
 
 function typedDigits({elements}) {
   const digits = typedIn(elements.digits).replace(/\D/g, "");
-  if (digits.length !== DIGITS) throw new Wrong(t("There must be 16 digits. You typed {size}.", {size: digits.length}), elements.digits);
+  if (digits.length !== DIGITS)
+    throw new Wrong(t("There must be 16 digits. You typed {size}.", {size: digits.length}), elements.digits);
   if (luhn(digits)) throw new Wrong(t("One digit differs from the slip. Compare them."), elements.digits);
   return digits;
 }
@@ -161,10 +188,15 @@ function typeDigits(slip) {
   const {on, hour} = slip.state;
   const clock = (at) => new Date(at * 3600000).toLocaleTimeString("en-GB", {hour: "2-digit", minute: "2-digit"});
   const input = digitsField(t("Your 16 digits"), t("With or without spaces."));
-  const offer = knownDigits() && !digitsFor(slip) && [
-    paragraphs(t("Are they the digits of your other slip? The page uses them at {host} only if you say so.", {host: hostOf(slip.node.url)})),
-    buttons(button(t("Use the same digits"), () => withDigits(slip, knownDigits())))
-  ];
+  const offer = knownDigits() &&
+    !digitsFor(slip) && [
+      paragraphs(
+        t("Are they the digits of your other slip? The page uses them at {host} only if you say so.", {
+          host: hostOf(slip.node.url)
+        })
+      ),
+      buttons(button(t("Use the same digits"), () => withDigits(slip, knownDigits())))
+    ];
   return [
     offer,
     formOf(input, t("Show the records"), (form) => withDigits(slip, typedDigits(form))),
@@ -191,7 +223,11 @@ async function withDigits(slip, digits) {
 
 function newDigits(slip) {
   slip.drawn = slip.drawn || drawDigits();
-  const digits = el("p", {class: "digits"}, slip.drawn.match(/.{4}/g).map((group) => el("span", {}, group + " ")));
+  const digits = el(
+    "p",
+    {class: "digits"},
+    slip.drawn.match(/.{4}/g).map((group) => el("span", {}, group + " "))
+  );
   const notNow = () => {
     slip.drawn = "";
     go(home);
@@ -200,18 +236,26 @@ function newDigits(slip) {
     heading(t("Write these 16 digits on your slip")),
     el("div", {class: "secret screen"}, el("strong", {}, t("Tell these 16 digits to nobody")), digits),
     paragraphs(
-      t("This is your key. Type it on this page only. Nobody else will ask for it: not the school, a teacher or an office. Anybody who asks is a fraud."),
-      slip.key ? t("Cross out the old digits: they stop working when you have typed the new digits.") : t("Do not send a photo of the slip."),
+      t(
+        "This is your key. Type it on this page only. Nobody else will ask for it: not the school, a teacher or an office. Anybody who asks is a fraud."
+      ),
+      slip.key
+        ? t("Cross out the old digits: they stop working when you have typed the new digits.")
+        : t("Do not send a photo of the slip."),
       slip.key && slips.length > 1 && t("Your other slips keep their digits until you change them too.")
     ),
-    buttons(button(t("I have written them down"), () => go(() => typeOnce(slip))), button(t("Not now"), notNow))
+    buttons(
+      button(t("I have written them down"), () => go(() => typeOnce(slip))),
+      button(t("Not now"), notNow)
+    )
   ];
 }
 
 function typeOnce(slip) {
   const typed = (form) => {
     const digits = typedDigits(form);
-    if (digits !== slip.drawn) throw new Wrong(t("The page showed different digits. Correct them on the slip too."), form.elements.digits);
+    if (digits !== slip.drawn)
+      throw new Wrong(t("The page showed different digits. Correct them on the slip too."), form.elements.digits);
     return openWith(slip, digits);
   };
   return question(
@@ -229,8 +273,16 @@ async function openWith(slip, digits) {
   const opener = slip.key || slip.printedKey;
   const links = slip.seen ? await linksOf(slip) : [];
   const key = await familyKey(slip.seed, digits);
-  const details = {key: key.publicKey, key_signature: await signatureOf(key, joined(utf8("pledger/open/v1\0"), opener.publicKey))};
-  const asked = once(slip, "open", () => ask(slip.node, opener, "open", details), () => lookWith(slip, digits));
+  const details = {
+    key: key.publicKey,
+    key_signature: await signatureOf(key, joined(utf8("pledger/open/v1\0"), opener.publicKey))
+  };
+  const asked = once(
+    slip,
+    "open",
+    () => ask(slip.node, opener, "open", details),
+    () => lookWith(slip, digits)
+  );
   const answer = await unlessRefused(asked, null);
   if (!answer) throw new Wrong(t("The school does not know this slip, or it no longer works. Ask for a new one."));
   const isOurs = !answer.opened && !answer.other_opened && (slip.digits === digits || (await lookWith(slip, digits)));

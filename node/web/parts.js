@@ -64,13 +64,22 @@ function section(title, rows, classes = "") {
 
 // A row of a card. It is a button if there is something to do.
 function row(content, pressed, {classes = "", picture = null} = {}) {
-  const attributes = {class: "item " + classes, type: pressed ? "button" : undefined, click: pressed ? () => busy(pressed) : undefined};
+  const attributes = {
+    class: "item " + classes,
+    type: pressed ? "button" : undefined,
+    click: pressed ? () => busy(pressed) : undefined
+  };
   return el(pressed ? "button" : "div", attributes, picture, el("div", {}, content));
 }
 
 // `sort` is "good", "wait" or "bad", and may be followed by more classes.
 function note(sort, ...content) {
-  return el("div", {class: "note " + sort}, icon(sort.startsWith("good") ? "shield" : "warning"), el("div", {}, content));
+  return el(
+    "div",
+    {class: "note " + sort},
+    icon(sort.startsWith("good") ? "shield" : "warning"),
+    el("div", {}, content)
+  );
 }
 
 function buttons(...some) {
@@ -98,7 +107,12 @@ function formOf(content, yes, answered, ...others) {
     event.preventDefault();
     busy(() => answered(form));
   };
-  const form = el("form", {class: "stack", novalidate: true, submit}, content, buttons(el("button", {type: "submit"}, yes), others));
+  const form = el(
+    "form",
+    {class: "stack", novalidate: true, submit},
+    content,
+    buttons(el("button", {type: "submit"}, yes), others)
+  );
   return form;
 }
 
@@ -109,7 +123,13 @@ function question(title, content, yes, answered, no, refused) {
 
 // `options` are the pairs of value and text of a list to select from.
 function field(name, label, hint, attributes, options) {
-  const all = {id: name, name, autocomplete: "off", spellcheck: "false", "aria-describedby": hint ? name + "-hint" : undefined};
+  const all = {
+    id: name,
+    name,
+    autocomplete: "off",
+    spellcheck: "false",
+    "aria-describedby": hint ? name + "-hint" : undefined
+  };
   const items = (options || []).map(([value, text]) => el("option", {value}, text));
   const input = el(options ? "select" : attributes.rows ? "textarea" : "input", Object.assign(all, attributes), items);
   const about = hint && el("span", {id: name + "-hint", class: "soft"}, hint);
@@ -117,7 +137,12 @@ function field(name, label, hint, attributes, options) {
 }
 
 function choice(type, name, value, content) {
-  return el("label", {class: "item"}, el("input", {type, name, value, id: name + "-" + value}), el("span", {}, content));
+  return el(
+    "label",
+    {class: "item"},
+    el("input", {type, name, value, id: name + "-" + value}),
+    el("span", {}, content)
+  );
 }
 
 function choices(type, legend, options, name = "choice") {

@@ -12,7 +12,11 @@ function home() {
     .filter(({record}) => isAchievement(record) && record.state === "live")
     .sort((one, other) => newestFirst(one.record, other.record));
   const drawn = ({slip, record}) =>
-    achievementRow(record, {colour: colourOf(record.by), more: stateNotes(slip, record), pressed: to(recordPage, slip, record)});
+    achievementRow(record, {
+      colour: colourOf(record.by),
+      more: stateNotes(slip, record),
+      pressed: to(recordPage, slip, record)
+    });
   const legend = el("p", {class: "soft after"}, icon("shield"), " ", t("Certified record, and who made it"));
   const highlights = section(t("Highlights"), highlightsOf(achievements).map(drawn), "highlights");
   return {
@@ -23,22 +27,33 @@ function home() {
       highlights.length > 0 && legend,
       open.length > 0 && yearByYear(records, achievements, drawn),
       section(t("What the family asked for"), ofChild.filter((slip) => slip.seen).map(wishRows)),
-      section(t("Who keeps these records"), [ofChild.map((slip) => keeperRow(slip, colourOf)), row(t("Add a slip"), to(addSlip))]),
+      section(t("Who keeps these records"), [
+        ofChild.map((slip) => keeperRow(slip, colourOf)),
+        row(t("Add a slip"), to(addSlip))
+      ]),
       section(t("Your other children"), unique(slips.map(({child}) => child)).map(childRow)),
-      rights(ofChild.filter((slip) => slip.seen), open),
+      rights(
+        ofChild.filter((slip) => slip.seen),
+        open
+      ),
       el("p", {class: "buttons after screen"}, button(t("Close the portfolio"), finish))
     ]
   };
 }
 
 function colouringOf(child) {
-  return colouring(flat([openSlipsOf(child).map(({seen}) => seen.about), recordsOf(child).map(({record}) => record.by)]));
+  return colouring(
+    flat([openSlipsOf(child).map(({seen}) => seen.about), recordsOf(child).map(({record}) => record.by)])
+  );
 }
 
 function portfolioCover(records, open) {
   const present = open.find((slip) => !slip.isFormer);
   const [year] = flat(records.map(({record}) => record.period)).sort();
-  const facts = [present && studyYearText(present.seen.pupil.level), year && t("records since {year}", {year: year.slice(0, 4)})];
+  const facts = [
+    present && studyYearText(present.seen.pupil.level),
+    year && t("records since {year}", {year: year.slice(0, 4)})
+  ];
   const toRights = () => document.getElementById("rights").focus();
   return [
     el("p", {class: "over"}, t("Portfolio")),
@@ -63,30 +78,43 @@ function highlightsOf(achievements) {
 
 // Returns the child's year of study in a school year, as the first slip with an enrolment has it; 0 if none has.
 function levelIn(records, period) {
-  const found = records.find(({record}) => record.kind === "enrolment" && record.period === period && record.state === "live");
+  const found = records.find(
+    ({record}) => record.kind === "enrolment" && record.period === period && record.state === "live"
+  );
   return found ? found.record.fields.class_level : 0;
 }
 
 function yearByYear(records, achievements, drawn) {
   const marks = records.filter(({record}) => isMark(record));
-  const periods = unique([...achievements, ...marks].map(({record}) => record.period)).sort().reverse();
+  const periods = unique([...achievements, ...marks].map(({record}) => record.period))
+    .sort()
+    .reverse();
   const year = (period, at) => {
     const ofYear = (some) => some.filter(({record}) => record.period === period);
     const level = studyYearText(levelIn(records, period));
     const tables = grouped(ofYear(marks), ({slip}) => slip).map(([slip, ofSlip]) =>
-      foldedMarks(slip, ofSlip.map(({record}) => record), {isOpen: !at && !achievements.length, isNamed: marks.some((mark) => mark.slip !== slip)})
+      foldedMarks(
+        slip,
+        ofSlip.map(({record}) => record),
+        {isOpen: !at && !achievements.length, isNamed: marks.some((mark) => mark.slip !== slip)}
+      )
     );
     const title = level ? [level, " ", el("span", {class: "soft"}, yearText(period))] : yearText(period);
     return el("li", {}, el("h3", {}, title), section("", [ofYear(achievements).map(drawn), tables]));
   };
-  const years = periods.length ? el("ol", {class: "years"}, periods.map(year)) : paragraphs(t("No marks or awards are recorded yet."));
+  const years = periods.length
+    ? el("ol", {class: "years"}, periods.map(year))
+    : paragraphs(t("No marks or awards are recorded yet."));
   return [el("h2", {}, t("Year by year")), years];
 }
 
 // The table is made when it is opened, because an old phone takes seconds for hundreds of marks.
 function foldedMarks(slip, marks, {isOpen, isNamed}) {
   const live = marks.filter(({state}) => state === "live");
-  const subjectHead = (subject, some) => [link(subject, to(subjectPage, slip, subject, some[0].period)), statesOfMarks(slip, some)];
+  const subjectHead = (subject, some) => [
+    link(subject, to(subjectPage, slip, subject, some[0].period)),
+    statesOfMarks(slip, some)
+  ];
   const content = [el("b", {}, t("Marks")), isNamed && soft(schoolOf(slip)), statesOfMarks(slip, live)];
   const summary = el("summary", {class: "item"}, disc("marks"), el("div", {}, content));
   const fill = () => details.lastChild === summary && details.append(markTable(marks, subjectHead));
@@ -115,15 +143,25 @@ function whyNotShown({isFormer, problem}) {
   if (isFormer) return t("A former school. This page contacts it only if you press here.");
   if (!problem) return t("Press here to open this slip.");
   if (problem.code === "waits") return t("Waiting for its answer…");
-  return /ended|stolen/.test(problem.code) ? t("This slip no longer works") : t("It did not answer. Press here to try again.");
+  return /ended|stolen/.test(problem.code)
+    ? t("This slip no longer works")
+    : t("It did not answer. Press here to try again.");
 }
 
 // Returns the page about one slip: its organisation, and the records that are neither marks nor achievements.
 function keeperPage(slip) {
   const {about, pupil, records} = slip.seen;
   const others = records.filter((record) => !isMark(record) && !(isAchievement(record) && record.state === "live"));
-  const ofKind = ([kind, some]) => section(titleOf("kind", kind), some.map((record) => recordRow(slip, record)));
-  const left = pupil.left_on && t("Left this school on {day}. This slip still works. The new school gives a slip of its own.", {day: dayText(pupil.left_on)});
+  const ofKind = ([kind, some]) =>
+    section(
+      titleOf("kind", kind),
+      some.map((record) => recordRow(slip, record))
+    );
+  const left =
+    pupil.left_on &&
+    t("Left this school on {day}. This slip still works. The new school gives a slip of its own.", {
+      day: dayText(pupil.left_on)
+    });
   return [
     heading(schoolOf(slip)),
     paragraphs(left),

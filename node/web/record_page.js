@@ -21,9 +21,18 @@ function kindsText(kinds) {
 // Returns a field's value in words; "" for hashes and the codes of schools, which tell a parent nothing.
 function valueText(name, value, fields) {
   if (LINES.includes(name)) return String(value);
-  if (value === null || value instanceof Uint8Array || /^[0-9a-f]{32,}$/.test(value) || /^(org_id|from_org)$/.test(name)) return "";
+  if (
+    value === null ||
+    value instanceof Uint8Array ||
+    /^[0-9a-f]{32,}$/.test(value) ||
+    /^(org_id|from_org)$/.test(name)
+  )
+    return "";
   if (Array.isArray(value)) return value.map((item) => valueText(name, item, fields)).join("; ");
-  if (typeof value === "object") return Object.keys(value).map((key) => fieldTitle(key) + ": " + valueText(key, value[key], value)).join(", ");
+  if (typeof value === "object")
+    return Object.keys(value)
+      .map((key) => fieldTitle(key) + ": " + valueText(key, value[key], value))
+      .join(", ");
   if (name === "recipient") return agencyTitle(value);
   if (name === "value") return valueOfMark(value, fields.scale);
   if (/^\d{4}-\d\d-\d\d$/.test(value)) return dayText(value);
@@ -48,8 +57,13 @@ function lineOf({kind, fields}) {
 
 function statesOf(slip, record) {
   const {state, disputed, answered_on, is_hidden} = record;
-  const answer = answered_on && t("disputed; the school answered on {day} that it is right", {day: dayText(answered_on)});
-  return flat([has(STATES, state) && translated(STATES[state]), disputed && (answer || t("disputed")), is_hidden && fate(slip, record)]);
+  const answer =
+    answered_on && t("disputed; the school answered on {day} that it is right", {day: dayText(answered_on)});
+  return flat([
+    has(STATES, state) && translated(STATES[state]),
+    disputed && (answer || t("disputed")),
+    is_hidden && fate(slip, record)
+  ]);
 }
 
 function stateNote(text) {
@@ -65,10 +79,20 @@ function recordRow(slip, record) {
 }
 
 function subjectPage(slip, subject, period) {
-  const marks = slip.seen.records.filter((mark) => isMark(mark) && mark.fields.subject_title === subject && mark.period === period);
+  const marks = slip.seen.records.filter(
+    (mark) => isMark(mark) && mark.fields.subject_title === subject && mark.period === period
+  );
   const order = columnsOf(marks);
   marks.sort((one, other) => order.indexOf(columnOf(one)) - order.indexOf(columnOf(other)));
-  return marks.length === 1 ? recordPage(slip, marks[0]) : [heading(subject), section("", marks.map((mark) => recordRow(slip, mark)))];
+  return marks.length === 1
+    ? recordPage(slip, marks[0])
+    : [
+        heading(subject),
+        section(
+          "",
+          marks.map((mark) => recordRow(slip, mark))
+        )
+      ];
 }
 
 function recordPage(slip, record) {
@@ -77,7 +101,9 @@ function recordPage(slip, record) {
   const title = isAward ? resultOf(record) || fields.title : fields.subject_title || titleOf("kind", kind);
   const inCover = isAward ? ["title", "result", "level", "date"] : ["subject_title"];
   const order = Object.keys(WORDS.titles.label);
-  const names = Object.keys(fields).filter((name) => !inCover.includes(name)).sort((one, other) => order.indexOf(one) - order.indexOf(other));
+  const names = Object.keys(fields)
+    .filter((name) => !inCover.includes(name))
+    .sort((one, other) => order.indexOf(one) - order.indexOf(other));
   const pairs = names.map((name) => [fieldTitle(name), valueText(name, fields[name], fields)]);
   const mayShare = mayShow(slip, record) && decides(slip);
   const stands = record.state === "live" && !record.asked_by && !record.is_hidden;
@@ -91,7 +117,11 @@ function recordPage(slip, record) {
   return {
     title: fields.title || title,
     cover: [
-      el("p", {class: "over"}, flat([isAward || isMark(record) ? titleOf("kind", kind) : schoolOf(slip), levelText(fields.level)]).join(" · ")),
+      el(
+        "p",
+        {class: "over"},
+        flat([isAward || isMark(record) ? titleOf("kind", kind) : schoolOf(slip), levelText(fields.level)]).join(" · ")
+      ),
       coverHeading(title),
       isAward && title !== fields.title && paragraphs(fields.title),
       soft(flat([childName(slip.child), isAward ? dayText(fields.date) : yearText(record.period)]).join(" · ")),
@@ -120,18 +150,27 @@ function certification(slip, record) {
 }
 
 function lawPage(slip, record) {
-  const readerText = ([role, pairs]) => titleOf("role", role) + " (" + pairs.map(([, purpose]) => titleOf("purpose", purpose)).join(", ") + ")";
+  const readerText = ([role, pairs]) =>
+    titleOf("role", role) + " (" + pairs.map(([, purpose]) => titleOf("purpose", purpose)).join(", ") + ")";
   const roleText = ({role}) => (role === "system" ? t("the agency's own computer") : titleOf("role", role));
   return [
     heading(t("Who may read it, and by which law")),
     facts([
       [t("What"), titleOf("kind", record.kind) + ": " + lineOf(record)],
-      [t("Recorded"), flat([dayText(record.on), roleText(record.author), record.by && organisationTitle(record.by)]).join(", ")],
+      [
+        t("Recorded"),
+        flat([dayText(record.on), roleText(record.author), record.by && organisationTitle(record.by)]).join(", ")
+      ],
       [t("Asked for by"), record.asked_by && askerText(slip, record.asked_by)],
       [t("Entered by"), record.staff.map(roleText).join("; ")],
       [t("Law"), titleOf("act", record.act) + ", " + titleOf("article", record.article)],
       [t("Kept until"), record.until && dayText(record.until)],
-      [t("Who may read it"), grouped(record.readers, ([role]) => role).map(readerText).join("; ")],
+      [
+        t("Who may read it"),
+        grouped(record.readers, ([role]) => role)
+          .map(readerText)
+          .join("; ")
+      ],
       [t("Number"), numberText(hex(record.record))]
     ])
   ];

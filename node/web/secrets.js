@@ -32,13 +32,15 @@ function typedSecret(input) {
 
 function readGroups(text, input) {
   const digits = text.replace(/\D/g, "");
-  if (/\/(check|family)/i.test(text)) throw new Wrong(t("This link is cut off. Copy all of it, or ask for it again."), input);
+  if (/\/(check|family)/i.test(text))
+    throw new Wrong(t("This link is cut off. Copy all of it, or ask for it again."), input);
   if (digits.length !== 48) {
     throw new Wrong(t("There are 8 groups of 6 digits. You typed {size} digits.", {size: digits.length}), input);
   }
   const groups = digits.match(/.{6}/g).map(Number);
   const bad = groups.findIndex((group) => group % 11 || group / 11 > 65535);
-  if (bad >= 0) throw new Wrong(t("Group {number} differs from the paper. Compare its digits.", {number: bad + 1}), input);
+  if (bad >= 0)
+    throw new Wrong(t("Group {number} differs from the paper. Compare its digits.", {number: bad + 1}), input);
   return joined(...groups.map((group) => bigEndian(group / 11, 2)));
 }
 
@@ -69,6 +71,8 @@ async function sealPadded(use, key, value) {
 async function openPadded(use, key, sealed) {
   const unpadded = (padded) => decode(padded.subarray(2, 2 + padded[0] * 256 + padded[1]));
   const isForged = (error) => error instanceof Problem && error.code === "strange"; // any other error is the browser's
-  const value = await openSealed(use, key, sealed).then(unpadded).catch((error) => isForged(error) || Promise.reject(error));
+  const value = await openSealed(use, key, sealed)
+    .then(unpadded)
+    .catch((error) => isForged(error) || Promise.reject(error));
   return Array.isArray(value) ? value : [];
 }

@@ -8,7 +8,11 @@ function isShowingForbidden({seen}) {
 
 function share(slip) {
   if (!isShowingForbidden(slip)) return shareStep(slip, []);
-  return [heading(t("You have forbidden showing the records")), paragraphs(t("Undo that first, then you can share some of them.")), back()];
+  return [
+    heading(t("You have forbidden showing the records")),
+    paragraphs(t("Undo that first, then you can share some of them.")),
+    back()
+  ];
 }
 
 // Asks one question a page. `said` has the answers so far.
@@ -39,7 +43,10 @@ function shareStep(slip, said) {
 function earlierShare(slip, {record, ended, keeping}) {
   const {fields} = recordOf(slip, hex(record));
   return facts([
-    [t("Shared with"), fields.recipient ? agencyTitle(fields.recipient) + ", " + titleOf("purpose", fields.purpose) : translated(UNTOLD)],
+    [
+      t("Shared with"),
+      fields.recipient ? agencyTitle(fields.recipient) + ", " + titleOf("purpose", fields.purpose) : translated(UNTOLD)
+    ],
     [t("Until"), dayText(ended || fields.valid_until)],
     [t("Still has notes"), keeping.map(([role]) => titleOf("role", role)).join("; ")]
   ]);
@@ -60,7 +67,14 @@ function confirmShare(slip, [[recipient], [purpose], kinds, [days]], number) {
   ];
   const text = t("You see who looks and when, and can end it on the first page whenever you like.");
   return sure(slip, t("Share this?"), terms, text, t("Share"), async () => {
-    const details = {recipient, purpose, kinds: kinds.sort(), until, lang: language, share: await shareOf(slip.node.status, number)};
+    const details = {
+      recipient,
+      purpose,
+      kinds: kinds.sort(),
+      until,
+      lang: language,
+      share: await shareOf(slip.node.status, number)
+    };
     details.text = hex(await sha256(encode([...terms, text])));
     await act(slip, "allow", details);
     goHome(() => numberToTell(slip, number, recipient));
@@ -106,16 +120,24 @@ function looked(slip) {
   const keyRow = (key) => {
     const title = slipText(key) + (key.slip === own.slip ? " (" + t("this one") + ")" : "");
     const state = [key.is_open ? t("opened") : t("not opened yet"), key.is_ended && t("ended by the school")];
-    return row([el("b", {}, title), soft(flat([titleOf("holder", key.holder), titleOf("scope", key.scope), state]).join(", "))]);
+    return row([
+      el("b", {}, title),
+      soft(flat([titleOf("holder", key.holder), titleOf("scope", key.scope), state]).join(", "))
+    ]);
   };
   return [
     heading(t("Who looked")),
     soft(schoolOf(slip)),
     paragraphs(
       t("The school works with copies of its own records. This list does not show who looks at the copies."),
-      looks.length ? t("To ask why, give the school this number. The school has to answer.") : t("Nobody else has looked yet.")
+      looks.length
+        ? t("To ask why, give the school this number. The school has to answer.")
+        : t("Nobody else has looked yet.")
     ),
-    looks.slice().sort((one, other) => other.hour - one.hour).map(lookFacts),
+    looks
+      .slice()
+      .sort((one, other) => other.hour - one.hour)
+      .map(lookFacts),
     section(t("Slips of the family"), keys.map(keyRow)),
     soft(t("Anybody who has one of these slips and its digits sees this page too.")),
     section(t("When this slip was used"), visits.map((hour) => row(hourly(hour))).reverse()),

@@ -12,7 +12,12 @@ async function newSlip(seed, url, given) {
   const printedKey = await slipKey(seed);
   const statements = {name: "", school: "", child: 0, isFormer: false, hasSameDigits: false};
   const answers = {state: null, seen: null, problem: null, asked: "", drawn: "", key: null, digits: ""};
-  return Object.assign({seed, node: nodeAt(url), printedKey, number: await numberOf(printedKey)}, statements, given, answers);
+  return Object.assign(
+    {seed, node: nodeAt(url), printedKey, number: await numberOf(printedKey)},
+    statements,
+    given,
+    answers
+  );
 }
 
 function slipsOf(child) {
@@ -67,17 +72,27 @@ function writeAddress() {
     const url = node.url === PAGE_URL ? "" : "@" + encodeURIComponent(node.url).replace(/~/g, "%7E");
     return hex(seed) + "+" + names + url + "~" + child + (isFormer ? "f" : "") + (hasSameDigits ? "s" : "");
   });
-  if (PAGE_URL && (slips.length > 1 || location.hash.includes(","))) history.replaceState(history.state, "", "#" + written.join(","));
+  if (PAGE_URL && (slips.length > 1 || location.hash.includes(",")))
+    history.replaceState(history.state, "", "#" + written.join(","));
 }
 
 // Returns the slips in an address. What a messenger added at the end is ignored.
 function slipsIn(address) {
   const form = /^([0-9a-f]{32})(?:(?:\+|%2B)([\w-]*))?(?:@([^~]+))?(?:~(\d{1,2})(f?)(s?))?/i;
-  const found = behindHash(address).split(",").map((part) => form.exec(part)).filter(Boolean);
+  const found = behindHash(address)
+    .split(",")
+    .map((part) => form.exec(part))
+    .filter(Boolean);
   return Promise.all(
     found.map(([, seed, names, url, child, former, same], at) => {
       const [name, school] = namesIn(names);
-      const statements = {name, school, child: child ? Number(child) : at, isFormer: Boolean(former), hasSameDigits: Boolean(same)};
+      const statements = {
+        name,
+        school,
+        child: child ? Number(child) : at,
+        isFormer: Boolean(former),
+        hasSameDigits: Boolean(same)
+      };
       return newSlip(unhex(seed), url ? url.replace(/%\w\w/g, unescape) : PAGE_URL, statements);
     })
   );
@@ -94,7 +109,10 @@ function namesIn(text) {
 }
 
 function base64url(bytes) {
-  return btoa(String.fromCharCode(...bytes)).replace(/\+/g, "-").replace(/\//g, "_").replace(/=/g, "");
+  return btoa(String.fromCharCode(...bytes))
+    .replace(/\+/g, "-")
+    .replace(/\//g, "_")
+    .replace(/=/g, "");
 }
 
 // The node
@@ -116,7 +134,10 @@ async function lookWith(slip, digits) {
     Object.assign(slip, before);
     throw problem;
   });
-  return unlessRefused(tried.then(() => true), false);
+  return unlessRefused(
+    tried.then(() => true),
+    false
+  );
 }
 
 // Asks for something once. If the answer is lost, `isDone` finds out whether it was done, now or at the next try.
@@ -146,8 +167,13 @@ async function act(slip, action, details) {
 
 // Returns a text that changes when this slip makes a wish, or when the wish `undone` ends.
 function statesOfWishes({seen}, undone) {
-  const wishes = seen.records.filter(({asked_by, record}) => asked_by === seen.key.slip || (undone && hex(record) === hex(undone)));
-  return wishes.map(({record, state}) => hex(record) + state).sort().join();
+  const wishes = seen.records.filter(
+    ({asked_by, record}) => asked_by === seen.key.slip || (undone && hex(record) === hex(undone))
+  );
+  return wishes
+    .map(({record, state}) => hex(record) + state)
+    .sort()
+    .join();
 }
 
 // Fetches the records again after a wish.

@@ -39,15 +39,24 @@ function shortcomings(reading) {
   const years = yearsOf(reading);
   const unshown = years.reduce((sum, {year, marks}) => sum + year.held - marks.length, 0);
   const ended = parts.reduce((sum, part) => sum + part.missing, 0);
-  const found = failures.map(({why, agency}) => [t("Only partly checked"), translated(FAILURES[why], {agency: agencyTitle(agency)})]);
+  const found = failures.map(({why, agency}) => [
+    t("Only partly checked"),
+    translated(FAILURES[why], {agency: agencyTitle(agency)})
+  ]);
   if (!failures.length && !parts.some((part) => part.records.length)) {
     found.push([t("No longer in force"), t("None of the chosen records can be shown any more.")]);
   }
   if (!namesAgree(reading)) {
     const names = parts.map(({name, about}) => name + " (" + organisationTitle(about) + ")").join("; ");
-    found.push([t("Genuine, but the names differ"), t("The records are held under different names: {names}.", {names})]);
+    found.push([
+      t("Genuine, but the names differ"),
+      t("The records are held under different names: {names}.", {names})
+    ]);
   }
-  const fewer = unshown === 1 ? t("Genuine, but one mark is not shown") : t("Genuine, but {count} marks are not shown", {count: unshown});
+  const fewer =
+    unshown === 1
+      ? t("Genuine, but one mark is not shown")
+      : t("Genuine, but {count} marks are not shown", {count: unshown});
   for (const {year, marks} of years.filter(({year, marks}) => marks.length < year.held)) {
     found.push([fewer, yearText(year.period) + ": " + marksCountText(marks.length, year.held) + "."]);
   }
@@ -56,7 +65,10 @@ function shortcomings(reading) {
     found.push([t("Genuine, but marks may be missing"), text]);
   }
   if (ended) {
-    found.push([t("Genuine, but not all of it is in force any more"), t("Chosen records that are no longer shown: {size}.", {size: ended})]);
+    found.push([
+      t("Genuine, but not all of it is in force any more"),
+      t("Chosen records that are no longer shown: {size}.", {size: ended})
+    ]);
   }
   return found;
 }
@@ -66,16 +78,24 @@ function verdict(reading) {
   const found = shortcomings(reading);
   const missing = paragraphs(found.map(([, text]) => text));
   const isCombined = reading.parts.length > 1;
-  const oneChild = isCombined && namesAgree(reading) && t("The names agree. That this is one child is the family's statement.");
+  const oneChild =
+    isCombined && namesAgree(reading) && t("The names agree. That this is one child is the family's statement.");
   const when = dateText(reading.checkedAt, {month: "short", hour: "2-digit", minute: "2-digit"});
   const onScreen = note(
     (found.length ? "wait" : "good") + " verdict screen",
     el("strong", {}, found.length ? found[0][0] : t("These records are genuine")),
     missing,
-    paragraphs(oneChild || (!found.length && t("They are held under this name.")), reading.isPreview ? t("This is a preview.") : t("Checked {when}.", {when})),
+    paragraphs(
+      oneChild || (!found.length && t("They are held under this name.")),
+      reading.isPreview ? t("This is a preview.") : t("Checked {when}.", {when})
+    ),
     reading.failures.some(({why}) => why === "silent") && link(t("Try again"), reading.again)
   );
   onScreen.setAttribute("role", "status");
-  const onPaper = note("wait", el("strong", {}, t("Please note")), missing.map((text) => text.cloneNode(true)));
+  const onPaper = note(
+    "wait",
+    el("strong", {}, t("Please note")),
+    missing.map((text) => text.cloneNode(true))
+  );
   return [onScreen, el("div", {class: "paper"}, found.length > 0 && onPaper, soft(oneChild))];
 }

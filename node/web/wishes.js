@@ -18,28 +18,58 @@ function otherMarks({fields: {scale, value}}) {
 function dispute(slip, record) {
   const {fields} = record;
   const marks = isMark(record) ? otherMarks(record) : [];
-  const wrongFields = isAchievement(record) ? Object.keys(WORDS.titles.wrong_field).filter((name) => has(fields, name) || name === "result") : [];
+  const wrongFields = isAchievement(record)
+    ? Object.keys(WORDS.titles.wrong_field).filter((name) => has(fields, name) || name === "result")
+    : [];
   const answers = [
-    ...marks.map((right) => [t("should be {value}", {value: valueOfMark(right, fields.scale)}), {reason: "wrong_fact", right}]),
-    ...wrongFields.map((name) => [t("wrong: {field}", {field: titleOf("wrong_field", name)}), {reason: "wrong_fact", wrong_field: name}]),
+    ...marks.map((right) => [
+      t("should be {value}", {value: valueOfMark(right, fields.scale)}),
+      {reason: "wrong_fact", right}
+    ]),
+    ...wrongFields.map((name) => [
+      t("wrong: {field}", {field: titleOf("wrong_field", name)}),
+      {reason: "wrong_fact", wrong_field: name}
+    ]),
     ...REASONS.map((reason) => [titleOf("reason_code", reason), {reason}])
   ];
   const content = [
     facts([[t("What"), lineOf(record)]]),
-    paragraphs(t("The school sees it, and corrects the record or answers you here. Until you undo this, no other agency sees this record.")),
-    choices("radio", t("Reason"), answers.map(([text], at) => [at, text])),
-    isMark(record) && !marks.length && field("right", t("The correct value, if you know it"), "", {type: "text", maxlength: 24})
+    paragraphs(
+      t(
+        "The school sees it, and corrects the record or answers you here. Until you undo this, no other agency sees this record."
+      )
+    ),
+    choices(
+      "radio",
+      t("Reason"),
+      answers.map(([text], at) => [at, text])
+    ),
+    isMark(record) &&
+      !marks.length &&
+      field("right", t("The correct value, if you know it"), "", {type: "text", maxlength: 24})
   ];
   const send = async (form) => {
     const details = Object.assign({record: record.record}, answers[chosen(form)[0]][1]);
     const input = form.querySelector("[name=right]");
     if (input && input.value.trim() && details.reason === "wrong_fact") details.right = typedIn(input).trim();
     await act(slip, "dispute", details).catch((problem) => {
-      throw details.right && problem.code === "node.unreadable" ? new Wrong(t("The school's scale has no such mark."), input) : problem;
+      throw details.right && problem.code === "node.unreadable"
+        ? new Wrong(t("The school's scale has no such mark."), input)
+        : problem;
     });
-    done(() => [t("It is marked as disputed"), t("The school's answer will appear on the first page. You can undo this there.")]);
+    done(() => [
+      t("It is marked as disputed"),
+      t("The school's answer will appear on the first page. You can undo this there.")
+    ]);
   };
-  return question(t("What is wrong with this record?"), content, t("Say that it is wrong"), send, t("Leave it as it is"), toHome);
+  return question(
+    t("What is wrong with this record?"),
+    content,
+    t("Say that it is wrong"),
+    send,
+    t("Leave it as it is"),
+    toHome
+  );
 }
 
 // Bans and erasures
@@ -54,15 +84,31 @@ function hideOrErase(slip) {
 }
 
 function restrict(slip) {
-  const scopes = {showing: n("Show the records to nobody outside the school"), recording: n("Record nothing that no law requires")};
+  const scopes = {
+    showing: n("Show the records to nobody outside the school"),
+    recording: n("Record nothing that no law requires")
+  };
   const confirm = (scope) =>
-    sure(slip, t("Forbid this?"), [[t("From now on"), translated(scopes[scope])]], t("It applies until you undo it."), t("Forbid it"), async () => {
-      await act(slip, "restrict", {scope});
-      done(() => [t("It is forbidden"), t("On the first page you can undo it.")]);
-    });
+    sure(
+      slip,
+      t("Forbid this?"),
+      [[t("From now on"), translated(scopes[scope])]],
+      t("It applies until you undo it."),
+      t("Forbid it"),
+      async () => {
+        await act(slip, "restrict", {scope});
+        done(() => [t("It is forbidden"), t("On the first page you can undo it.")]);
+      }
+    );
   const content = [
-    paragraphs(t("Nobody outside the school sees anything unless you share it. If you forbid nothing, nothing changes.")),
-    choices("radio", t("From now on"), Object.keys(scopes).map((scope) => [scope, translated(scopes[scope])]))
+    paragraphs(
+      t("Nobody outside the school sees anything unless you share it. If you forbid nothing, nothing changes.")
+    ),
+    choices(
+      "radio",
+      t("From now on"),
+      Object.keys(scopes).map((scope) => [scope, translated(scopes[scope])])
+    )
   ];
   const next = (form) => go(confirm.bind(null, chosen(form)[0]));
   return question(t("What do you want to forbid?"), content, t("Continue"), next, t("Leave it as it is"), toHome);
@@ -71,24 +117,38 @@ function restrict(slip) {
 function erase(slip) {
   const {records, erasable} = slip.seen;
   const live = records.filter((record) => record.state === "live" && !record.is_hidden);
-  const kinds = erasable.filter((kind) => live.some((record) => record.kind === kind)).map((kind) => [kind, titleOf("kind", kind)]);
+  const kinds = erasable
+    .filter((kind) => live.some((record) => record.kind === kind))
+    .map((kind) => [kind, titleOf("kind", kind)]);
   const content = [
     paragraphs(
-      t("It is hidden at once and destroyed after 7 days. Until then you can undo it, later nobody can. The school may not record it again."),
-      t("What a law requires stays, for example that your child goes to this school. If you erase nothing, nothing changes.")
+      t(
+        "It is hidden at once and destroyed after 7 days. Until then you can undo it, later nobody can. The school may not record it again."
+      ),
+      t(
+        "What a law requires stays, for example that your child goes to this school. If you erase nothing, nothing changes."
+      )
     ),
-    choices("checkbox", t("Kinds of record"), [...kinds, [EVERYTHING, t("Everything that no law requires, including future records")]])
+    choices("checkbox", t("Kinds of record"), [
+      ...kinds,
+      [EVERYTHING, t("Everything that no law requires, including future records")]
+    ])
   ];
   const next = (form) => {
     const some = chosen(form);
-    const years = unique(flat(live.filter(({kind}) => some.includes(kind)).map(({period}) => period))).sort().reverse();
+    const years = unique(flat(live.filter(({kind}) => some.includes(kind)).map(({period}) => period)))
+      .sort()
+      .reverse();
     go(() => (some.includes(EVERYTHING) ? confirmErasure(slip, erasable, "") : eraseYears(slip, some, years)));
   };
   return question(t("What is to be erased?"), content, t("Continue"), next, t("Erase nothing"), toHome);
 }
 
 function eraseYears(slip, kinds, years) {
-  const content = choices("radio", t("School year"), [...years.map((year) => [year, year]), ["", t("All years, and those to come")]]);
+  const content = choices("radio", t("School year"), [
+    ...years.map((year) => [year, year]),
+    ["", t("All years, and those to come")]
+  ]);
   const next = (form) => go(confirmErasure.bind(null, slip, kinds, chosen(form)[0]));
   return question(t("For which school year?"), content, t("Continue"), next, t("Erase nothing"), toHome);
 }
@@ -106,7 +166,10 @@ function confirmErasure(slip, kinds, period, after) {
     [t("Destroyed on"), isAlone && day],
     [t("Gone from all backups by"), isAlone && dayText(daysAfter(last, 30))]
   ];
-  const warning = t("Until {day} you can undo it. After that nobody can bring it back. If you may need it, download it first.", {day});
+  const warning = t(
+    "Until {day} you can undo it. After that nobody can bring it back. If you may need it, download it first.",
+    {day}
+  );
   return sure(slip, t("Erase this?"), pairs, isAlone ? warning : translated(both), t("Erase"), async () => {
     await act(slip, "erase", {kinds: kinds.slice().sort(), period});
     if (after) await after();
@@ -116,7 +179,10 @@ function confirmErasure(slip, kinds, period, after) {
 }
 
 function agree(slip, {fields}) {
-  const pairs = [[t("What"), kindsText(fields.kinds)], [t("School year"), fields.period]];
+  const pairs = [
+    [t("What"), kindsText(fields.kinds)],
+    [t("School year"), fields.period]
+  ];
   const text = n("They are destroyed after 7 days. Until then you can undo it, later nobody can.");
   return sure(slip, t("Have these records erased?"), pairs, translated(text), t("Agree"), async () => {
     await act(slip, "erase", {kinds: fields.kinds, period: fields.period || ""});
@@ -135,7 +201,10 @@ function askAgain(slip, wish) {
 
 // Returns a record that a request to erase hides, and that is not destroyed yet.
 function hiddenBy({seen}, wish) {
-  return wish.kind === "request" && seen.records.find((record) => record.is_hidden && wish.fields.kinds.includes(record.kind));
+  return (
+    wish.kind === "request" &&
+    seen.records.find((record) => record.is_hidden && wish.fields.kinds.includes(record.kind))
+  );
 }
 
 // Says what becomes of a hidden record. No parent destroys it alone.
@@ -161,7 +230,8 @@ function standingWishes(slip) {
   if (waits) return records;
   const ended = shares.filter((share) => share.ended).map((share) => hex(share.record)); // their consents stay live
   const stands = (wish) => wish.state === "live" && !wish.is_settled && !ended.includes(hex(wish.record));
-  const isOpen = (wish) => has(wish.fields, UNDONE_BY_FIELD[wish.kind]) && (!(wish.fields.deadline <= today) || hiddenBy(slip, wish));
+  const isOpen = (wish) =>
+    has(wish.fields, UNDONE_BY_FIELD[wish.kind]) && (!(wish.fields.deadline <= today) || hiddenBy(slip, wish));
   return records.filter((wish) => wish.asked_by && stands(wish) && isOpen(wish));
 }
 
@@ -170,16 +240,25 @@ function wishRows(slip) {
     const hidden = hiddenBy(slip, wish);
     const state = wish.is_suspended ? t("hidden; not destroyed unless you ask again") : hidden && fate(slip, hidden);
     const mayRepeat = wish.is_suspended && !slip.seen.waits && decides(slip);
-    const links = [mayRepeat && link(t("Ask again"), to(askAgain, slip, wish)), (slip.seen.waits || wish.may_undo) && link(t("Undo"), to(undo, slip, wish))];
+    const links = [
+      mayRepeat && link(t("Ask again"), to(askAgain, slip, wish)),
+      (slip.seen.waits || wish.may_undo) && link(t("Undo"), to(undo, slip, wish))
+    ];
     const whose = flat([capital(askerText(slip, wish.asked_by)), slips.length > 1 && schoolOf(slip)]).join(" · ");
     return row([wishText(slip, wish), soft(whose), state && stateNote(state), el("p", {class: "actions"}, links)]);
   });
 }
 
 function undo(slip, wish) {
-  const pairs = [[t("What"), wishText(slip, wish)], [t("Asked for by"), askerText(slip, wish.asked_by)]];
+  const pairs = [
+    [t("What"), wishText(slip, wish)],
+    [t("Asked for by"), askerText(slip, wish.asked_by)]
+  ];
   return sure(slip, t("Undo this?"), pairs, t("After that the records are shown as before."), t("Undo"), async () => {
-    const isUndone = await unlessRefused(act(slip, "withdraw", {record: wish.record}).then(() => true), false);
+    const isUndone = await unlessRefused(
+      act(slip, "withdraw", {record: wish.record}).then(() => true),
+      false
+    );
     if (!isUndone) throw new Wrong(t("Only the slip that asked for this can undo it."));
     done(() => [t("It is undone"), t("Everything is as it was before.")]);
   });
