@@ -255,14 +255,18 @@ def grant_command(
     )
     _show_sent(sent, value, line)
     if len(keys_by_unit(agency.outbox(registrar))[unit]) == 1:
-        output.remark(
-            say(
-                "{unit} has only one key so far. Some tasks need two people: entering a family's consent "
-                "from paper, making a further slip, and erasing records of the wrong child. Grant a second "
-                "key, for example to the head teacher (--kinds none)",
-                unit,
-            )
+        _advise_second_key(unit)
+
+
+def _advise_second_key(unit: str) -> None:
+    output.remark(
+        say(
+            "{unit} has only one key so far. Some tasks need two people: entering a family's consent "
+            "from paper, making a further slip, and erasing records of the wrong child. Grant a second "
+            "key, for example to the head teacher (--kinds none)",
+            unit,
         )
+    )
 
 
 @command("revoke", "pledger staff revoke KEY --suspect-from 1:250 --agency-dir district")
