@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 
 from pledger.imports.grid import Grid
 from pledger.imports.lines import read_lines
-from pledger.imports.questions import Answers, Dialogue, Key, SchoolData
+from pledger.imports.questions import WORDING, Answers, Dialogue, Key, SchoolData
 from pledger.imports.reader import FileSheets
 from pledger.imports.reading import Reading
 
@@ -62,6 +62,7 @@ def saved_reading(reading: Reading, headers: str, answers: Answers) -> SavedRead
         if scale := table.layout.facts.get("scale"):
             guessed |= {} if ("scale", "") in answers else {("scale", grid.about[0]): scale.value}
     kept = {key: value for key, value in {**guessed, **answers}.items() if value and not is_about_rows(key)}
+    kept = {key: value for key, value in kept.items() if key[0] != WORDING}  # a title may have a surname
     return SavedReading(headers=headers, answers=kept)
 
 

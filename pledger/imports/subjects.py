@@ -28,9 +28,10 @@ class Subjects:
         """
         self.used = tuple(dict.fromkeys((*used, *(name for name in meanings.values() if name != NOTHING))))
         known_words = dict[str, str]()
+        spellings = {plain(name.replace("&", "and")): name for name in reversed(self.used)}
         for subjects in curricula().values():
             for names in subjects:
-                used_name = next((name for name in names if name in self.used), "")
+                used_name = next(filter(None, (spellings.get(plain(name)) for name in names)), "")
                 known_words |= {
                     plain(name.lstrip("~")): used_name or (names[0] if name[0] == "~" else name)
                     for name in names

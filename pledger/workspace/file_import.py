@@ -6,24 +6,27 @@ The file is read again after each answer. A `Preview` contains exactly the recor
 from __future__ import annotations
 
 import hashlib
+import re
 from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from datetime import date
 from functools import cache, cached_property
 
-from ledger.records.record_types import school_year
+from ledger.records.record_types import ACHIEVEMENTS, school_year
 from ledger.sentence import Sentence
 from pledger.drafts.names import KnownPupil, PupilFinder
-from pledger.drafts.rows import draft_rows
+from pledger.drafts.rows import Draft, draft_rows
+from pledger.errors import INVALID, CellProblem
 from pledger.imports.account import Account, account_of
 from pledger.imports.layout import LEFT_OUT
-from pledger.imports.questions import CLASS_LIST, YES, Answers, SchoolData
+from pledger.imports.questions import CLASS_LIST, WORDING, YES, Answers, Key, Question, SchoolData
 from pledger.imports.reader import FileSheets, read_sheets
 from pledger.imports.reading import Reading, read_file
 from pledger.imports.saved import headers_of
 from pledger.imports.subjects import Subjects
-from pledger.workspace.checks import PUPIL_LEFT
+from pledger.imports.words import plain
+from pledger.workspace.checks import PUPIL_LEFT, line_reviewer
 from pledger.workspace.enrolment import Enrolment, ShownNotice, read_enrolment, record_enrolment
 from pledger.workspace.import_memory import ImportMemory, read_import_memory, write_import_memory
 from pledger.workspace.precheck import ListPlan, make_plan, record_plan
@@ -142,6 +145,9 @@ def look_at(
         return preview
     kind, digest = session.record_schema.kinds[reading.kind], hashlib.sha256(file.data).digest()
     drafts, problems = draft_rows(reading.rows, kind, session.writer(), digest)
+    if kind.name in ACHIEVEMENTS:
+        reading, drafts, doubtful = _ask_about_wording(session, reading, drafts, file.answers)
+        preview, problems = replace(preview, reading=reading), [*problems, *doubtful]
     plan = make_plan(
         session,
         drafts,
@@ -153,6 +159,36 @@ def look_at(
         skips_erased=True,
     )
     return replace(preview, plan=plan)
+
+
+def _ask_about_wording(
+    session: Session, reading: Reading, drafts: Sequence[Draft], answers: Answers
+) -> tuple[Reading, list[Draft], list[CellProblem]]:
+    """Ask once about each line with a surname or a sensitive word.
+
+    Return the reading with the open questions, the drafts whose lines are confirmed, and a problem for each
+    other line.
+    """
+    review_lines, questions, used = line_reviewer(session), dict[Key, Question](), set[Key]()
+    confirmed, problems = list[Draft](), list[CellProblem]()
+    for draft in drafts:
+        doubts = [finding for finding in review_lines(draft.fields) if not finding.is_refusal]
+        count = len(problems)
+        for doubt in doubts:
+            key = WORDING, " ".join(re.findall(r"\w+", plain(doubt.text)))
+            used |= {key, (WORDING, "")}
+            answer = answers.get(key) or answers.get((WORDING, ""))
+            if not answer:
+                reasons = tuple(other.message for other in doubts if other.text == doubt.text)
+                questions[key] = Question(*key, doubt.text, reasons)
+            if answer != YES:
+                problems.append(draft.problem(INVALID, doubt.message, doubt.field))
+        if len(problems) == count:
+            confirmed.append(draft._replace(confirmed=frozenset(doubt.code for doubt in doubts)))
+    asked = replace(
+        reading, questions=[*reading.questions, *questions.values()], unused=reading.unused - used
+    )
+    return asked, confirmed, problems
 
 
 def sign(session: Session, file: ImportedFile, preview: Preview, *, offline: bool = False) -> Recording:

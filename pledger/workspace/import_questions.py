@@ -27,6 +27,7 @@ from pledger.imports.questions import (
     ROWS,
     SUBJECT,
     VALUE,
+    WORDING,
     YES,
     Question,
     SchoolData,
@@ -49,6 +50,7 @@ _YES_OR_NO: Mapping[str, Sentence] = {
     "repeat": Sentence("Does an empty cell mean the same as the cell above it?"),
     "hidden": Sentence("Do hidden rows count?"),
     "turned": Sentence("Is each pupil a column, and not a row?"),
+    WORDING: Sentence("Is it to be signed as it is?"),
     "enrol": Sentence("Is this child to be enrolled?"),
 }
 _PLACES: Mapping[str, Sentence] = {
@@ -195,6 +197,9 @@ def _text_of(question: Question, reading: Reading | None, school: SchoolData) ->
         return say(
             "{name} has two marks for one subject and term. Which is right?", pupil.name if pupil else word
         )
+    if name == WORDING and word:
+        doubts = ". ".join(map(translated, question.choices))
+        return f"«{word}». {doubts}. {translated(_YES_OR_NO[name])}"
     if name == ROWS and word:
         return say("Do the rows with «{word}» count?", word)
     if name == SUBJECT and word and not is_place:
